@@ -6,6 +6,7 @@ Environment, all optional:
   PHANTOMDB_SANITIZE=address  as above with AddressSanitizer, in build/address/lib.
   PHANTOMDB_STRICT=1          warnings of the C compiler, and warnings and performance hints of Cython, are errors.
 """
+
 from __future__ import annotations
 
 import contextlib
@@ -25,8 +26,8 @@ from setuptools.command.build_ext import build_ext
 
 # Through the links, as Python sees them.
 SOURCES = Path("phantomdb/core/_ext"), Path("phantomdb/protocol/_ext"), Path("phantomdb/frontends/postgres/_ext")
-PROBES = "phantomdb.core._ext.storage.probes."      # for tests: built in place and in the checked builds only
-SHARED = "phantomdb._cython"                        # Cython's support code, once for all extensions
+PROBES = "phantomdb.core._ext.storage.probes."  # for tests: built in place and in the checked builds only
+SHARED = "phantomdb._cython"  # Cython's support code, once for all extensions
 JOBS = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
 SANITIZER = os.environ.get("PHANTOMDB_SANITIZE", "")
 CHECKED = bool(SANITIZER) or os.environ.get("PHANTOMDB_DEBUG") == "1"
@@ -44,38 +45,52 @@ DIRECTIVES = {
     "cdivision": True,
     "initializedcheck": CHECKED,
     "embedsignature": True,
-    "auto_pickle": False,                           # much code for each class; one that is copied asks for it
-    "freethreading_compatible": True,               # no correctness rests on the GIL; locks are explicit
+    "auto_pickle": False,  # much code for each class; one that is copied asks for it
+    "freethreading_compatible": True,  # no correctness rests on the GIL; locks are explicit
 }
 # What the generated code cannot avoid is silenced; everything else that -Wall finds is ours to mend.
-COMPILE = ["-std=gnu11", "-fno-strict-aliasing", "-fvisibility=hidden", "-Wall",
-           "-Wno-unused-function", "-Wno-unused-variable", "-Wno-sign-compare", "-Wno-maybe-uninitialized"]
+COMPILE = [
+    "-std=gnu11",
+    "-fno-strict-aliasing",
+    "-fvisibility=hidden",
+    "-Wall",
+    "-Wno-unused-function",
+    "-Wno-unused-variable",
+    "-Wno-sign-compare",
+    "-Wno-maybe-uninitialized",
+]
 if CHECKED:
     COMPILE += ["-O1", "-g", "-DPHANTOMDB_DEBUG=1", "-UNDEBUG"]
 else:
     # What runs once, at import, is long and not worth optimizing. Clang does not know the attribute.
-    COMPILE += ["-O2", "-g0", *(["-fno-plt"] if sys.platform == "linux" else []), "-DCYTHON_COMPRESS_STRINGS=0",
-                '-DCYTHON_SMALL_CODE=__attribute__((cold, optimize("O0")))', "-Wno-unknown-attributes"]
+    COMPILE += [
+        "-O2",
+        "-g0",
+        *(["-fno-plt"] if sys.platform == "linux" else []),
+        "-DCYTHON_COMPRESS_STRINGS=0",
+        '-DCYTHON_SMALL_CODE=__attribute__((cold, optimize("O0")))',
+        "-Wno-unknown-attributes",
+    ]
 # Loops over bytes gain from -O3. The other extensions mostly call Python, and would only take longer to compile.
 # Less than this costs speed: with -O2 for these and less inlining, a statement takes 4 to 6 % more instructions.
 PLAIN_C = "phantomdb.core._ext.storage.", "phantomdb.core._ext.values."
 LINK = ["-pthread"]
-LAST_LINE = b"#endif /* Py_PYTHON_H */\n"             # of the C that Cython generates
+LAST_LINE = b"#endif /* Py_PYTHON_H */\n"  # of the C that Cython generates
 HEAD_BYTES, MACH_O_SEGMENT = 1 << 16, 0x19
 if SANITIZER:
     COMPILE += [f"-fsanitize={SANITIZER}", "-fno-omit-frame-pointer"]
     LINK += [f"-fsanitize={SANITIZER}"]
 if STRICT:
     COMPILE += ["-Werror"]
-gc.set_threshold(1_000_000)                         # else Cython spends a quarter of its time in collections
+gc.set_threshold(1_000_000)  # else Cython spends a quarter of its time in collections
 
 
 def stated_size(head: bytes) -> int:
     """How long a shared library is at least, by its first bytes. Raises ValueError or struct.error if it is none."""
-    if head.startswith(b"\x7fELF"):                 # the table of sections comes last
+    if head.startswith(b"\x7fELF"):  # the table of sections comes last
         (sections_at,), (size, count) = struct.unpack_from("=Q", head, 40), struct.unpack_from("=HH", head, 58)
         return int(sections_at + size * count)
-    if head.startswith(b"\xcf\xfa\xed\xfe"):        # Mach-O: commands, some of which name segments of the file
+    if head.startswith(b"\xcf\xfa\xed\xfe"):  # Mach-O: commands, some of which name segments of the file
         position, end = 32, 0
         for _ in range(struct.unpack_from("<I", head, 16)[0]):
             command, size = struct.unpack_from("<II", head, position)
@@ -83,7 +98,7 @@ def stated_size(head: bytes) -> int:
                 end = max(end, sum(struct.unpack_from("<QQ", head, position + 40)))
             position += size
         return end
-    if head.startswith(b"\xca\xfe\xba\xbe"):        # Mach-O for several processors: where each part lies
+    if head.startswith(b"\xca\xfe\xba\xbe"):  # Mach-O for several processors: where each part lies
         (count,) = struct.unpack_from(">I", head, 4)
         return int(max(sum(struct.unpack_from(">II", head, 16 + 20 * part)) for part in range(count)))
     raise ValueError("no shared library")
@@ -110,10 +125,15 @@ def extensions() -> list[Extension]:
     headers = sources("*.h")
     files = {SHARED: [], **{".".join(path.with_suffix("").parts): [str(path)] for path in sources("*.pyx")}}
     return [
-        Extension(name, paths, depends=list(map(str, headers)),
-                  include_dirs=sorted({str(header.parent) for header in headers}),
-                  extra_compile_args=COMPILE + (["-O3"] if name.startswith(PLAIN_C) and not CHECKED else []),
-                  extra_link_args=LINK, libraries=["pthread", "dl"])
+        Extension(
+            name,
+            paths,
+            depends=list(map(str, headers)),
+            include_dirs=sorted({str(header.parent) for header in headers}),
+            extra_compile_args=COMPILE + (["-O3"] if name.startswith(PLAIN_C) and not CHECKED else []),
+            extra_link_args=LINK,
+            libraries=["pthread", "dl"],
+        )
         for name, paths in files.items()
     ]
 
@@ -193,9 +213,15 @@ class BuildExtensions(build_ext):
             try:
                 # Two lines a module say less than build_extension's one.
                 with open(os.devnull, "w") as nowhere, contextlib.redirect_stdout(nowhere):
-                    generated = cythonize(self.extensions, nthreads=JOBS, build_dir=str(BUILD / "cython"),
-                                          compiler_directives=DIRECTIVES, force=self.force, cache=IS_CACHED,
-                                          shared_utility_qualified_name=SHARED)
+                    generated = cythonize(
+                        self.extensions,
+                        nthreads=JOBS,
+                        build_dir=str(BUILD / "cython"),
+                        compiler_directives=DIRECTIVES,
+                        force=self.force,
+                        cache=IS_CACHED,
+                        shared_utility_qualified_name=SHARED,
+                    )
             except CompileError as error:
                 raise SystemExit(f"{error}: see above") from None
             finally:

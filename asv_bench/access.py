@@ -5,6 +5,7 @@
 The table has 10,000 rows of 100 owners. "admin" names the owner in its statements; "policy" leaves that to
 `owner = claim`. With --admin only the first column is measured, which any release can run.
 """
+
 from __future__ import annotations
 
 import argparse
@@ -22,11 +23,14 @@ TABLE = """CREATE TABLE {0} (id int PRIMARY KEY, owner text NOT NULL, title text
     INSERT INTO {0} SELECT n, 'user' || n % 100, 'title ' || n FROM generate_series(0, 9999) n"""
 RULES = """CREATE ROLE member; GRANT ALL ON note, guarded TO member; ALTER TABLE guarded ENABLE ROW LEVEL SECURITY;
     CREATE POLICY own ON guarded USING (owner = current_setting('request.jwt.claims')::jsonb ->> 'sub')"""
-STATEMENTS = {                           # each without a policy, and what gives the same under it
+STATEMENTS = {  # each without a policy, and what gives the same under it
     "read by key": ("SELECT title FROM note WHERE id = ?", "SELECT title FROM guarded WHERE id = ?"),
-    "20 own rows": ("SELECT title FROM note WHERE owner = 'user7' AND id >= ? ORDER BY id LIMIT 20",
-                    "SELECT title FROM guarded WHERE id >= ? ORDER BY id LIMIT 20"),
-    "update by key": ("UPDATE note SET title = 'new' WHERE id = ?", "UPDATE guarded SET title = 'new' WHERE id = ?")}
+    "20 own rows": (
+        "SELECT title FROM note WHERE owner = 'user7' AND id >= ? ORDER BY id LIMIT 20",
+        "SELECT title FROM guarded WHERE id >= ? ORDER BY id LIMIT 20",
+    ),
+    "update by key": ("UPDATE note SET title = 'new' WHERE id = ?", "UPDATE guarded SET title = 'new' WHERE id = ?"),
+}
 
 
 def rates_of(calls: list[Callable[[int], object]], seconds: float) -> list[float]:
@@ -57,11 +61,15 @@ def main() -> None:
             member = db.session(role="member", claims={"sub": "user7"})
         print(f"{'':16}{'admin':>12}" + f"{'grant':>12}{'policy':>12}{'policy/admin':>14}" * (not options.admin))
         for name, (plain, guarded) in STATEMENTS.items():
-            calls = [statement(db, plain)] + ([] if options.admin else [statement(member, plain),
-                                                                        statement(member, guarded)])
+            calls = [statement(db, plain)] + (
+                [] if options.admin else [statement(member, plain), statement(member, guarded)]
+            )
             rates = rates_of(calls, options.seconds)
-            print(f"{name:16}" + "".join(f"{one:12,.0f}" for one in rates)
-                  + f"{rates[-1] / rates[0]:14.2f}" * (not options.admin))
+            print(
+                f"{name:16}"
+                + "".join(f"{one:12,.0f}" for one in rates)
+                + f"{rates[-1] / rates[0]:14.2f}" * (not options.admin)
+            )
 
 
 if __name__ == "__main__":

@@ -10,6 +10,7 @@
 Microseconds of processor time for a call, without syncing. Both engines run in one process, in turns of 50 calls; the
 first tenth warms up. A ratio above 1 is faster than SQLite. Both databases must end with the same contents.
 """
+
 from __future__ import annotations
 
 import argparse
@@ -29,14 +30,16 @@ import phantomdb.dbapi
 
 TURN_CALLS = 50
 MIX = "orders: the mix"
-Text = str | Sequence[str]               # for both engines, or (ours, SQLite's)
-Call = Callable[[int], str | None]       # does the work with this number; in the mix, returns the name of its line
+Text = str | Sequence[str]  # for both engines, or (ours, SQLite's)
+Call = Callable[[int], str | None]  # does the work with this number; in the mix, returns the name of its line
 Line = tuple[str, Call, range]
 Suite = Generator[Line, None, None]
 
 CHILD = "CREATE TABLE child (id integer PRIMARY KEY, t integer REFERENCES t (id){}); CREATE INDEX i ON child (t)"
-TRIGGER = ("CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN {} END $$;"
-           "CREATE TRIGGER g {} UPDATE ON t FOR EACH ROW EXECUTE FUNCTION f()")
+TRIGGER = (
+    "CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN {} END $$;"
+    "CREATE TRIGGER g {} UPDATE ON t FOR EACH ROW EXECUTE FUNCTION f()"
+)
 # name: (the rest of the table's definition, further statements)
 KINDS: dict[str, tuple[Text, Text]] = {
     "plain": ("", ""),
@@ -46,20 +49,30 @@ KINDS: dict[str, tuple[Text, Text]] = {
     "index over lower()": ("", "CREATE UNIQUE INDEX i ON t (lower(name))"),
     "CHECK": (", CHECK (n >= 0 AND length(name) < 40)", ""),
     "default of now": (", at timestamp DEFAULT CURRENT_TIMESTAMP", ""),
-    "default of a UUID": ((", token uuid DEFAULT gen_random_uuid() UNIQUE",
-                           ", token blob DEFAULT (randomblob(16)) UNIQUE"), ""),
+    "default of a UUID": (
+        (", token uuid DEFAULT gen_random_uuid() UNIQUE", ", token blob DEFAULT (randomblob(16)) UNIQUE"),
+        "",
+    ),
     "generated column": (", twice integer GENERATED ALWAYS AS (n * 2) STORED", ""),
     "refers to another table": (", FOREIGN KEY (n) REFERENCES parent (id)", "CREATE INDEX i ON t (n)"),
     "deferred foreign key": (", FOREIGN KEY (n) REFERENCES parent (id) DEFERRABLE INITIALLY DEFERRED", ""),
     "is referred to": ("", CHILD.format("")),
     "ON DELETE CASCADE": ("", CHILD.format(" ON DELETE CASCADE")),
     "ON DELETE SET NULL": ("", CHILD.format(" ON DELETE SET NULL")),
-    "trigger that logs": ("", (
-        "CREATE TABLE log (t integer);" + TRIGGER.format("INSERT INTO log VALUES (NEW.id); RETURN NULL;", "AFTER"),
-        "CREATE TABLE log (t integer); CREATE TRIGGER g AFTER UPDATE ON t BEGIN INSERT INTO log VALUES (NEW.id); END")),
-    "trigger that sets a time": (", at timestamp", (
-        TRIGGER.format("NEW.at := now(); RETURN NEW;", "BEFORE"),
-        "CREATE TRIGGER g AFTER UPDATE ON t BEGIN UPDATE t SET at = CURRENT_TIMESTAMP WHERE id = NEW.id; END")),
+    "trigger that logs": (
+        "",
+        (
+            "CREATE TABLE log (t integer);" + TRIGGER.format("INSERT INTO log VALUES (NEW.id); RETURN NULL;", "AFTER"),
+            "CREATE TABLE log (t integer); CREATE TRIGGER g AFTER UPDATE ON t BEGIN INSERT INTO log VALUES (NEW.id); END",
+        ),
+    ),
+    "trigger that sets a time": (
+        ", at timestamp",
+        (
+            TRIGGER.format("NEW.at := now(); RETURN NEW;", "BEFORE"),
+            "CREATE TRIGGER g AFTER UPDATE ON t BEGIN UPDATE t SET at = CURRENT_TIMESTAMP WHERE id = NEW.id; END",
+        ),
+    ),
 }
 
 
@@ -102,6 +115,7 @@ class Engine:
 
 
 # A suite yields its lines, each of which finds what those before it have left. `contents` gets what it ends with.
+
 
 def schemas(is_ours: bool, options: argparse.Namespace, contents: list[object]) -> Suite:
     kinds = json.loads(Path(options.kinds).read_text()) if options.kinds else KINDS
@@ -170,8 +184,9 @@ class Warehouse:
 
     def next(self, _number: int) -> str:
         """Runs one transaction of the mix, and returns its name."""
-        work, = self.dice.choices([self.new_order, self.payment, self.status, self.delivery, self.stock_level],
-                                  [45, 43, 4, 4, 4])
+        (work,) = self.dice.choices(
+            [self.new_order, self.payment, self.status, self.delivery, self.stock_level], [45, 43, 4, 4, 4]
+        )
         self.db("BEGIN")
         work(self.dice.choice(DISTRICTS))
         self.db("COMMIT")
@@ -180,24 +195,37 @@ class Warehouse:
     def customer(self, d: int) -> int:
         if self.dice.random() < 0.4:
             return self.dice.randrange(PEOPLE)
-        rows = self.db("SELECT c FROM customer WHERE w = ? AND d = ? AND last = ? ORDER BY first", 1, d,
-                       f"last {self.dice.randrange(100)}")
+        rows = self.db(
+            "SELECT c FROM customer WHERE w = ? AND d = ? AND last = ? ORDER BY first",
+            1,
+            d,
+            f"last {self.dice.randrange(100)}",
+        )
         return int(rows[len(rows) // 2][0])
 
     def new_order(self, d: int) -> None:
         db, c = self.db, self.dice.randrange(PEOPLE)
         wanted = self.dice.sample(range(ITEMS), self.dice.randint(5, 15))
-        db("SELECT c.last, w.tax FROM customer c JOIN warehouse w ON w.w = c.w WHERE c.w = ? AND c.d = ? AND c.c = ?",
-           1, d, c)
-        (o, _), = db("SELECT next_o, tax FROM district WHERE w = ? AND d = ?", 1, d)
+        db(
+            "SELECT c.last, w.tax FROM customer c JOIN warehouse w ON w.w = c.w WHERE c.w = ? AND c.d = ? AND c.c = ?",
+            1,
+            d,
+            c,
+        )
+        ((o, _),) = db("SELECT next_o, tax FROM district WHERE w = ? AND d = ?", 1, d)
         db("UPDATE district SET next_o = next_o + 1 WHERE w = ? AND d = ?", 1, d)
         db("INSERT INTO orders VALUES (?, ?, ?, ?, NULL, ?)", 1, d, o, c, len(wanted))
         db("INSERT INTO new_order VALUES (?, ?, ?)", 1, d, o)
         for n, i in enumerate(wanted):
-            (price, _), = db("SELECT price, name FROM item WHERE i = ?", i)
-            (quantity, _), = db("SELECT quantity, data FROM stock WHERE w = ? AND i = ?", 1, i)
-            db("UPDATE stock SET quantity = ?, ytd = ytd + ?, orders = orders + 1 WHERE w = ? AND i = ?",
-               quantity - 5 + (91 if quantity < 15 else 0), 5, 1, i)
+            ((price, _),) = db("SELECT price, name FROM item WHERE i = ?", i)
+            ((quantity, _),) = db("SELECT quantity, data FROM stock WHERE w = ? AND i = ?", 1, i)
+            db(
+                "UPDATE stock SET quantity = ?, ytd = ytd + ?, orders = orders + 1 WHERE w = ? AND i = ?",
+                quantity - 5 + (91 if quantity < 15 else 0),
+                5,
+                1,
+                i,
+            )
             db("INSERT INTO line VALUES (?, ?, ?, ?, ?, NULL, ?, ?)", 1, d, o, n, i, 5, 5 * price)
 
     def payment(self, d: int) -> None:
@@ -205,31 +233,55 @@ class Warehouse:
         db("UPDATE warehouse SET ytd = ytd + ? WHERE w = ?", amount, 1)
         db("UPDATE district SET ytd = ytd + ? WHERE w = ? AND d = ?", amount, 1, d)
         db("SELECT * FROM customer WHERE w = ? AND d = ? AND c = ?", 1, d, c)
-        db("UPDATE customer SET balance = balance - ?, payments = payments + 1, data = substr(? || data, 1, 400) "
-           "WHERE w = ? AND d = ? AND c = ?", amount, f"{amount} ", 1, d, c)
+        db(
+            "UPDATE customer SET balance = balance - ?, payments = payments + 1, data = substr(? || data, 1, 400) "
+            "WHERE w = ? AND d = ? AND c = ?",
+            amount,
+            f"{amount} ",
+            1,
+            d,
+            c,
+        )
         db("INSERT INTO history (w, d, c, amount) VALUES (?, ?, ?, ?)", 1, d, c, amount)
 
     def status(self, d: int) -> None:
-        (o, _), = self.db("SELECT o, carrier FROM orders WHERE w = ? AND d = ? AND c = ? ORDER BY o DESC LIMIT 1", 1, d,
-                          self.customer(d))
+        ((o, _),) = self.db(
+            "SELECT o, carrier FROM orders WHERE w = ? AND d = ? AND c = ? ORDER BY o DESC LIMIT 1",
+            1,
+            d,
+            self.customer(d),
+        )
         self.db("SELECT i, quantity, amount, delivered FROM line WHERE w = ? AND d = ? AND o = ?", 1, d, o)
 
     def delivery(self, _district: int) -> None:
         db = self.db
         for d in DISTRICTS:
-            (o,), = db("SELECT min(o) FROM new_order WHERE w = ? AND d = ?", 1, d)
+            ((o,),) = db("SELECT min(o) FROM new_order WHERE w = ? AND d = ?", 1, d)
             if o is not None:
                 db("DELETE FROM new_order WHERE w = ? AND d = ? AND o = ?", 1, d, o)
-                (c,), = db("UPDATE orders SET carrier = ? WHERE w = ? AND d = ? AND o = ? RETURNING c", 3, 1, d, o)
+                ((c,),) = db("UPDATE orders SET carrier = ? WHERE w = ? AND d = ? AND o = ? RETURNING c", 3, 1, d, o)
                 db("UPDATE line SET delivered = CURRENT_TIMESTAMP WHERE w = ? AND d = ? AND o = ?", 1, d, o)
-                (total,), = db("SELECT sum(amount) FROM line WHERE w = ? AND d = ? AND o = ?", 1, d, o)
-                db("UPDATE customer SET balance = balance + ?, deliveries = deliveries + 1 "
-                   "WHERE w = ? AND d = ? AND c = ?", int(total), 1, d, c)
+                ((total,),) = db("SELECT sum(amount) FROM line WHERE w = ? AND d = ? AND o = ?", 1, d, o)
+                db(
+                    "UPDATE customer SET balance = balance + ?, deliveries = deliveries + 1 "
+                    "WHERE w = ? AND d = ? AND c = ?",
+                    int(total),
+                    1,
+                    d,
+                    c,
+                )
 
     def stock_level(self, d: int) -> None:
-        (o,), = self.db("SELECT next_o FROM district WHERE w = ? AND d = ?", 1, d)
-        self.db("SELECT count(DISTINCT s.i) FROM line l JOIN stock s ON s.w = l.w AND s.i = l.i "
-                "WHERE l.w = ? AND l.d = ? AND l.o >= ? AND l.o < ? AND s.quantity < ?", 1, d, o - 20, o, 15)
+        ((o,),) = self.db("SELECT next_o FROM district WHERE w = ? AND d = ?", 1, d)
+        self.db(
+            "SELECT count(DISTINCT s.i) FROM line l JOIN stock s ON s.w = l.w AND s.i = l.i "
+            "WHERE l.w = ? AND l.d = ? AND l.o >= ? AND l.o < ? AND s.quantity < ?",
+            1,
+            d,
+            o - 20,
+            o,
+            15,
+        )
 
 
 def orders(is_ours: bool, options: argparse.Namespace, contents: list[object]) -> Suite:
@@ -240,6 +292,7 @@ def orders(is_ours: bool, options: argparse.Namespace, contents: list[object]) -
 
 
 # -------------------------------------------------------------------- orm
+
 
 def orm(is_ours: bool, options: argparse.Namespace, contents: list[object]) -> Suite:
     import sqlalchemy as sa
@@ -271,11 +324,18 @@ def orm(is_ours: bool, options: argparse.Namespace, contents: list[object]) -> S
         def request(number: int) -> None:
             with Session(engine) as session, session.begin():
                 work(session, number)
+
         return f"orm: {name}", request, range(1, options.rows // 5 + 1)
 
     def page(session: Session, number: int) -> None:
-        session.scalars(sa.select(Post).join(Post.member).where(Member.mail == f"{1 + number % 50}@example.org")
-                        .order_by(Post.id.desc()).limit(20).options(selectinload(Post.replies))).all()
+        session.scalars(
+            sa.select(Post)
+            .join(Post.member)
+            .where(Member.mail == f"{1 + number % 50}@example.org")
+            .order_by(Post.id.desc())
+            .limit(20)
+            .options(selectinload(Post.replies))
+        ).all()
 
     def view(session: Session, number: int) -> None:
         session.get_one(Post, number).views += 1
@@ -286,18 +346,24 @@ def orm(is_ours: bool, options: argparse.Namespace, contents: list[object]) -> S
             sa.event.listen(engine, "connect", lambda connection, _: tune(connection))
         Base.metadata.create_all(engine)
         yield line("sign up", lambda session, n: session.add(Member(mail=f"{n}@example.org")))
-        yield line("post with three replies", lambda session, n: session.add(
-            Post(member_id=1 + n % 50, title=f"t{n}", replies=[Reply(text="r") for _ in range(3)])))
+        yield line(
+            "post with three replies",
+            lambda session, n: session.add(
+                Post(member_id=1 + n % 50, title=f"t{n}", replies=[Reply(text="r") for _ in range(3)])
+            ),
+        )
         yield line("page of 20", page)
         yield line("count a view", view)
         yield line("delete a post", lambda session, n: session.delete(session.get(Post, n)))
         with engine.connect() as connection:
-            contents += [connection.scalar(sa.select(sa.func.count()).select_from(table))
-                         for table in (Member, Post, Reply)]
+            contents += [
+                connection.scalar(sa.select(sa.func.count()).select_from(table)) for table in (Member, Post, Reply)
+            ]
         engine.dispose()
 
 
 # -------------------------------------------------------------------- measuring
+
 
 def measured(lines: Sequence[Line]) -> dict[str, list[float]]:
     """Microseconds for a call of the same line in each engine, and of the lines that its calls name."""
@@ -305,9 +371,9 @@ def measured(lines: Sequence[Line]) -> dict[str, list[float]]:
     spent: dict[str, list[list[float]]] = defaultdict(lambda: [[] for _ in lines])
     for start in range(0, len(numbers), TURN_CALLS):
         for engine, (_, call, _) in enumerate(lines):
-            turn = numbers[start:start + TURN_CALLS]
-            for batch in [turn[at:at + 1] for at in range(len(turn))] if name == MIX else [turn]:
-                began = time.process_time()                  # reading this clock takes as long as a short statement
+            turn = numbers[start : start + TURN_CALLS]
+            for batch in [turn[at : at + 1] for at in range(len(turn))] if name == MIX else [turn]:
+                began = time.process_time()  # reading this clock takes as long as a short statement
                 own = list(map(call, batch))[-1]
                 each = 1e6 * (time.process_time() - began) / len(batch)
                 for line in filter(None, (own, name)) if start >= len(numbers) // 10 else ():
@@ -327,8 +393,10 @@ def main() -> None:
     for suite in options.suites:
         expected, contents = list[object](), list[object]()
         with ExitStack() as stack:
-            both = [stack.enter_context(closing(suites[suite](is_ours, options, ends)))
-                    for is_ours, ends in ((False, expected), (True, contents))]
+            both = [
+                stack.enter_context(closing(suites[suite](is_ours, options, ends)))
+                for is_ours, ends in ((False, expected), (True, contents))
+            ]
             for lines in zip(*both, strict=True):
                 for name, (theirs, ours) in measured(lines).items():
                     ratios[name] = theirs / ours

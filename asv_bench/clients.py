@@ -7,6 +7,7 @@ The database of that address gets a table `bench_item`, which goes at the end. E
 connected by Unix sockets. Besides the best rate of all rounds there is the least processor time of a call, for its
 client and the server together: that depends less on what else the machine does.
 """
+
 from __future__ import annotations
 
 import argparse
@@ -28,10 +29,15 @@ from phantomdb.client.folder import server_of as server_address
 
 SECONDS = 2.0
 ROUNDS = 3
-LARGE = 1_000_000                        # rows, for Arrow
+LARGE = 1_000_000  # rows, for Arrow
 SELECT = "SELECT name FROM bench_item WHERE id = {}"
-NAMES = ("SELECT by key", "the same in a transaction", "INSERT of a row, durable", "find_one by _id",
-         "find_one by _id, MongoClient")
+NAMES = (
+    "SELECT by key",
+    "the same in a transaction",
+    "INSERT of a row, durable",
+    "find_one by _id",
+    "find_one by _id, MongoClient",
+)
 TICKS = os.sysconf("SC_CLK_TCK")
 Call = Callable[[int], object]
 
@@ -49,7 +55,8 @@ def phantom_calls(target: str) -> dict[str, Call]:
         "the same in a transaction": transaction,
         "INSERT of a row, durable": lambda number: db.sql("INSERT INTO bench_item VALUES (?, ?)", [fresh(), "new"]),
         "find_one by _id": lambda number: own.find_one({"_id": number}),
-        "find_one by _id, MongoClient": lambda number: items.find_one({"_id": number})}
+        "find_one by _id, MongoClient": lambda number: items.find_one({"_id": number}),
+    }
 
 
 def postgres_calls(target: str) -> dict[str, Call]:
@@ -63,7 +70,9 @@ def postgres_calls(target: str) -> dict[str, Call]:
         "SELECT by key": lambda number: connection.execute(SELECT.format("%s"), [number], prepare=True).fetchall(),
         "the same in a transaction": transaction,
         "INSERT of a row, durable": lambda number: connection.execute(
-            "INSERT INTO bench_item VALUES (%s, %s)", [fresh(), "new"], prepare=True)}
+            "INSERT INTO bench_item VALUES (%s, %s)", [fresh(), "new"], prepare=True
+        ),
+    }
 
 
 def fresh() -> int:
@@ -73,7 +82,7 @@ def fresh() -> int:
 def work(make: Callable[[str], dict[str, Call]], target: str, name: str, rows: int, barrier: Any, counts: Any) -> None:
     call, count = make(target)[name], 0
     numbers = random.Random(os.getpid())
-    for _ in range(20):                                      # statements are prepared
+    for _ in range(20):  # statements are prepared
         call(numbers.randrange(rows))
     barrier.wait()
     end, used = time.monotonic() + SECONDS, time.process_time()
@@ -96,7 +105,7 @@ def processor_time(server: int) -> float:
         try:
             with open(f"/proc/{process}/stat", encoding="latin-1") as file:
                 fields = file.read().rpartition(")")[2].split()
-        except OSError:                                      # it has ended
+        except OSError:  # it has ended
             continue
         if int(process) == server:
             total += sum(map(int, fields[11:15]))
@@ -105,13 +114,15 @@ def processor_time(server: int) -> float:
     return total / TICKS
 
 
-def measure(make: Callable[[str], dict[str, Call]], target: str, server: int, name: str, rows: int, clients: int
-            ) -> tuple[float, float]:
+def measure(
+    make: Callable[[str], dict[str, Call]], target: str, server: int, name: str, rows: int, clients: int
+) -> tuple[float, float]:
     """Calls a second, and microseconds of processor time for each."""
     barrier = multiprocessing.Barrier(clients + 1)
     counts: Any = multiprocessing.Queue()
-    processes = [multiprocessing.Process(target=work, args=(make, target, name, rows, barrier, counts))
-                 for _ in range(clients)]
+    processes = [
+        multiprocessing.Process(target=work, args=(make, target, name, rows, barrier, counts)) for _ in range(clients)
+    ]
     for process in processes:
         process.start()
     barrier.wait()
@@ -127,6 +138,7 @@ def measure(make: Callable[[str], dict[str, Call]], target: str, server: int, na
 def compare_arrow(options: argparse.Namespace, folder: str, servers: tuple[int, int]) -> None:
     """A table of LARGE rows as one of Arrow's: by ADBC, and by connect()."""
     from adbc_driver_postgresql import dbapi
+
     query = "SELECT * FROM bench_large"
     columns = "i AS id, 'item ' || i AS name, (i * 0.5)::double precision AS price"
     with psycopg.connect(options.postgres, autocommit=True) as server, phantomdb.connect(folder) as db:
@@ -136,6 +148,7 @@ def compare_arrow(options: argparse.Namespace, folder: str, servers: tuple[int, 
             db.sql("CREATE TABLE bench_large (id bigint PRIMARY KEY, name text, price double precision)")
             db.load("bench_large", db.sql(f"SELECT {columns} FROM generate_series(1, {LARGE}) AS i").arrow())
             with dbapi.connect(uri) as connection, connection.cursor() as cursor:
+
                 def theirs() -> Any:
                     cursor.execute(query)
                     return cursor.fetch_arrow_table()
@@ -149,8 +162,11 @@ def compare_arrow(options: argparse.Namespace, folder: str, servers: tuple[int, 
         finally:
             server.execute("DROP TABLE bench_large")
     (their_s, their_time), (our_s, our_time) = (map(min, zip(*times, strict=True)) for times in timings.values())
-    print(f"| {LARGE:,} rows to Arrow | 1 | {their_s:.2f} s | {our_s:.2f} s | {their_s / our_s:.2f} | "
-          f"{their_time:.2f} s | {our_time:.2f} s | {their_time / our_time:.2f} |", flush=True)
+    print(
+        f"| {LARGE:,} rows to Arrow | 1 | {their_s:.2f} s | {our_s:.2f} s | {their_s / our_s:.2f} | "
+        f"{their_time:.2f} s | {our_time:.2f} s | {their_time / our_time:.2f} |",
+        flush=True,
+    )
 
 
 def compare(options: argparse.Namespace, folder: str, servers: tuple[int, int]) -> None:
@@ -167,9 +183,13 @@ def compare(options: argparse.Namespace, folder: str, servers: tuple[int, int]) 
                 ours.append(measure(phantom_calls, folder, servers[1], name, options.rows, clients))
             (their_rate, our_rate), (their_time, our_time) = (
                 [max(rate for rate, _ in runs) for runs in (theirs, ours)],
-                [min(used for _, used in runs) for runs in (theirs, ours)])
-            print(f"| {name} | {clients} | {their_rate:,.0f}/s | {our_rate:,.0f}/s | {our_rate / their_rate:.2f} | "
-                  f"{their_time:.0f} us | {our_time:.0f} us | {their_time / our_time:.2f} |", flush=True)
+                [min(used for _, used in runs) for runs in (theirs, ours)],
+            )
+            print(
+                f"| {name} | {clients} | {their_rate:,.0f}/s | {our_rate:,.0f}/s | {our_rate / their_rate:.2f} | "
+                f"{their_time:.0f} us | {our_time:.0f} us | {their_time / our_time:.2f} |",
+                flush=True,
+            )
     if options.only in "rows to Arrow":
         compare_arrow(options, folder, servers)
 
@@ -193,7 +213,8 @@ def main() -> None:
                 db.sql("CREATE TABLE bench_item (id bigint PRIMARY KEY, name text)")
                 db.sql(fill)
                 db.collection("bench_document").insert_many(
-                    [{"_id": number, "name": f"item {number}"} for number in range(options.rows)])
+                    [{"_id": number, "name": f"item {number}"} for number in range(options.rows)]
+                )
                 with socket.socket(socket.AF_UNIX) as own:
                     own.connect(server_address(folder))
                     servers = server_of(server.fileno()), server_of(own.fileno())

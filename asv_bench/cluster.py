@@ -7,6 +7,7 @@ a connection and a session each, whose writes take effect once; etcd's are asv_b
 built. Besides the median rate of all rounds there is the processor time of a request, of three nodes and the clients
 together: that depends less on what else the machine does.
 """
+
 from __future__ import annotations
 
 import argparse
@@ -42,14 +43,18 @@ IDLE_S = 10.0
 class Line(NamedTuple):
     name: str
     clients: int
-    ours: str                            # what either is asked for
+    ours: str  # what either is asked for
     theirs: str
-    bar: float                           # how many times etcd's rate it shall be
+    bar: float  # how many times etcd's rate it shall be
 
 
-LINES = (Line("put of 256 B", 1, "put", "put", 1.0), Line("put of 256 B", 64, "put", "put", 1.8),
-         Line("put of 256 B", 256, "put", "put", 2.2), Line("strict read by key", 64, "get", "get", 1.5),
-         Line("SQL insert of a row, and etcd's put", 64, "insert", "put", 1.5))
+LINES = (
+    Line("put of 256 B", 1, "put", "put", 1.0),
+    Line("put of 256 B", 64, "put", "put", 1.8),
+    Line("put of 256 B", 256, "put", "put", 2.2),
+    Line("strict read by key", 64, "get", "get", 1.5),
+    Line("SQL insert of a row, and etcd's put", 64, "insert", "put", 1.5),
+)
 
 
 def key(client: int, number: int) -> bytes:
@@ -90,8 +95,9 @@ class Client:
 
     def insert(self) -> None:
         self._calls += 1
-        self.link.send([self._calls, "run", self._statement, [f"{self._client} {self._calls} {os.getpid()}",
-                                                              VALUE.decode()]])
+        self.link.send(
+            [self._calls, "run", self._statement, [f"{self._client} {self._calls} {os.getpid()}", VALUE.decode()]]
+        )
 
 
 def _host_and_port(address: str) -> tuple[str, int]:
@@ -124,11 +130,17 @@ def load(address: str, name: str, count: int, seconds: float) -> dict[str, float
                 client.send()
             else:
                 waiting -= 1
-    return {"ops": len(times), "ops_per_s": len(times) / (now - start), "used_s": time.process_time() - used,
-            "p50_ms": statistics.median(times) * 1000, "p99_ms": sorted(times)[len(times) * 99 // 100] * 1000}
+    return {
+        "ops": len(times),
+        "ops_per_s": len(times) / (now - start),
+        "used_s": time.process_time() - used,
+        "p50_ms": statistics.median(times) * 1000,
+        "p99_ms": sorted(times)[len(times) * 99 // 100] * 1000,
+    }
 
 
 # ------------------------------------------------------------------------ clusters
+
 
 class Cluster:
     """Of processes that are there until the end."""
@@ -140,7 +152,7 @@ class Cluster:
         """Of a process that makes the load; with the microseconds of processor time that a request takes."""
         before, ended = sum(map(processor_time, self.processes)), time_of_children()
         figures: dict[str, float] = json.loads(subprocess.run(command, stdout=subprocess.PIPE, check=True).stdout)
-        used_s = figures.get("used_s", time_of_children() - ended)   # Python says itself what it took after its start
+        used_s = figures.get("used_s", time_of_children() - ended)  # Python says itself what it took after its start
         return {**figures, "us": (sum(map(processor_time, self.processes)) - before + used_s) / figures["ops"] * 1e6}
 
     def end(self) -> None:
@@ -170,8 +182,23 @@ class Phantom(Cluster):
         for number in range(NODES):
             join = ["--join", self.addresses[0]] if self.addresses else []
             process = subprocess.Popen(
-                [sys.executable, "-m", "phantomdb.cli", "serve", str(folder / str(number)), "--port", "0",
-                 "--node-port", "0", "--log-level", "error", *join], stdout=subprocess.PIPE, text=True)
+                [
+                    sys.executable,
+                    "-m",
+                    "phantomdb.cli",
+                    "serve",
+                    str(folder / str(number)),
+                    "--port",
+                    "0",
+                    "--node-port",
+                    "0",
+                    "--log-level",
+                    "error",
+                    *join,
+                ],
+                stdout=subprocess.PIPE,
+                text=True,
+            )
             assert process.stdout
             self.processes.append(process)
             lines = [process.stdout.readline() for _ in range(2)]
@@ -192,8 +219,11 @@ class Phantom(Cluster):
     def _is_complete(self) -> bool:
         with contextlib.suppress(PhantomError):
             nodes = self._status()["nodes"]
-            return [node["role"] for node in nodes].count("learner") == 0 and len(nodes) == NODES and all(
-                node["lag_s"] == 0 for node in nodes)
+            return (
+                [node["role"] for node in nodes].count("learner") == 0
+                and len(nodes) == NODES
+                and all(node["lag_s"] == 0 for node in nodes)
+            )
         return False
 
     def leader(self) -> str:
@@ -201,8 +231,20 @@ class Phantom(Cluster):
         return address
 
     def run(self, line: Line, seconds: float) -> dict[str, float]:
-        return self.measure([sys.executable, __file__, "--ask", line.ours, "--clients", str(line.clients), "--seconds",
-                             str(seconds), "--at", self.leader()])
+        return self.measure(
+            [
+                sys.executable,
+                __file__,
+                "--ask",
+                line.ours,
+                "--clients",
+                str(line.clients),
+                "--seconds",
+                str(seconds),
+                "--at",
+                self.leader(),
+            ]
+        )
 
     def lose_the_leader(self) -> float:
         """How long a client waits that writes meanwhile; the node stays away."""
@@ -227,19 +269,50 @@ class Etcd(Cluster):
         peers, self._clients = ports[:NODES], ports[NODES:]
         cluster = ",".join(f"n{number}=http://127.0.0.1:{port}" for number, port in enumerate(peers))
         for number, (peer, client) in enumerate(zip(peers, self._clients, strict=True)):
-            self.processes.append(subprocess.Popen(
-                [binary, "--name", f"n{number}", "--data-dir", str(folder / f"etcd{number}"),
-                 "--listen-peer-urls", f"http://127.0.0.1:{peer}", "--initial-advertise-peer-urls",
-                 f"http://127.0.0.1:{peer}", "--listen-client-urls", f"http://127.0.0.1:{client}",
-                 "--advertise-client-urls", f"http://127.0.0.1:{client}", "--initial-cluster", cluster,
-                 "--quota-backend-bytes", str(4 << 30), "--log-level", "error"], stderr=subprocess.DEVNULL,
-                text=True))
+            self.processes.append(
+                subprocess.Popen(
+                    [
+                        binary,
+                        "--name",
+                        f"n{number}",
+                        "--data-dir",
+                        str(folder / f"etcd{number}"),
+                        "--listen-peer-urls",
+                        f"http://127.0.0.1:{peer}",
+                        "--initial-advertise-peer-urls",
+                        f"http://127.0.0.1:{peer}",
+                        "--listen-client-urls",
+                        f"http://127.0.0.1:{client}",
+                        "--advertise-client-urls",
+                        f"http://127.0.0.1:{client}",
+                        "--initial-cluster",
+                        cluster,
+                        "--quota-backend-bytes",
+                        str(4 << 30),
+                        "--log-level",
+                        "error",
+                    ],
+                    stderr=subprocess.DEVNULL,
+                    text=True,
+                )
+            )
         time.sleep(3)
         self.run(Line("", 64, "", "put", 0), 3)
 
     def run(self, line: Line, seconds: float) -> dict[str, float]:
-        return self.measure([self._load, "-endpoints", ",".join(f"127.0.0.1:{port}" for port in self._clients),
-                             "-clients", str(line.clients), "-seconds", str(seconds), "-op", line.theirs])
+        return self.measure(
+            [
+                self._load,
+                "-endpoints",
+                ",".join(f"127.0.0.1:{port}" for port in self._clients),
+                "-clients",
+                str(line.clients),
+                "-seconds",
+                str(seconds),
+                "-op",
+                line.theirs,
+            ]
+        )
 
 
 def free_ports(count: int) -> list[int]:
@@ -252,6 +325,7 @@ def free_ports(count: int) -> list[int]:
 
 # ------------------------------------------------------------------------ the table
 
+
 def compare(options: argparse.Namespace, ours: Phantom, theirs: Etcd | None) -> None:
     print("| | clients | etcd | PhantomDB | ratio | bar | p50, p99 of etcd | of PhantomDB | processor time | | ratio |")
     print("|---|---|---|---|---|---|---|---|---|---|---|")
@@ -262,12 +336,17 @@ def compare(options: argparse.Namespace, ours: Phantom, theirs: Etcd | None) -> 
         for _ in range(options.rounds):
             for side, cluster in enumerate((theirs, ours)):
                 results[side] += [cluster.run(line, options.seconds)] if cluster else []
-        rates, p50, p99, us = ([statistics.median([run[name] for run in runs] or [0]) for runs in results]
-                               for name in ("ops_per_s", "p50_ms", "p99_ms", "us"))
+        rates, p50, p99, us = (
+            [statistics.median([run[name] for run in runs] or [0]) for runs in results]
+            for name in ("ops_per_s", "p50_ms", "p99_ms", "us")
+        )
         ratio = _ratio(rates[1], rates[0])
-        print(f"| {line.name} | {line.clients} | {rates[0]:,.0f}/s | {rates[1]:,.0f}/s | {ratio} | "
-              f"{line.bar} | {p50[0]:.1f}, {p99[0]:.1f} ms | {p50[1]:.1f}, {p99[1]:.1f} ms | {us[0]:.0f} us | "
-              f"{us[1]:.0f} us | {_ratio(us[0], us[1])} |", flush=True)
+        print(
+            f"| {line.name} | {line.clients} | {rates[0]:,.0f}/s | {rates[1]:,.0f}/s | {ratio} | "
+            f"{line.bar} | {p50[0]:.1f}, {p99[0]:.1f} ms | {p50[1]:.1f}, {p99[1]:.1f} ms | {us[0]:.0f} us | "
+            f"{us[1]:.0f} us | {_ratio(us[0], us[1])} |",
+            flush=True,
+        )
 
 
 def _ratio(more: float, less: float) -> str:
@@ -302,7 +381,7 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--only", default="", help="a part of what is to be measured")
     parser.add_argument("--folder", help="for the data; the folder of temporary files")
-    parser.add_argument("--ask", help=argparse.SUPPRESS)     # of the process that makes the load
+    parser.add_argument("--ask", help=argparse.SUPPRESS)  # of the process that makes the load
     parser.add_argument("--clients", type=int, help=argparse.SUPPRESS)
     parser.add_argument("--at", help=argparse.SUPPRESS)
     options = parser.parse_args()

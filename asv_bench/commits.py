@@ -7,6 +7,7 @@ times      Two clusters of three nodes, one of them spread, take turns with each
 recovery   Five nodes. Each in turn coordinates transfers, is killed, and is started again. Clients of another node
            write a row in each group, and each row of the transfers. The figures are those of the slowest.
 """
+
 from __future__ import annotations
 
 import argparse
@@ -49,6 +50,7 @@ def keys_by_group(cluster: Cluster, count: int) -> list[list[str]]:
 
 # -------------------------------------------------------------------- the time of a commit
 
+
 def statement(db: Any, table: str, keys: list[str]) -> float:
     text, parameters = (UPDATE if len(keys) == 1 else BOTH).format(table), [next(_values), *keys]
     began = time.perf_counter()
@@ -66,10 +68,12 @@ def commit(db: Any, table: str, keys: list[str]) -> float:
 
 
 def times(folder: Path, commits: int) -> None:
-    with (started(folder / "whole", 3, is_spread=False) as whole,
-          started(folder / "spread", 3, is_spread=True) as spread,
-          phantomdb.connect(f"phantomdb://{whole.leader}") as plain,
-          phantomdb.connect(f"phantomdb://{spread.leader}") as db):
+    with (
+        started(folder / "whole", 3, is_spread=False) as whole,
+        started(folder / "spread", 3, is_spread=True) as spread,
+        phantomdb.connect(f"phantomdb://{whole.leader}") as plain,
+        phantomdb.connect(f"phantomdb://{spread.leader}") as db,
+    ):
         groups = keys_by_group(spread, 8)
         for client in (plain, db):
             client.sql("CREATE TABLE in_root (id text PRIMARY KEY, value text)")
@@ -82,15 +86,19 @@ def times(folder: Path, commits: int) -> None:
                 keys = [groups[(number + step) % len(groups)][number // len(groups) % 8] for step in range(count)]
                 rounds.append([measure(client, table, keys) for client in (plain, db)])
             before, after = (statistics.median(side) * 1000 for side in zip(*rounds[-commits:], strict=True))
-            print(f"| {name} | {'COMMIT' if measure is commit else 'an UPDATE by itself'} | {before:.2f} ms | "
-                  f"{after:.2f} ms | {after / before:.2f} |")
+            print(
+                f"| {name} | {'COMMIT' if measure is commit else 'an UPDATE by itself'} | {before:.2f} ms | "
+                f"{after:.2f} ms | {after / before:.2f} |"
+            )
 
 
 # -------------------------------------------------------------------- recovery
 
+
 @contextlib.contextmanager
 def repeating(address: str, work: Callable[[Session], object]) -> Iterator[None]:
     """A client that stays at this node, until it dies."""
+
     def repeat() -> None:
         with contextlib.suppress(PhantomError, OSError, RuntimeError):
             while True:
@@ -104,8 +112,9 @@ def repeating(address: str, work: Callable[[Session], object]) -> Iterator[None]
 
 
 def write_all(keys: list[str], session: Session) -> None:
-    session.ask("sql", f"UPDATE bench_item SET value = ? WHERE id IN ({', '.join('?' * len(keys))})",
-                [next(_values), *keys])
+    session.ask(
+        "sql", f"UPDATE bench_item SET value = ? WHERE id IN ({', '.join('?' * len(keys))})", [next(_values), *keys]
+    )
 
 
 def until_written(db: Any, key: str, is_killed: threading.Event) -> float:
@@ -126,14 +135,23 @@ def recovery(folder: Path) -> None:
                 db.sql(INSERT, [key, ""])
         print("| killed | writes go on in all groups | its transfers' rows are free |\n|---|---|---|")
         for at, process in enumerate(cluster.processes):
-            cluster.until(lambda status: all(node["is_alive"] for node in status["nodes"]) and all(
-                group["leader"] and not any(replica["problem"] for replica in group["replicas"])
-                for group in status["spread"]["groups"]), "status")
+            cluster.until(
+                lambda status: (
+                    all(node["is_alive"] for node in status["nodes"])
+                    and all(
+                        group["leader"] and not any(replica["problem"] for replica in group["replicas"])
+                        for group in status["spread"]["groups"]
+                    )
+                ),
+                "status",
+            )
             addresses = [node["address"] for node in ask(nodes_at(cluster.leader), "status")["nodes"]]
             role, is_killed = ", the root's leader" * (addresses[at] == cluster.leader), threading.Event()
             with phantomdb.connect(f"phantomdb://{addresses[at - 1]}") as db:
-                ends = [[threads.submit(until_written, db, key, is_killed) for key in keys]
-                        for keys in (others, transferred)]
+                ends = [
+                    [threads.submit(until_written, db, key, is_killed) for key in keys]
+                    for keys in (others, transferred)
+                ]
                 with repeating(addresses[at], partial(write_all, transferred)):
                     time.sleep(2)
                     process.kill()

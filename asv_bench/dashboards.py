@@ -4,6 +4,7 @@ Both engines have the same rows in a file, and take turns; a figure is the media
 ratio is against DuckDB's time on its table at rest. The last lines give the cost of the copy for a writer of single
 rows, and the first query after the database is opened again.
 """
+
 from __future__ import annotations
 
 import argparse

@@ -1,7 +1,8 @@
 """How long an index over documents takes to build, beside SQLite's over JSON: processor time, in turns.
 
-    python asv_bench/document_indexes.py [--documents 110000] [--rounds 5]
+python asv_bench/document_indexes.py [--documents 110000] [--rounds 5]
 """
+
 from __future__ import annotations
 
 import argparse
@@ -21,18 +22,29 @@ import phantomdb
 INDEXES: dict[str, tuple[list[tuple[str, int]], dict[str, Any], str]] = {
     "one field": ([("email", 1)], {}, "INDEX {} ON docs (json_extract(body, '$.email'))"),
     "unique": ([("email", 1)], {"unique": True}, "UNIQUE INDEX {} ON docs (json_extract(body, '$.email'))"),
-    "two fields": ([("city", 1), ("age", 1)], {},
-                   "INDEX {} ON docs (json_extract(body, '$.city'), json_extract(body, '$.age'))"),
+    "two fields": (
+        [("city", 1), ("age", 1)],
+        {},
+        "INDEX {} ON docs (json_extract(body, '$.city'), json_extract(body, '$.age'))",
+    ),
 }
 
 
 def documents(count: int) -> list[dict[str, Any]]:
     rand = random.Random(9).random
-    return [{"_id": number, "name": f"Person Number {number}", "email": f"user{number}@example.com",
-             "age": int(rand() * 100), "city": f"city{int(rand() * 50):02}", "score": rand(),
-             "tags": ["red", "green", f"t{number % 97}"],
-             "address": {"street": f"{number % 1000} Long Street", "zip": f"{number % 99999:05}"}}
-            for number in range(count)]
+    return [
+        {
+            "_id": number,
+            "name": f"Person Number {number}",
+            "email": f"user{number}@example.com",
+            "age": int(rand() * 100),
+            "city": f"city{int(rand() * 50):02}",
+            "score": rand(),
+            "tags": ["red", "green", f"t{number % 97}"],
+            "address": {"street": f"{number % 1000} Long Street", "zip": f"{number % 99999:05}"},
+        }
+        for number in range(count)
+    ]
 
 
 def seconds(work: Callable[[], object]) -> float:
@@ -49,15 +61,20 @@ def main() -> None:
     rows = documents(options.documents)
     with tempfile.TemporaryDirectory() as folder:
         lite = sqlite3.connect(Path(folder) / "lite.db", isolation_level=None)
-        for text in ("PRAGMA journal_mode=WAL", "PRAGMA synchronous=NORMAL", "PRAGMA cache_size=-524288",
-                     "CREATE TABLE docs (id INTEGER PRIMARY KEY, body TEXT)", "BEGIN"):
+        for text in (
+            "PRAGMA journal_mode=WAL",
+            "PRAGMA synchronous=NORMAL",
+            "PRAGMA cache_size=-524288",
+            "CREATE TABLE docs (id INTEGER PRIMARY KEY, body TEXT)",
+            "BEGIN",
+        ):
             lite.execute(text)
         lite.executemany("INSERT INTO docs VALUES (?, ?)", [(item["_id"], json.dumps(item)) for item in rows])
         lite.execute("COMMIT")
         with phantomdb.open(Path(folder) / "phantom", durability="none") as database:
             collection = database.collection("docs")
             for start in range(0, len(rows), 1000):
-                collection.insert_many(rows[start:start + 1000])
+                collection.insert_many(rows[start : start + 1000])
             times: dict[str, list[tuple[float, float]]] = {name: [] for name in INDEXES}
             for _ in range(options.rounds):
                 for name, (keys, more, text) in INDEXES.items():

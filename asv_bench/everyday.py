@@ -6,6 +6,7 @@ many rows, a cold start.
 Rates per second of processor time, so that other work on the machine matters little. Both engines run in one process,
 in turns; the better of two rounds counts. A ratio above 1 is faster than SQLite.
 """
+
 from __future__ import annotations
 
 import argparse
@@ -22,12 +23,13 @@ import phantomdb
 
 WORDS = "alpha beta gamma delta epsilon zeta eta theta iota kappa".split()
 ROWS_IN_TEXT = 500
-LEAST_S = 0.4                            # that a rate is measured for
-Run = Callable[..., Any]                 # (text, parameters) -> rows, or None
-Line = tuple[str, Callable[[], float]]   # what is measured, and how often a second it can be done
+LEAST_S = 0.4  # that a rate is measured for
+Run = Callable[..., Any]  # (text, parameters) -> rows, or None
+Line = tuple[str, Callable[[], float]]  # what is measured, and how often a second it can be done
 START = {
     "SQLite": "import sqlite3; c = sqlite3.connect({!r}); c.execute('SELECT 1').fetchall()",
-    "PhantomDB": "import phantomdb; db = phantomdb.open({!r}); db.sql('SELECT 1').fetchall(); db.close()"}
+    "PhantomDB": "import phantomdb; db = phantomdb.open({!r}); db.sql('SELECT 1').fetchall(); db.close()",
+}
 
 
 def processor_time(who: int = resource.RUSAGE_SELF) -> float:
@@ -81,8 +83,10 @@ def lines(run: Run, rows: int) -> Iterator[Line]:
         return f"({i}, {i * 7919 % 1000}, {i / 8}, '{WORDS[i % 10]}', 'note {i * 31 % 977} {WORDS[i % 7]}')"
 
     def new_join(i: int) -> None:
-        run(f"SELECT a.word AS w{i}, count(*) FROM t a JOIN o b ON b.t = a.id WHERE a.id < 50 AND b.k = {i % 50} "
-            "GROUP BY a.word ORDER BY 2 DESC LIMIT 3")
+        run(
+            f"SELECT a.word AS w{i}, count(*) FROM t a JOIN o b ON b.t = a.id WHERE a.id < 50 AND b.k = {i % 50} "
+            "GROUP BY a.word ORDER BY 2 DESC LIMIT 3"
+        )
 
     def grouped(i: int) -> None:
         run("UPDATE t SET n = n + 1 WHERE id = ?", [i])
@@ -94,38 +98,58 @@ def lines(run: Run, rows: int) -> Iterator[Line]:
     yield "INSERT of 500 rows as text, rows", lambda: once(lambda: filled(run, "t", rows, item), rows)
     filled(run, "o", rows // 4, lambda i: f"({i}, {i * 13 % rows}, {i % 50})")
     yield "CREATE INDEX, rows", lambda: once(lambda: run("CREATE INDEX t_n ON t (n)"), rows)
-    yield "SELECT by key, number in the text", lambda: rate(
-        lambda i: run(f"SELECT word, amount FROM t WHERE id = {i * 7919 % rows}"))
-    yield "SELECT by index, texts in the text", lambda: rate(
-        lambda i: run(f"SELECT id FROM t WHERE n = {i % 1000} AND word = '{WORDS[i % 10]}'"))
-    yield "UPDATE by key, values in the text", lambda: rate(
-        lambda i: run(f"UPDATE t SET note = 'new {i}' WHERE id = {i * 7919 % rows}"))
-    yield "INSERT of a row, values in the text", lambda: rate(
-        lambda i: run(f"INSERT INTO o VALUES ({rows + i}, {i}, 1)"))
+    yield (
+        "SELECT by key, number in the text",
+        lambda: rate(lambda i: run(f"SELECT word, amount FROM t WHERE id = {i * 7919 % rows}")),
+    )
+    yield (
+        "SELECT by index, texts in the text",
+        lambda: rate(lambda i: run(f"SELECT id FROM t WHERE n = {i % 1000} AND word = '{WORDS[i % 10]}'")),
+    )
+    yield (
+        "UPDATE by key, values in the text",
+        lambda: rate(lambda i: run(f"UPDATE t SET note = 'new {i}' WHERE id = {i * 7919 % rows}")),
+    )
+    yield (
+        "INSERT of a row, values in the text",
+        lambda: rate(lambda i: run(f"INSERT INTO o VALUES ({rows + i}, {i}, 1)")),
+    )
     yield "a join that is new each time", lambda: rate(new_join)
-    yield "IN list of 50 numbers in the text", lambda: rate(
-        lambda i: run(f"SELECT id, word FROM t WHERE id IN ({keys(i)})"))
-    yield "first page: ORDER BY key DESC LIMIT 20", lambda: rate(
-        lambda _: run("SELECT id, word FROM t ORDER BY id DESC LIMIT 20"))
-    yield "page 500: ORDER BY key LIMIT 20 OFFSET 10000", lambda: rate(
-        lambda _: run("SELECT id, word FROM t ORDER BY id LIMIT 20 OFFSET 10000"))
+    yield (
+        "IN list of 50 numbers in the text",
+        lambda: rate(lambda i: run(f"SELECT id, word FROM t WHERE id IN ({keys(i)})")),
+    )
+    yield (
+        "first page: ORDER BY key DESC LIMIT 20",
+        lambda: rate(lambda _: run("SELECT id, word FROM t ORDER BY id DESC LIMIT 20")),
+    )
+    yield (
+        "page 500: ORDER BY key LIMIT 20 OFFSET 10000",
+        lambda: rate(lambda _: run("SELECT id, word FROM t ORDER BY id LIMIT 20 OFFSET 10000")),
+    )
     yield "count(*) with a filter", lambda: rate(lambda i: run("SELECT count(*) FROM t WHERE amount > ?", [i]))
-    yield "LIKE '%x%' over all rows", lambda: rate(
-        lambda i: run("SELECT count(*) FROM t WHERE note LIKE ?", [f"%{i % 90 + 10} a%"]))
-    yield "top 10 by a column without index", lambda: rate(
-        lambda i: run("SELECT id, amount FROM t WHERE n <> ? ORDER BY amount DESC LIMIT 10", [i]))
+    yield (
+        "LIKE '%x%' over all rows",
+        lambda: rate(lambda i: run("SELECT count(*) FROM t WHERE note LIKE ?", [f"%{i % 90 + 10} a%"])),
+    )
+    yield (
+        "top 10 by a column without index",
+        lambda: rate(lambda i: run("SELECT id, amount FROM t WHERE n <> ? ORDER BY amount DESC LIMIT 10", [i])),
+    )
     yield "group-by right after an UPDATE", lambda: rate(grouped)
     yield "all rows into Python, rows", lambda: rows * rate(lambda _: run("SELECT * FROM t"))
     yield "UPDATE of all rows, rows", lambda: rows * rate(lambda _: run("UPDATE t SET amount = amount + 1"))
-    yield "CREATE TABLE", lambda: rate(
-        lambda i: run(f"CREATE TABLE new_{i} (id integer PRIMARY KEY, a text, b integer)"))
+    yield (
+        "CREATE TABLE",
+        lambda: rate(lambda i: run(f"CREATE TABLE new_{i} (id integer PRIMARY KEY, a text, b integer)")),
+    )
     yield "DELETE of a tenth, rows", lambda: once(lambda: run("DELETE FROM t WHERE id % 10 = 3"), rows / 10)
 
 
 def start(engine: str, folder: str) -> float:
     """Processes a second that start, open a database, ask SELECT 1 and end."""
     began = processor_time(resource.RUSAGE_CHILDREN)
-    as_installed = {**os.environ, "PYTHONDONTWRITEBYTECODE": ""}             # SQLite's module has its bytecode, too
+    as_installed = {**os.environ, "PYTHONDONTWRITEBYTECODE": ""}  # SQLite's module has its bytecode, too
     subprocess.run([sys.executable, "-c", START[engine].format(f"{folder}/{engine}")], check=True, env=as_installed)
     return 1 / (processor_time(resource.RUSAGE_CHILDREN) - began)
 
@@ -146,12 +170,13 @@ def main() -> None:
                         known = rates.setdefault(name, {})
                         known[engine] = max(known.get(engine, 0.0), measure())
                 close()
-        rates["start, open, SELECT 1, end"] = {
-            engine: max(start(engine, folder) for _ in range(4)) for engine in START}
+        rates["start, open, SELECT 1, end"] = {engine: max(start(engine, folder) for _ in range(4)) for engine in START}
     print(f"| per second of processor time, {options.rows:,} rows | SQLite | PhantomDB | ratio |\n|---|---|---|---|")
     for name, known in rates.items():
-        print(f"| {name} | {known['SQLite']:,.1f} | {known['PhantomDB']:,.1f} "
-              f"| {known['PhantomDB'] / known['SQLite']:.2f} |")
+        print(
+            f"| {name} | {known['SQLite']:,.1f} | {known['PhantomDB']:,.1f} "
+            f"| {known['PhantomDB'] / known['SQLite']:.2f} |"
+        )
 
 
 if __name__ == "__main__":

@@ -7,6 +7,7 @@
 Each engine runs in its own process and folder, one after the other, in one run of this script; the
 disk's own rate is measured beside them. Peers: pip install rocksdict lmdb.
 """
+
 from __future__ import annotations
 
 import argparse
@@ -28,13 +29,16 @@ MEMTABLE_BYTES, CACHE_BYTES = 64 << 20, 512 << 20
 
 def open_phantomdb(path: str, sync: bool) -> Callable[[bytes, bytes], object]:
     import phantomdb
-    database = phantomdb.open(path, durability="commit" if sync else "none", memtable_bytes=MEMTABLE_BYTES,
-                              block_cache_bytes=CACHE_BYTES)
+
+    database = phantomdb.open(
+        path, durability="commit" if sync else "none", memtable_bytes=MEMTABLE_BYTES, block_cache_bytes=CACHE_BYTES
+    )
     return database.kv.put
 
 
 def open_rocksdict(path: str, sync: bool) -> Callable[[bytes, bytes], object]:
     from rocksdict import DBCompressionType, Options, Rdict, WriteOptions
+
     options = Options(raw_mode=True)
     options.set_write_buffer_size(MEMTABLE_BYTES)
     options.set_compression_type(DBCompressionType.lz4())
@@ -47,11 +51,13 @@ def open_rocksdict(path: str, sync: bool) -> Callable[[bytes, bytes], object]:
 
 def open_lmdb(path: str, sync: bool) -> Callable[[bytes, bytes], object]:
     import lmdb
+
     environment = lmdb.open(path, map_size=16 << 30, sync=sync, metasync=sync, writemap=not sync, map_async=not sync)
 
     def put(key: bytes, value: bytes) -> None:
         with environment.begin(write=True) as transaction:
             transaction.put(key, value)
+
     return put
 
 
@@ -74,8 +80,10 @@ def latency(put: Callable[[bytes, bytes], object], count: int) -> dict[str, floa
         taken[position] = clock() - before
     seconds = (clock() - began) / 1e9
     ordered = sorted(taken)
-    figures = {f"p{name}_us": ordered[min(count - 1, int(count * share))] / 1e3
-               for name, share in (("50", .5), ("99", .99), ("99.9", .999), ("99.99", .9999))}
+    figures = {
+        f"p{name}_us": ordered[min(count - 1, int(count * share))] / 1e3
+        for name, share in (("50", 0.5), ("99", 0.99), ("99.9", 0.999), ("99.99", 0.9999))
+    }
     return {"rate": count / seconds, **figures, "longest_ms": ordered[-1] / 1e6}
 
 
@@ -88,6 +96,7 @@ def synced(put: Callable[[bytes, bytes], object], count: int, threads: int) -> d
         gate.wait()
         for i in range(count):
             put(b"%04d%012d" % (thread, i), value)
+
     workers = [threading.Thread(target=work, args=(i,)) for i in range(threads)]
     for worker in workers:
         worker.start()
@@ -137,12 +146,25 @@ def main() -> None:
         if arguments.what == "sync":
             print(f"disk            {disk_rate(folder):10.0f} fdatasync/s")
         for engine in arguments.engines.split(","):
-            command = [sys.executable, os.path.abspath(__file__), arguments.what, "--child", engine, "--path",
-                       os.path.join(folder, engine), "--count", str(arguments.count), "--threads",
-                       str(arguments.threads)]
+            command = [
+                sys.executable,
+                os.path.abspath(__file__),
+                arguments.what,
+                "--child",
+                engine,
+                "--path",
+                os.path.join(folder, engine),
+                "--count",
+                str(arguments.count),
+                "--threads",
+                str(arguments.threads),
+            ]
             output = subprocess.run(command, capture_output=True, text=True, check=True).stdout
-            print(f"{engine:12}", "  ".join(f"{name} {value:,.1f}" for name, value in json.loads(output).items()),
-                  flush=True)
+            print(
+                f"{engine:12}",
+                "  ".join(f"{name} {value:,.1f}" for name, value in json.loads(output).items()),
+                flush=True,
+            )
 
 
 if __name__ == "__main__":

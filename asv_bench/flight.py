@@ -5,6 +5,7 @@
 It prints the best time of each, and the least processor time of client and server together, which depends less on what
 else the machine does.
 """
+
 from __future__ import annotations
 
 import argparse
@@ -23,13 +24,13 @@ QUERY = "SELECT id, price, name FROM item"
 
 
 def compare(ways: dict[str, Callable[[], pa.Table]], server: int, rows: int, rounds: int) -> None:
-    clock = (~server << 3) | 2                               # Linux's clock of that process's processor time
+    clock = (~server << 3) | 2  # Linux's clock of that process's processor time
 
     def used_s() -> float:
         return time.process_time() + time.clock_gettime(clock)
 
     times: dict[str, list[tuple[float, float]]] = {name: [] for name in ways}
-    for _ in range(rounds + 2):                              # the first two make the column copy
+    for _ in range(rounds + 2):  # the first two make the column copy
         for name, read in ways.items():
             began, used = time.perf_counter(), used_s()
             assert read().num_rows == rows
@@ -37,8 +38,10 @@ def compare(ways: dict[str, Callable[[], pa.Table]], server: int, rows: int, rou
     best = {name: [min(column) for column in zip(*taken[2:], strict=True)] for name, taken in times.items()}
     base_wall, base_used = next(iter(best.values()))
     for name, (wall, used) in best.items():
-        print(f"{name:24} {wall * 1000:7.0f} ms {wall / base_wall:5.2f} x    "
-              f"processor {used * 1000:7.0f} ms {used / base_used:5.2f} x")
+        print(
+            f"{name:24} {wall * 1000:7.0f} ms {wall / base_wall:5.2f} x    "
+            f"processor {used * 1000:7.0f} ms {used / base_used:5.2f} x"
+        )
 
 
 def main() -> None:
@@ -50,19 +53,49 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as folder:
         with phantomdb.open(folder) as db:
             db.sql("CREATE TABLE item (id bigint PRIMARY KEY, price double precision, name text)")
-            db.load("item", pa.table({"id": numbers, "price": [number / 2 for number in numbers],
-                                      "name": [f"name {number % 9973}" for number in numbers]}))
-        command = [sys.executable, "-m", "phantomdb.cli", "serve", folder, "--log-level", "error", "--port", "0",
-                   "--node-port", "0", "--flight-port", "0"]
+            db.load(
+                "item",
+                pa.table(
+                    {
+                        "id": numbers,
+                        "price": [number / 2 for number in numbers],
+                        "name": [f"name {number % 9973}" for number in numbers],
+                    }
+                ),
+            )
+        command = [
+            sys.executable,
+            "-m",
+            "phantomdb.cli",
+            "serve",
+            folder,
+            "--log-level",
+            "error",
+            "--port",
+            "0",
+            "--node-port",
+            "0",
+            "--flight-port",
+            "0",
+        ]
         with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as server:
             try:
                 assert server.stdout is not None
                 _, node, flight = (server.stdout.readline().split()[-1] for _ in range(3))
-                with (phantomdb.connect(node) as db, dbapi.connect(flight, autocommit=True) as connection,
-                      connection.cursor() as cursor):
-                    compare({"connect().sql().arrow()": lambda: db.sql(QUERY).arrow(),
-                             "Flight SQL by ADBC": lambda: cursor.execute(QUERY).fetch_arrow_table()},
-                            server.pid, arguments.rows, arguments.rounds)
+                with (
+                    phantomdb.connect(node) as db,
+                    dbapi.connect(flight, autocommit=True) as connection,
+                    connection.cursor() as cursor,
+                ):
+                    compare(
+                        {
+                            "connect().sql().arrow()": lambda: db.sql(QUERY).arrow(),
+                            "Flight SQL by ADBC": lambda: cursor.execute(QUERY).fetch_arrow_table(),
+                        },
+                        server.pid,
+                        arguments.rows,
+                        arguments.rounds,
+                    )
             finally:
                 server.terminate()
 

@@ -1,13 +1,14 @@
 """What policies cost in GraphQL: 1,000 users have 20 notes each, and the policy is `owner = claim`.
 
-    python asv_bench/graphql_rules.py [--parts filter,live,peer] [--runs 5] [--seconds 2]
+python asv_bench/graphql_rules.py [--parts filter,live,peer] [--runs 5] [--seconds 2]
 
-    filter     a user's list under the policy, against the same list with the filter written out, by processor time
-    live       every user has a WebSocket and a live list, and 100 notes change a second; the lists are a user's own
-               notes, and in a second round also those that are shared with them. subscriptions.py describes the times
-    peer       the list over HTTP with 16 connections, each with the token of another user, beside PostGraphile on
-               PostgreSQL under the same policy; graphql_http.py sets these up
+filter     a user's list under the policy, against the same list with the filter written out, by processor time
+live       every user has a WebSocket and a live list, and 100 notes change a second; the lists are a user's own
+           notes, and in a second round also those that are shared with them. subscriptions.py describes the times
+peer       the list over HTTP with 16 connections, each with the token of another user, beside PostGraphile on
+           PostgreSQL under the same policy; graphql_http.py sets these up
 """
+
 from __future__ import annotations
 
 import argparse
@@ -59,8 +60,9 @@ PEER_LIST = f"{{ allNotes(first: 100, orderBy: ID_ASC) {{ nodes {FIELDS} }} }}"
 
 
 def token(user: int) -> str:
-    return jwt.encode({"sub": f"user{user}", "role": "member", "aud": "postgraphile", "exp": int(time.time()) + 3600},
-                      SECRET)
+    return jwt.encode(
+        {"sub": f"user{user}", "role": "member", "aud": "postgraphile", "exp": int(time.time()) + 3600}, SECRET
+    )
 
 
 def served(stack: ExitStack, folder: Path, more: str = "") -> tuple[str, int]:
@@ -69,9 +71,27 @@ def served(stack: ExitStack, folder: Path, more: str = "") -> tuple[str, int]:
     with phantomdb.open(folder / "db") as db:
         db.sql(SETUP.format(claim=CLAIM) + more)
     (folder / "jwk").write_text(json.dumps({"kty": "oct", "k": base64.urlsafe_b64encode(SECRET.encode()).decode()}))
-    process = stack.enter_context(running([
-        sys.executable, "-m", "phantomdb.cli", "serve", str(folder / "db"), "--port", "0", "--log-level", "error",
-        "--jwt-keys", str(folder / "jwk"), "--jwt-audience", "postgraphile", "--user-requests-per-minute", "1000000"]))
+    process = stack.enter_context(
+        running(
+            [
+                sys.executable,
+                "-m",
+                "phantomdb.cli",
+                "serve",
+                str(folder / "db"),
+                "--port",
+                "0",
+                "--log-level",
+                "error",
+                "--jwt-keys",
+                str(folder / "jwk"),
+                "--jwt-audience",
+                "postgraphile",
+                "--user-requests-per-minute",
+                "1000000",
+            ]
+        )
+    )
     assert process.stdout is not None
     return process.stdout.readline().split()[-1] + "/graphql", process.pid
 
@@ -86,7 +106,8 @@ def against_filter(runs: int, seconds: float) -> None:
         sides: dict[str, Callable[[int], bytes]] = {
             "under the policy": lambda user: users[user].execute(LIST).json,
             "filter by a variable": lambda user: admins[user].execute(written, {"me": f"user{user}"}).json,
-            "filter in the text": lambda user: admins[user].execute(inline[user]).json}
+            "filter in the text": lambda user: admins[user].execute(inline[user]).json,
+        }
         [answer] = {ask(7) for ask in sides.values()}
         assert len(json.loads(answer)["data"]["note"]) == NOTES
         rates: dict[str, list[float]] = {side: [] for side in sides}
@@ -96,14 +117,14 @@ def against_filter(runs: int, seconds: float) -> None:
                 while (used_s := time.process_time() - began_s) < seconds / len(sides):
                     count += len([ask(user) for user in range(USERS)])
                 rates[side].append(count / used_s)
-    for side, own in rates.items():                          # the first run warms up
+    for side, own in rates.items():  # the first run warms up
         ratio = statistics.median(a / b for a, b in zip(rates["under the policy"][1:], own[1:], strict=True))
         print(f"{side:21} {statistics.median(own[1:]):7.0f} lists/s   the policy has {ratio:.2f} of this rate")
 
 
 async def listen(connection: ClientConnection, user: int, waiting: Waiting) -> None:
     async for message in connection:
-        if (event := json.loads(message))["id"] != "1":      # the answer to a change
+        if (event := json.loads(message))["id"] != "1":  # the answer to a change
             continue
         notes = event["payload"]["data"]["note"]
         assert all(note["id"] % USERS == user or note["id"] == (user - 1) % USERS for note in notes)
@@ -116,11 +137,17 @@ async def live_lists(url: str, process: int, is_shared: bool, seconds: float, ra
     async with AsyncExitStack() as stack:
         tasks, connections = [], []
         for user in range(USERS):
-            connection = await stack.enter_async_context(connect(
-                url.replace("http", "ws"), subprotocols=["graphql-transport-ws"], compression=None))
-            for message in ({"type": "connection_init", "payload": {"Authorization": f"Bearer {tokens[user]}"}},
-                            {"type": "subscribe", "id": "1", "payload": {
-                                "query": "subscription { note(limit: 100) { id title sent } }"}}):
+            connection = await stack.enter_async_context(
+                connect(url.replace("http", "ws"), subprotocols=["graphql-transport-ws"], compression=None)
+            )
+            for message in (
+                {"type": "connection_init", "payload": {"Authorization": f"Bearer {tokens[user]}"}},
+                {
+                    "type": "subscribe",
+                    "id": "1",
+                    "payload": {"query": "subscription { note(limit: 100) { id title sent } }"},
+                },
+            ):
                 await connection.send(json.dumps(message))
                 await connection.recv()
             connections.append(connection)
@@ -128,10 +155,17 @@ async def live_lists(url: str, process: int, is_shared: bool, seconds: float, ra
 
         async def change(number: int, note: int, now_s: float) -> None:
             """By the socket of the note's owner."""
-            await connections[note % USERS].send(json.dumps({"type": "subscribe", "id": f"change {number}", "payload": {
-                "query": CHANGE, "variables": {"id": note, "sent": now_s}}}))
+            await connections[note % USERS].send(
+                json.dumps(
+                    {
+                        "type": "subscribe",
+                        "id": f"change {number}",
+                        "payload": {"query": CHANGE, "variables": {"id": note, "sent": now_s}},
+                    }
+                )
+            )
 
-        waiting[0].sent.append(now_s := time.monotonic())    # what is loaded once
+        waiting[0].sent.append(now_s := time.monotonic())  # what is loaded once
         await change(-1, USERS, now_s)
         while not times_s:
             await asyncio.sleep(0.05)
@@ -155,18 +189,26 @@ async def live_lists(url: str, process: int, is_shared: bool, seconds: float, ra
             if not task.cancel():
                 task.result()
     times_ms = sorted(1000 * time_s for time_s in times_s)
-    return (f"{'own and shared' if is_shared else 'own':14} {len(times_ms)} of {expected} delivered   median "
-            f"{statistics.median(times_ms):.1f} ms   p99 {times_ms[int(len(times_ms) * 0.99)]:.1f} ms   "
-            f"{1000 * used_s / changes:.2f} ms of the server's processor time a change")
+    return (
+        f"{'own and shared' if is_shared else 'own':14} {len(times_ms)} of {expected} delivered   median "
+        f"{statistics.median(times_ms):.1f} ms   p99 {times_ms[int(len(times_ms) * 0.99)]:.1f} ms   "
+        f"{1000 * used_s / changes:.2f} ms of the server's processor time a change"
+    )
 
 
 def beside_peer(stack: ExitStack, folder: Path, runs: int, seconds: float) -> None:
     database_url = postgres(stack, folder)
-    psql(database_url, SETUP.format(claim="current_setting('jwt.claims.sub', true)"))    # PostGraphile's setting
-    sides = {"PhantomDB": (served(stack, folder / "peer")[0], LIST),
-             "PostGraphile": (postgraphile(stack, folder, database_url, "--jwt-secret", SECRET), PEER_LIST)}
-    ours, theirs = (httpx.post(url, json={"query": query}, headers={"Authorization": f"Bearer {token(7)}"},
-                               timeout=60).json()["data"] for url, query in sides.values())
+    psql(database_url, SETUP.format(claim="current_setting('jwt.claims.sub', true)"))  # PostGraphile's setting
+    sides = {
+        "PhantomDB": (served(stack, folder / "peer")[0], LIST),
+        "PostGraphile": (postgraphile(stack, folder, database_url, "--jwt-secret", SECRET), PEER_LIST),
+    }
+    ours, theirs = (
+        httpx.post(url, json={"query": query}, headers={"Authorization": f"Bearer {token(7)}"}, timeout=60).json()[
+            "data"
+        ]
+        for url, query in sides.values()
+    )
     assert ours["note"] == theirs["allNotes"]["nodes"] and len(ours["note"]) == NOTES
     compare(sides, runs, seconds, [f"Authorization: Bearer {token(user)}\r\n" for user in range(CONNECTIONS)])
 

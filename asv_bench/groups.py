@@ -4,6 +4,7 @@
 
 Rows have 1,000 random bytes, so that nothing is saved by compression. Bytes are those of whole folders, logs included.
 """
+
 from __future__ import annotations
 
 import argparse
@@ -23,13 +24,13 @@ from phantomdb.core.errors import PhantomError
 
 KINDS = (".table", ".values", ".log")
 ROWS_A_COMMIT = 2000
-SETTLE_S = 6.0                           # until groups are quiet, or have the leaders of the map again
+SETTLE_S = 6.0  # until groups are quiet, or have the leaders of the map again
 
 
 def bytes_by_kind(folder: Path) -> Counter[str]:
     sizes: Counter[str] = Counter()
     for file in folder.rglob("*"):
-        with contextlib.suppress(FileNotFoundError):         # a compaction has removed it
+        with contextlib.suppress(FileNotFoundError):  # a compaction has removed it
             sizes[file.suffix if file.suffix in KINDS else "other"] += file.stat().st_blocks * 512
     return sizes
 
@@ -37,8 +38,10 @@ def bytes_by_kind(folder: Path) -> Counter[str]:
 def print_bytes(when: str, nodes: Path, one: int) -> None:
     fullest = max(map(bytes_by_kind, nodes.iterdir()), key=Counter.total)
     parts = ", ".join(f"{fullest[kind] / 1e6:,.0f} MB {kind}" for kind in KINDS)
-    print(f"the fullest node {when}: {parts}; against one closed database {fullest.total() / one:.2f} x, "
-          f"without logs {(fullest.total() - fullest['.log']) / one:.2f} x")
+    print(
+        f"the fullest node {when}: {parts}; against one closed database {fullest.total() / one:.2f} x, "
+        f"without logs {(fullest.total() - fullest['.log']) / one:.2f} x"
+    )
 
 
 def load(target: str, megabytes: int) -> None:
@@ -46,8 +49,10 @@ def load(target: str, megabytes: int) -> None:
         db.sql("CREATE TABLE blob (id bigint PRIMARY KEY, data bytea) PARTITION BY HASH (id)")
         for first in range(0, megabytes * 1000, ROWS_A_COMMIT):
             keys = list(range(first, first + ROWS_A_COMMIT))
-            db.sql("INSERT INTO blob SELECT * FROM unnest(?::bigint[], ?::bytea[])",
-                   [keys, [os.urandom(1000) for _ in keys]])
+            db.sql(
+                "INSERT INTO blob SELECT * FROM unnest(?::bigint[], ?::bytea[])",
+                [keys, [os.urandom(1000) for _ in keys]],
+            )
 
 
 def idle_shares(cluster: Cluster, seconds: float) -> list[float]:
@@ -60,8 +65,8 @@ def idle_shares(cluster: Cluster, seconds: float) -> list[float]:
 
 def pause_after_kill(cluster: Cluster, addresses: list[str], index: int) -> float:
     """Seconds until the root and all groups have leaders on other nodes. The node is then started again."""
-    process, survivors = cluster.processes[index], nodes_at(",".join(addresses[:index] + addresses[index + 1:]))
-    with phantomdb.connect(f"phantomdb://{addresses[index]}") as db:         # no group is quiet, and leases are fresh
+    process, survivors = cluster.processes[index], nodes_at(",".join(addresses[:index] + addresses[index + 1 :]))
+    with phantomdb.connect(f"phantomdb://{addresses[index]}") as db:  # no group is quiet, and leases are fresh
         db.sql("INSERT INTO bench_item SELECT gen_random_uuid()::text, '' FROM generate_series(1, 100)")
     began = time.monotonic()
     process.kill()
@@ -88,8 +93,10 @@ def main() -> None:
     parser.add_argument("--kills", type=int, default=3, choices=range(6), help="the first is the root's leader")
     parser.add_argument("--folder", help="for the data; the folder of temporary files")
     options = parser.parse_args()
-    with (tempfile.TemporaryDirectory(dir=options.folder) as name,
-          started(Path(name, "five"), 5, is_spread=True) as cluster):
+    with (
+        tempfile.TemporaryDirectory(dir=options.folder) as name,
+        started(Path(name, "five"), 5, is_spread=True) as cluster,
+    ):
         addresses = [node["address"] for node in ask_once(nodes_at(cluster.leader), "status")["nodes"]]
         if options.idle:
             print("idle, of a core:", ", ".join(f"{share:.1%}" for share in idle_shares(cluster, options.idle)))

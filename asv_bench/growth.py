@@ -7,6 +7,7 @@ above 12 is marked, and the exit status is then 1. `--seconds` ends a kind befor
 A figure is the best of several runs in one process, with all its threads: work that is put off to the background
 counts.
 """
+
 from __future__ import annotations
 
 import argparse
@@ -21,8 +22,8 @@ from typing import Any
 import phantomdb
 from phantomdb import Database
 
-MOST = 12.0                              # ... and a little for what a clock shows
-RUNS = 3                                 # of the small sizes
+MOST = 12.0  # ... and a little for what a clock shows
+RUNS = 3  # of the small sizes
 Work = Callable[[], Any]
 KINDS: dict[str, Callable[[Database, int], Work]] = {}
 
@@ -37,21 +38,26 @@ def visits(db: Database, count: int) -> None:
     db.sql("CREATE TABLE visit (id integer PRIMARY KEY, page integer, who text)")
     db.sql("CREATE INDEX ON visit (page)")
     for start in range(0, count, 50_000):
-        db.sql("INSERT INTO visit SELECT n, n % 1000, 'visitor ' || n FROM generate_series(?::int, ?::int) AS s (n)",
-               [start, min(start + 50_000, count) - 1])
+        db.sql(
+            "INSERT INTO visit SELECT n, n % 1000, 'visitor ' || n FROM generate_series(?::int, ?::int) AS s (n)",
+            [start, min(start + 50_000, count) - 1],
+        )
 
 
 # -------------------------------------------------------------------- one transaction
 
+
 @kind
 def keys_with_reads(db: Database, count: int) -> Work:
     """kv, one transaction: a write, then the first key, each time."""
+
     def work() -> None:
         with db.transaction() as txn:
             for number in range(count):
                 txn.kv.put(b"%09d" % number, b"value")
                 next(iter(txn.kv.scan(limit=1)))
             txn.rollback()
+
     return work
 
 
@@ -65,6 +71,7 @@ def keys_taken(db: Database, count: int) -> Work:
             for _ in range(count):
                 txn.kv.delete(next(iter(txn.kv.scan(limit=1)))[0])
             txn.rollback()
+
     return work
 
 
@@ -82,6 +89,7 @@ def savepoints(db: Database, count: int) -> Work:
                 txn.sql("SELECT state FROM job WHERE id = ?", [2 * number]).fetchone()
                 txn.sql("ROLLBACK TO here")
             txn.rollback()
+
     return work
 
 
@@ -100,18 +108,22 @@ def copy_all(db: Database, count: int) -> Work:
     def work() -> None:
         db.sql("CREATE TABLE copy AS SELECT * FROM visit")
         db.sql("DROP TABLE copy")
+
     return work
 
 
 # -------------------------------------------------------------------- a queue, long used
 
+
 @kind
 def queue_by_keys(db: Database, count: int) -> Work:
     """kv: takes the first of a queue until it is empty."""
+
     def work() -> None:
         db.kv.write([(b"%09d" % number, b"a job") for number in range(count)])
         for _ in range(count):
             db.kv.delete(next(iter(db.kv.scan(limit=1)))[0])
+
     return work
 
 
@@ -124,6 +136,7 @@ def queue_by_sql(db: Database, count: int) -> Work:
         db.sql("INSERT INTO job SELECT n, 'open' FROM generate_series(1, ?::int) AS s (n)", [count])
         for _ in range(count):
             db.sql("DELETE FROM job WHERE id = (SELECT id FROM job ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED)")
+
     return work
 
 
@@ -136,10 +149,12 @@ def queue_of_documents(db: Database, count: int) -> Work:
         jobs.insert_many([{"_id": number} for number in range(count)])
         for _ in range(count):
             jobs.find_one_and_delete({}, sort=[("_id", 1)])
+
     return work
 
 
 # -------------------------------------------------------------------- results, lists, schemas
+
 
 @kind
 def results(db: Database, count: int) -> Work:
@@ -180,6 +195,7 @@ def schemas(db: Database, count: int) -> Work:
     def work() -> None:
         db.sql("COMMENT ON TABLE table0 IS 'changed'")
         assert db.graphql("{ table0 { id } }").data == {"table0": []}
+
     return work
 
 
@@ -192,10 +208,12 @@ def documents(db: Database, count: int) -> Work:
         things.delete_many({})
         things.insert_many([{"_id": number, "size": number, "tags": ["a", "b"]} for number in range(count)])
         things.update_many({}, {"$inc": {"size": 1}})
+
     return work
 
 
 # -------------------------------------------------------------------- figures
+
 
 def sizes(make: Callable[[Database, int], Work], first: int, seconds: float) -> Iterator[float]:
     """Milliseconds of processor time for each size."""
@@ -204,7 +222,7 @@ def sizes(make: Callable[[Database, int], Work], first: int, seconds: float) -> 
         if took * 10 > seconds:
             return
         with tempfile.TemporaryDirectory() as folder, phantomdb.open(folder, durability="none") as db:
-            work, best = make(db, first * 10 ** power), float("inf")
+            work, best = make(db, first * 10**power), float("inf")
             for _ in range(RUNS if took < 0.1 else 1):
                 gc.collect()
                 began = time.process_time()
@@ -221,16 +239,23 @@ def main() -> int:
     parser.add_argument("--seconds", type=float, default=20.0)
     options = parser.parse_args()
     above = 0
-    print(f"{'processor time, ms':78}" + "".join(f"{options.size * 10 ** power:>10,}" for power in range(3))
-          + "   factors")
+    print(
+        f"{'processor time, ms':78}" + "".join(f"{options.size * 10**power:>10,}" for power in range(3)) + "   factors"
+    )
     for name, make in KINDS.items():
         if options.kinds and not any(word.lower() in name.lower() for word in options.kinds):
             continue
         times = list(sizes(make, options.size, options.seconds))
         factors = [after / before for before, after in zip(times, times[1:], strict=False)]
         above += any(factor > MOST for factor in factors)
-        print(f"{name:78}" + "".join(f"{took:10.1f}" for took in times) + " " * 10 * (3 - len(times)) + "   "
-              + "  ".join(f"{factor:.1f}{' ABOVE 12' if factor > MOST else ''}" for factor in factors), flush=True)
+        print(
+            f"{name:78}"
+            + "".join(f"{took:10.1f}" for took in times)
+            + " " * 10 * (3 - len(times))
+            + "   "
+            + "  ".join(f"{factor:.1f}{' ABOVE 12' if factor > MOST else ''}" for factor in factors),
+            flush=True,
+        )
     print(f"{above} grow faster than the job" if above else "all grow as the job does")
     return 1 if above else 0
 

@@ -7,6 +7,7 @@ The first compares the processor time of all nodes with that of one server. The 
 it sends its pieces, and once right after the decision. Its rows have 1,000 random bytes; memory is the peak of resident
 bytes since a node started.
 """
+
 from __future__ import annotations
 
 import argparse
@@ -37,12 +38,16 @@ def used_s(cluster: Cluster) -> float:
 
 def first_group_by(folder: Path, nodes: int, rows: int) -> tuple[float, float]:
     """The processor time of all nodes for it, and what they use in as much time without it."""
-    with (started(folder, nodes, is_spread=nodes > 1) as cluster,
-          phantomdb.connect(f"phantomdb://{cluster.leader}") as db):
+    with (
+        started(folder, nodes, is_spread=nodes > 1) as cluster,
+        phantomdb.connect(f"phantomdb://{cluster.leader}") as db,
+    ):
         db.sql("CREATE TABLE sale (id bigint PRIMARY KEY, region int, amount bigint) PARTITION BY HASH (id)")
         for first in range(1, rows + 1, ROWS_A_COMMIT):
-            db.sql("INSERT INTO sale SELECT n, n % 50, n FROM generate_series(?, ?) n",
-                   [first, min(rows, first + ROWS_A_COMMIT - 1)])
+            db.sql(
+                "INSERT INTO sale SELECT n, n % 50, n FROM generate_series(?, ?) n",
+                [first, min(rows, first + ROWS_A_COMMIT - 1)],
+            )
         time.sleep(REST_S)
         before, began = used_s(cluster), time.monotonic()
         groups = db.sql(GROUP_BY).fetchall()
@@ -61,27 +66,33 @@ def write_blobs(url: str, rows: int) -> None:
     with phantomdb.connect(url) as db, contextlib.suppress(PhantomError), db.transaction() as transaction:
         for first in range(0, rows, ROWS_A_STATEMENT):
             keys = list(range(first, min(rows, first + ROWS_A_STATEMENT)))
-            transaction.sql("INSERT INTO blob SELECT * FROM unnest(?::bigint[], ?::bytea[])",
-                            [keys, [os.urandom(1000) for _ in keys]])
-        transaction.kv.put(b"decided", b"yes")               # unlike the rows, it shows without a wait
+            transaction.sql(
+                "INSERT INTO blob SELECT * FROM unnest(?::bigint[], ?::bytea[])",
+                [keys, [os.urandom(1000) for _ in keys]],
+            )
+        transaction.kv.put(b"decided", b"yes")  # unlike the rows, it shows without a wait
 
 
 def rows_in(db: Any) -> int:
     while True:
-        with contextlib.suppress(PhantomError):              # the groups elect, and finish what is decided
+        with contextlib.suppress(PhantomError):  # the groups elect, and finish what is decided
             return int(db.sql("SELECT count(*) FROM blob").fetchone()[0])
         time.sleep(1)
 
 
 def killed_transaction(folder: Path, megabytes: int, *, is_decided: bool) -> str:
-    with (started(folder, 3, is_spread=True) as cluster, ThreadPoolExecutor(1) as threads,
-          phantomdb.connect(f"phantomdb://{cluster.leader}") as db):
+    with (
+        started(folder, 3, is_spread=True) as cluster,
+        ThreadPoolExecutor(1) as threads,
+        phantomdb.connect(f"phantomdb://{cluster.leader}") as db,
+    ):
         db.sql("CREATE TABLE blob (id bigint PRIMARY KEY, data bytea) PARTITION BY HASH (id)")
         *others, coordinator = cluster.processes
         written = figure_of(others[0], "io", "wchar")
         writer = threads.submit(write_blobs, f"phantomdb://{cluster.addresses[-1]}", megabytes * 1000)
-        while not (db.kv.get(b"decided") if is_decided else
-                   figure_of(others[0], "io", "wchar") - written > megabytes * 500_000):
+        while not (
+            db.kv.get(b"decided") if is_decided else figure_of(others[0], "io", "wchar") - written > megabytes * 500_000
+        ):
             if writer.done():
                 raise RuntimeError(f"the transaction ended before the kill: {writer.result()}")
             time.sleep(0.05)
@@ -113,8 +124,10 @@ def main() -> None:
     print("| killed | rows afterwards | memory of the coordinator | of the fullest other node |\n|---|---|---|---|")
     for when, is_decided in (("while it sends its pieces", False), ("after the decision", True)):
         with tempfile.TemporaryDirectory(dir=options.folder) as folder:
-            print(f"| {when} | {killed_transaction(Path(folder, 'nodes'), options.megabytes, is_decided=is_decided)} |",
-                  flush=True)
+            print(
+                f"| {when} | {killed_transaction(Path(folder, 'nodes'), options.megabytes, is_decided=is_decided)} |",
+                flush=True,
+            )
 
 
 if __name__ == "__main__":

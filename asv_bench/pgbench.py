@@ -5,6 +5,7 @@
 PostgreSQL (Debian: apt-get install postgresql) runs in a temporary folder. Both servers listen on 127.0.0.1, have their
 default settings, and sync each commit unless --no-sync is given. A failed transaction ends the run.
 """
+
 from __future__ import annotations
 
 import argparse
@@ -30,7 +31,7 @@ START_S = 60
 
 class Server(NamedTuple):
     process: int
-    target: str                          # as libpq takes it
+    target: str  # as libpq takes it
 
 
 def free_port() -> int:
@@ -54,23 +55,50 @@ def serving(command: list[str], port: int, database: str, user: str | None = Non
 
 
 def postgres(stack: ExitStack, folder: Path, syncs: bool) -> Server:
-    user, port = "nobody" if os.geteuid() == 0 else None, free_port()        # it refuses to run as root
+    user, port = "nobody" if os.geteuid() == 0 else None, free_port()  # it refuses to run as root
     folder.mkdir()
     if user is not None:
         folder.parent.chmod(0o755)
         shutil.chown(folder, user)
-    subprocess.run([PROGRAMS / "initdb", "-D", folder, "-U", "postgres", "--auth=trust", "--no-sync"], check=True,
-                   cwd="/", user=user, capture_output=True)
-    return stack.enter_context(serving([
-        str(PROGRAMS / "postgres"), "-D", str(folder), "-p", str(port), "-k", str(folder), "-c", f"fsync={syncs}"],
-        port, "postgres", user))
+    subprocess.run(
+        [PROGRAMS / "initdb", "-D", folder, "-U", "postgres", "--auth=trust", "--no-sync"],
+        check=True,
+        cwd="/",
+        user=user,
+        capture_output=True,
+    )
+    return stack.enter_context(
+        serving(
+            [str(PROGRAMS / "postgres"), "-D", str(folder), "-p", str(port), "-k", str(folder), "-c", f"fsync={syncs}"],
+            port,
+            "postgres",
+            user,
+        )
+    )
 
 
 def phantomdb(stack: ExitStack, folder: Path, syncs: bool) -> Server:
     port = free_port()
-    return stack.enter_context(serving([
-        sys.executable, "-m", "phantomdb.cli", "serve", str(folder), "--port", "0", "--node-port", str(port),
-        "--log-level", "error", *([] if syncs else ["--durability", "none"])], port, "main"))
+    return stack.enter_context(
+        serving(
+            [
+                sys.executable,
+                "-m",
+                "phantomdb.cli",
+                "serve",
+                str(folder),
+                "--port",
+                "0",
+                "--node-port",
+                str(port),
+                "--log-level",
+                "error",
+                *([] if syncs else ["--durability", "none"]),
+            ],
+            port,
+            "main",
+        )
+    )
 
 
 def processor_s(process: int) -> float:
@@ -84,8 +112,9 @@ def processor_s(process: int) -> float:
 
 
 def pgbench(server: Server, *arguments: str) -> str:
-    done = subprocess.run([PROGRAMS / "pgbench", *arguments, server.target], capture_output=True, text=True,
-                          check=False)
+    done = subprocess.run(
+        [PROGRAMS / "pgbench", *arguments, server.target], capture_output=True, text=True, check=False
+    )
     if done.returncode or re.search(r"failed transactions: [1-9]", done.stdout):
         raise SystemExit(done.stdout + done.stderr)
     return done.stdout
@@ -95,7 +124,7 @@ def measure(server: Server, script: str, mode: str, clients: int, seconds: int) 
     """(transactions a second, microseconds of the server for each)"""
     before = processor_s(server.process)
     report = pgbench(server, "-n", "-b", script, "-M", mode, "-c", str(clients), "-T", str(seconds))
-    time.sleep(0.1)                                          # for PostgreSQL to collect the processes of the clients
+    time.sleep(0.1)  # for PostgreSQL to collect the processes of the clients
     count, rate = (float(re.findall(pattern, report)[0]) for pattern in (r"processed: (\d+)", r"tps = ([\d.]+)"))
     return rate, (processor_s(server.process) - before) / count * 1e6
 
@@ -113,12 +142,18 @@ def main() -> None:
         print("| pgbench | mode | clients | PostgreSQL | PhantomDB | ratio | processor time, µs | |")
         print("|---|---|---|---|---|---|---|---|")
         for script, mode, clients in product(SCRIPTS, ("prepared", "simple"), (1, 8)):
-            runs = [[measure(server, script, mode, clients, options.seconds) for server in servers]
-                    for _ in range(options.runs)]
+            runs = [
+                [measure(server, script, mode, clients, options.seconds) for server in servers]
+                for _ in range(options.runs)
+            ]
             (theirs, their_us), (ours, our_us) = (
-                map(statistics.median, zip(*figures, strict=True)) for figures in zip(*runs, strict=True))
-            print(f"| {SCRIPTS[script]} | {mode} | {clients} | {theirs:,.0f} | {ours:,.0f} | {ours / theirs:.2f} | "
-                  f"{their_us:.0f} | {our_us:.0f} |", flush=True)
+                map(statistics.median, zip(*figures, strict=True)) for figures in zip(*runs, strict=True)
+            )
+            print(
+                f"| {SCRIPTS[script]} | {mode} | {clients} | {theirs:,.0f} | {ours:,.0f} | {ours / theirs:.2f} | "
+                f"{their_us:.0f} | {our_us:.0f} |",
+                flush=True,
+            )
 
 
 if __name__ == "__main__":

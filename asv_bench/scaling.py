@@ -10,6 +10,7 @@ the node that the call "route" names, as those of connect() do.
 With --elastic three nodes become five, and three again, while four clients move money between accounts by run().
 The fifth node splits the four groups into eight.
 """
+
 from __future__ import annotations
 
 import argparse
@@ -76,8 +77,9 @@ class Load:
         self._clients, self._poller = clients, select.epoll()
         with ThreadPoolExecutor(32) as threads:
             self._idle = {address: list(threads.map(Session, [address] * clients)) for address in set(self._leaders)}
-        self._sessions = {session.link.socket.fileno(): (session, idle)
-                          for idle in self._idle.values() for session in idle}
+        self._sessions = {
+            session.link.socket.fileno(): (session, idle) for idle in self._idle.values() for session in idle
+        }
         for handle in self._sessions:
             self._poller.register(handle, select.EPOLLIN)
 
@@ -114,10 +116,26 @@ class Cluster:
         self._folder, self.addresses = folder, list[str]()
 
     def add_node(self) -> None:
-        self.processes.append(process := subprocess.Popen(
-            [sys.executable, "-m", "phantomdb.cli", "serve", str(self._folder / str(len(self.processes))), "--port",
-             "0", "--node-port", "0", "--log-level", "error",
-             *(["--join", self.addresses[0]] if self.addresses else [])], stdout=subprocess.PIPE, text=True))
+        self.processes.append(
+            process := subprocess.Popen(
+                [
+                    sys.executable,
+                    "-m",
+                    "phantomdb.cli",
+                    "serve",
+                    str(self._folder / str(len(self.processes))),
+                    "--port",
+                    "0",
+                    "--node-port",
+                    "0",
+                    "--log-level",
+                    "error",
+                    *(["--join", self.addresses[0]] if self.addresses else []),
+                ],
+                stdout=subprocess.PIPE,
+                text=True,
+            )
+        )
         assert process.stdout
         self.addresses.append([process.stdout.readline() for _ in range(2)][1].strip().rpartition("//")[2])
         self._nodes = nodes_at(",".join(self.addresses))
@@ -136,7 +154,7 @@ class Cluster:
 
     @property
     def leader(self) -> str:
-        if len(self.addresses) == 1:                         # a server alone is no cluster
+        if len(self.addresses) == 1:  # a server alone is no cluster
             return self.addresses[0]
         return str(next(node["address"] for node in ask(self._nodes, "status")["nodes"] if node["role"] == "leader"))
 
@@ -215,8 +233,10 @@ def grow_and_shrink(cluster: Cluster, rows: int, seconds: float) -> None:
     with phantomdb.connect(url) as db, ThreadPoolExecutor(4) as threads:
         db.sql("CREATE TABLE bench_account (id int PRIMARY KEY, money int, note text) PARTITION BY HASH (id)")
         for first in range(1, rows + 1, 10_000):
-            db.sql("INSERT INTO bench_account SELECT n, 0, repeat(md5(n::text), 8) FROM generate_series(?, ?) n",
-                   [first, min(rows, first + 9_999)])
+            db.sql(
+                "INSERT INTO bench_account SELECT n, 0, repeat(md5(n::text), 8) FROM generate_series(?, ?) n",
+                [first, min(rows, first + 9_999)],
+            )
         transfers, at_rest = Transfers(url, rows), 0.0
         clients = [threads.submit(transfers.work) for _ in range(4)]
         try:
@@ -231,8 +251,10 @@ def grow_and_shrink(cluster: Cluster, rows: int, seconds: float) -> None:
                 phase()
                 count, failed, p99, longest = transfers.take()
                 at_rest = at_rest or p99
-                print(f"| {name} | {time.monotonic() - began:.0f} s | {count:,} | {failed} | {p99 * 1e3:.0f} ms | "
-                      f"{p99 / at_rest:.1f} | {longest * 1e3:,.0f} ms |")
+                print(
+                    f"| {name} | {time.monotonic() - began:.0f} s | {count:,} | {failed} | {p99 * 1e3:.0f} ms | "
+                    f"{p99 / at_rest:.1f} | {longest * 1e3:,.0f} ms |"
+                )
         finally:
             transfers.is_over.set()
         for client in clients:
@@ -252,20 +274,25 @@ def main() -> None:
     options = parser.parse_args()
     take_all_files()
     if options.elastic:
-        with (tempfile.TemporaryDirectory(dir=options.folder) as folder,
-              started(Path(folder, "spread"), 3, is_spread=True) as cluster):
+        with (
+            tempfile.TemporaryDirectory(dir=options.folder) as folder,
+            started(Path(folder, "spread"), 3, is_spread=True) as cluster,
+        ):
             grow_and_shrink(cluster, options.rows, options.seconds)
         return
-    with (tempfile.TemporaryDirectory(dir=options.folder) as folder,
-          started(Path(folder, "whole"), 3, is_spread=False) as whole,
-          started(Path(folder, "spread"), 5, is_spread=True) as spread):
+    with (
+        tempfile.TemporaryDirectory(dir=options.folder) as folder,
+        started(Path(folder, "whole"), 3, is_spread=False) as whole,
+        started(Path(folder, "spread"), 5, is_spread=True) as spread,
+    ):
         print("| clients | | three nodes | five, spread | ratio |\n|---|---|---|---|---|")
         for clients in json.loads(f"[{options.clients}]"):
             loads = [(cluster, Load(cluster.leader, clients)) for cluster in (whole, spread)]
             for _, load in loads:
                 load.run(options.seconds / 4)
-            rounds = [[cluster.measure(load, options.seconds) for cluster, load in loads]
-                      for _ in range(options.rounds)]
+            rounds = [
+                [cluster.measure(load, options.seconds) for cluster, load in loads] for _ in range(options.rounds)
+            ]
             for at, (name, unit) in enumerate((("the busiest node", " us"), ("all nodes", " us"), ("rate", "/s"))):
                 three, five = (statistics.median(results[side][at] for results in rounds) for side in (0, 1))
                 print(f"| {clients} | {name} | {three:,.0f}{unit} | {five:,.0f}{unit} | {five / three:.2f} |")

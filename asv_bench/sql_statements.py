@@ -10,6 +10,7 @@ both alike.
 Each statement runs through the DB-API, autocommit unless its name says otherwise. A line has the median of the rounds
 for each engine, and of the ratios within a round, with their quartiles. SQLite: a file, WAL, cache 512 MiB.
 """
+
 from __future__ import annotations
 
 import argparse
@@ -36,9 +37,9 @@ class Workload(NamedTuple):
 
     text: str
     parameters: Callable[[int, int], Row]
-    count: int = 1000                    # statements in a round
+    count: int = 1000  # statements in a round
     in_transaction: bool = False
-    for_sqlite: str = ""                 # where it has to be said in another way
+    for_sqlite: str = ""  # where it has to be said in another way
 
 
 def item(number: int) -> Row:
@@ -48,29 +49,40 @@ def item(number: int) -> Row:
 INSERT = "INSERT INTO item VALUES (?, ?, ?, ?, ?)"
 READS = {
     "key": Workload("SELECT id, grp, name, price FROM item WHERE id = ?", lambda n, _: (n,)),
-    "key in a transaction": Workload("SELECT id, grp, name, price FROM item WHERE id = ?", lambda n, _: (n,), 1000,
-                                     True),
+    "key in a transaction": Workload(
+        "SELECT id, grp, name, price FROM item WHERE id = ?", lambda n, _: (n,), 1000, True
+    ),
     "index, 10 rows": Workload("SELECT id, name, price FROM item WHERE grp = ?", lambda n, _: (n % GROUPS,)),
-    "join by key": Workload("SELECT line.qty, item.name FROM line JOIN item ON item.id = line.item_id "
-                            "WHERE line.id = ?", lambda n, _: (n,)),
-    "range of 100": Workload("SELECT id, name, price FROM item WHERE id >= ? ORDER BY id LIMIT 100",
-                             lambda n, _: (n % (ROWS - 100),), 200),
-    "count and sum of an index range": Workload("SELECT count(*), sum(price) FROM item WHERE grp = ?",
-                                                lambda n, _: (n % GROUPS,)),
-    "aggregate over a key range": Workload("SELECT count(*), avg(price) FROM item WHERE id BETWEEN ? AND ?",
-                                           lambda n, _: (n, n + 50), 300),
+    "join by key": Workload(
+        "SELECT line.qty, item.name FROM line JOIN item ON item.id = line.item_id WHERE line.id = ?", lambda n, _: (n,)
+    ),
+    "range of 100": Workload(
+        "SELECT id, name, price FROM item WHERE id >= ? ORDER BY id LIMIT 100", lambda n, _: (n % (ROWS - 100),), 200
+    ),
+    "count and sum of an index range": Workload(
+        "SELECT count(*), sum(price) FROM item WHERE grp = ?", lambda n, _: (n % GROUPS,)
+    ),
+    "aggregate over a key range": Workload(
+        "SELECT count(*), avg(price) FROM item WHERE id BETWEEN ? AND ?", lambda n, _: (n, n + 50), 300
+    ),
     "max by index": Workload("SELECT max(grp) FROM item WHERE grp < ?", lambda n, _: (n % GROUPS + 1,)),
     "EXISTS": Workload("SELECT EXISTS (SELECT 1 FROM item WHERE grp = ?)", lambda n, _: (n % GROUPS,)),
     "count(*) by index": Workload("SELECT count(*) FROM item WHERE grp = ?", lambda n, _: (n % GROUPS,)),
-    "IN of five keys": Workload("SELECT id, name FROM item WHERE id IN (?, ?, ?, ?, ?)",
-                                lambda n, _: (n, n // 2, n // 3, n // 5, n // 7)),
-    "latest by index": Workload("SELECT id, name FROM item WHERE grp = ? ORDER BY id DESC LIMIT 1",
-                                lambda n, _: (n % GROUPS,)),
+    "IN of five keys": Workload(
+        "SELECT id, name FROM item WHERE id IN (?, ?, ?, ?, ?)", lambda n, _: (n, n // 2, n // 3, n // 5, n // 7)
+    ),
+    "latest by index": Workload(
+        "SELECT id, name FROM item WHERE grp = ? ORDER BY id DESC LIMIT 1", lambda n, _: (n % GROUPS,)
+    ),
     "key and a condition": Workload("SELECT name FROM item WHERE id = ? AND price >= ?", lambda n, _: (n, 1.0)),
-    "index and a condition": Workload("SELECT id, name FROM item WHERE grp = ? AND price > ?",
-                                      lambda n, _: (n % GROUPS, 5000.0)),
-    "join of an index range": Workload("SELECT item.id, line.qty FROM item JOIN line ON line.item_id = item.id "
-                                       "WHERE item.grp = ?", lambda n, _: (n % GROUPS,), 300),
+    "index and a condition": Workload(
+        "SELECT id, name FROM item WHERE grp = ? AND price > ?", lambda n, _: (n % GROUPS, 5000.0)
+    ),
+    "join of an index range": Workload(
+        "SELECT item.id, line.qty FROM item JOIN line ON line.item_id = item.id WHERE item.grp = ?",
+        lambda n, _: (n % GROUPS,),
+        300,
+    ),
     "expression of a row": Workload("SELECT price * 2 + grp, upper(name) FROM item WHERE id = ?", lambda n, _: (n,)),
 }
 WRITES = {
@@ -78,39 +90,60 @@ WRITES = {
     "update": Workload("UPDATE item SET price = ? WHERE id = ?", lambda n, at: (at * 1.5, n)),
     "delete": Workload("DELETE FROM item WHERE id = ?", lambda _, n: (n,)),
     "insert in a transaction": Workload(INSERT, lambda _, n: item(10 * ROWS + n), 1000, True),
-    "update in a transaction": Workload("UPDATE item SET price = ? WHERE id = ?", lambda n, at: (at * 1.5, n), 1000,
-                                        True),
-    "update by index in a transaction": Workload("UPDATE item SET price = price + 1 WHERE grp = ?",
-                                                 lambda n, _: (n % GROUPS,), 300, True),
-    "upsert": Workload("INSERT INTO line VALUES (?, ?, ?) ON CONFLICT (id) DO UPDATE SET qty = line.qty + 1",
-                       lambda n, _: (n, n, 1)),
+    "update in a transaction": Workload(
+        "UPDATE item SET price = ? WHERE id = ?", lambda n, at: (at * 1.5, n), 1000, True
+    ),
+    "update by index in a transaction": Workload(
+        "UPDATE item SET price = price + 1 WHERE grp = ?", lambda n, _: (n % GROUPS,), 300, True
+    ),
+    "upsert": Workload(
+        "INSERT INTO line VALUES (?, ?, ?) ON CONFLICT (id) DO UPDATE SET qty = line.qty + 1", lambda n, _: (n, n, 1)
+    ),
 }
 # A collection; for SQLite a table with a key and JSON text.
 DOCUMENTS = {
     "document by _id": Workload(
-        "SELECT name, age FROM doc WHERE _id = ?", lambda n, _: (n,),
-        for_sqlite="SELECT json_extract(body, '$.name'), json_extract(body, '$.age') FROM doc WHERE id = ?"),
+        "SELECT name, age FROM doc WHERE _id = ?",
+        lambda n, _: (n,),
+        for_sqlite="SELECT json_extract(body, '$.name'), json_extract(body, '$.age') FROM doc WHERE id = ?",
+    ),
     "document, inserted": Workload(
-        "INSERT INTO doc (_id, name, age, city) VALUES (?, ?, ?, ?)", lambda n, at: (ROWS + at, f"name {n}", n, "c1"),
-        for_sqlite="INSERT INTO doc VALUES (?1, json_object('_id', ?1, 'name', ?2, 'age', ?3, 'city', ?4))"),
+        "INSERT INTO doc (_id, name, age, city) VALUES (?, ?, ?, ?)",
+        lambda n, at: (ROWS + at, f"name {n}", n, "c1"),
+        for_sqlite="INSERT INTO doc VALUES (?1, json_object('_id', ?1, 'name', ?2, 'age', ?3, 'city', ?4))",
+    ),
     "document, a field set": Workload(
-        "UPDATE doc SET age = ? WHERE _id = ?", lambda n, at: (at, n),
-        for_sqlite="UPDATE doc SET body = json_set(body, '$.age', ?) WHERE id = ?"),
+        "UPDATE doc SET age = ? WHERE _id = ?",
+        lambda n, at: (at, n),
+        for_sqlite="UPDATE doc SET body = json_set(body, '$.age', ?) WHERE id = ?",
+    ),
     "document, a path set": Workload(
-        "UPDATE doc SET address.zip = ? WHERE _id = ?", lambda n, at: (str(at), n),
-        for_sqlite="UPDATE doc SET body = json_set(body, '$.address.zip', ?) WHERE id = ?"),
+        "UPDATE doc SET address.zip = ? WHERE _id = ?",
+        lambda n, at: (str(at), n),
+        for_sqlite="UPDATE doc SET body = json_set(body, '$.address.zip', ?) WHERE id = ?",
+    ),
     "document, a field counted up": Workload(
-        "UPDATE doc SET age = age + 1 WHERE _id = ?", lambda n, _: (n,),
-        for_sqlite="UPDATE doc SET body = json_set(body, '$.age', json_extract(body, '$.age') + 1) WHERE id = ?"),
+        "UPDATE doc SET age = age + 1 WHERE _id = ?",
+        lambda n, _: (n,),
+        for_sqlite="UPDATE doc SET body = json_set(body, '$.age', json_extract(body, '$.age') + 1) WHERE id = ?",
+    ),
     "document, removed": Workload(
-        "DELETE FROM doc WHERE _id = ?", lambda _, at: (at,), for_sqlite="DELETE FROM doc WHERE id = ?"),
+        "DELETE FROM doc WHERE _id = ?", lambda _, at: (at,), for_sqlite="DELETE FROM doc WHERE id = ?"
+    ),
 }
 
 
 def document(number: int) -> dict[str, Any]:
-    return {"name": f"name {number}", "email": f"user{number}@example.com", "age": number % 90, "score": number * 0.37,
-            "city": f"city{number % 50}", "tags": ["red", "green", f"t{number % 97}"], "active": number % 3 == 0,
-            "address": {"street": f"{number % 1000} Long Street", "zip": f"{number:05}"}}
+    return {
+        "name": f"name {number}",
+        "email": f"user{number}@example.com",
+        "age": number % 90,
+        "score": number * 0.37,
+        "city": f"city{number % 50}",
+        "tags": ["red", "green", f"t{number % 97}"],
+        "active": number % 3 == 0,
+        "address": {"street": f"{number % 1000} Long Street", "zip": f"{number:05}"},
+    }
 
 
 class Engine:
@@ -118,8 +151,9 @@ class Engine:
 
     def __init__(self, connection: Any, clock: Callable[[], float]) -> None:
         self.execute, self.clock, self.is_sqlite = connection.execute, clock, isinstance(connection, sqlite3.Connection)
-        self.execute("CREATE TABLE item (id INTEGER PRIMARY KEY, grp INTEGER, name TEXT, price DOUBLE PRECISION, "
-                     "note TEXT)")
+        self.execute(
+            "CREATE TABLE item (id INTEGER PRIMARY KEY, grp INTEGER, name TEXT, price DOUBLE PRECISION, note TEXT)"
+        )
         self.execute("CREATE INDEX item_grp ON item (grp)")
         self.execute("CREATE TABLE line (id INTEGER PRIMARY KEY, item_id INTEGER, qty INTEGER)")
         self.execute("CREATE INDEX line_item ON line (item_id)")
@@ -127,16 +161,21 @@ class Engine:
         rows = [item(number) for number in range(ROWS)]
         random.Random(1).shuffle(rows)
         connection.executemany(INSERT, rows)
-        connection.executemany("INSERT INTO line VALUES (?, ?, ?)",
-                               [(number, random.Random(number).randrange(ROWS), 1) for number in range(ROWS)])
+        connection.executemany(
+            "INSERT INTO line VALUES (?, ?, ?)",
+            [(number, random.Random(number).randrange(ROWS), 1) for number in range(ROWS)],
+        )
         if self.is_sqlite:
             self.execute("CREATE TABLE doc (id INTEGER PRIMARY KEY, body TEXT)")
-            connection.executemany("INSERT INTO doc VALUES (?, ?)", [
-                (number, json.dumps({"_id": number, **document(number)})) for number in range(ROWS)])
+            connection.executemany(
+                "INSERT INTO doc VALUES (?, ?)",
+                [(number, json.dumps({"_id": number, **document(number)})) for number in range(ROWS)],
+            )
         else:
             self.execute("CREATE COLLECTION doc")
-            connection.executemany("INSERT INTO doc (_doc) VALUES (?)", [
-                ({"_id": number, **document(number)},) for number in range(ROWS)])
+            connection.executemany(
+                "INSERT INTO doc (_doc) VALUES (?)", [({"_id": number, **document(number)},) for number in range(ROWS)]
+            )
         self.execute("COMMIT")
         self.execute("ANALYZE")
 
@@ -172,7 +211,7 @@ def engines(folder: Path, is_synced: bool, clock: Callable[[], float]) -> tuple[
 def measure(own: Engine, other: Engine, workload: Workload, rounds: int) -> str:
     choose, numbers = random.Random(3).randrange, itertools.count()
     rates: list[tuple[float, float]] = []
-    for turn in range(rounds + 1):                           # the first one makes ready
+    for turn in range(rounds + 1):  # the first one makes ready
         rows = [workload.parameters(choose(ROWS), next(numbers)) for _ in range(workload.count)]
         order = (own, other) if turn % 2 else (other, own)
         taken = {engine: engine.seconds(workload, rows) for engine in order}
@@ -191,9 +230,11 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=9)
     parser.add_argument("--statements", type=int, help="in a round, at most")
     arguments = parser.parse_args()
-    workloads = {name: workload._replace(count=min(workload.count, arguments.statements or workload.count))
-                 for name, workload in {**({} if arguments.synced else READS), **WRITES, **DOCUMENTS}.items()
-                 if arguments.only in name and not (arguments.synced and workload.in_transaction)}
+    workloads = {
+        name: workload._replace(count=min(workload.count, arguments.statements or workload.count))
+        for name, workload in {**({} if arguments.synced else READS), **WRITES, **DOCUMENTS}.items()
+        if arguments.only in name and not (arguments.synced and workload.in_transaction)
+    }
     clock = time.thread_time if arguments.cpu else time.perf_counter
     with tempfile.TemporaryDirectory() as folder:
         own, other = engines(Path(folder), arguments.synced, clock)

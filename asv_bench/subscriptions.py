@@ -14,6 +14,7 @@ the processor time of the server for a change, statement included, tells what a 
     together   all have the same list: every change concerns all. One a second, for it makes as many events as there
                are subscriptions
 """
+
 from __future__ import annotations
 
 import argparse
@@ -35,13 +36,13 @@ import httpx
 from websockets.asyncio.client import ClientConnection, connect
 
 LIST_ROWS = 10
-PATIENCE_S = 30                          # for the last events
+PATIENCE_S = 30  # for the last events
 QUERIES = {
     "rows": "subscription ($n: Int!) { itemById(id: $n) { id sent } }",
     "lists": "subscription ($n: Int!) { itemDeltas(where: {part: {eq: $n}}, limit: 10) { isFirst steps { kind place was"
-             " row { id sent } } } }",
+    " row { id sent } } } }",
     "together": "subscription { itemDeltas(where: {part: {lt: 1}}, limit: 10) { isFirst steps { kind place was"
-                " row { id sent } } } }",
+    " row { id sent } } } }",
 }
 
 
@@ -77,12 +78,14 @@ class Waiting:
         self.sent = [sent for sent in self.sent if sent > newest]
 
 
-async def subscriber(connection: ClientConnection, number: int, query: str, first: asyncio.Semaphore,
-                     waiting: Waiting) -> None:
+async def subscriber(
+    connection: ClientConnection, number: int, query: str, first: asyncio.Semaphore, waiting: Waiting
+) -> None:
     await connection.send('{"type": "connection_init"}')
     await connection.recv()
-    await connection.send(json.dumps({"id": "1", "type": "subscribe", "payload": {
-        "query": query, "variables": {"n": number}}}))
+    await connection.send(
+        json.dumps({"id": "1", "type": "subscribe", "payload": {"query": query, "variables": {"n": number}}})
+    )
     await connection.recv()
     first.release()
     async for message in connection:
@@ -97,18 +100,21 @@ async def measure(url: str, process: int, kind: str, count: int, rate: float, se
         before = memory_bytes(process)
         tasks, all_waiting = [], [Waiting(times_s) for _ in range(count)]
         for number in range(count):
-            connection = await stack.enter_async_context(connect(
-                url.replace("http", "ws") + "/graphql", subprotocols=["graphql-transport-ws"], compression=None))
+            connection = await stack.enter_async_context(
+                connect(url.replace("http", "ws") + "/graphql", subprotocols=["graphql-transport-ws"], compression=None)
+            )
             tasks.append(asyncio.create_task(subscriber(connection, number, QUERIES[kind], first, all_waiting[number])))
             await first.acquire()
         memory = (memory_bytes(process) - before) / count
-        gc.disable()                                         # a full collection of a thousand clients takes 0.1 s
+        gc.disable()  # a full collection of a thousand clients takes 0.1 s
         sent, began, used_s = 0, time.monotonic(), processor_s(process)
         pending = set()
         while (now := time.monotonic()) < began + seconds:
             part = 0 if kind == "together" else random.randrange(count)
-            change = {"sql": "UPDATE item SET sent = ? WHERE id = ?",
-                      "parameters": [now, part if kind == "rows" else part + parts * random.randrange(1, LIST_ROWS)]}
+            change = {
+                "sql": "UPDATE item SET sent = ? WHERE id = ?",
+                "parameters": [now, part if kind == "rows" else part + parts * random.randrange(1, LIST_ROWS)],
+            }
             for one in all_waiting if kind == "together" else [all_waiting[part]]:
                 one.sent.append(now)
             pending.add(asyncio.create_task(client.post("/sql", json=change)))
@@ -125,9 +131,19 @@ async def measure(url: str, process: int, kind: str, count: int, rate: float, se
             task.cancel()
     expected = sent * (count if kind == "together" else 1)
     times_ms = sorted(time_s * 1000 for time_s in times_s)
-    figures = [f"{len(times_ms)} of {expected}", *(f"{time_ms:.1f}" for time_ms in (
-        statistics.median(times_ms), times_ms[int(len(times_ms) * 0.99)], times_ms[-1], memory / 1000,
-        1000 * used_s / sent))]
+    figures = [
+        f"{len(times_ms)} of {expected}",
+        *(
+            f"{time_ms:.1f}"
+            for time_ms in (
+                statistics.median(times_ms),
+                times_ms[int(len(times_ms) * 0.99)],
+                times_ms[-1],
+                memory / 1000,
+                1000 * used_s / sent,
+            )
+        ),
+    ]
     return f"| {kind} | {count} | {rate:g} | {' | '.join(figures)} |"
 
 
@@ -149,12 +165,18 @@ def main() -> None:
                 assert server.stdout is not None
                 url = server.stdout.readline().split()[-1]
                 try:
-                    httpx.post(f"{url}/sql", timeout=60, json={"sql": f"""
+                    httpx.post(
+                        f"{url}/sql",
+                        timeout=60,
+                        json={
+                            "sql": f"""
                         CREATE TABLE item (id int PRIMARY KEY, part int, sent double precision);
                         CREATE INDEX item_part ON item (part);
                         INSERT INTO item SELECT i, i % {count}, 0 FROM generate_series(0, {count * LIST_ROWS - 1}) g(i)
-                        """}).raise_for_status()
-                    asyncio.run(measure(url, server.pid, kind, 20, 10, 1, count))     # what is loaded once
+                        """
+                        },
+                    ).raise_for_status()
+                    asyncio.run(measure(url, server.pid, kind, 20, 10, 1, count))  # what is loaded once
                     rate = 1.0 if kind == "together" else options.changes
                     print(asyncio.run(measure(url, server.pid, kind, count, rate, options.seconds, count)), flush=True)
                 finally:

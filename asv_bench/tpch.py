@@ -5,6 +5,7 @@ database and runs each query five times, or three with --answers-only. All answe
 may read rows or wait for copies. Memory is the peak resident size of the whole process. Disk is sampled twice a second,
 and includes temporary files that have no name. It needs Linux, and about 1.6 GB of disk for each unit of the scale.
 """
+
 from __future__ import annotations
 
 import argparse
@@ -35,6 +36,7 @@ Rows = list[tuple[Any, ...]]
 class DuckDB:
     def __init__(self, folder: Path, options: dict[str, int]) -> None:
         import duckdb
+
         self._db = duckdb.connect(folder / "db", config={"threads": len(os.sched_getaffinity(0))})
 
     def run(self, sql: str) -> Rows:
@@ -50,6 +52,7 @@ class DuckDB:
 class PhantomDB:
     def __init__(self, folder: Path, options: dict[str, int]) -> None:
         import phantomdb
+
         self._db = phantomdb.open(folder / "db", temporary_folder=str(folder), **options)
 
     def run(self, sql: str) -> Rows:
@@ -60,8 +63,11 @@ class PhantomDB:
 
     def close(self) -> None:
         stats = self._db.stats()
-        print(f"  {stats['column_copies_made']} copies were made, and {stats['column_copy_bytes'] / MB:,.0f} MB "
-              f"of them remain; last error: {stats['column_copy_error']}", flush=True)
+        print(
+            f"  {stats['column_copies_made']} copies were made, and {stats['column_copy_bytes'] / MB:,.0f} MB "
+            f"of them remain; last error: {stats['column_copy_error']}",
+            flush=True,
+        )
         self._db.close()
 
 
@@ -116,21 +122,25 @@ def step(label: str, folder: Path, outcome: Outcome) -> Iterator[None]:
     is_over.set()
     memory, disk = peak_memory(), max(*sizes, disk_bytes(folder))
     outcome.memory, outcome.disk = max(outcome.memory, memory), max(outcome.disk, disk)
-    print(f"  {label:<16}{time.perf_counter() - began:9.1f}{time.process_time() - processor:13.1f}{memory / MB:12,.0f}"
-          f"{disk / MB:10,.0f}", flush=True)
+    print(
+        f"  {label:<16}{time.perf_counter() - began:9.1f}{time.process_time() - processor:13.1f}{memory / MB:12,.0f}"
+        f"{disk / MB:10,.0f}",
+        flush=True,
+    )
 
 
 def answer(engine: DuckDB | PhantomDB, sql: str) -> Rows:
     """An error counts as a wrong answer, and does not end a long run."""
     try:
         return engine.run(sql)
-    except Exception as error:           # noqa: BLE001 - of either engine
+    except Exception as error:  # noqa: BLE001 - of either engine
         print(f"  {type(error).__name__}: {error}", flush=True)
         return [(object(),)]
 
 
-def measure(kind: type[DuckDB | PhantomDB], data: Path, folder: Path, scale: float, options: dict[str, int],
-            runs: int) -> Outcome:
+def measure(
+    kind: type[DuckDB | PhantomDB], data: Path, folder: Path, scale: float, options: dict[str, int], runs: int
+) -> Outcome:
     print(f"{kind.__name__:<18}{'seconds':>9}{'processor s':>13}{'memory, MB':>12}{'disk, MB':>10}", flush=True)
     folder.mkdir()
     engine, outcome = kind(folder, options), Outcome()
@@ -145,14 +155,18 @@ def measure(kind: type[DuckDB | PhantomDB], data: Path, folder: Path, scale: flo
                 outcome.answers.setdefault(number, []).append(answer(engine, query(number, scale)))
                 outcome.best_s[number] = min(outcome.best_s.get(number, math.inf), time.perf_counter() - began)
     engine.close()
-    print(f"  peak memory {outcome.memory / MB:,.0f} MB, peak disk {outcome.disk / MB:,.0f} MB, disk after closing "
-          f"{disk_bytes(folder) / MB:,.0f} MB; sum of the best runs {sum(outcome.best_s.values()):.3f} s", flush=True)
+    print(
+        f"  peak memory {outcome.memory / MB:,.0f} MB, peak disk {outcome.disk / MB:,.0f} MB, disk after closing "
+        f"{disk_bytes(folder) / MB:,.0f} MB; sum of the best runs {sum(outcome.best_s.values()):.3f} s",
+        flush=True,
+    )
     shutil.rmtree(folder)
     return outcome
 
 
 def is_same(ours: Rows, theirs: Rows, *, is_ordered: bool) -> bool:
     """DuckDB divides numerics as floats; all other values must be equal."""
+
     def is_equal(one: Any, other: Any) -> bool:
         if isinstance(other, float) and isinstance(one, Decimal | float):
             return math.isclose(one, other, rel_tol=1e-9)
@@ -161,7 +175,8 @@ def is_same(ours: Rows, theirs: Rows, *, is_ordered: bool) -> bool:
     if not is_ordered:
         ours, theirs = sorted(ours), sorted(theirs)
     return len(ours) == len(theirs) and all(
-        len(row) == len(other) and all(map(is_equal, row, other)) for row, other in zip(ours, theirs, strict=True))
+        len(row) == len(other) and all(map(is_equal, row, other)) for row, other in zip(ours, theirs, strict=True)
+    )
 
 
 def in_process(*arguments: Any) -> Outcome:
@@ -183,17 +198,28 @@ def main() -> int:
         if arguments.data is None:
             tool = shutil.which("tpchgen-cli", path=os.path.dirname(sys.executable)) or "tpchgen-cli"
             subprocess.run([tool, "parquet", "-s", str(arguments.scale), "--output-dir", data], check=True)
-        ours = in_process(PhantomDB, data, folder / "ours", arguments.scale, options,
-                          RUNS_FOR_ANSWERS if arguments.answers_only else RUNS)
+        ours = in_process(
+            PhantomDB,
+            data,
+            folder / "ours",
+            arguments.scale,
+            options,
+            RUNS_FOR_ANSWERS if arguments.answers_only else RUNS,
+        )
         peer, runs = (DuckDBOnFiles, 1) if arguments.answers_only else (DuckDB, RUNS)
         theirs = in_process(peer, data, folder / "theirs", arguments.scale, {}, runs)
     if not arguments.answers_only:
         worst = max(QUERIES, key=lambda number: ours.best_s[number] / theirs.best_s[number])
-        print(f"against DuckDB: sum {sum(ours.best_s.values()) / sum(theirs.best_s.values()):.2f} x, query {worst} "
-              f"{ours.best_s[worst] / theirs.best_s[worst]:.2f} x, memory {ours.memory / theirs.memory:.2f} x")
+        print(
+            f"against DuckDB: sum {sum(ours.best_s.values()) / sum(theirs.best_s.values()):.2f} x, query {worst} "
+            f"{ours.best_s[worst] / theirs.best_s[worst]:.2f} x, memory {ours.memory / theirs.memory:.2f} x"
+        )
     # The ORDER BY of query 11 leaves ties.
-    wrong = [number for number in QUERIES if not all(
-        is_same(rows, theirs.answers[number][0], is_ordered=number != 11) for rows in ours.answers[number])]
+    wrong = [
+        number
+        for number in QUERIES
+        if not all(is_same(rows, theirs.answers[number][0], is_ordered=number != 11) for rows in ours.answers[number])
+    ]
     print(f"answers that differ from DuckDB's: {wrong or 'none'}")
     return 1 if wrong else 0
 

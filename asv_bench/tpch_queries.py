@@ -1,29 +1,30 @@
 """The tables of TPC-H and its 22 queries with the validation parameters, after the specification of the Transaction
 Processing Performance Council. Query 6 spells out its bounds.
 """
+
 TABLES = {
     "region": "r_regionkey integer primary key, r_name text, r_comment text",
     "nation": "n_nationkey integer primary key, n_name text, n_regionkey integer, n_comment text",
     "supplier": "s_suppkey integer primary key, s_name text, s_address text, s_nationkey integer, "
-                "s_phone text, s_acctbal decimal(15,2), s_comment text",
+    "s_phone text, s_acctbal decimal(15,2), s_comment text",
     "customer": "c_custkey integer primary key, c_name text, c_address text, c_nationkey integer, "
-                "c_phone text, c_acctbal decimal(15,2), c_mktsegment text, c_comment text",
+    "c_phone text, c_acctbal decimal(15,2), c_mktsegment text, c_comment text",
     "part": "p_partkey integer primary key, p_name text, p_mfgr text, p_brand text, p_type text, "
-            "p_size integer, p_container text, p_retailprice decimal(15,2), p_comment text",
+    "p_size integer, p_container text, p_retailprice decimal(15,2), p_comment text",
     "partsupp": "ps_partkey integer, ps_suppkey integer, ps_availqty integer, "
-                "ps_supplycost decimal(15,2), ps_comment text, primary key (ps_partkey, ps_suppkey)",
+    "ps_supplycost decimal(15,2), ps_comment text, primary key (ps_partkey, ps_suppkey)",
     "orders": "o_orderkey integer primary key, o_custkey integer, o_orderstatus text, "
-              "o_totalprice decimal(15,2), o_orderdate date, o_orderpriority text, o_clerk text, "
-              "o_shippriority integer, o_comment text",
+    "o_totalprice decimal(15,2), o_orderdate date, o_orderpriority text, o_clerk text, "
+    "o_shippriority integer, o_comment text",
     "lineitem": "l_orderkey integer, l_partkey integer, l_suppkey integer, l_linenumber integer, "
-                "l_quantity decimal(15,2), l_extendedprice decimal(15,2), l_discount decimal(15,2), "
-                "l_tax decimal(15,2), l_returnflag text, l_linestatus text, l_shipdate date, "
-                "l_commitdate date, l_receiptdate date, l_shipinstruct text, l_shipmode text, "
-                "l_comment text, primary key (l_orderkey, l_linenumber)",
+    "l_quantity decimal(15,2), l_extendedprice decimal(15,2), l_discount decimal(15,2), "
+    "l_tax decimal(15,2), l_returnflag text, l_linestatus text, l_shipdate date, "
+    "l_commitdate date, l_receiptdate date, l_shipinstruct text, l_shipmode text, "
+    "l_comment text, primary key (l_orderkey, l_linenumber)",
 }
 
 QUERIES = {
-1: """select l_returnflag, l_linestatus, sum(l_quantity) as sum_qty,
+    1: """select l_returnflag, l_linestatus, sum(l_quantity) as sum_qty,
     sum(l_extendedprice) as sum_base_price,
     sum(l_extendedprice * (1 - l_discount)) as sum_disc_price,
     sum(l_extendedprice * (1 - l_discount) * (1 + l_tax)) as sum_charge,
@@ -33,8 +34,7 @@ from lineitem
 where l_shipdate <= date '1998-12-01' - interval '90' day
 group by l_returnflag, l_linestatus
 order by l_returnflag, l_linestatus""",
-
-2: """select s_acctbal, s_name, n_name, p_partkey, p_mfgr, s_address, s_phone, s_comment
+    2: """select s_acctbal, s_name, n_name, p_partkey, p_mfgr, s_address, s_phone, s_comment
 from part, supplier, partsupp, nation, region
 where p_partkey = ps_partkey and s_suppkey = ps_suppkey and p_size = 15
     and p_type like '%BRASS' and s_nationkey = n_nationkey and n_regionkey = r_regionkey
@@ -47,8 +47,7 @@ where p_partkey = ps_partkey and s_suppkey = ps_suppkey and p_size = 15
             and r_name = 'EUROPE')
 order by s_acctbal desc, n_name, s_name, p_partkey
 limit 100""",
-
-3: """select l_orderkey, sum(l_extendedprice * (1 - l_discount)) as revenue,
+    3: """select l_orderkey, sum(l_extendedprice * (1 - l_discount)) as revenue,
     o_orderdate, o_shippriority
 from customer, orders, lineitem
 where c_mktsegment = 'BUILDING' and c_custkey = o_custkey and l_orderkey = o_orderkey
@@ -56,8 +55,7 @@ where c_mktsegment = 'BUILDING' and c_custkey = o_custkey and l_orderkey = o_ord
 group by l_orderkey, o_orderdate, o_shippriority
 order by revenue desc, o_orderdate
 limit 10""",
-
-4: """select o_orderpriority, count(*) as order_count
+    4: """select o_orderpriority, count(*) as order_count
 from orders
 where o_orderdate >= date '1993-07-01'
     and o_orderdate < date '1993-07-01' + interval '3' month
@@ -66,8 +64,7 @@ where o_orderdate >= date '1993-07-01'
         where l_orderkey = o_orderkey and l_commitdate < l_receiptdate)
 group by o_orderpriority
 order by o_orderpriority""",
-
-5: """select n_name, sum(l_extendedprice * (1 - l_discount)) as revenue
+    5: """select n_name, sum(l_extendedprice * (1 - l_discount)) as revenue
 from customer, orders, lineitem, supplier, nation, region
 where c_custkey = o_custkey and l_orderkey = o_orderkey and l_suppkey = s_suppkey
     and c_nationkey = s_nationkey and s_nationkey = n_nationkey
@@ -76,15 +73,13 @@ where c_custkey = o_custkey and l_orderkey = o_orderkey and l_suppkey = s_suppke
     and o_orderdate < date '1994-01-01' + interval '1' year
 group by n_name
 order by revenue desc""",
-
-6: """select sum(l_extendedprice * l_discount) as revenue
+    6: """select sum(l_extendedprice * l_discount) as revenue
 from lineitem
 where l_shipdate >= date '1994-01-01'
     and l_shipdate < date '1994-01-01' + interval '1' year
     and l_discount between 0.05 and 0.07
     and l_quantity < 24""",
-
-7: """select supp_nation, cust_nation, l_year, sum(volume) as revenue
+    7: """select supp_nation, cust_nation, l_year, sum(volume) as revenue
 from (
     select n1.n_name as supp_nation, n2.n_name as cust_nation,
         extract(year from l_shipdate) as l_year,
@@ -98,8 +93,7 @@ from (
     ) as shipping
 group by supp_nation, cust_nation, l_year
 order by supp_nation, cust_nation, l_year""",
-
-8: """select o_year,
+    8: """select o_year,
     sum(case when nation = 'BRAZIL' then volume else 0 end) / sum(volume) as mkt_share
 from (
     select extract(year from o_orderdate) as o_year,
@@ -114,8 +108,7 @@ from (
     ) as all_nations
 group by o_year
 order by o_year""",
-
-9: """select nation, o_year, sum(amount) as sum_profit
+    9: """select nation, o_year, sum(amount) as sum_profit
 from (
     select n_name as nation, extract(year from o_orderdate) as o_year,
         l_extendedprice * (1 - l_discount) - ps_supplycost * l_quantity as amount
@@ -126,8 +119,7 @@ from (
     ) as profit
 group by nation, o_year
 order by nation, o_year desc""",
-
-10: """select c_custkey, c_name, sum(l_extendedprice * (1 - l_discount)) as revenue, c_acctbal,
+    10: """select c_custkey, c_name, sum(l_extendedprice * (1 - l_discount)) as revenue, c_acctbal,
     n_name, c_address, c_phone, c_comment
 from customer, orders, lineitem, nation
 where c_custkey = o_custkey and l_orderkey = o_orderkey
@@ -137,8 +129,7 @@ where c_custkey = o_custkey and l_orderkey = o_orderkey
 group by c_custkey, c_name, c_acctbal, c_phone, n_name, c_address, c_comment
 order by revenue desc
 limit 20""",
-
-11: """select ps_partkey, sum(ps_supplycost * ps_availqty) as value
+    11: """select ps_partkey, sum(ps_supplycost * ps_availqty) as value
 from partsupp, supplier, nation
 where ps_suppkey = s_suppkey and s_nationkey = n_nationkey and n_name = 'GERMANY'
 group by ps_partkey
@@ -147,8 +138,7 @@ having sum(ps_supplycost * ps_availqty) > (
     from partsupp, supplier, nation
     where ps_suppkey = s_suppkey and s_nationkey = n_nationkey and n_name = 'GERMANY')
 order by value desc""",
-
-12: """select l_shipmode,
+    12: """select l_shipmode,
     sum(case when o_orderpriority = '1-URGENT' or o_orderpriority = '2-HIGH'
         then 1 else 0 end) as high_line_count,
     sum(case when o_orderpriority <> '1-URGENT' and o_orderpriority <> '2-HIGH'
@@ -160,8 +150,7 @@ where o_orderkey = l_orderkey and l_shipmode in ('MAIL', 'SHIP')
     and l_receiptdate < date '1994-01-01' + interval '1' year
 group by l_shipmode
 order by l_shipmode""",
-
-13: """select c_count, count(*) as custdist
+    13: """select c_count, count(*) as custdist
 from (
     select c_custkey, count(o_orderkey) as c_count
     from customer left outer join orders
@@ -170,16 +159,14 @@ from (
     ) as c_orders
 group by c_count
 order by custdist desc, c_count desc""",
-
-14: """select 100.00 * sum(case when p_type like 'PROMO%'
+    14: """select 100.00 * sum(case when p_type like 'PROMO%'
         then l_extendedprice * (1 - l_discount) else 0 end)
     / sum(l_extendedprice * (1 - l_discount)) as promo_revenue
 from lineitem, part
 where l_partkey = p_partkey
     and l_shipdate >= date '1995-09-01'
     and l_shipdate < date '1995-09-01' + interval '1' month""",
-
-15: """with revenue as (
+    15: """with revenue as (
     select l_suppkey as supplier_no, sum(l_extendedprice * (1 - l_discount)) as total_revenue
     from lineitem
     where l_shipdate >= date '1996-01-01'
@@ -190,8 +177,7 @@ from supplier, revenue
 where s_suppkey = supplier_no
     and total_revenue = (select max(total_revenue) from revenue)
 order by s_suppkey""",
-
-16: """select p_brand, p_type, p_size, count(distinct ps_suppkey) as supplier_cnt
+    16: """select p_brand, p_type, p_size, count(distinct ps_suppkey) as supplier_cnt
 from partsupp, part
 where p_partkey = ps_partkey and p_brand <> 'Brand#45'
     and p_type not like 'MEDIUM POLISHED%'
@@ -200,14 +186,12 @@ where p_partkey = ps_partkey and p_brand <> 'Brand#45'
         select s_suppkey from supplier where s_comment like '%Customer%Complaints%')
 group by p_brand, p_type, p_size
 order by supplier_cnt desc, p_brand, p_type, p_size""",
-
-17: """select sum(l_extendedprice) / 7.0 as avg_yearly
+    17: """select sum(l_extendedprice) / 7.0 as avg_yearly
 from lineitem, part
 where p_partkey = l_partkey and p_brand = 'Brand#23' and p_container = 'MED BOX'
     and l_quantity < (
         select 0.2 * avg(l_quantity) from lineitem where l_partkey = p_partkey)""",
-
-18: """select c_name, c_custkey, o_orderkey, o_orderdate, o_totalprice, sum(l_quantity) as total_qty
+    18: """select c_name, c_custkey, o_orderkey, o_orderdate, o_totalprice, sum(l_quantity) as total_qty
 from customer, orders, lineitem
 where o_orderkey in (
         select l_orderkey from lineitem group by l_orderkey having sum(l_quantity) > 300)
@@ -215,8 +199,7 @@ where o_orderkey in (
 group by c_name, c_custkey, o_orderkey, o_orderdate, o_totalprice
 order by o_totalprice desc, o_orderdate
 limit 100""",
-
-19: """select sum(l_extendedprice * (1 - l_discount)) as revenue
+    19: """select sum(l_extendedprice * (1 - l_discount)) as revenue
 from lineitem, part
 where (p_partkey = l_partkey and p_brand = 'Brand#12'
         and p_container in ('SM CASE', 'SM BOX', 'SM PACK', 'SM PKG')
@@ -230,8 +213,7 @@ where (p_partkey = l_partkey and p_brand = 'Brand#12'
         and p_container in ('LG CASE', 'LG BOX', 'LG PACK', 'LG PKG')
         and l_quantity >= 20 and l_quantity <= 20 + 10 and p_size between 1 and 15
         and l_shipmode in ('AIR', 'AIR REG') and l_shipinstruct = 'DELIVER IN PERSON')""",
-
-20: """select s_name, s_address
+    20: """select s_name, s_address
 from supplier, nation
 where s_suppkey in (
         select ps_suppkey
@@ -245,8 +227,7 @@ where s_suppkey in (
                     and l_shipdate < date '1994-01-01' + interval '1' year))
     and s_nationkey = n_nationkey and n_name = 'CANADA'
 order by s_name""",
-
-21: """select s_name, count(*) as numwait
+    21: """select s_name, count(*) as numwait
 from supplier, lineitem l1, orders, nation
 where s_suppkey = l1.l_suppkey and o_orderkey = l1.l_orderkey and o_orderstatus = 'F'
     and l1.l_receiptdate > l1.l_commitdate
@@ -261,8 +242,7 @@ where s_suppkey = l1.l_suppkey and o_orderkey = l1.l_orderkey and o_orderstatus 
 group by s_name
 order by numwait desc, s_name
 limit 100""",
-
-22: """select cntrycode, count(*) as numcust, sum(c_acctbal) as totacctbal
+    22: """select cntrycode, count(*) as numcust, sum(c_acctbal) as totacctbal
 from (
     select substring(c_phone from 1 for 2) as cntrycode, c_acctbal
     from customer

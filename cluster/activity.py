@@ -3,6 +3,7 @@
 Only the root's leader has tables of locks. It knows a follower's owner by that follower's number for it, and the
 follower says in its own answer which session has that number.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -36,8 +37,8 @@ class NodeReport(Struct):
     pids: dict[int, int] = {}
 
 
-REPORT = Method("activity.report", bool, NodeReport, timeout_s=5.0, is_repeatable=True)      # (of statements?)
-SIGNAL = Method("activity.signal", tuple[int, bool], bool)                                   # (pid, does it end it?)
+REPORT = Method("activity.report", bool, NodeReport, timeout_s=5.0, is_repeatable=True)  # (of statements?)
+SIGNAL = Method("activity.signal", tuple[int, bool], bool)  # (pid, does it end it?)
 RESET = Method("activity.reset", bool, bool, is_repeatable=True)
 
 
@@ -78,8 +79,10 @@ class ClusterActivity:
     async def _ask_all(self, method: Method[Q, A], request: Q) -> dict[int, A | None]:
         """None: that node has not answered."""
         agent = self._transactions.agent
-        asked = {node: agent.requests.ask(node, method, request)
-                 for node in sorted({agent.host.number, *agent.host.nodes(ROOT), *agent.requests.there})}
+        asked = {
+            node: agent.requests.ask(node, method, request)
+            for node in sorted({agent.host.number, *agent.host.nodes(ROOT), *agent.requests.there})
+        }
         answers: dict[int, A | None] = dict.fromkeys(asked)
         for node, answer in asked.items():
             with suppress(PhantomError):

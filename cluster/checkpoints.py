@@ -4,6 +4,7 @@ The receiver pulls, so the sender keeps no state: the receiver requests pieces b
 a time. Received data survives the end of a connection or of the receiver's process, and the next Fetch resumes after
 it. Consensus (raft.py) takes no part: the leader says "you are behind", and later sees that the follower has caught up.
 """
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -19,10 +20,10 @@ from phantomdb.cluster.messages import Number
 
 PIECE_BYTES = 256 << 10
 PIECE_BYTES_MAX = 1 << 20
-PIECES_ASKED = 16                    # at a time
+PIECES_ASKED = 16  # at a time
 RETRY_S_MAX = 16.0
 FILES_MAX = 1 << 20
-FileName = Annotated[str, Meta(pattern=r"^[0-9A-Za-z_][0-9A-Za-z_.-]*$", max_length=200)]       # never a path
+FileName = Annotated[str, Meta(pattern=r"^[0-9A-Za-z_][0-9A-Za-z_.-]*$", max_length=200)]  # never a path
 
 
 class File(Struct, frozen=True, array_like=True):
@@ -33,8 +34,8 @@ class File(Struct, frozen=True, array_like=True):
 class Checkpoint(Struct, frozen=True, array_like=True):
     """Immutable files that together hold the store as of one entry."""
 
-    key: FileName                    # unique among the checkpoints of all replicas
-    section: Section                 # the log's last section; its `last` is that entry
+    key: FileName  # unique among the checkpoints of all replicas
+    section: Section  # the log's last section; its `last` is that entry
     files: Annotated[tuple[File, ...], Meta(max_length=FILES_MAX)]
 
 
@@ -61,7 +62,7 @@ class Piece(Struct, frozen=True, array_like=True, tag=3):
     key: str
     file: Number
     offset: Number
-    data: bytes | None               # None: the checkpoint no longer exists
+    data: bytes | None  # None: the checkpoint no longer exists
     checksum: Number = 0
 
 
@@ -102,20 +103,21 @@ class Fetch:
     """The receiver's side: requests pieces in order, PIECES_ASKED ahead, and writes them in order. `source` is the
     replica that said "behind"; when another replica says it, a new Fetch takes over."""
 
-    def __init__(self, replica: int, source: int, target: CheckpointTarget, retry_s: float = 1.0,
-                 piece_bytes: int = PIECE_BYTES) -> None:
+    def __init__(
+        self, replica: int, source: int, target: CheckpointTarget, retry_s: float = 1.0, piece_bytes: int = PIECE_BYTES
+    ) -> None:
         self.replica, self.source = replica, source
         self.target = target
-        self.retry_s = self._retry_s_min = retry_s           # it grows on a slow link, which retries would only fill
+        self.retry_s = self._retry_s_min = retry_s  # it grows on a slow link, which retries would only fill
         self.piece_bytes = piece_bytes
         self.checkpoint: Checkpoint | None = None
         self.is_done = False
-        self._there: list[int] = []                          # bytes received of each file
-        self._file = 0                                       # the first incomplete file
-        self._plan: Iterator[Request] = iter(())             # the requests to send next
-        self._waiting = 0                                    # requests without an answer
-        self._moved = float("-inf")                          # time of the last progress or retry
-        self._arrived = 0.0                                  # when the last piece did
+        self._there: list[int] = []  # bytes received of each file
+        self._file = 0  # the first incomplete file
+        self._plan: Iterator[Request] = iter(())  # the requests to send next
+        self._waiting = 0  # requests without an answer
+        self._moved = float("-inf")  # time of the last progress or retry
+        self._arrived = 0.0  # when the last piece did
 
     @property
     def progress(self) -> tuple[int, int] | None:
@@ -147,9 +149,9 @@ class Fetch:
         elif self.checkpoint is None or message.key != self.checkpoint.key:
             return []
         elif message.data is None:
-            self.checkpoint = None                           # restart with the sender's current checkpoint
+            self.checkpoint = None  # restart with the sender's current checkpoint
         elif (message.file, message.offset) < (self._file, self._there[self._file]):
-            self._note_arrival(now)                          # asked for twice; the next one may be behind it
+            self._note_arrival(now)  # asked for twice; the next one may be behind it
             return []
         elif self._is_next(message):
             self.target.write(message.file, message.data)
@@ -159,7 +161,7 @@ class Fetch:
             self._pass_complete()
             return self._ask()
         else:
-            return []                                        # too early or damaged: a later tick asks again
+            return []  # too early or damaged: a later tick asks again
         self._moved, self._arrived, self._waiting = float("-inf"), now, 0
         return self.tick(now)
 
@@ -172,8 +174,9 @@ class Fetch:
         assert self.checkpoint is not None and piece.data is not None
         there = self._there[self._file]
         size = min(self.piece_bytes, self.checkpoint.files[self._file].size - there)
-        return ((piece.file, piece.offset, len(piece.data)) == (self._file, there, size)
-                and crc32(piece.data) == piece.checksum)
+        return (piece.file, piece.offset, len(piece.data)) == (self._file, there, size) and crc32(
+            piece.data
+        ) == piece.checksum
 
     def _pass_complete(self) -> None:
         assert self.checkpoint is not None

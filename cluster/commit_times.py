@@ -1,4 +1,5 @@
 """Measures how long commits wait for a majority. Only one commit is timed at a time, so the cost is negligible."""
+
 from __future__ import annotations
 
 import time
@@ -13,7 +14,7 @@ class CommitTimes:
     def __init__(self) -> None:
         self.counts = [0] * (len(BOUNDS_S) + 1)
         self.sum_s = 0.0
-        self._watched = 0                                    # the entry being timed; 0: none
+        self._watched = 0  # the entry being timed; 0: none
         self._since = 0.0
 
     def note(self, last: int, committed: int) -> None:

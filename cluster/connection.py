@@ -1,4 +1,5 @@
 """One outgoing connection to another node, which tries the node's addresses and the cluster's keys in turn."""
+
 from __future__ import annotations
 
 import select
@@ -10,7 +11,7 @@ from zmq.utils.monitor import recv_monitor_message
 
 from phantomdb.cluster.keys import Keys
 
-ATTEMPT_S = 3.0                      # for one address; also ends TCP's long pauses between attempts
+ATTEMPT_S = 3.0  # for one address; also ends TCP's long pauses between attempts
 _monitors = count()
 
 
@@ -47,7 +48,7 @@ class Connection:
 
     def __init__(self, new_socket: Callable[[], zmq.Socket[bytes]], port: str, news: News) -> None:
         self._new_socket, self._port, self._news = new_socket, port, news
-        self._sockets: tuple[zmq.Socket[bytes], zmq.Socket[bytes]] | None = None     # the DEALER and its monitor
+        self._sockets: tuple[zmq.Socket[bytes], zmq.Socket[bytes]] | None = None  # the DEALER and its monitor
         self._ip = ""
         self._keys: Keys | None = None
         self._deadline = 0.0
@@ -68,7 +69,7 @@ class Connection:
         is_overdue = not self.is_up and now > self._deadline
         if is_overdue and ip == self._ip:
             ip = ips[(ips.index(ip) + 1) % len(ips)]
-        elif has_broken and not self.is_up:                  # a node that listens with other keys just hangs up
+        elif has_broken and not self.is_up:  # a node that listens with other keys just hangs up
             pair = next((other for other in keys if other != pair), pair)
         if is_overdue or (ip, pair) != (self._ip, self._keys):
             self._dial(ip, pair, now)
@@ -79,13 +80,17 @@ class Connection:
         self._ip, self._keys, self._deadline = ip, keys, now + ATTEMPT_S
         socket = self._new_socket()
         socket.ipv6 = ":" in ip
-        socket.immediate = True                              # queue nothing for a disconnected node
+        socket.immediate = True  # queue nothing for a disconnected node
         socket.reconnect_ivl, socket.reconnect_ivl_max = 50, 500
         if keys:
             socket.curve_serverkey = socket.curve_publickey = keys.public
             socket.curve_secretkey = keys.secret
-        self._sockets = socket, socket.get_monitor_socket(
-            zmq.EVENT_HANDSHAKE_SUCCEEDED | zmq.EVENT_DISCONNECTED, f"inproc://monitor-{next(_monitors)}")
+        self._sockets = (
+            socket,
+            socket.get_monitor_socket(
+                zmq.EVENT_HANDSHAKE_SUCCEEDED | zmq.EVENT_DISCONNECTED, f"inproc://monitor-{next(_monitors)}"
+            ),
+        )
         self._news.add(self._sockets[1].fileno())
         socket.connect(endpoint(ip, self._port))
 
@@ -110,7 +115,7 @@ class Connection:
         if self._sockets:
             socket, monitor = self._sockets
             self._news.remove(monitor.fileno())
-            socket.disable_monitor()                         # first: an event for a closed monitor blocks ZeroMQ
+            socket.disable_monitor()  # first: an event for a closed monitor blocks ZeroMQ
             monitor.close()
             socket.close()
         self._sockets, self.is_up = None, False

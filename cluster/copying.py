@@ -1,5 +1,6 @@
 """Sends and receives checkpoints in a separate thread, because the loop must not wait for files. The thread runs
 only while there is something to copy."""
+
 from __future__ import annotations
 
 import logging
@@ -21,23 +22,29 @@ from phantomdb.cluster.checkpoints import (
 from phantomdb.core.errors import PhantomError
 
 TICK_S = 0.2
-IDLE_S = 2.0                         # after which the thread ends
+IDLE_S = 2.0  # after which the thread ends
 
 
 class Copying:
     """This thread calls `send` and `arrived`. After `arrived` nothing is fetched until `resume`. `bytes_per_second`
     limits sending; 0 means no limit."""
 
-    def __init__(self, replica: int, source: CheckpointSource, target: CheckpointTarget,
-                 send: Callable[[CheckpointMessage], None], arrived: Callable[[Checkpoint], None],
-                 bytes_per_second: int = 0) -> None:
+    def __init__(
+        self,
+        replica: int,
+        source: CheckpointSource,
+        target: CheckpointTarget,
+        send: Callable[[CheckpointMessage], None],
+        arrived: Callable[[Checkpoint], None],
+        bytes_per_second: int = 0,
+    ) -> None:
         self.replica = replica
-        self.source, self.target = source, target            # the source may be replaced
+        self.source, self.target = source, target  # the source may be replaced
         self._send, self._arrived = send, arrived
         self._bytes_per_second = bytes_per_second
         self._messages: SimpleQueue[CheckpointMessage | None] = SimpleQueue()
         self._fetch: Fetch | None = None
-        self._mutex = threading.Lock()                       # guards the next two
+        self._mutex = threading.Lock()  # guards the next two
         self._thread: threading.Thread | None = None
         self._is_stopped = False
 
@@ -92,7 +99,7 @@ class Copying:
                 message = None
             try:
                 self._work(message)
-            except (PhantomError, OSError, ValueError) as error:     # a full disk, say; the leader will remind us
+            except (PhantomError, OSError, ValueError) as error:  # a full disk, say; the leader will remind us
                 logging.getLogger("phantomdb.cluster").warning("the transfer of a checkpoint failed: %s", error)
                 self._fetch = None
 

@@ -1,4 +1,5 @@
 """What nodes send each other for spread tables, from format 2 on. The root's messages (messages.py) travel bare."""
+
 from __future__ import annotations
 
 from typing import Annotated, NamedTuple
@@ -9,7 +10,7 @@ from phantomdb.cluster.checkpoints import CheckpointMessage
 from phantomdb.cluster.members import Members
 from phantomdb.cluster.messages import AnyMessage, Number
 
-TREES = 32                           # over which the keys of spread tables are hashed; also the most groups
+TREES = 32  # over which the keys of spread tables are hashed; also the most groups
 GroupNumber = Annotated[int, Meta(ge=0, lt=TREES)]
 
 
@@ -35,18 +36,18 @@ class ReplicaReport(Struct, frozen=True, array_like=True):
 
     group: GroupNumber
     replica: Number
-    is_lost: bool = False            # its folder is gone, and it will never answer again
+    is_lost: bool = False  # its folder is gone, and it will never answer again
     term: Number = 0
-    bytes: Number = 0                # of tables, values and memtables
-    requests: Number = 0             # served since the node started
+    bytes: Number = 0  # of tables, values and memtables
+    requests: Number = 0  # served since the node started
     requests_per_s: float = 0.0
-    differs: bool = False            # only from the leader: the replicas' data differs, and none has a majority
-    members: Members | None = None   # only from the leader: the committed ones
-    current: tuple[Number, ...] = () # only from the leader: the replicas that take its new entries, itself included
-    copying: tuple[Number, Number] | None = None             # bytes of a checkpoint: those that have arrived, and all
-    split: tuple[Number, Annotated[int, Meta(ge=1, lt=TREES)]] | None = None     # the last: its entry, the trees kept
-    is_split_held_up: bool = False   # only from the leader: transactions have long kept it from splitting
-    is_hand_over_held_up: bool = False                       # or from letting another node lead
+    differs: bool = False  # only from the leader: the replicas' data differs, and none has a majority
+    members: Members | None = None  # only from the leader: the committed ones
+    current: tuple[Number, ...] = ()  # only from the leader: the replicas that take its new entries, itself included
+    copying: tuple[Number, Number] | None = None  # bytes of a checkpoint: those that have arrived, and all
+    split: tuple[Number, Annotated[int, Meta(ge=1, lt=TREES)]] | None = None  # the last: its entry, the trees kept
+    is_split_held_up: bool = False  # only from the leader: transactions have long kept it from splitting
+    is_hand_over_held_up: bool = False  # or from letting another node lead
 
 
 class Report(Struct, frozen=True, array_like=True):
@@ -56,4 +57,4 @@ class Report(Struct, frozen=True, array_like=True):
     map_version: Number
     replicas: Annotated[tuple[ReplicaReport, ...], Meta(max_length=TREES)]
     root_bytes: Number = 0
-    problem: str = ""                # why it cannot make or remove a replica
+    problem: str = ""  # why it cannot make or remove a replica

@@ -3,6 +3,7 @@
 The folder identifies a node. Its addresses may change, and the node then tells the others. When two nodes disagree
 about a third, the newer version wins.
 """
+
 from __future__ import annotations
 
 import hmac
@@ -26,24 +27,24 @@ class Location(Struct, frozen=True):
     """The addresses of a replica. Only its owner changes them, and increments `version`."""
 
     replica: int
-    owner: str                           # random, to tell apart two nodes that drew the same number
-    peer: str                            # host:port, for consensus
-    client: str                          # host:port, for phantomdb.connect()
-    http: str                            # a URL
+    owner: str  # random, to tell apart two nodes that drew the same number
+    peer: str  # host:port, for consensus
+    client: str  # host:port, for phantomdb.connect()
+    http: str  # a URL
     version: int = 1
-    format: int = 1                      # the newest format that it reads: members.py
-    zone: str = ""                       # nodes of one zone may fail together
-    flight: str = ""                     # the URL of Flight SQL, if it is offered
+    format: int = 1  # the newest format that it reads: members.py
+    zone: str = ""  # nodes of one zone may fail together
+    flight: str = ""  # the URL of Flight SQL, if it is offered
 
 
 class Identity(Struct):
-    cluster: str                         # 16 bytes as hex, known only to its nodes
+    cluster: str  # 16 bytes as hex, known only to its nodes
     replica: int
     owner: str
     locations: dict[int, Location] = field(default_factory=dict, name="places")
     keys: tuple[str, str] | None = None  # public and secret key between nodes; None: all on one machine
-    renewed: KeySet | None = None        # all of them, once a renewal has begun; `keys` is then the pair in use
-    differs: bool = False                # its data is not the others', and must be replaced before it serves again
+    renewed: KeySet | None = None  # all of them, once a renewal has begun; `keys` is then the pair in use
+    differs: bool = False  # its data is not the others', and must be replaced before it serves again
 
     @property
     def key_set(self) -> KeySet | None:
@@ -56,9 +57,16 @@ class Identity(Struct):
         """By which nodes know each other at the node port; this one sends the first. It is the cluster's name until
         the keys are renewed, and changes with them from then on."""
         keys = self.renewed
-        return (self.cluster,) if keys is None else tuple(
-            self.cluster if keys.generation == 1 and pair == keys.previous else
-            hmac.new(pair.secret, self.cluster.encode(), "sha256").hexdigest() for pair in keys.all)
+        return (
+            (self.cluster,)
+            if keys is None
+            else tuple(
+                self.cluster
+                if keys.generation == 1 and pair == keys.previous
+                else hmac.new(pair.secret, self.cluster.encode(), "sha256").hexdigest()
+                for pair in keys.all
+            )
+        )
 
     def zones(self) -> dict[int, str]:
         return {location.replica: location.zone for location in list(self.locations.values()) if location.zone}
@@ -77,8 +85,9 @@ class Identity(Struct):
             known = self.locations.get(location.replica)
             # A node of an older release passes a location on without the fields that it does not know.
             if location.replica != self.replica and (
-                    known is None or (known.version, known.zone, known.flight) < (
-                        location.version, location.zone, location.flight)):
+                known is None
+                or (known.version, known.zone, known.flight) < (location.version, location.zone, location.flight)
+            ):
                 self.locations[location.replica] = location
         return self.locations != before
 
@@ -130,5 +139,6 @@ def read(directory: str) -> Identity | None:
         if tree.log_start is None and tree.last_ts:
             raise InvalidArgument(
                 f"{directory} was opened without its cluster, and may have data that the other nodes lack. Remove its "
-                f"file {NODE} to use it alone; a new, empty folder can join the cluster")
+                f"file {NODE} to use it alone; a new, empty folder can join the cluster"
+            )
     return identity

@@ -4,6 +4,7 @@ Whoever leads carries a renewal on: it sends its keys to each member until that 
 next stage when all have. A node stores keys before it uses or reports them. So any node may die at any point, and one
 that is down only delays the renewal until it is back or removed.
 """
+
 from __future__ import annotations
 
 import logging
@@ -26,8 +27,9 @@ class Progress(NamedTuple):
 class KeyRenewal:
     """For the node's loop alone. `adopt` stores keys durably and puts them to use, or raises OSError."""
 
-    def __init__(self, raft: Raft, keys: KeySet, adopt: Callable[[KeySet], None],
-                 send: Callable[[KeyMessage], None]) -> None:
+    def __init__(
+        self, raft: Raft, keys: KeySet, adopt: Callable[[KeySet], None], send: Callable[[KeyMessage], None]
+    ) -> None:
         self._raft, self.keys, self._adopt, self._send = raft, keys, adopt, send
         self._reports: dict[int, KeySet] = {}
         self._due = float("-inf")
@@ -42,8 +44,11 @@ class KeyRenewal:
 
     def _waiting_for(self) -> list[int]:
         """On the leader: the members that have not reached its stage."""
-        return [replica for replica in self._raft.members.all
-                if replica != self._raft.replica and self._reports.get(replica) != self.keys]
+        return [
+            replica
+            for replica in self._raft.members.all
+            if replica != self._raft.replica and self._reports.get(replica) != self.keys
+        ]
 
     def tick(self, now: float) -> None:
         if not self.keys.generation or now < self._due:
@@ -55,7 +60,7 @@ class KeyRenewal:
             for replica in self._waiting_for():
                 self._tell(replica)
         elif self.keys.stage is not Stage.DONE and self._raft.leader:
-            self._tell(self._raft.leader)                    # a new leader may not know of the renewal
+            self._tell(self._raft.leader)  # a new leader may not know of the renewal
 
     def step(self, message: KeyMessage) -> None:
         raft = self._raft
@@ -73,11 +78,15 @@ class KeyRenewal:
     def _try(self, keys: KeySet) -> None:
         try:
             self._take(keys)
-        except OSError as error:                             # the leader asks again
+        except OSError as error:  # the leader asks again
             logger.warning("keys between nodes", extra={"facts": {"node": self._raft.replica, "error": str(error)}})
 
     def _take(self, keys: KeySet) -> None:
         self._adopt(keys)
         self.keys = keys
-        logger.info("keys between nodes", extra={"facts": {
-            "node": self._raft.replica, "generation": keys.generation, "stage": keys.stage.name.lower()}})
+        logger.info(
+            "keys between nodes",
+            extra={
+                "facts": {"node": self._raft.replica, "generation": keys.generation, "stage": keys.stage.name.lower()}
+            },
+        )

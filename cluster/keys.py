@@ -7,6 +7,7 @@
 
 A stage begins when all nodes have the one before it on disk (key_renewal.py), so any two nodes can talk at any moment.
 """
+
 from __future__ import annotations
 
 from enum import IntEnum
@@ -43,7 +44,7 @@ class KeySet(Struct, frozen=True):
     """A node's keys. Stored and sent: new fields have a default."""
 
     newest: Keys
-    generation: Number = 0               # how many renewals have begun
+    generation: Number = 0  # how many renewals have begun
     stage: Stage = Stage.DONE
     previous: Keys | None = None
 

@@ -1,4 +1,5 @@
 """The state and duties of a replica while it leads: from its election until the term ends or it steps down."""
+
 from __future__ import annotations
 
 from collections import deque
@@ -10,9 +11,9 @@ from phantomdb.cluster.peers import Peer
 from phantomdb.cluster.raft_state import RaftState
 from phantomdb.cluster.rounds import LEASE_SHARE, Rounds
 
-ENTRY_OVERHEAD_BYTES = 64            # what a message counts in the window besides its data
-LARGE_BYTES = 8 << 20                # a turn ends after reading so much, so that heartbeats go out before it reads on
-SLOWEST_BYTES_PER_S = 10 << 20       # a disk that has much to write is not taken to hang while it could be this fast
+ENTRY_OVERHEAD_BYTES = 64  # what a message counts in the window besides its data
+LARGE_BYTES = 8 << 20  # a turn ends after reading so much, so that heartbeats go out before it reads on
+SLOWEST_BYTES_PER_S = 10 << 20  # a disk that has much to write is not taken to hang while it could be this fast
 
 
 class ChangeRefused(Exception):
@@ -30,15 +31,15 @@ class Leader:
         self.rounds = Rounds(settings.election_min_s * LEASE_SHARE if settings.lease_reads else 0)
         self.next_round = now
         self.is_quiet = False
-        self._used = now                                     # when it last had an entry, a read or a lost follower
+        self._used = now  # when it last had an entry, a read or a lost follower
         self.peers: dict[int, Peer] = {}
-        self.safe = 0                                        # the last entry on this replica's own disk
-        self.syncing: deque[tuple[int, int]] = deque()       # (last entry, `written` with it)
-        self.uncommitted: deque[tuple[int, int]] = deque()           # (last entry, `written` with it)
+        self.safe = 0  # the last entry on this replica's own disk
+        self.syncing: deque[tuple[int, int]] = deque()  # (last entry, `written` with it)
+        self.uncommitted: deque[tuple[int, int]] = deque()  # (last entry, `written` with it)
         self.committed_written = self.log.written
-        self.synced, self.hangs_s = self.log.synced, 0.0     # how long its own disk has made no progress
+        self.synced, self.hangs_s = self.log.synced, 0.0  # how long its own disk has made no progress
         self.ticked = now
-        self.transferee = 0                                  # the replica that is to take over
+        self.transferee = 0  # the replica that is to take over
         self.transfer_until = 0.0
         self.has_sent_take_over = False
         # An entry of its own term comes first. Only its commit proves that all earlier entries are committed, so until
@@ -51,14 +52,17 @@ class Leader:
         before, index = self.log.lead(self.raft.term, members)
         self.term_index.newest.last = before
         self.term_index.add(Section(index, self.raft.term, members, index))
-        self.peers = {replica: self.peers.get(replica) or Peer(replica, before, now)
-                      for replica in members.all if replica != self.raft.replica}
+        self.peers = {
+            replica: self.peers.get(replica) or Peer(replica, before, now)
+            for replica in members.all
+            if replica != self.raft.replica
+        }
         self._grow(now)
         return index
 
     def _grow(self, now: float) -> None:
         """Take note of what commits have appended since the last turn."""
-        last, written = self.log.last, self.log.written      # in this order: `written` has to cover `last`
+        last, written = self.log.last, self.log.written  # in this order: `written` has to cover `last`
         if last > (self.uncommitted[-1][0] if self.uncommitted else self.raft.committed):
             self.term_index.newest.last = last
             self.syncing.append((last, written))
@@ -88,7 +92,8 @@ class Leader:
         """When a majority last came closer to having all entries."""
         peers, last = self.peers, self.term_index.newest.last
         return self.raft.members.agreed(
-            lambda replica: peers[replica].progressed if replica in peers and peers[replica].match < last else now)
+            lambda replica: peers[replica].progressed if replica in peers and peers[replica].match < last else now
+        )
 
     # ---- each turn -------------------------------------------------------------------------------
 
@@ -102,7 +107,7 @@ class Leader:
         self.hangs_s = self.hangs_s + elapsed if synced == self.synced < self.log.written else 0.0
         self.synced = synced
         if self.hangs_s > settings.election_max_s + (self.log.written - synced) / SLOWEST_BYTES_PER_S:
-            self.step_down()                                 # or the others would wait for this live process
+            self.step_down()  # or the others would wait for this live process
             return f"its disk has synced nothing for {self.hangs_s:.1f} s"
         return f"no majority has answered for {now - heard:.1f} s" if now - heard > settings.election_max_s else ""
 
@@ -128,8 +133,9 @@ class Leader:
                 return False
         if self.rounds.answered < self.rounds.newest:
             own = raft.replica
-            self.rounds.answer(raft.members.agreed(
-                lambda replica: self.rounds.newest if replica == own else self.peers[replica].round))
+            self.rounds.answer(
+                raft.members.agreed(lambda replica: self.rounds.newest if replica == own else self.peers[replica].round)
+            )
         self._answer_reads()
         if self.transferee:
             self._hand_over(now)
@@ -144,11 +150,15 @@ class Leader:
 
     def _begin_round(self, now: float) -> None:
         settings, last = self.raft.settings, self.term_index.newest.last
-        self.is_quiet = 0 < settings.quiet_s <= now - self._used and not self.syncing and all(
-            peer.match == last and not (peer.waits or peer.is_lost) for peer in self.peers.values())
+        self.is_quiet = (
+            0 < settings.quiet_s <= now - self._used
+            and not self.syncing
+            and all(peer.match == last and not (peer.waits or peer.is_lost) for peer in self.peers.values())
+        )
         # The quiet groups of a node begin their rounds together, so that they share frames.
-        self.next_round = ((now // settings.quiet_s + 1) * settings.quiet_s if self.is_quiet else
-                           now + settings.heartbeat_s)
+        self.next_round = (
+            (now // settings.quiet_s + 1) * settings.quiet_s if self.is_quiet else now + settings.heartbeat_s
+        )
         number = self.rounds.begin(now)
         for peer in self.peers.values():
             self.raft.send(self.heartbeat(peer, number))
@@ -169,15 +179,27 @@ class Leader:
         raft, index = self.raft, self.term_index
         # An entry before the oldest section has no known term. Such a follower gets a checkpoint anyway.
         match = peer.match if peer.match >= index.sections[0].index else 0
-        return Heartbeat(raft.replica, peer.replica, raft.term, number, raft.committed, match, index.at(match).term,
-                         index.newest.last, self.is_quiet)
+        return Heartbeat(
+            raft.replica,
+            peer.replica,
+            raft.term,
+            number,
+            raft.committed,
+            match,
+            index.at(match).term,
+            index.newest.last,
+            self.is_quiet,
+        )
 
     # ---- sending entries -------------------------------------------------------------------------
 
     def _feed(self, peer: Peer, now: float) -> None:
         settings = self.raft.settings
-        while (peer.streaming and peer.sent < self.term_index.newest.last
-               and peer.has_room(settings.window_messages, settings.window_bytes)):
+        while (
+            peer.streaming
+            and peer.sent < self.term_index.newest.last
+            and peer.has_room(settings.window_messages, settings.window_bytes)
+        ):
             self._append(peer, settings.append_bytes, now)
         if peer.waits and now >= peer.asked + settings.retry_s:
             peer.asked = now
@@ -262,22 +284,22 @@ class Leader:
             raise ChangeRefused(f"no majority would be left: replicas {missing} do not answer")
         outgoing = () if {*voters} == {*members.voters} else members.voters
         try:
-            changed = Members(voters, learners, outgoing, max(members.newest_id, *voters, *learners),
-                              max(members.format, format_))
+            changed = Members(
+                voters, learners, outgoing, max(members.newest_id, *voters, *learners), max(members.format, format_)
+            )
         except ValueError as error:
             raise ChangeRefused(str(error)) from None
         return self._mark(changed, now)
 
     def _is_alive(self, replica: int, now: float) -> bool:
-        return (replica == self.raft.replica
-                or now - self.peers[replica].answered <= self.raft.settings.election_max_s)
+        return replica == self.raft.replica or now - self.peers[replica].answered <= self.raft.settings.election_max_s
 
     def _end_change(self, now: float) -> None:
         members = self.raft.members
         try:
             self._mark(Members(members.voters, members.learners, (), members.newest_id, members.format), now)
         except LogFull:
-            pass                                             # the next turn tries again
+            pass  # the next turn tries again
 
     # ---- handing over ----------------------------------------------------------------------------
 
@@ -294,7 +316,7 @@ class Leader:
     def _hand_over(self, now: float) -> None:
         peer = self.peers.get(self.transferee)
         if peer is None or now > self.transfer_until:
-            self.transferee = 0                              # go on, without a lease if the other may still campaign
+            self.transferee = 0  # go on, without a lease if the other may still campaign
         elif not self.has_sent_take_over and peer.match >= self.term_index.newest.last:
             self.has_sent_take_over = True
             self.transfer_until = now + self.raft.settings.election_min_s

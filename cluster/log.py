@@ -17,6 +17,7 @@ members.
 for the disk. A write is durable when `synced` has reached the value that `written` had after it. Both only grow, even
 across a cut: a sync that began before a cut says nothing about later writes.
 """
+
 from __future__ import annotations
 
 from typing import Protocol
@@ -34,7 +35,7 @@ class State(Struct, frozen=True, array_like=True):
     """What a replica must persist besides its entries."""
 
     term: int = 0
-    vote: int = 0                    # whom it voted for in that term; 0: nobody
+    vote: int = 0  # whom it voted for in that term; 0: nobody
     # (term, index) of the newest entry that it may have acknowledged before its log went back. No log that ends earlier
     # gets its vote, not even its own.
     vote_floor: tuple[int, int] = (0, 0)
@@ -43,10 +44,10 @@ class State(Struct, frozen=True, array_like=True):
 class Section(Struct, array_like=True):
     """A mark and the data entries after it."""
 
-    index: int                       # of the mark
+    index: int  # of the mark
     term: int
     members: Members
-    last: int                        # index of the section's last entry: the mark itself when no data follows
+    last: int  # index of the section's last entry: the mark itself when no data follows
 
 
 class Log(Protocol):

@@ -8,6 +8,7 @@ replicas in turn, so there a number is a serial times SERIAL_STEP plus the node:
 Voters change by joint consensus only: while `outgoing` is not empty, a decision needs a majority of the new voters
 and a majority of the outgoing ones.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Container
@@ -17,9 +18,9 @@ from msgspec import Struct
 
 N = TypeVar("N", int, float)
 
-MEMBERS_MAX = 64                     # voters, outgoing and learners together
-FORMAT = 2                           # the newest format of data between nodes that this version reads
-FORMAT_OF_GROUPS = 2                 # from which on there are spread tables, and the frames of frames.py
+MEMBERS_MAX = 64  # voters, outgoing and learners together
+FORMAT = 2  # the newest format of data between nodes that this version reads
+FORMAT_OF_GROUPS = 2  # from which on there are spread tables, and the frames of frames.py
 SERIAL_STEP = 1_000_000
 
 
@@ -33,10 +34,10 @@ class Members(Struct, frozen=True, array_like=True):
     A new replica starts without voters and waits for a leader to write to it."""
 
     voters: tuple[int, ...] = ()
-    learners: tuple[int, ...] = ()   # receive all entries, but do not count for a majority
-    outgoing: tuple[int, ...] = ()   # the previous voters, while a change is under way
-    newest_id: int = 0               # the highest number that any member has had
-    format: int = 1                  # the newest format that all members read; no member writes a newer one
+    learners: tuple[int, ...] = ()  # receive all entries, but do not count for a majority
+    outgoing: tuple[int, ...] = ()  # the previous voters, while a change is under way
+    newest_id: int = 0  # the highest number that any member has had
+    format: int = 1  # the newest format that all members read; no member writes a newer one
 
     def __post_init__(self) -> None:
         everybody = self.all
@@ -60,8 +61,12 @@ class Members(Struct, frozen=True, array_like=True):
 
     def is_gone(self, replica: int) -> bool:
         """Whether this number belonged to a member that was removed, and so can never be used again."""
-        return (replica <= self.newest_id and replica not in self.voters and replica not in self.learners
-                and replica not in self.outgoing)
+        return (
+            replica <= self.newest_id
+            and replica not in self.voters
+            and replica not in self.learners
+            and replica not in self.outgoing
+        )
 
     def agreed(self, value_of: Callable[[int], N]) -> N:
         """The highest value that a majority has reached, of both sets of voters during a change."""

@@ -4,6 +4,7 @@ Messages may be lost, repeated, delayed and reordered, so each is self-contained
 that begin with the message's tag, and `decode` checks types, ranges and members. New fields come last and have a
 default, so that neighbouring versions understand each other.
 """
+
 from __future__ import annotations
 
 from typing import Annotated
@@ -14,22 +15,22 @@ from msgspec import Meta, Struct
 from phantomdb.cluster.log import Section
 
 Number = Annotated[int, Meta(ge=0, le=(1 << 63) - 1)]
-TERMS_MAX = 64                       # how many of a log's newest terms a Refusal lists
+TERMS_MAX = 64  # how many of a log's newest terms a Refusal lists
 
 
 class Message(Struct, frozen=True, array_like=True):
     """`term` is the sender's, except in a pre-vote, where it is the term that the candidate would begin."""
 
     sender: Number
-    to: Number                       # a replica, not a machine: messages for the machine's former replica are dropped
+    to: Number  # a replica, not a machine: messages for the machine's former replica are dropped
     term: Number
 
 
 class VoteRequest(Message, frozen=True, array_like=True, tag=1):
-    last: Number                     # the candidate's newest entry
+    last: Number  # the candidate's newest entry
     last_term: Number
-    pre_vote: bool = False           # only asks whether the vote would be granted
-    is_transfer: bool = False        # the leader itself has asked the candidate to take over
+    pre_vote: bool = False  # only asks whether the vote would be granted
+    is_transfer: bool = False  # the leader itself has asked the candidate to take over
 
 
 class VoteReply(Message, frozen=True, array_like=True, tag=2):
@@ -40,15 +41,15 @@ class VoteReply(Message, frozen=True, array_like=True, tag=2):
 class Heartbeat(Message, frozen=True, array_like=True, tag=3):
     round: Number
     committed: Number
-    match: Number = 0                # the newest entry that the follower has acknowledged
+    match: Number = 0  # the newest entry that the follower has acknowledged
     match_term: Number = 0
-    last: Number = 0                 # the leader's newest entry
-    is_quiet: bool = False           # the next one may take Settings.quiet_s
+    last: Number = 0  # the leader's newest entry
+    is_quiet: bool = False  # the next one may take Settings.quiet_s
 
 
 class HeartbeatReply(Message, frozen=True, array_like=True, tag=4):
-    round: Number                    # 0 from a replica that knows a later term
-    went_back: bool = False          # its log lacks the heartbeat's `match`
+    round: Number  # 0 from a replica that knows a later term
+    went_back: bool = False  # its log lacks the heartbeat's `match`
 
 
 class Append(Message, frozen=True, array_like=True, tag=5):
@@ -57,14 +58,14 @@ class Append(Message, frozen=True, array_like=True, tag=5):
 
     after: Number
     after_term: Number
-    last: Number                     # the last entry here; `after` when there is none
+    last: Number  # the last entry here; `after` when there is none
     committed: Number
     mark: Section | None = None
     data: bytes = b""
 
 
 class AppendReply(Message, frozen=True, array_like=True, tag=6):
-    last: Number                     # the follower's log matches the leader's up to here, and is on disk
+    last: Number  # the follower's log matches the leader's up to here, and is on disk
 
 
 class Refusal(Message, frozen=True, array_like=True, tag=7):
@@ -101,8 +102,20 @@ class ReadReply(Message, frozen=True, array_like=True, tag=12):
     index: Number
 
 
-AnyMessage = (VoteRequest | VoteReply | Heartbeat | HeartbeatReply | Append | AppendReply | Refusal | Behind | TakeOver
-              | Gone | ReadRequest | ReadReply)
+AnyMessage = (
+    VoteRequest
+    | VoteReply
+    | Heartbeat
+    | HeartbeatReply
+    | Append
+    | AppendReply
+    | Refusal
+    | Behind
+    | TakeOver
+    | Gone
+    | ReadRequest
+    | ReadReply
+)
 
 encode = msgspec.msgpack.Encoder().encode
-decode = msgspec.msgpack.Decoder(AnyMessage).decode          # raises msgspec.DecodeError, or its ValidationError
+decode = msgspec.msgpack.Decoder(AnyMessage).decode  # raises msgspec.DecodeError, or its ValidationError

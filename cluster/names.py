@@ -1,5 +1,6 @@
 """The IP addresses of a node's host. ZeroMQ gets no names: it would resolve them in the thread that moves all messages,
 and one name server that does not answer would stop the whole node."""
+
 from __future__ import annotations
 
 import logging
@@ -7,8 +8,8 @@ import socket
 import threading
 from ipaddress import ip_address
 
-REPEAT_S = 1.0                       # between look-ups while the node is not connected
-REFRESH_S = 10.0                     # and while it is: its old address may belong to another node by now
+REPEAT_S = 1.0  # between look-ups while the node is not connected
+REFRESH_S = 10.0  # and while it is: its old address may belong to another node by now
 logger = logging.getLogger("phantomdb.cluster")
 
 
@@ -53,8 +54,11 @@ class Host:
 
     def refresh(self, now: float, is_connected: bool) -> None:
         """Begin a look-up if one is due. Each has its own thread, so that no name waits for another."""
-        if (self._is_name and now >= self._asked + (REFRESH_S if is_connected else REPEAT_S)
-                and not (self._thread and self._thread.is_alive())):
+        if (
+            self._is_name
+            and now >= self._asked + (REFRESH_S if is_connected else REPEAT_S)
+            and not (self._thread and self._thread.is_alive())
+        ):
             self._asked = now
             self._thread = threading.Thread(target=self._look_up, name="phantomdb-names", daemon=True)
             self._thread.start()

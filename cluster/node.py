@@ -7,6 +7,7 @@
 The loop never waits for a disk, so heartbeats do not either. While nothing is under way it sleeps through its ticks:
 on a busy machine each waking costs far more than its work.
 """
+
 from __future__ import annotations
 
 import threading
@@ -37,9 +38,9 @@ from phantomdb.cluster.work import Work
 
 T = TypeVar("T")
 TICK_S = 0.05
-IDLE_PASSES = 6                      # more of them between two ticks mean load
-HELD_UP_S = 5.0                      # how long to wait for a silent but connected node: a long query may hold its GIL
-QUIET_S = 2.0                        # between the heartbeats of an idle group
+IDLE_PASSES = 6  # more of them between two ticks mean load
+HELD_UP_S = 5.0  # how long to wait for a silent but connected node: a long query may hold its GIL
+QUIET_S = 2.0  # between the heartbeats of an idle group
 
 
 class Service(Protocol):
@@ -79,21 +80,29 @@ class Node:
     `number`, `log` and `replace` are those of its replica of the root (replica.py), and so are `raft`, call() and
     catch_up()."""
 
-    def __init__(self, number: int, log: StoreLog, transport: Transport, replace: Replace, *, lease_reads: bool = True
-                 ) -> None:
+    def __init__(
+        self, number: int, log: StoreLog, transport: Transport, replace: Replace, *, lease_reads: bool = True
+    ) -> None:
         self.number, self.transport = number, transport
         transport.node = number
         self.failure: BaseException | None = None
         self.key_renewal: KeyRenewal | None = None
-        self.there: set[int] = set()                         # the other nodes that were connected at the last tick
+        self.there: set[int] = set()  # the other nodes that were connected at the last tick
         self.on_report: Callable[[Report], object] = lambda _report: None
         self._work = Work(self._fail)
         self.post, self.wake = self._work.post, self._work.wake
         self._lease_reads = lease_reads
-        self.root = LocalReplica(ROOT, number, log, Settings(held_up_s=HELD_UP_S, lease_reads=lease_reads), replace,
-                                 self._work, transport.send_checkpoint_message)
+        self.root = LocalReplica(
+            ROOT,
+            number,
+            log,
+            Settings(held_up_s=HELD_UP_S, lease_reads=lease_reads),
+            replace,
+            self._work,
+            transport.send_checkpoint_message,
+        )
         self.raft, self.log = self.root.raft, log
-        self.replicas = {ROOT: self.root}                    # by group; replaced as a whole, so any thread may read it
+        self.replicas = {ROOT: self.root}  # by group; replaced as a whole, so any thread may read it
         self._service: Service | None = None
         self._watchers: list[Callable[[LocalReplica], object]] = []
         self._poller = transport.news.poller
@@ -103,6 +112,7 @@ class Node:
 
     def keep_keys(self, keys: KeySet, save: Callable[[KeySet], None]) -> None:
         """Take part in renewals of the keys; call it before start(). `save` stores them durably, or raises OSError."""
+
         def adopt(new: KeySet) -> None:
             save(new)
             self.transport.use_keys(new.all)
@@ -145,7 +155,7 @@ class Node:
         deadline = time.monotonic() + timeout_s
         leaving = []
         for replica in self.replicas.values():
-            with suppress(ChangeRefused):                    # it is alone, or has just stepped down
+            with suppress(ChangeRefused):  # it is alone, or has just stepped down
                 if replica.raft.leading:
                     replica.call(lambda raft, now: raft.transfer(0, now), timeout_s)
                     leaving.append(replica)
@@ -158,8 +168,15 @@ class Node:
     def add(self, group: int, number: int, log: StoreLog, replace: Replace) -> LocalReplica:
         """Run a replica of a group that has none here."""
         settings = Settings(held_up_s=HELD_UP_S, lease_reads=self._lease_reads, quiet_s=QUIET_S)
-        replica = LocalReplica(group, number, log, settings, replace, self._work,
-                               partial(self.transport.send_group_checkpoint_message, group))
+        replica = LocalReplica(
+            group,
+            number,
+            log,
+            settings,
+            replace,
+            self._work,
+            partial(self.transport.send_group_checkpoint_message, group),
+        )
         self._in_loop(partial(self._begin, replica))
         return replica
 
@@ -208,7 +225,7 @@ class Node:
 
     def _drive(self) -> None:
         try:
-            with closing(self.transport):                    # so that the others do not wait for a stopped node
+            with closing(self.transport):  # so that the others do not wait for a stopped node
                 self._take_turns()
         except BaseException as error:  # noqa: BLE001    nobody else would see it
             self._fail(error)
@@ -219,7 +236,7 @@ class Node:
         for socket in (waker.read_fd, *self.transport.sockets()):
             poller.register(socket, zmq.POLLIN)
         next_tick = wakes_at = time.monotonic()
-        passes = 0                                           # since the last tick
+        passes = 0  # since the last tick
         while not self._is_ending:
             has_messages = False
             for source, _ in poller.poll(max(0, ceil((wakes_at - time.monotonic()) * 1000))):
@@ -235,7 +252,7 @@ class Node:
             while calls:
                 calls.popleft()()
             is_due = time.monotonic() >= next_tick
-            if has_messages or is_due:                       # after a stall, read messages before timing out the leader
+            if has_messages or is_due:  # after a stall, read messages before timing out the leader
                 self._receive()
             if is_due:
                 next_tick = time.monotonic() + TICK_S
@@ -245,7 +262,7 @@ class Node:
             self._turn()
             if self._service:
                 self._service.turn(time.monotonic())
-            passes = 0 if is_due else passes + 1             # under load it is cheaper to tick than to ask
+            passes = 0 if is_due else passes + 1  # under load it is cheaper to tick than to ask
             wakes_at = max(next_tick, self._due(next_tick - TICK_S)) if passes < IDLE_PASSES else next_tick
             if self._service:
                 wakes_at = min(wakes_at, self._service.alarm())
@@ -254,8 +271,11 @@ class Node:
         """When the next tick is needed."""
         if not self.transport.is_calm:
             return 0.0
-        return min(ticked + CALM_S, self._service.due() if self._service else inf,
-                   *(replica.due(ticked) for replica in self.replicas.values()))
+        return min(
+            ticked + CALM_S,
+            self._service.due() if self._service else inf,
+            *(replica.due(ticked) for replica in self.replicas.values()),
+        )
 
     def _receive(self) -> None:
         for message in self.transport.receive():
@@ -289,8 +309,11 @@ class Node:
             self._service.tick(there, now)
 
     def _turn(self) -> None:
-        turns = [(replica, replica.turn()) for replica in self.replicas.values()
-                 if replica.is_due and not replica.is_installing]
+        turns = [
+            (replica, replica.turn())
+            for replica in self.replicas.values()
+            if replica.is_due and not replica.is_installing
+        ]
         of_groups: list[GroupMessage] = []
         for replica, turn in turns:
             if replica is not self.root:

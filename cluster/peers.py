@@ -7,6 +7,7 @@ A lost message is not reported. So when a stream gets no answer, an empty append
 entries refuses at once, and one with a slow disk answers when it has synced. The window starts at one message and grows
 with the answers, so a follower with a full disk gets little more than probes.
 """
+
 from __future__ import annotations
 
 from collections import deque
@@ -15,20 +16,20 @@ from collections import deque
 class Peer:
     def __init__(self, replica: int, sent: int, now: float) -> None:
         self.replica = replica
-        self.match = 0               # its log matches the leader's up to here, and is on its disk
-        self.sent = sent             # the last entry sent; while asking, the entry in question
+        self.match = 0  # its log matches the leader's up to here, and is on its disk
+        self.sent = sent  # the last entry sent; while asking, the entry in question
         self.streaming = False
-        self.answered = now          # when it last gave a sign of life in this term
-        self.is_lost = True          # its process seems to be gone, not just held up
-        self.round = 0               # the newest heartbeat that it answered
-        self.asked = float("-inf")   # when the last probe, or the oldest unanswered entry, was sent
-        self.progressed = now        # when entries last came closer to its disk
-        self._arrived_bytes = 0      # the most that it had of a large message, since `match` last grew
-        self.recovers_until = 0      # its log went back when the leader's ended here
-        self.reset_round = 0         # heartbeats up to this one were sent before the leader knew of that
-        self._question = sent        # the entry of the last probe
-        self._window = 1             # how many messages may be in flight
-        self._flights: deque[tuple[int, int]] = deque()      # (last entry, bytes) of each unanswered message
+        self.answered = now  # when it last gave a sign of life in this term
+        self.is_lost = True  # its process seems to be gone, not just held up
+        self.round = 0  # the newest heartbeat that it answered
+        self.asked = float("-inf")  # when the last probe, or the oldest unanswered entry, was sent
+        self.progressed = now  # when entries last came closer to its disk
+        self._arrived_bytes = 0  # the most that it had of a large message, since `match` last grew
+        self.recovers_until = 0  # its log went back when the leader's ended here
+        self.reset_round = 0  # heartbeats up to this one were sent before the leader knew of that
+        self._question = sent  # the entry of the last probe
+        self._window = 1  # how many messages may be in flight
+        self._flights: deque[tuple[int, int]] = deque()  # (last entry, bytes) of each unanswered message
         self.flight_bytes = 0
 
     def has_room(self, messages: int, bytes_max: int) -> bool:

@@ -6,14 +6,15 @@
 Pieces follow each other on one TCP connection, so none is lost or overtaken unless the connection ends. The frame is
 then lost as a whole, like any other.
 """
+
 from __future__ import annotations
 
 import struct
 from collections.abc import Iterator
 
 PIECE_BYTES = 64 << 10
-WHOLE_BYTES_MAX = 288 << 20          # above the largest commit
-KEPT_S = 60.0                        # how long an unfinished frame waits for its next piece
+WHOLE_BYTES_MAX = 288 << 20  # above the largest commit
+KEPT_S = 60.0  # how long an unfinished frame waits for its next piece
 RECEIPT = struct.Struct("<I")
 _PLACE = struct.Struct("<II")
 
@@ -22,14 +23,14 @@ def split(head: bytes, whole: bytes | bytearray) -> Iterator[bytes]:
     """The pieces, each behind `head`."""
     view = memoryview(whole)
     for offset in range(0, len(view), PIECE_BYTES):
-        yield b"".join((head, _PLACE.pack(len(view), offset), view[offset:offset + PIECE_BYTES]))
+        yield b"".join((head, _PLACE.pack(len(view), offset), view[offset : offset + PIECE_BYTES]))
 
 
 class Assembly:
     """The unfinished frames of all connections."""
 
     def __init__(self) -> None:
-        self._begun: dict[bytes, tuple[bytearray, float]] = {}       # connection: (bytes so far, time of the last)
+        self._begun: dict[bytes, tuple[bytearray, float]] = {}  # connection: (bytes so far, time of the last)
 
     def add(self, connection: bytes, piece: memoryview, now: float) -> tuple[bytearray, bool]:
         """Return what has arrived of the frame, and whether that is all. Raises ValueError for a piece that does not
@@ -37,7 +38,7 @@ class Assembly:
         arrived, _ = self._begun.pop(connection, (bytearray(), now))
         if len(piece) <= _PLACE.size:
             raise ValueError("a piece is empty")
-        (size, offset), data = _PLACE.unpack_from(piece), piece[_PLACE.size:]
+        (size, offset), data = _PLACE.unpack_from(piece), piece[_PLACE.size :]
         if offset == 0:
             arrived = bytearray()
         if offset != len(arrived) or not offset + len(data) <= size <= WHOLE_BYTES_MAX:

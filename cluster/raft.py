@@ -25,6 +25,7 @@ A replica has one `Role` at a time; leader.py has what only a leader does. Beyon
 - **A log that went back**: a heartbeat says what the follower has acknowledged. If it lacks that, its folder was put
   back from a copy. It is sent the entries again, and until it has them it votes as if it had never lost them.
 """
+
 from __future__ import annotations
 
 from enum import Enum
@@ -53,7 +54,7 @@ from phantomdb.cluster.messages import (
 from phantomdb.cluster.raft_state import Impossible, RaftState, Settings
 from phantomdb.cluster.term_index import TermIndex
 
-LAST_RESORT = 10                     # election timeouts without a leader, after which a learner campaigns
+LAST_RESORT = 10  # election timeouts without a leader, after which a learner campaigns
 
 
 class Role(Enum):
@@ -73,31 +74,31 @@ class RoleChange(NamedTuple):
 
 class Turn(NamedTuple):
     messages: list[AnyMessage]
-    committed: int                   # the newest entry known to be committed
-    reads: list[tuple[int, int | None]]      # (number, entry that must be visible first); None: ask the leader
-    behind: int                      # the replica to fetch a checkpoint from; 0: none is needed
+    committed: int  # the newest entry known to be committed
+    reads: list[tuple[int, int | None]]  # (number, entry that must be visible first); None: ask the leader
+    behind: int  # the replica to fetch a checkpoint from; 0: none is needed
     role_changes: list[RoleChange]
 
 
 class Raft(RaftState):
     def __init__(self, replica: int, log: Log, now: float, settings: Settings | None = None) -> None:
         super().__init__(replica, log, settings)
-        self._shared = log.start                             # this log matches the current leader's up to here
-        self._leader_committed = 0                           # the highest commit index that a leader has named
-        self.leader = 0                                      # whom it follows; 0: not known
+        self._shared = log.start  # this log matches the current leader's up to here
+        self._leader_committed = 0  # the highest commit index that a leader has named
+        self.leader = 0  # whom it follows; 0: not known
         self.leading: Leader | None = None
         self._behind = 0
         self.role = Role.FOLLOWER
         self._role_changes: list[RoleChange] = []
-        self._followed = (0, 0)                              # the last leader that it followed, and its term
+        self._followed = (0, 0)  # the last leader that it followed, and its term
         self._votes: set[int] = set()
         self._attempts = 0
         self._heard = now
-        self._quiet_until = 0.0                              # a quiet leader's next heartbeat is not overdue before
-        self._is_lost = True                                 # whether the leader seems to be gone
+        self._quiet_until = 0.0  # a quiet leader's next heartbeat is not overdue before
+        self._is_lost = True  # whether the leader seems to be gone
         self._reset_election_timer(now)
         if self.members.newest_id == 1 and self.members.voters == (1,):
-            self._deadline = now                             # there has never been anyone else to wait for
+            self._deadline = now  # there has never been anyone else to wait for
 
     @property
     def accepts(self) -> bool:
@@ -159,7 +160,7 @@ class Raft(RaftState):
         if message.term > self.term:
             self._become_follower(message.term, now, f"node {node_of(message.sender)} is in a later term")
         elif message.term < self.term:
-            if isinstance(message, Heartbeat | Append | Behind):     # from a leader that does not know it was deposed
+            if isinstance(message, Heartbeat | Append | Behind):  # from a leader that does not know it was deposed
                 self.send(HeartbeatReply(self.replica, message.sender, self.term, 0))
             return
         if isinstance(message, Heartbeat | Append | Behind | TakeOver):
@@ -182,18 +183,19 @@ class Raft(RaftState):
                 peer.is_lost = True
                 self.leading.stay_awake(now)
         elif replica == self.leader:
-            self.leader, self._is_lost = 0, True             # clients now wait here for the next leader
+            self.leader, self._is_lost = 0, True  # clients now wait here for the next leader
             voters = [voter for voter in self.members.voting if voter != replica]
             rank = voters.index(self.replica) if self.replica in voters else len(voters)
             # The voters campaign one after the other, once the leader lease has expired.
-            self._deadline = (max(now, self._heard + self.settings.election_min_s)
-                              + (rank + 0.5) * self.settings.heartbeat_s)
+            self._deadline = (
+                max(now, self._heard + self.settings.election_min_s) + (rank + 0.5) * self.settings.heartbeat_s
+            )
 
     def turn(self, now: float) -> Turn:
         synced = self.log.synced
         while self._promises and self._promises[0][0] <= synced:
             message = self._promises.popleft()[1]
-            if message.term == self.term:                    # a promise of an earlier term is useless
+            if message.term == self.term:  # a promise of an earlier term is useless
                 if message.to == self.replica:
                     self.step(message, now)
                 else:
@@ -299,7 +301,7 @@ class Raft(RaftState):
     def _enter(self, term: int, vote: int) -> None:
         self.term, self.vote = term, vote
         self.save()
-        self._shared = self.committed                        # with a new leader, only that is certain
+        self._shared = self.committed  # with a new leader, only that is certain
 
     def _become_pre_candidate(self, now: float, reason: str) -> None:
         if self.role is not Role.PRE_CANDIDATE:
@@ -332,8 +334,10 @@ class Raft(RaftState):
         last = self.term_index.newest
         for replica in self.members.voting:
             if replica != self.replica:
-                self.send(VoteRequest(self.replica, replica, term, last.last, last.term, is_pre_vote, is_transfer),
-                          promise=not is_pre_vote)
+                self.send(
+                    VoteRequest(self.replica, replica, term, last.last, last.term, is_pre_vote, is_transfer),
+                    promise=not is_pre_vote,
+                )
 
     def _count(self, voter: int, now: float) -> None:
         self._votes.add(voter)
@@ -353,19 +357,23 @@ class Raft(RaftState):
         if self.leading:
             self.leading.stay_awake(now)
         if not message.is_transfer and (self.leading or now < self._heard + self.settings.election_min_s):
-            return                                           # the leader lease
+            return  # the leader lease
         if message.pre_vote and not self._is_lost and now < self._quiet_until:
             return
         if message.pre_vote:
             granted = message.term > self.term and self._is_up_to_date(message)
             if granted:
-                self._reset_election_timer(now)              # or both would campaign while their disks sync a vote
+                self._reset_election_timer(now)  # or both would campaign while their disks sync a vote
             self.send(VoteReply(self.replica, candidate, message.term if granted else self.term, granted, True))
             return
         if message.term > self.term:
             self._become_follower(message.term, now, f"node {node_of(candidate)} campaigns in a later term")
-        granted = (message.term == self.term and self.vote in (0, candidate) and not self.leader
-                   and self._is_up_to_date(message))
+        granted = (
+            message.term == self.term
+            and self.vote in (0, candidate)
+            and not self.leader
+            and self._is_up_to_date(message)
+        )
         if granted:
             self._reset_election_timer(now)
             if not self.vote:
@@ -420,7 +428,7 @@ class Raft(RaftState):
 
     def _answer_heartbeat(self, message: Heartbeat) -> None:
         is_shared = message.match > self.committed and self.term_index.has(message.match, message.match_term)
-        if is_shared:                                        # after a restart no entry may come to show it
+        if is_shared:  # after a restart no entry may come to show it
             self._shared = max(self._shared, message.match)
         self._learn_commit(message.committed)
         went_back = message.match > self.committed and not is_shared
@@ -455,7 +463,7 @@ class Raft(RaftState):
                     self.log.append(message.data, here)
                     index.newest.last = self.log.last
             except LogFull:
-                return                                       # without an answer the leader sends it again
+                return  # without an answer the leader sends it again
             if self.log.last != last:
                 raise Impossible(f"entries up to {last} were sent, and the log ends at {self.log.last}")
         self._shared = max(self._shared, last)
@@ -464,8 +472,9 @@ class Raft(RaftState):
 
     # ---- leading ---------------------------------------------------------------------------------
 
-    def _step_leader(self, leading: Leader, message: HeartbeatReply | AppendReply | Refusal | ReadRequest,
-                     now: float) -> None:
+    def _step_leader(
+        self, leading: Leader, message: HeartbeatReply | AppendReply | Refusal | ReadRequest, now: float
+    ) -> None:
         if isinstance(message, ReadRequest):
             leading.read(message.sender, message.number, now)
             return

@@ -1,4 +1,5 @@
 """The state that a replica has in every role. Raft (raft.py) adds elections and following; a Leader works on it."""
+
 from __future__ import annotations
 
 from collections import deque
@@ -18,16 +19,16 @@ class Impossible(Exception):
 
 class Settings(Struct, frozen=True):
     heartbeat_s: float = 0.1
-    election_min_s: float = 0.6      # also how long a follower keeps the leader lease
-    election_max_s: float = 1.2      # also how long a leader goes on without a majority or its disk
-    retry_s: float = 0.3             # an unanswered probe is repeated after this
-    append_bytes: int = 1 << 20      # of entries in a message, unless one entry is larger
-    window_messages: int = 64        # in flight to a follower
+    election_min_s: float = 0.6  # also how long a follower keeps the leader lease
+    election_max_s: float = 1.2  # also how long a leader goes on without a majority or its disk
+    retry_s: float = 0.3  # an unanswered probe is repeated after this
+    append_bytes: int = 1 << 20  # of entries in a message, unless one entry is larger
+    window_messages: int = 64  # in flight to a follower
     window_bytes: int = 8 << 20
-    uncommitted_bytes: int = 64 << 20        # beyond it a leader takes no further commits
-    lease_reads: bool = True         # else every read waits for a round of heartbeats
-    held_up_s: float = 0.0           # how long to wait for a silent replica that is not lost; 0: lost() is never called
-    quiet_s: float = 0.0             # between the heartbeats of an idle leader; 0: it never slows down
+    uncommitted_bytes: int = 64 << 20  # beyond it a leader takes no further commits
+    lease_reads: bool = True  # else every read waits for a round of heartbeats
+    held_up_s: float = 0.0  # how long to wait for a silent replica that is not lost; 0: lost() is never called
+    quiet_s: float = 0.0  # between the heartbeats of an idle leader; 0: it never slows down
 
     def __post_init__(self) -> None:
         if not 0 < 2 * self.heartbeat_s <= self.election_min_s < self.election_max_s:
@@ -48,13 +49,13 @@ class RaftState:
         state = log.state()
         self.term, self.vote = state.term, state.vote
         self.vote_floor = state.vote_floor
-        if self.term_index.newest.term > self.term:          # a crash can keep a mark and lose the state before it
+        if self.term_index.newest.term > self.term:  # a crash can keep a mark and lose the state before it
             self.term, self.vote = self.term_index.newest.term, 0
         self.committed = log.start
-        self.is_gone = False                                 # removed from the group for ever
+        self.is_gone = False  # removed from the group for ever
         self.reads: list[tuple[int, int | None]] = []
         self._messages: list[AnyMessage] = []
-        self._promises: deque[tuple[int, AnyMessage]] = deque()      # sent once `synced` has reached the number
+        self._promises: deque[tuple[int, AnyMessage]] = deque()  # sent once `synced` has reached the number
 
     @property
     def members(self) -> Members:

@@ -4,6 +4,7 @@ It runs offline, in the folder of a stopped server. Commits that had not reached
 its own name and keys, so the old nodes cannot rejoin it. Groups of spread tables may also lose their
 majority while the root keeps its own: groups/recovery.py.
 """
+
 from __future__ import annotations
 
 import os
@@ -37,11 +38,11 @@ class Survivor(Struct, frozen=True):
     the other has."""
 
     node: int
-    others: tuple[int, ...]              # the members of its cluster
-    term: int                            # of its newest entry
-    entry: int                           # a commit's timestamp
+    others: tuple[int, ...]  # the members of its cluster
+    term: int  # of its newest entry
+    entry: int  # a commit's timestamp
     groups: dict[int, Found] = field(default_factory=dict)
-    is_alone: bool = False               # after recover(): it is a cluster of its own
+    is_alone: bool = False  # after recover(): it is a cluster of its own
 
 
 def look(directory: str) -> Survivor:
@@ -64,10 +65,12 @@ def recover(directory: str, without: set[int], others: Sequence[str] = (), empty
         log = StoreLog(store)
         survivor, members = _survivor(identity, log), log.sections()[-1].members
         is_alone = without >= {*survivor.others} if known.groups else without == {*survivor.others}
-        if identity.replica in without or not (is_alone or (known.groups and members.has_majority(
-                {*members.all} - without))):
-            raise InvalidArgument("--without has to name all other nodes, and no more: "
-                                  + ",".join(map(str, survivor.others)))
+        if identity.replica in without or not (
+            is_alone or (known.groups and members.has_majority({*members.all} - without))
+        ):
+            raise InvalidArgument(
+                "--without has to name all other nodes, and no more: " + ",".join(map(str, survivor.others))
+            )
         folders = [Folders(directory, identity.owner)]
         for other in others:
             locks.enter_context(closing(_opened(other)))
@@ -76,36 +79,46 @@ def recover(directory: str, without: set[int], others: Sequence[str] = (), empty
             folders.append(Folders(other, its.owner))
         found = groups.found_in(folders)
         due = _groups_due(groups.with_splits(known, found), found, without, empty, is_alone)
-        for group, holder in due.items():                    # first: a second attempt still accepts `others`
+        for group, holder in due.items():  # first: a second attempt still accepts `others`
             if holder in (None, group.number):
                 groups.take_over(folders[0], identity.replica, group, found.get(group.number))
             else:
-                groups.take_over(folders[0], identity.replica, group, groups.found_in(folders[:1])[holder],
-                                 is_parent=True)
+                groups.take_over(
+                    folders[0], identity.replica, group, groups.found_in(folders[:1])[holder], is_parent=True
+                )
         if is_alone:
             _continue_alone(directory, identity, log)
         taken = groups.found_in(folders[:1])
         return replace(survivor, is_alone=is_alone, groups={group.number: taken[group.number] for group in due})
 
 
-def _groups_due(known: GroupMap, found: dict[int, Found], without: set[int], empty: Collection[int], is_alone: bool
-                ) -> dict[Group, int | None]:
+def _groups_due(
+    known: GroupMap, found: dict[int, Found], without: set[int], empty: Collection[int], is_alone: bool
+) -> dict[Group, int | None]:
     """The groups to take over, each with the one whose files have its rows. While the root goes on, one that is not at
     hand is left to another survivor."""
-    stopped = [group for group in known.groups
-               if is_alone or not groups.has_majority(group, found.get(group.number), without)]
+    stopped = [
+        group for group in known.groups if is_alone or not groups.has_majority(group, found.get(group.number), without)
+    ]
     at_hand = {group.number: found[group.number] for group in stopped if group.number in found}
     holders = {group: groups.holder_of(group, at_hand) for group in stopped}
     missing = [group for group in stopped if holders[group] is None]
     if wrong := {*empty} - {group.number for group in missing}:
-        raise InvalidArgument(f"--empty is for groups that have lost their majority, and are in none of these folders; "
-                              f"not for group {min(wrong)}")
+        raise InvalidArgument(
+            f"--empty is for groups that have lost their majority, and are in none of these folders; "
+            f"not for group {min(wrong)}"
+        )
     due = {group: holder for group, holder in holders.items() if holder is not None or group.number in empty}
     if (is_alone or not due) and len(due) < len(stopped):
-        places = "; ".join(f"group {group.number} was on nodes {', '.join(map(str, group.nodes))}"
-                           for group in missing if group.number not in empty)
-        raise InvalidArgument(f"rows of spread tables are not in this folder: {places}. Name folders of these nodes "
-                              "with --with. If none is left, restore a backup, or give the rows up with --empty")
+        places = "; ".join(
+            f"group {group.number} was on nodes {', '.join(map(str, group.nodes))}"
+            for group in missing
+            if group.number not in empty
+        )
+        raise InvalidArgument(
+            f"rows of spread tables are not in this folder: {places}. Name folders of these nodes "
+            "with --with. If none is left, restore a backup, or give the rows up with --empty"
+        )
     if not due and not is_alone:
         raise InvalidArgument("a majority is left, also in each group: phantomdb cluster remove is all that it takes")
     return due
@@ -116,7 +129,7 @@ def _continue_alone(directory: str, identity: Identity, log: StoreLog) -> None:
     identity.cluster = os.urandom(16).hex()
     identity.keys, identity.renewed = identity.keys and identities.new_keys(), None
     identity.locations = {identity.replica: identity.locations[identity.replica]}
-    identity.differs = False                                 # its data is all that is left
+    identity.differs = False  # its data is all that is left
     identity.write(directory)
     term, members = log.state().term + 1, log.sections()[-1].members
     log.save(State(term, identity.replica))

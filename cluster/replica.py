@@ -5,6 +5,7 @@
 A replica never waits for the disk: a thread syncs its log, and another installs a checkpoint. During an installation it
 takes no part in consensus, but then it is far behind and nobody relies on it.
 """
+
 from __future__ import annotations
 
 import logging
@@ -31,11 +32,11 @@ from phantomdb.core.storage.store import LocalStore
 from phantomdb.core.support.events import Waker
 
 T = TypeVar("T")
-ROOT = -1                            # in place of a group's number
-ANSWER_S = 0.5                       # how long a read waits for the leader's read index
-PAUSE_S = 0.05                       # before it asks again
-SETTLE_S = 1.0                       # after a step-down, in which the commits that waited get their outcome
-PROLONG_S = 1.0                      # between two extensions of the time that commits wait for a majority
+ROOT = -1  # in place of a group's number
+ANSWER_S = 0.5  # how long a read waits for the leader's read index
+PAUSE_S = 0.05  # before it asks again
+SETTLE_S = 1.0  # after a step-down, in which the commits that waited get their outcome
+PROLONG_S = 1.0  # between two extensions of the time that commits wait for a majority
 logger = logging.getLogger("phantomdb.cluster")
 
 Replace = Callable[[IncomingCheckpoint], LocalStore]
@@ -48,35 +49,46 @@ class LocalReplica:
     A thread calls `replace` when a checkpoint has to replace the store. It must close the store, call install() with
     it, reopen it, and return the new one."""
 
-    def __init__(self, group: int, number: int, log: StoreLog, settings: Settings, replace: Replace, work: Work,
-                 send_checkpoint_message: Callable[[CheckpointMessage], None]) -> None:
+    def __init__(
+        self,
+        group: int,
+        number: int,
+        log: StoreLog,
+        settings: Settings,
+        replace: Replace,
+        work: Work,
+        send_checkpoint_message: Callable[[CheckpointMessage], None],
+    ) -> None:
         self.group = group
         self.raft = Raft(number, log, time.monotonic(), settings)
         self.log = log
-        self.visible = 0                                     # readers of the store see all entries up to this one
-        self.is_leading = False                              # and all that earlier leaders have committed is visible
-        self.requests = 0                                    # counted by whoever serves them; they keep the lease alive
+        self.visible = 0  # readers of the store see all entries up to this one
+        self.is_leading = False  # and all that earlier leaders have committed is visible
+        self.requests = 0  # counted by whoever serves them; they keep the lease alive
         self.commit_times = CommitTimes()
-        self.is_frozen = False                               # see freeze()
-        self.is_due = True                                   # whether it needs a turn
+        self.is_frozen = False  # see freeze()
+        self.is_due = True  # whether it needs a turn
         self.is_syncing = self.is_installing = self.is_stopped = False
-        self.waker = Waker()                                 # signalled by commits, from start() to close()
+        self.waker = Waker()  # signalled by commits, from start() to close()
         self._work, self._replace = work, replace
-        self._deferred: list[Call] = []                      # calls that wait for the end of an installation
-        self._reads: dict[int, tuple[float, Confirmed]] = {}             # by number: (deadline, callback)
-        self._ready: list[tuple[int, int]] = []                          # (entry that must be visible, number)
-        self._read_number = int.from_bytes(os.urandom(7), "little")      # random, so that a restart reuses no number
-        self._uses = 0                                       # of its lease, at the last tick
+        self._deferred: list[Call] = []  # calls that wait for the end of an installation
+        self._reads: dict[int, tuple[float, Confirmed]] = {}  # by number: (deadline, callback)
+        self._ready: list[tuple[int, int]] = []  # (entry that must be visible, number)
+        self._read_number = int.from_bytes(os.urandom(7), "little")  # random, so that a restart reuses no number
+        self._uses = 0  # of its lease, at the last tick
         self._led_at = -inf
         self._is_recovering = False
         self._prolonged = time.monotonic()
         self._arrival = IncomingCheckpoint(log.store.file_system, log.store.directory)
-        self._arrived: Checkpoint | None = None              # waits to replace the store
+        self._arrived: Checkpoint | None = None  # waits to replace the store
         self.copying = Copying(
-            number, OutgoingCheckpoints(log), self._arrival,
+            number,
+            OutgoingCheckpoints(log),
+            self._arrival,
             lambda message: work.post(partial(send_checkpoint_message, message)),
             lambda checkpoint: self.post(partial(self._note_arrival, checkpoint)),
-            log.store.options.compaction_bytes_per_second)
+            log.store.options.compaction_bytes_per_second,
+        )
 
     # ---- for any thread --------------------------------------------------------------------------
 
@@ -120,6 +132,7 @@ class LocalReplica:
     def freeze(self) -> tuple[int, int]:
         """For a store whose data is wrong: take no more entries, and return the term and index of the last. Only a
         checkpoint that is at least as new may replace the store, since this replica has acknowledged them all."""
+
         def freeze(raft: Raft, _now: float) -> tuple[int, int]:
             self.is_frozen = True
             return raft.term_index.newest.term, self.log.last
@@ -200,7 +213,7 @@ class LocalReplica:
         raft.tick(now)
         if now >= self._prolonged + PROLONG_S and raft.leading and raft.leading.progressed(now) > self._prolonged:
             self._prolonged = now
-            self.log.replica.prolong()                       # a slow link is no reason to give up on a commit
+            self.log.replica.prolong()  # a slow link is no reason to give up on a commit
 
     def due(self, now: float) -> float:
         """When it needs the next tick."""
@@ -212,14 +225,14 @@ class LocalReplica:
         """The caller sends the messages, and then calls sent()."""
         raft, log = self.raft, self.log
         self.is_due = False
-        log.replica.rearm_wake_fd()                          # commits from now on wake the loop again
-        log.replica.set_paused(not raft.accepts)             # before a transferee is told that it has all
+        log.replica.rearm_wake_fd()  # commits from now on wake the loop again
+        log.replica.set_paused(not raft.accepts)  # before a transferee is told that it has all
         turn = raft.turn(time.monotonic())
         if not self.is_syncing and log.written > log.synced:
             self.is_syncing = True
             self._work.in_thread(log.sync, self._note_synced)
         if not raft.lease_until:
-            log.replica.lease(0)                             # before a message gives it away
+            log.replica.lease(0)  # before a message gives it away
         # Commit before others hear of it: a client that reads it there must also find it here, under the lease.
         if turn.committed > self.visible:
             log.commit(turn.committed)
@@ -234,7 +247,7 @@ class LocalReplica:
         """Return whether `is_leading` has changed."""
         raft = self.raft
         if lease_until := raft.lease_until:
-            self.log.replica.lease(lease_until)              # after all that was committed is visible
+            self.log.replica.lease(lease_until)  # after all that was committed is visible
         if turn.role_changes or raft.is_recovering != self._is_recovering:
             self._log_changes(turn)
         if turn.behind:
@@ -277,9 +290,20 @@ class LocalReplica:
             logger.info("role", extra={"facts": {**facts, "role": role.value, "term": term, "reason": reason}})
         if self.raft.is_recovering != self._is_recovering:
             self._is_recovering = not self._is_recovering
-            logger.warning("cluster", extra={"facts": {**facts, "is": (
-                "missing commits that it had acknowledged, as if its folder was put back from a copy; it gets them "
-                "again" if self._is_recovering else "whole again")}})
+            logger.warning(
+                "cluster",
+                extra={
+                    "facts": {
+                        **facts,
+                        "is": (
+                            "missing commits that it had acknowledged, as if its folder was put back from a copy; it gets them "
+                            "again"
+                            if self._is_recovering
+                            else "whole again"
+                        ),
+                    }
+                },
+            )
 
     # ---- installing a checkpoint -----------------------------------------------------------------
 
@@ -298,7 +322,7 @@ class LocalReplica:
             self.copying.resume()
 
     def _replace_store(self) -> None:
-        self.log.sync()                                      # term and vote outlive the store
+        self.log.sync()  # term and vote outlive the store
         self.log.renew(self._replace(self._arrival))
         self.copying.source = OutgoingCheckpoints(self.log)
 

@@ -9,6 +9,7 @@ answered round n,
 Only clock rates matter, not what the clocks show. The lease ends at three quarters of the timeout, which leaves room
 for a clock that runs a third too fast beside the leader's.
 """
+
 from __future__ import annotations
 
 from collections import deque
@@ -20,11 +21,11 @@ class Rounds:
     def __init__(self, lease_s: float) -> None:
         self._lease_s = lease_s
         self.newest = 0
-        self.answered = 0                                    # by a majority
+        self.answered = 0  # by a majority
         self.lease_until = float("-inf")
-        self.leased = lease_s > 0                            # False once the leader has asked another to take over
-        self._sent: deque[tuple[int, float]] = deque()       # rounds after `answered`
-        self._reads: deque[tuple[int, int, int]] = deque()   # (round it waits for, replica that asks, its number)
+        self.leased = lease_s > 0  # False once the leader has asked another to take over
+        self._sent: deque[tuple[int, float]] = deque()  # rounds after `answered`
+        self._reads: deque[tuple[int, int, int]] = deque()  # (round it waits for, replica that asks, its number)
 
     def begin(self, now: float) -> int:
         self.newest += 1

@@ -1,8 +1,9 @@
 """A store's side of cluster/checkpoints.py: creates checkpoints, and replaces the database with a received one.
 
-    data/leaving/     hard links to the tables of one moment; renewed when the last one has expired
-    data/arriving/    the files received from another node; each gets its name once it is complete and synced
+data/leaving/     hard links to the tables of one moment; renewed when the last one has expired
+data/arriving/    the files received from another node; each gets its name once it is complete and synced
 """
+
 from __future__ import annotations
 
 import os
@@ -23,17 +24,20 @@ from phantomdb.core.storage.replacement import replace_database
 from phantomdb.core.storage.store import LocalStore
 from phantomdb.core.storage.store_files import as_file_system
 
-KEY = "KEY"                          # in `arriving`: which checkpoint it is
+KEY = "KEY"  # in `arriving`: which checkpoint it is
 UNFINISHED = ".part"
-KEPT_S = 60.0                        # a checkpoint expires this long after its last request
+KEPT_S = 60.0  # a checkpoint expires this long after its last request
 LOOK_S = 0.5
 
 
 def _belongs(name: str) -> bool:
     """Whether a checkpoint may contain this file: a sender must not be able to write others."""
     file = numbered(name)
-    return (file.kind not in ("log", "run") if file is not None else
-            name in (FORMAT, CURRENT) or MANIFEST_NAME.fullmatch(name) is not None)
+    return (
+        file.kind not in ("log", "run")
+        if file is not None
+        else name in (FORMAT, CURRENT) or MANIFEST_NAME.fullmatch(name) is not None
+    )
 
 
 def _empty(files: FileSystem, folder: str) -> None:
@@ -51,16 +55,16 @@ class OutgoingCheckpoints:
         self._store, self._files = store, store.file_system
         self._folder = store.path(LEAVING)
         self._mutex = threading.Lock()
-        self._checkpoint: Checkpoint | None = None               # the mutex guards this and the next two
+        self._checkpoint: Checkpoint | None = None  # the mutex guards this and the next two
         self._asked = 0.0
         self._thread: threading.Thread | None = None
         if self._files.exists(self._folder):
-            _empty(self._files, self._folder)                    # left by a killed process
+            _empty(self._files, self._folder)  # left by a killed process
 
     def checkpoint(self) -> Checkpoint | None:
         with self._mutex:
             if self._checkpoint is not None and self._checkpoint.section.last < self._log.continues_from():
-                self._expire()                                   # no log continues it; asking would keep it for ever
+                self._expire()  # no log continues it; asking would keep it for ever
             if self._checkpoint is not None:
                 self._asked = time.monotonic()
                 return self._checkpoint
@@ -80,15 +84,15 @@ class OutgoingCheckpoints:
 
     def _make(self) -> None:
         try:
-            with self._store.use():                              # close() waits for it
+            with self._store.use():  # close() waits for it
                 checkpoint = self._copy()
             with self._mutex:
                 self._checkpoint, self._asked = checkpoint, time.monotonic()
             while self._is_wanted():
                 time.sleep(LOOK_S)
-            with self._store.use():                              # or the links would keep deleted tables on disk
+            with self._store.use():  # or the links would keep deleted tables on disk
                 _empty(self._files, self._folder)
-        except PhantomError:                                     # closed, full or no majority: the next call retries
+        except PhantomError:  # closed, full or no majority: the next call retries
             return
 
     def _copy(self) -> Checkpoint:
@@ -96,11 +100,17 @@ class OutgoingCheckpoints:
         copy_tables(self._store, self._folder)
         start = Manifest.read(self._files, self._folder).tree.log_start
         assert start is not None
-        section = (section_of(start.mark_index, start.mark, start.index) if start.mark_index
-                   else Section(0, 0, Members(), start.index))
-        names = sorted(filter(_belongs, self._files.list_dir(self._folder)))     # the tables have the options, too
-        return Checkpoint(os.urandom(16).hex(), section, tuple(
-            File(name, self._files.size(os.path.join(self._folder, name))) for name in names))
+        section = (
+            section_of(start.mark_index, start.mark, start.index)
+            if start.mark_index
+            else Section(0, 0, Members(), start.index)
+        )
+        names = sorted(filter(_belongs, self._files.list_dir(self._folder)))  # the tables have the options, too
+        return Checkpoint(
+            os.urandom(16).hex(),
+            section,
+            tuple(File(name, self._files.size(os.path.join(self._folder, name))) for name in names),
+        )
 
     def _is_wanted(self) -> bool:
         with self._mutex:
@@ -123,10 +133,10 @@ class IncomingCheckpoint:
     """Implements cluster.checkpoints.CheckpointTarget. Completely received files survive a restart."""
 
     def __init__(self, files: FileSystem, directory: str) -> None:
-        self._files, self._directory = as_file_system(files), directory      # its own: it outlives the store
+        self._files, self._directory = as_file_system(files), directory  # its own: it outlives the store
         self._folder = os.path.join(directory, ARRIVING)
         self._expected: tuple[File, ...] = ()
-        self._open: tuple[int, modes.File, int] | None = None    # (file number, file, bytes written)
+        self._open: tuple[int, modes.File, int] | None = None  # (file number, file, bytes written)
 
     def begin(self, checkpoint: Checkpoint) -> list[int]:
         for file in checkpoint.files:

@@ -4,6 +4,7 @@ Marks are records of that log with odd timestamps. Term and vote are kept in the
 and sync() writes them before the log. Calls take effect at once and do not wait for the disk, with two exceptions: a
 cut, which is rare, is synced before it returns, and entries with large values wait until the value log is synced.
 """
+
 from __future__ import annotations
 
 import threading
@@ -19,7 +20,7 @@ from phantomdb.core.storage.replication import save_state
 from phantomdb.core.storage.store import LocalStore
 from phantomdb.core.storage.term import Term
 
-STATE_BYTES = 8                      # what a saved state counts in `written`
+STATE_BYTES = 8  # what a saved state counts in `written`
 
 
 class _Mark(Struct, frozen=True, array_like=True):
@@ -37,19 +38,19 @@ class StoreLog:
     """Implements cluster.log.Log. A separate thread calls sync() whenever `written` is ahead of `synced`."""
 
     def __init__(self, store: LocalStore) -> None:
-        self._written_before = 0                                 # by the stores that checkpoints have replaced
+        self._written_before = 0  # by the stores that checkpoints have replaced
         self._mutex = threading.Lock()
-        self._saves = 0                                          # the mutex guards this and the next two
-        self._saves_synced = 0                                   # how many of them are on disk for certain
-        self._unsaved_from: int | None = None                    # what `written` was before the first unsaved state
-        self.before_leading: Callable[[LocalStore], object] | None = None        # while it still refuses commits
+        self._saves = 0  # the mutex guards this and the next two
+        self._saves_synced = 0  # how many of them are on disk for certain
+        self._unsaved_from: int | None = None  # what `written` was before the first unsaved state
+        self.before_leading: Callable[[LocalStore], object] | None = None  # while it still refuses commits
         self._take(store)
 
     def _take(self, store: LocalStore) -> None:
         if store.replica is None:
             raise ValueError("the store was not opened with replicated=True")
         self.store, self.replica = store, store.replica
-        self._gap = 0                                            # the entry from here on has lost a large value
+        self._gap = 0  # the entry from here on has lost a large value
         saved = store.tree.node_state
         self._state = msgspec.msgpack.decode(saved, type=State) if saved else State()
 
@@ -125,7 +126,7 @@ class StoreLog:
             before, index = self.replica.lead(msgspec.msgpack.encode(_Mark(term, members)))
         except DiskFull as error:
             raise LogFull from error
-        if not self.store.term.leads:                            # else the mark only changes the members
+        if not self.store.term.leads:  # else the mark only changes the members
             self.store.term.end()
             self.store.term = Term(first_ts=index - 1)
         return before, index

@@ -1,4 +1,5 @@
 """The terms of a log's entries, from the few sections that it consists of."""
+
 from __future__ import annotations
 
 from bisect import bisect_right

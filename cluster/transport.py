@@ -20,6 +20,7 @@ of a link that works one way only, and neither takes the other for busy.
 Without keys a node talks to this machine only. With keys connections are encrypted, and a peer that lacks the cluster's
 key is refused before any of its messages is read.
 """
+
 from __future__ import annotations
 
 import errno
@@ -48,19 +49,19 @@ CONSENSUS, CHECKPOINTS, KEYS = b"c", b"p", b"k"
 GROUPS, GROUP_CHECKPOINTS, REPORTS, REQUESTS = b"g", b"h", b"s", b"r"
 UNREACHABLE = b"u"
 PIECE_OF = {kind: kind.upper() for kind in (CONSENSUS, CHECKPOINTS, GROUPS, GROUP_CHECKPOINTS, REQUESTS)}
-SHARED_BYTES = 1 << 20               # of entries of several groups in one frame
+SHARED_BYTES = 1 << 20  # of entries of several groups in one frame
 HEAD_BYTES = len(VERSION) + CLUSTER_BYTES
-FRAME_BYTES_MAX = 64 << 20           # a node of an older version sends and takes whole frames up to this size
-CONTROL_FRAMES_MAX = 1000            # that wait for one connection
+FRAME_BYTES_MAX = 64 << 20  # a node of an older version sends and takes whole frames up to this size
+CONTROL_FRAMES_MAX = 1000  # that wait for one connection
 BULK_FRAMES_MAX = 2 * WHOLE_BYTES_MAX // PIECE_BYTES
-FRAMES_A_TURN = 256                  # received, or sent as pieces to one node
+FRAMES_A_TURN = 256  # received, or sent as pieces to one node
 # ZeroMQ's own threads exchange pings, so neither the GIL nor a disk delays them. Any whole frame counts as an answer.
 CONTROL_PING_MS, BULK_PING_MS, RECEIVER_PING_MS = 300, 1000, 500
-CONTROL_TIMEOUT_MS = 800             # after that, a node counts as lost
-BULK_TIMEOUT_MS = 4000               # longer, since the end of this connection loses a frame that is half sent
-RECEIVER_TIMEOUT_MS = 30_000         # only frees what a vanished sender has left
+CONTROL_TIMEOUT_MS = 800  # after that, a node counts as lost
+BULK_TIMEOUT_MS = 4000  # longer, since the end of this connection loses a frame that is half sent
+RECEIVER_TIMEOUT_MS = 30_000  # only frees what a vanished sender has left
 REBIND_S = 10.0
-CALM_S = 0.5                         # between looks at the connections, while all are up and have nothing to send
+CALM_S = 0.5  # between looks at the connections, while all are up and have nothing to send
 _ZAP_DOMAIN = b"phantomdb"
 _EVENTS, _POLLIN = int(zmq.EVENTS), int(zmq.POLLIN)
 _SENDER = struct.Struct("<I")
@@ -71,7 +72,7 @@ Received = AnyMessage | CheckpointMessage | KeyMessage | GroupMessage | GroupChe
 def _decode_request(body: memoryview | bytearray) -> list[Request]:
     if len(body) < _SENDER.size:
         raise ValueError("a request has no sender")
-    return [Request(_SENDER.unpack_from(body)[0], memoryview(body)[_SENDER.size:])]
+    return [Request(_SENDER.unpack_from(body)[0], memoryview(body)[_SENDER.size :])]
 
 
 _decode: dict[bytes, Callable[[memoryview | bytearray], list[Any]]] = {
@@ -92,16 +93,16 @@ class _Link:
     def __init__(self, address: str, host: Host, control: Connection, bulk: Connection) -> None:
         self.address, self.host, self.control, self.bulk = address, host, control, bulk
         self.takes_pieces = False
-        self.reads_backwards = False                         # unlike takes_pieces, it outlasts the connection
-        self.inbound = b""                                   # the ROUTER's name for the node's control connection
-        self.arrived_bytes = 0                               # of the frame on its way, by the last receipt
-        self._backlog: deque[Iterator[bytes]] = deque()      # frames that ZeroMQ gets in later turns
+        self.reads_backwards = False  # unlike takes_pieces, it outlasts the connection
+        self.inbound = b""  # the ROUTER's name for the node's control connection
+        self.arrived_bytes = 0  # of the frame on its way, by the last receipt
+        self._backlog: deque[Iterator[bytes]] = deque()  # frames that ZeroMQ gets in later turns
 
     def tend(self, keys: tuple[Keys, ...], now: float) -> bool:
         self.host.refresh(now, self.control.is_up)
         was_up = self.bulk.is_up
         if not self.bulk.tend(self.host.ips, keys, now) and was_up:
-            self.takes_pieces, self.arrived_bytes = False, 0         # another version may answer next
+            self.takes_pieces, self.arrived_bytes = False, 0  # another version may answer next
             self._backlog.clear()
         self.read_receipts()
         self._send_backlog()
@@ -124,7 +125,7 @@ class _Link:
             if self.takes_pieces:
                 self._backlog.append(split(head + PIECE_OF[kind], body))
                 return len(self._backlog) > 1 or self._send_backlog()
-            self.bulk.send(b"")                              # the receipt may have come between two connections
+            self.bulk.send(b"")  # the receipt may have come between two connections
             if len(body) + HEAD_BYTES >= FRAME_BYTES_MAX:
                 return False
         frame = b"%b%b%b" % (head, kind, body)
@@ -153,17 +154,17 @@ class Transport:
         if len(cluster) != CLUSTER_BYTES:
             raise ValueError(f"a cluster is named by {CLUSTER_BYTES} bytes")
         self._head = VERSION + cluster
-        self.node = 0                                        # the sender that requests name; the node sets it
-        self._keys: tuple[Keys, ...] = (keys,) if keys else ()       # see use_keys()
+        self.node = 0  # the sender that requests name; the node sets it
+        self._keys: tuple[Keys, ...] = (keys,) if keys else ()  # see use_keys()
         host, port = self._place(address)
         ip = resolve(host)[0]
         self._context = zmq.Context()
         self._context.linger = 0
         self._links: dict[int, _Link] = {}
         self._assembly = Assembly()
-        self.news = News()                                   # when it has any, call there()
+        self.news = News()  # when it has any, call there()
         self._calm_until = 0.0
-        self.refused = 0                                     # frames that were malformed or from another cluster
+        self.refused = 0  # frames that were malformed or from another cluster
         if keys:
             # libzmq asks here about each connection before it lets it in.
             self._doorman: zmq.Socket[bytes] | None = self._context.socket(zmq.REP)
@@ -197,7 +198,7 @@ class Transport:
 
     def _bulk_socket(self) -> zmq.Socket[bytes]:
         socket = self._socket(zmq.DEALER, BULK_PING_MS, BULK_TIMEOUT_MS, BULK_FRAMES_MAX)
-        socket.probe_router = True                           # sends the empty frame
+        socket.probe_router = True  # sends the empty frame
         return socket
 
     def _place(self, address: str) -> tuple[str, str]:
@@ -219,8 +220,11 @@ class Transport:
         host, port = self._place(address)
         self.forget(replica)
         link = self._links[replica] = _Link(
-            address, Host(host), Connection(self._control_socket, port, self.news),
-            Connection(self._bulk_socket, port, self.news))
+            address,
+            Host(host),
+            Connection(self._control_socket, port, self.news),
+            Connection(self._bulk_socket, port, self.news),
+        )
         link.tend(self._keys, time.monotonic())
 
     def forget(self, replica: int) -> None:
@@ -266,7 +270,7 @@ class Transport:
             try:
                 self._receiver.bind(self._endpoint)
                 return
-            except zmq.ZMQError as error:                    # ZeroMQ's thread has not closed the port yet
+            except zmq.ZMQError as error:  # ZeroMQ's thread has not closed the port yet
                 if error.errno != errno.EADDRINUSE or time.monotonic() > deadline:
                     raise
                 time.sleep(0.001)
@@ -297,7 +301,7 @@ class Transport:
         """Send each message to the node of its recipient. Return the entries that were dropped."""
         control: dict[int, list[GroupMessage]] = {}
         bulk: list[tuple[int, list[GroupMessage]]] = []
-        last_of: dict[int, tuple[list[GroupMessage], int]] = {}      # by node: its last frame of entries, and the size
+        last_of: dict[int, tuple[list[GroupMessage], int]] = {}  # by node: its last frame of entries, and the size
         for wrapped in messages:
             message = wrapped.message
             node = node_of(message.to)
@@ -312,8 +316,9 @@ class Transport:
                 control.setdefault(node, []).append(wrapped)
         for node, batch in control.items():
             self._send_control(node, GROUPS, encode(batch))
-        return [wrapped for node, batch in bulk if not self._send_bulk(node, GROUPS, encode(batch))
-                for wrapped in batch]
+        return [
+            wrapped for node, batch in bulk if not self._send_bulk(node, GROUPS, encode(batch)) for wrapped in batch
+        ]
 
     def send_group_checkpoint_message(self, group: int, message: CheckpointMessage) -> None:
         self._send_bulk(node_of(message.to), GROUP_CHECKPOINTS, encode([GroupCheckpointMessage(group, message)]))
@@ -337,7 +342,7 @@ class Transport:
 
     def _send_bulk(self, replica: int, kind: bytes, body: bytes) -> bool:
         link = self._links.get(replica)
-        if len(body) > PIECE_BYTES:                          # later ticks may have to send the rest
+        if len(body) > PIECE_BYTES:  # later ticks may have to send the rest
             self._calm_until = 0.0
         return link is not None and link.send_bulk(self._head, kind, body)
 
@@ -348,7 +353,7 @@ class Transport:
         if self._doorman:
             self._let_in(self._doorman)
         for _ in range(FRAMES_A_TURN):
-            if not int(self._receiver.get(_EVENTS)) & _POLLIN:   # much cheaper than the exception of an empty socket
+            if not int(self._receiver.get(_EVENTS)) & _POLLIN:  # much cheaper than the exception of an empty socket
                 return
             try:
                 parts = self._receiver.recv_multipart(zmq.NOBLOCK)
@@ -365,13 +370,17 @@ class Transport:
         if not frame:
             self._send_receipt(connection, 0)
             return []
-        kind, body = frame[HEAD_BYTES:HEAD_BYTES + 1], memoryview(frame)[HEAD_BYTES + 1:]
+        kind, body = frame[HEAD_BYTES : HEAD_BYTES + 1], memoryview(frame)[HEAD_BYTES + 1 :]
         if frame[:HEAD_BYTES] != self._head:
             raise ValueError("of another cluster or version")
         if decode := _decode.get(kind):
             messages = decode(body)
-            if (kind in (CONSENSUS, REPORTS) and messages and type(messages[0]) is not Append
-                    and (link := self._links.get(messages[0].sender))):
+            if (
+                kind in (CONSENSUS, REPORTS)
+                and messages
+                and type(messages[0]) is not Append
+                and (link := self._links.get(messages[0].sender))
+            ):
                 link.inbound = connection
             return messages
         if kind not in _WHOLE_OF:
@@ -381,7 +390,7 @@ class Transport:
         return _decode[_WHOLE_OF[kind]](arrived) if is_whole else []
 
     def _send_receipt(self, connection: bytes, arrived_bytes: int) -> None:
-        self._receiver.send_multipart([connection, RECEIPT.pack(arrived_bytes)])     # a ROUTER never waits
+        self._receiver.send_multipart([connection, RECEIPT.pack(arrived_bytes)])  # a ROUTER never waits
 
     def _let_in(self, doorman: zmq.Socket[bytes]) -> None:
         """RFC 27: version, request, domain, address, identity, mechanism, then the key that the client has proved."""

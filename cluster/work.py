@@ -1,4 +1,5 @@
 """Work that other threads hand to a node's loop, and work that the loop hands to threads, as it waits for a disk."""
+
 from __future__ import annotations
 
 import threading
@@ -20,10 +21,10 @@ class Work:
         self._failed = failed
         self._jobs: SimpleQueue[tuple[Call, Call] | None] = SimpleQueue()
         self._threads: list[threading.Thread] = []
-        self._idle: list[None] = []                          # an item for each thread that no job is meant for
+        self._idle: list[None] = []  # an item for each thread that no job is meant for
 
     def __del__(self) -> None:
-        self.waker.close()                                   # not earlier: a late thread could write to a reused number
+        self.waker.close()  # not earlier: a late thread could write to a reused number
 
     def wake(self) -> None:
         self.waker.wake()

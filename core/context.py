@@ -3,6 +3,7 @@
 The executor sets the context while a statement runs (`use`). Functions read it with `current()`; immutable ones never
 do. Threads of other libraries do not inherit it, so vector/functions.py passes it on.
 """
+
 from __future__ import annotations
 
 import datetime
@@ -22,7 +23,7 @@ if TYPE_CHECKING:
 
     from phantomdb.core.values import Type
 
-POSTGRESQL_VERSION = "15.0"              # the version whose rules we follow, which clients check
+POSTGRESQL_VERSION = "15.0"  # the version whose rules we follow, which clients check
 
 
 class Sequences(Protocol):
@@ -68,16 +69,17 @@ class Routines(Protocol):
     @property
     def trigger_depth(self) -> int: ...
 
-    def call(self, function: int, arguments: Sequence[Any], may_write: bool, columns: Sequence[Type] | None = None
-             ) -> Any:
+    def call(
+        self, function: int, arguments: Sequence[Any], may_write: bool, columns: Sequence[Type] | None = None
+    ) -> Any:
         """The function's value; with `columns`, the list of its rows, which have these types."""
 
 
 class Configuration(Protocol):
     """The settings of a session, which its frontend keeps. `name` is in lower case."""
 
-    text: str                                                # the last text that the client sent
-    chance: Random | None                                    # the generator that setseed() has seeded
+    text: str  # the last text that the client sent
+    chance: Random | None  # the generator that setseed() has seeded
 
     def show(self, name: str) -> str | None:
         """None: there is no such setting."""
@@ -104,23 +106,23 @@ def _utc_now() -> datetime.datetime:
 class StatementContext(Struct, frozen=True):
     """One statement's view of its session. Moments are in UTC."""
 
-    now: datetime.datetime = field(default_factory=_utc_now)                 # start of the transaction
-    statement_started: datetime.datetime | None = None                       # None: the same as `now`
-    timezone: str = "UTC"                                                    # a name that values/time_zones.py knows
+    now: datetime.datetime = field(default_factory=_utc_now)  # start of the transaction
+    statement_started: datetime.datetime | None = None  # None: the same as `now`
+    timezone: str = "UTC"  # a name that values/time_zones.py knows
     user: str = "phantomdb"
-    session_user: str | None = None                                          # None: the same as `user`
-    role: AnyRole = Role.ADMIN                                               # whose rights apply
+    session_user: str | None = None  # None: the same as `user`
+    role: AnyRole = Role.ADMIN  # whose rights apply
     database: str = "main"
     search_path: tuple[str, ...] = ("public",)
-    process_id: int = 0                                                      # of the session, as clients see it
+    process_id: int = 0  # of the session, as clients see it
     configuration: Configuration | None = None
     sequences: Sequences = field(default_factory=NoSequences)
     locks: Locks | None = None
     routines: Routines | None = None
-    catalog: object | None = None                                            # a Catalog, for functions/catalog.py
-    measure: Callable[[Any], tuple[float, float]] | None = None              # estimates (rows, row bytes) of a Table
+    catalog: object | None = None  # a Catalog, for functions/catalog.py
+    measure: Callable[[Any], tuple[float, float]] | None = None  # estimates (rows, row bytes) of a Table
     cancellation: Cancellation | None = None
-    caller: tuple[Any, Any] | None = None                                    # session and rows, for core/activity/
+    caller: tuple[Any, Any] | None = None  # session and rows, for core/activity/
 
     def check(self) -> None:
         """Long-running code calls this every so many rows. May raise StatementCancelled or StatementTimeout."""
@@ -133,8 +135,8 @@ class StatementContext(Struct, frozen=True):
 
 
 _current: ContextVar[StatementContext | None] = ContextVar("statement", default=None)
-enter, leave = _current.set, _current.reset      # `use` in two calls, for the shortest statements
-running = _current.get                           # current(), but None outside a statement
+enter, leave = _current.set, _current.reset  # `use` in two calls, for the shortest statements
+running = _current.get  # current(), but None outside a statement
 
 
 def current() -> StatementContext:
@@ -143,7 +145,7 @@ def current() -> StatementContext:
     return StatementContext() if context is None else context
 
 
-class use:                               # noqa: N801 - named as in contextlib; a class costs a third of a generator
+class use:  # noqa: N801 - named as in contextlib; a class costs a third of a generator
     """Makes `context` the current one inside a `with` block."""
 
     __slots__ = ("_context", "_token")

@@ -1,4 +1,5 @@
 """The embedded database as a program uses it: keys and values, snapshots, transactions, queries, maintenance."""
+
 from __future__ import annotations
 
 import contextlib
@@ -48,7 +49,7 @@ class KeyValue(Resource, KeySpace):
 
     def __init__(self, use: Use) -> None:
         super().__init__(use.instance.store.engine, KV_PREFIX)
-        self._use = use                                          # keeps the database open while this object lives
+        self._use = use  # keeps the database open while this object lives
 
     def snapshot(self, as_of: AsOf = None) -> Snapshot:
         """A read-only view of the keys as they are now, or as of an earlier moment inside the retention window."""
@@ -95,8 +96,8 @@ class Database(Resource):
         self._instance = self._use.instance
         self.store, self.kv = self._instance.store, KeyValue(self._use)
         self._mutex = threading.Lock()
-        self._threads = threading.local()                        # each thread's session
-        self._sessions: weakref.WeakSet[Session] = weakref.WeakSet()     # all of them; guarded by the mutex
+        self._threads = threading.local()  # each thread's session
+        self._sessions: weakref.WeakSet[Session] = weakref.WeakSet()  # all of them; guarded by the mutex
 
     @property
     def path(self) -> str:
@@ -117,12 +118,20 @@ class Database(Resource):
         (docs/transactions.md)."""
         return Transaction(self.store, KV_PREFIX, isolation, None, self._instance, self._use)
 
-    def run(self, function: Callable[[Transaction], T], *, isolation: Isolation = "serializable",
-            timeout_s: float = RUN_TIMEOUT_S) -> T:
+    def run(
+        self,
+        function: Callable[[Transaction], T],
+        *,
+        isolation: Isolation = "serializable",
+        timeout_s: float = RUN_TIMEOUT_S,
+    ) -> T:
         """Calls `function(txn)`, commits, and returns the function's result. After a conflict it retries for up to
         `timeout_s`, so the function must have no side effects outside the transaction."""
-        return run(lambda age: Transaction(self.store, KV_PREFIX, isolation, age, self._instance, self._use), function,
-                   timeout_s=timeout_s)
+        return run(
+            lambda age: Transaction(self.store, KV_PREFIX, isolation, age, self._instance, self._use),
+            function,
+            timeout_s=timeout_s,
+        )
 
     @property
     def queries(self) -> QueryEngine:
@@ -130,12 +139,18 @@ class Database(Resource):
         self.store.check_usable()
         return self._instance.queries
 
-    def session(self, name: str = "main", user: str | None = None, role: AnyRole = Role.ADMIN,
-                claims: Mapping[str, Any] | str | None = None) -> ProgramSession:
+    def session(
+        self,
+        name: str = "main",
+        user: str | None = None,
+        role: AnyRole = Role.ADMIN,
+        claims: Mapping[str, Any] | str | None = None,
+    ) -> ProgramSession:
         """A new session on the logical database `name`, with the rights of `role` (docs/access.md). Policies read
         `claims`, a mapping or its JSON, as the setting request.jwt.claims. `user` is what current_user returns; by
         default that is the role, if it is one of CREATE ROLE."""
         from phantomdb.core.query.sessions import methods
+
         role = role_named(role)
         user = user if user is not None else role if isinstance(role, str) else OWNER
         session = methods.ProgramSession(self, name, user, role)
@@ -152,8 +167,9 @@ class Database(Resource):
             execute = self._threads.sql = self.frontend("sql").execute
         return execute(text, parameters)
 
-    def graphql(self, text: str, variables: Mapping[str, Any] | None = None, operation_name: str | None = None
-                ) -> GraphqlResponse:
+    def graphql(
+        self, text: str, variables: Mapping[str, Any] | None = None, operation_name: str | None = None
+    ) -> GraphqlResponse:
         """Runs a GraphQL operation on the schema that is derived from the tables. The result has `.data`, `.errors`,
         and `.json`, which is the whole response as bytes."""
         result: GraphqlResponse = self.frontend("graphql").execute(text, variables, operation_name)
@@ -169,7 +185,7 @@ class Database(Resource):
         """`db["person"]`, as in PyMongo."""
         return self.collection(name)
 
-    __iter__ = None                                              # else Python would iterate by __getitem__
+    __iter__ = None  # else Python would iterate by __getitem__
 
     def create_collection(self, name: str, **options: Any) -> Collection:
         """Creates a collection with options, such as `validator={"$jsonSchema": ...}`. A collection without options
@@ -187,6 +203,7 @@ class Database(Resource):
         """The document database, with create_collection(), list_collection_names() and the other methods of PyMongo's
         databases."""
         from phantomdb.core.frontends import frontend
+
         return frontend("document").for_threads(self._thread_session)
 
     def frontend(self, name: str) -> Any:
@@ -205,8 +222,16 @@ class Database(Resource):
             self._threads.session, self._threads.end = session, _SessionCloser(session)
         return session
 
-    def load(self, table: str, data: Any, columns: Sequence[str] | None = None, *, schema: str = "public",
-             create: bool = False, **form: Unpack[FormArguments]) -> int:
+    def load(
+        self,
+        table: str,
+        data: Any,
+        columns: Sequence[str] | None = None,
+        *,
+        schema: str = "public",
+        create: bool = False,
+        **form: Unpack[FormArguments],
+    ) -> int:
         """Adds rows to a table and returns their number. All become visible at once, or none does.
 
         `data` is an Arrow table or reader, a pandas or polars frame, or anything else with __arrow_c_stream__. Columns
@@ -217,9 +242,18 @@ class Database(Resource):
         load("sale", "sale.csv.gz", dates="dmy"). A guess is reported as a FileGuess warning."""
         if isinstance(data, str | os.PathLike):
             from phantomdb.core.files.importing import Importer, Quiet, load_path
-            return load_path(lambda job: Importer(self.frontend("sql"), job, Quiet).run(), table, os.fspath(data),
-                             columns, schema, create, form)
+
+            return load_path(
+                lambda job: Importer(self.frontend("sql"), job, Quiet).run(),
+                table,
+                os.fspath(data),
+                columns,
+                schema,
+                create,
+                form,
+            )
         from phantomdb.core.files.loading.load import load, new_table
+
         if create:
             data, definition = new_table(table, data, columns, schema)
             self.sql(definition)
@@ -241,6 +275,7 @@ class Database(Resource):
         """From now on each statement off the fast paths is a span of OpenTelemetry (docs/monitoring.md). The default
         `provider` is the program's global one."""
         from phantomdb.core.activity.backends import Backends
+
         try:
             from phantomdb.core.activity.traces import Spans
         except ImportError:
@@ -264,15 +299,18 @@ class Database(Resource):
         this takes little time and space. On another file system they are copied, except those that the earlier
         checkpoint `since` already has."""
         from phantomdb.core.maintenance import checkpoint
+
         checkpoint(self.store, path, since)
 
     def verify(self, progress: Callable[[str, int, int], None] | None = None) -> dict[str, int]:
         """Checks every byte of the table and value files, and that the indexes of tables agree with their rows.
         CorruptionError names the first damage."""
         from phantomdb.core.maintenance import verify_store
+
         counts = verify_store(self.store, progress)
         if any(True for _ in KeySpace(self.store.engine, CATALOG_PREFIX).scan(None, None, False, 1)):
             from phantomdb.core.tables.agreement import check_tables
+
             with self.transaction(isolation="snapshot") as transaction:
                 counts.update(check_tables(self.queries.tables.rows(transaction)))
         return counts
@@ -286,14 +324,17 @@ class Database(Resource):
         """Yields committed batches in commit order: those after `from_ts` (default: now), then new ones as they are
         committed. Ends after `timeout_s` without a commit; None waits forever."""
         from phantomdb.core.storage.feed import watch
+
         return watch(self.store, KV_PREFIX, from_ts, timeout_s)
 
-    def changes(self, tables: Iterable[str] | None = None, since: int | None = None, *,
-                timeout_s: float | None = None) -> ChangeStream:
+    def changes(
+        self, tables: Iterable[str] | None = None, since: int | None = None, *, timeout_s: float | None = None
+    ) -> ChangeStream:
         """Like watch(), for tables: yields the commits that changed rows of `tables` ("item" or "schema.item"; None:
         all), with each row before and after the change. `since` is the timestamp of the last batch that the caller has
         seen (None: start now). Raises UndefinedTable, and FeedLost if `since` or the reader is too far behind."""
         from phantomdb.core.query.live.hub import ChangeStream
+
         table_ids = None if tables is None else self.queries.table_ids(tables)
         return ChangeStream(self.queries.live, table_ids, since, timeout_s)
 
@@ -301,6 +342,7 @@ class Database(Resource):
         """Subscribes to what NOTIFY and pg_notify() send on these channels from now on. Iterate over it (in asyncio
         with phantomdb.aio.each()), and end it with close(). Iteration ends after `timeout_s` without a notification."""
         from phantomdb.core.notifications.hub import Listener
+
         return Listener(self.queries, "main", channels, None, timeout_s)
 
     def live(self, text: str, parameters: Sequence[Any] | Mapping[str, Any] = ()) -> LiveQuery:
@@ -323,17 +365,19 @@ class Database(Resource):
         self._use.close()
         if not self._instance.store.is_closed:
             self._threads = threading.local()
-            self.store = self.kv = _Closed(self._instance.store)     # type: ignore[assignment]
+            self.store = self.kv = _Closed(self._instance.store)  # type: ignore[assignment]
 
     def __enter__(self) -> Database:
         self.store.check_usable()
         return self
 
-    def __exit__(self, kind: type[BaseException] | None, error: BaseException | None,
-                 traceback: TracebackType | None) -> None:
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
+    ) -> None:
         self.close()
 
-    if not TYPE_CHECKING:                                    # else a type checker would accept any name
+    if not TYPE_CHECKING:  # else a type checker would accept any name
+
         def __getattr__(self, name: str) -> NoReturn:
             missing(self, name, DATABASE, f"collection({name!r}), if it is one")
 

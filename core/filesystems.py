@@ -20,6 +20,7 @@ storage/memory_disk.py describes what survives a power cut.
 Both classes implement the protocol that `_ext.storage.disk.files.BridgedFileSystem` needs: FileSystemLike and
 FileLike below.
 """
+
 from __future__ import annotations
 
 import errno as _errno
@@ -100,9 +101,9 @@ class FileSystemLike(Protocol):
 class _Fault:
     operation: str
     path_contains: str
-    passes: int                      # matching operations still let through
+    passes: int  # matching operations still let through
     errno: int
-    remaining: int | None            # failures still to come; None: no limit
+    remaining: int | None  # failures still to come; None: no limit
     short_write: bool
 
 
@@ -126,10 +127,17 @@ class FaultyFileSystem:
         self.inner = inner
         self.failures = 0
         self._faults: list[_Fault] = []
-        self._mutex = threading.Lock()          # guards the faults and their count
+        self._mutex = threading.Lock()  # guards the faults and their count
 
-    def fail(self, operation: str, path_contains: str = "", after: int = 0, errno: int = _errno.EIO,
-             count: int | None = 1, short_write: bool = False) -> None:
+    def fail(
+        self,
+        operation: str,
+        path_contains: str = "",
+        after: int = 0,
+        errno: int = _errno.EIO,
+        count: int | None = 1,
+        short_write: bool = False,
+    ) -> None:
         """Makes `count` (None: all) operations fail with `errno`, once `after` matching ones went through.
 
         `operation` is a method's name: open, rename, link, unlink, sync_dir, list_dir, make_dir, exists,
@@ -222,7 +230,7 @@ class _FaultyFile:
             self._inner.pwrite(data, offset)
             return
         if fault.short_write:
-            self._inner.pwrite(data[:len(data) // 2], offset)
+            self._inner.pwrite(data[: len(data) // 2], offset)
         raise _failure(fault, self._path)
 
     def sync(self) -> None:
@@ -250,5 +258,6 @@ class _FaultyFile:
         self._inner.close()
 
 
-_OPERATIONS = {name for methods in (FileSystemLike, FileLike) for name in vars(methods)
-               if not name.startswith("_")} - {"close"}
+_OPERATIONS = {name for methods in (FileSystemLike, FileLike) for name in vars(methods) if not name.startswith("_")} - {
+    "close"
+}

@@ -1,9 +1,10 @@
 """A database that this process has open, and its users: all that open the same folder share one instance.
 
-    db = open("data")        --- Use --.
-    again = open("data")     --- Use ---+--> Instance: the store, and what sessions share
-    dbapi.connect("data")    --- Use --'     closed with its last use
+db = open("data")        --- Use --.
+again = open("data")     --- Use ---+--> Instance: the store, and what sessions share
+dbapi.connect("data")    --- Use --'     closed with its last use
 """
+
 from __future__ import annotations
 
 import atexit
@@ -32,10 +33,10 @@ if TYPE_CHECKING:
     from phantomdb.core.query.engine import QueryEngine
     from phantomdb.core.query.sessions.session import Session
 
-KV_PREFIX = 0x6B                     # b"k": the raw keyspace; other prefixes belong to catalog and tables
+KV_PREFIX = 0x6B  # b"k": the raw keyspace; other prefixes belong to catalog and tables
 _NOT_WRITABLE = {errno.EACCES, errno.EPERM, errno.EROFS}
 _ADDRESS = re.compile(r".*://.*|[\w.-]+:\d+")
-MEMORY = ":memory:"                  # begins the path of a database without files, as in SQLite and DuckDB
+MEMORY = ":memory:"  # begins the path of a database without files, as in SQLite and DuckDB
 
 
 class Instance:
@@ -46,15 +47,17 @@ class Instance:
         self._requested_options, self.shortcuts = options, Shortcuts()
         if str(path).startswith(MEMORY) and options.file_system is None:
             from phantomdb.core.storage.memory_disk import MemoryFileSystem
+
             path, options = f"/{path}", replace(options, file_system=MemoryFileSystem(can_crash=False))
         self.store = _store(path, options)
         self._folder = None if options.file_system is not None else _folder(path)
-        self.use_count = 0                                       # guarded by the lock of its _Slot
+        self.use_count = 0  # guarded by the lock of its _Slot
         self._mutex = threading.Lock()
-        self._queries: QueryEngine | None = None                 # guarded by the mutex
+        self._queries: QueryEngine | None = None  # guarded by the mutex
         if needs_upkeep(self.store.engine):
-            threading.Thread(target=_begin_upkeep, args=(weakref.ref(self),), name="phantomdb-tables",
-                             daemon=True).start()
+            threading.Thread(
+                target=_begin_upkeep, args=(weakref.ref(self),), name="phantomdb-tables", daemon=True
+            ).start()
         _instances.add(self)
 
     @property
@@ -64,8 +67,9 @@ class Instance:
     def has_options(self, options: Options) -> bool:
         """Whether opening with these would give what is open."""
         stored, memory_bytes = self.store.stored.known, machine.memory_bytes()
-        own, other = (replace(one, create=True).resolved(stored, memory_bytes)
-                      for one in (self._requested_options, options))
+        own, other = (
+            replace(one, create=True).resolved(stored, memory_bytes) for one in (self._requested_options, options)
+        )
         return own == other
 
     def is_at(self, path: str | os.PathLike[str]) -> bool:
@@ -79,11 +83,13 @@ class Instance:
             if self._queries is None:
                 self.store.check_usable()
                 from phantomdb.core.query.engine import QueryEngine
+
                 self._queries = QueryEngine(self.store, self.shortcuts, self.session)
             return self._queries
 
     def session(self, name: str = "main", user: str = "phantomdb", role: Role = Role.ADMIN) -> Session:
         from phantomdb.core.query.sessions.session import Session
+
         return Session(self, name, user, role)
 
     def transaction(self, *, isolation: Isolation = "serializable") -> KeyTransaction:
@@ -118,17 +124,24 @@ def _store(path: str | os.PathLike[str], options: Options) -> LocalStore:
     if text.startswith("~") and options.file_system is None and not os.path.exists(text):
         raise InvalidArgument(f'"{text}": only a shell expands ~; use os.path.expanduser()')
     if options.file_system is None and (not text or (_ADDRESS.fullmatch(text) and not os.path.exists(text))):
-        raise InvalidArgument(f'"{text}" is not a folder; phantomdb.connect() takes the address of a server, '
-                              "phantomdb://HOST:PORT" if text else 'a folder is expected; "." is the current one')
+        raise InvalidArgument(
+            f'"{text}" is not a folder; phantomdb.connect() takes the address of a server, phantomdb://HOST:PORT'
+            if text
+            else 'a folder is expected; "." is the current one'
+        )
     hold_standard_files()
     if not options.read_only:
         try:
             return LocalStore(path, options)
         except StorageError as error:
-            if error.errno not in _NOT_WRITABLE or options.file_system is not None or not os.path.exists(
-                    os.path.join(path, CURRENT)):
+            if (
+                error.errno not in _NOT_WRITABLE
+                or options.file_system is not None
+                or not os.path.exists(os.path.join(path, CURRENT))
+            ):
                 raise
     from phantomdb.core.storage.read_only import ReadOnlyStore
+
     return ReadOnlyStore(path, options)
 
 
@@ -145,7 +158,7 @@ class _Slot:
     """Holds the open instance of one folder, or of one named database in memory."""
 
     def __init__(self) -> None:
-        self.lock = threading.RLock()                            # held while the instance opens or closes
+        self.lock = threading.RLock()  # held while the instance opens or closes
         self.instance: Instance | None = None
 
 
@@ -165,7 +178,7 @@ class Use:
             self._end(self.instance.abandon)
 
     def _end(self, close: Callable[[], None]) -> None:
-        if self.instance.store.engine.in_child:                  # a thread of the parent may have held the lock
+        if self.instance.store.engine.in_child:  # a thread of the parent may have held the lock
             return
         with self._slot.lock:
             if not self._is_open:
@@ -186,12 +199,13 @@ def use(path: str | os.PathLike[str], options: Options | None) -> Use:
     with slot.lock:
         instance = slot.instance
         if instance is not None and instance.is_usable and not instance.is_at(path):
-            instance.abandon()                                   # it would write into what is there now
+            instance.abandon()  # it would write into what is there now
         if instance is None or not instance.is_usable:
             instance = slot.instance = Instance(path, options or Options())
         elif options is not None and not instance.has_options(options):
-            raise InvalidArgument(f"{os.fspath(path)} is open in this process with other options; close it first, or "
-                                  "pass no options")
+            raise InvalidArgument(
+                f"{os.fspath(path)} is open in this process with other options; close it first, or pass no options"
+            )
         return Use(instance, slot)
 
 
@@ -211,8 +225,8 @@ def _begin_upkeep(reference: weakref.ref[Instance]) -> None:
 
 
 _slots: weakref.WeakValueDictionary[str, _Slot] = weakref.WeakValueDictionary()
-_instances: weakref.WeakSet[Instance] = weakref.WeakSet()        # the open ones
-os.register_at_fork(after_in_child=_slots.clear)                 # threads of the parent may have held their locks
+_instances: weakref.WeakSet[Instance] = weakref.WeakSet()  # the open ones
+os.register_at_fork(after_in_child=_slots.clear)  # threads of the parent may have held their locks
 
 
 def _abandon_all() -> None:

@@ -1,4 +1,5 @@
 """Maintenance of a whole database: checkpoint, verification and repair."""
+
 from __future__ import annotations
 
 import os
@@ -23,5 +24,5 @@ def checkpoint(store: LocalStore, path: str | os.PathLike[str], since: str | os.
         link_files(store, path, since)
         if not store.engine.has_rules:
             return
-        discard(store.file_system, os.fspath(path))          # tables began to move meanwhile
+        discard(store.file_system, os.fspath(path))  # tables began to move meanwhile
     back_up(store, path)

@@ -8,6 +8,7 @@ A program that has opened the database is its ADMIN. Other sessions get their ro
 `Session.run`, `Session.define` and the fast statements check it for all languages. Beside these three, a session may
 have a role of CREATE ROLE, which is known by its name and may do what is granted to it (core/access).
 """
+
 from __future__ import annotations
 
 from collections.abc import Mapping
@@ -27,25 +28,25 @@ class Role(IntEnum):
     @classmethod
     def named(cls, name: Role | str) -> Role:
         """Raises InvalidArgument."""
-        if isinstance(name, Role):                           # each transaction of a client comes by here
+        if isinstance(name, Role):  # each transaction of a client comes by here
             return name
         if str(name).upper() not in cls.__members__:
             raise InvalidArgument(f"a role is reader, writer or admin, not {name!r}")
         return cls[str(name).upper()]
 
 
-AnyRole = Role | str                     # a text is the name of a role in the catalog
+AnyRole = Role | str  # a text is the name of a role in the catalog
 BUILT_IN = {str(role): role for role in Role}
-OWNER = "phantomdb"                      # the user who owns all objects, and has the role ADMIN
-PUBLIC = "public"                        # in grants and policies: every role
-CLAIMS = "request.jwt.claims"            # the setting that has the claims of a session's user, as JSON
+OWNER = "phantomdb"  # the user who owns all objects, and has the role ADMIN
+PUBLIC = "public"  # in grants and policies: every role
+CLAIMS = "request.jwt.claims"  # the setting that has the claims of a session's user, as JSON
 
 
 def role_named(name: AnyRole) -> AnyRole:
     """The built-in role of this name, or else the name. May raise InvalidArgument."""
     if isinstance(name, Role):
         return name
-    untyped: object = name                                   # programs need not be typed
+    untyped: object = name  # programs need not be typed
     if not isinstance(untyped, str) or not name:
         raise InvalidArgument(f"a role is reader, writer, admin or a name from CREATE ROLE, not {name!r}")
     return BUILT_IN.get(name.lower(), name)
@@ -56,6 +57,7 @@ def claims_text(claims: Mapping[str, object] | str) -> str:
     if isinstance(claims, str):
         return claims
     import json
+
     try:
         return json.dumps({**claims}, default=str, allow_nan=False)
     except (TypeError, ValueError) as error:

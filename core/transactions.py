@@ -1,9 +1,10 @@
 """Transactions as programs use them. One transaction spans keys, SQL, documents and GraphQL.
 
-    with db.transaction() as txn:          commits at the end of the block, rolls back on an exception
-        balance = txn.kv.get(b"a")
-        txn.sql("UPDATE account SET ...")
+with db.transaction() as txn:          commits at the end of the block, rolls back on an exception
+    balance = txn.kv.get(b"a")
+    txn.sql("UPDATE account SET ...")
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -29,15 +30,16 @@ class Transaction(KeyTransaction):
     at the end of the block, or rolls back on an exception. Use it in one thread at a time. After its end,
     it and all that was got from it raise TransactionClosed; results that are already computed stay readable."""
 
-    _ended: EndedTransaction | None = None               # None: the caller of use() may use the session again
+    _ended: EndedTransaction | None = None  # None: the caller of use() may use the session again
 
-    def __init__(self, store: LocalStore, prefix: int, isolation: Isolation, age: int | None, instance: Instance,
-                 use: Use | None) -> None:
-        self._instance, self._use = instance, use        # keeps the database open until the end
-        self._session: Session | None = None             # shared by all frontends in this transaction
-        self._joined: _Joined | None = None              # this transaction as that session sees it
-        self._at_join: Savepoint | None = None           # of that session, if it was made inside a savepoint
-        self._has_early_savepoint = False                # one was set before there was a session
+    def __init__(
+        self, store: LocalStore, prefix: int, isolation: Isolation, age: int | None, instance: Instance, use: Use | None
+    ) -> None:
+        self._instance, self._use = instance, use  # keeps the database open until the end
+        self._session: Session | None = None  # shared by all frontends in this transaction
+        self._joined: _Joined | None = None  # this transaction as that session sees it
+        self._at_join: Savepoint | None = None  # of that session, if it was made inside a savepoint
+        self._has_early_savepoint = False  # one was set before there was a session
         super().__init__(store, prefix, isolation, age)
 
     def _begin_holding(self, function: Callable[..., Any] | None = None) -> None:
@@ -102,8 +104,9 @@ class Transaction(KeyTransaction):
         result: Result = self.frontend("sql").execute(text, parameters)
         return result
 
-    def graphql(self, text: str, variables: Mapping[str, Any] | None = None, operation_name: str | None = None
-                ) -> GraphqlResponse:
+    def graphql(
+        self, text: str, variables: Mapping[str, Any] | None = None, operation_name: str | None = None
+    ) -> GraphqlResponse:
         """Like Database.graphql(), in this transaction."""
         result: GraphqlResponse = self.frontend("graphql").execute(text, variables, operation_name)
         return result
@@ -132,8 +135,24 @@ class Transaction(KeyTransaction):
             self._at_join = session.mark()
 
 
-hide(Transaction, "age", "core", "holder", "is_holding", "leave_turn", "lock", "mark_locks", "note_obstacle",
-     "refresh", "release_since", "settle", "settles", "take_obstacle", "term", "use")
+hide(
+    Transaction,
+    "age",
+    "core",
+    "holder",
+    "is_holding",
+    "leave_turn",
+    "lock",
+    "mark_locks",
+    "note_obstacle",
+    "refresh",
+    "release_since",
+    "settle",
+    "settles",
+    "take_obstacle",
+    "term",
+    "use",
+)
 hide(TransactionKeyValue, "cover", "get_validated", "own_writes")
 
 

@@ -1,4 +1,5 @@
 """Draws docs/peers.svg from the figures in docs/benchmarks.md: `python docs/make_chart.py`."""
+
 from __future__ import annotations
 
 import re
@@ -19,7 +20,7 @@ BARS = [
     ("pgbench, TPC-B, 8 clients", "PostgreSQL", "PostgreSQL's protocol", "TPC-B | prepared | 8", "ratio"),
     ("put into 3 nodes, 64 clients", "etcd", "Clusters", "put of 256 B | 64", "ratio"),
 ]
-OF_TIMES = "SQL: TPC-H"                  # its ratios compare times, the others rates
+OF_TIMES = "SQL: TPC-H"  # its ratios compare times, the others rates
 WIDTH, LEFT, TOP, ROW, BARS_WIDTH = 720, 310, 44, 26, 360
 
 
@@ -38,20 +39,30 @@ def chart() -> str:
     page = (DOCS / "benchmarks.md").read_text("utf-8")
     speeds = [figure(page, *place) ** (-1 if place[0] == OF_TIMES else 1) for _, _, *place in BARS]
     unit, bottom = BARS_WIDTH / max(speeds), TOP + ROW * len(BARS)
-    parts = [(f'<svg xmlns="http://www.w3.org/2000/svg" width="{WIDTH}" height="{bottom + 30}" '
-             f'viewBox="0 0 {WIDTH} {bottom + 30}" font-family="sans-serif" font-size="13" fill="#222">'),
-             '<rect width="100%" height="100%" rx="6" fill="#fff"/>',
-             ('<text x="16" y="26" font-size="15" font-weight="bold">PhantomDB\'s speed, as a multiple of the '
-             "peer's</text>"),
-             f'<path d="M{LEFT + unit:.0f} {TOP - 4}V{bottom + 4}" stroke="#bbb"/>',
-             f'<text x="{LEFT + unit:.0f}" y="{bottom + 18}" text-anchor="middle" fill="#666">as fast</text>']
+    parts = [
+        (
+            f'<svg xmlns="http://www.w3.org/2000/svg" width="{WIDTH}" height="{bottom + 30}" '
+            f'viewBox="0 0 {WIDTH} {bottom + 30}" font-family="sans-serif" font-size="13" fill="#222">'
+        ),
+        '<rect width="100%" height="100%" rx="6" fill="#fff"/>',
+        (
+            '<text x="16" y="26" font-size="15" font-weight="bold">PhantomDB\'s speed, as a multiple of the '
+            "peer's</text>"
+        ),
+        f'<path d="M{LEFT + unit:.0f} {TOP - 4}V{bottom + 4}" stroke="#bbb"/>',
+        f'<text x="{LEFT + unit:.0f}" y="{bottom + 18}" text-anchor="middle" fill="#666">as fast</text>',
+    ]
     for number, ((label, peer, *_), speed) in enumerate(zip(BARS, speeds, strict=True)):
         y, colour = TOP + ROW * number, "#3f51b5" if speed >= 1 else "#d9822b"
-        parts += [f'<text x="16" y="{y + 14}">{label}</text>',
-                  f'<text x="{LEFT - 10}" y="{y + 14}" text-anchor="end" fill="#666">{peer}</text>',
-                  f'<rect x="{LEFT}" y="{y}" width="{speed * unit:.0f}" height="18" fill="{colour}"/>',
-                  (f'<text x="{LEFT + speed * unit + 6:.0f}" y="{y + 14}" stroke="#fff" stroke-width="4" '
-                  f'paint-order="stroke">{speed:#.2g}</text>')]
+        parts += [
+            f'<text x="16" y="{y + 14}">{label}</text>',
+            f'<text x="{LEFT - 10}" y="{y + 14}" text-anchor="end" fill="#666">{peer}</text>',
+            f'<rect x="{LEFT}" y="{y}" width="{speed * unit:.0f}" height="18" fill="{colour}"/>',
+            (
+                f'<text x="{LEFT + speed * unit + 6:.0f}" y="{y + 14}" stroke="#fff" stroke-width="4" '
+                f'paint-order="stroke">{speed:#.2g}</text>'
+            ),
+        ]
     return "\n".join([*parts, "</svg>\n"])
 
 

@@ -6,6 +6,7 @@ its style. (Joined anew by esbuild, GraphiQL is not smaller: CodeMirror 5, graph
 CodeMirror 6 is published as modules that name each other, which no browser finds; esbuild joins them into a few files,
 and changes nothing else. To bring a newer version, change it here.
 """
+
 from __future__ import annotations
 
 import json
@@ -18,15 +19,29 @@ from pathlib import Path
 TARGET = Path(__file__).resolve().parent.parent / "phantomdb" / "server" / "console" / "static" / "vendor"
 
 ESBUILD = "esbuild@0.28.2"
-PACKAGES = ["codemirror@6.0.2", "@codemirror/lang-sql@6.10.0", "@codemirror/lang-javascript@6.2.5", "cm6-graphql@1.0.0",
-            "graphql@16.14.2", "graphql-ws@6.4.3", "uplot@1.6.32", "react@18.3.1", "react-dom@18.3.1"]
+PACKAGES = [
+    "codemirror@6.0.2",
+    "@codemirror/lang-sql@6.10.0",
+    "@codemirror/lang-javascript@6.2.5",
+    "cm6-graphql@1.0.0",
+    "graphql@16.14.2",
+    "graphql-ws@6.4.3",
+    "uplot@1.6.32",
+    "react@18.3.1",
+    "react-dom@18.3.1",
+]
 # Its bundle has all it needs inside; its dependencies are not wanted.
 GRAPHIQL = "graphiql@4.1.2"
 
-COPIED = {"uPlot.js": "uplot/dist/uPlot.esm.js", "uPlot.css": "uplot/dist/uPlot.min.css",
-          "graphql-ws.js": "graphql-ws/umd/graphql-ws.min.js",
-          "react.js": "react/umd/react.production.min.js", "react-dom.js": "react-dom/umd/react-dom.production.min.js",
-          "graphiql.js": "graphiql/graphiql.min.js", "graphiql.css": "graphiql/graphiql.min.css"}
+COPIED = {
+    "uPlot.js": "uplot/dist/uPlot.esm.js",
+    "uPlot.css": "uplot/dist/uPlot.min.css",
+    "graphql-ws.js": "graphql-ws/umd/graphql-ws.min.js",
+    "react.js": "react/umd/react.production.min.js",
+    "react-dom.js": "react-dom/umd/react-dom.production.min.js",
+    "graphiql.js": "graphiql/graphiql.min.js",
+    "graphiql.css": "graphiql/graphiql.min.css",
+}
 
 # File of the bundle: what it offers. What two of them need stands in a third, loaded once.
 BUNDLED = {
@@ -53,9 +68,20 @@ def bundle(folder: Path) -> list[str]:
     """Writes the bundles; the packages that are in them."""
     for name, text in BUNDLED.items():
         (folder / name).write_text(text, "utf-8")
-    run(folder, "node_modules/.bin/esbuild", *BUNDLED, "--bundle", "--splitting", "--format=esm", "--minify",
-        "--target=es2022", "--legal-comments=none", "--chunk-names=codemirror-[hash]", "--outdir=out",
-        "--metafile=inputs.json")
+    run(
+        folder,
+        "node_modules/.bin/esbuild",
+        *BUNDLED,
+        "--bundle",
+        "--splitting",
+        "--format=esm",
+        "--minify",
+        "--target=es2022",
+        "--legal-comments=none",
+        "--chunk-names=codemirror-[hash]",
+        "--outdir=out",
+        "--metafile=inputs.json",
+    )
     inputs = json.loads((folder / "inputs.json").read_text("utf-8"))["inputs"]
     found = {match[1] for path in inputs if (match := re.match(r"node_modules/((?:@[^/]+/)?[^/]+)/", path))}
     for path in (folder / "out").iterdir():

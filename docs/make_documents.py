@@ -1,4 +1,5 @@
 """Writes the last part of docs/documents.md from the tables of frontends/document: `python docs/make_documents.py`."""
+
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
@@ -18,10 +19,16 @@ Made by `python docs/make_documents.py` from the tables in `frontends/document`;
 fails when it is out of date. Each name has a test: `tests/frontends/document/` fails where one has no example.
 """
 
-FAMILIES = {"logic": "boolean, comparison, conditional, literal, variables",
-            "numbers": "arithmetic, bits, trigonometry", "strings": "strings", "arrays": "arrays, sets",
-            "objects": "objects", "dates": "dates", "types": "types, sizes, timestamps",
-            "accumulators": "accumulators as expressions"}
+FAMILIES = {
+    "logic": "boolean, comparison, conditional, literal, variables",
+    "numbers": "arithmetic, bits, trigonometry",
+    "strings": "strings",
+    "arrays": "arrays, sets",
+    "objects": "objects",
+    "dates": "dates",
+    "types": "types, sizes, timestamps",
+    "accumulators": "accumulators as expressions",
+}
 
 
 def row(title: str, names: Iterable[str], missing: Iterable[str] = ()) -> str:
@@ -32,16 +39,18 @@ def row(title: str, names: Iterable[str], missing: Iterable[str] = ()) -> str:
 def rows() -> Iterator[str]:
     yield row("query operators", filters.FILTER_OPERATORS, filters.UNSUPPORTED_FILTER_OPERATORS)
     yield row("update operators", operators.UPDATE_OPERATORS)
-    yield row("in updates", ["$", "$[]", "$[name]", "arrayFilters", "pipelines", "$each", "$slice", "$sort",
-                             "$position"])
+    yield row(
+        "in updates", ["$", "$[]", "$[name]", "arrayFilters", "pipelines", "$each", "$slice", "$sort", "$position"]
+    )
     yield row("projections", ["$", "$elemMatch", "$slice", "expressions"], ["$meta"])
     yield row("stages", stages.STAGES, stages.UNSUPPORTED)
     yield row("accumulators", accumulators.ACCUMULATORS, accumulators.UNSUPPORTED_ACCUMULATORS)
-    yield row("window functions, beside accumulators", windows.WINDOW_FUNCTIONS,
-              windows.UNSUPPORTED_WINDOW_FUNCTIONS)
+    yield row("window functions, beside accumulators", windows.WINDOW_FUNCTIONS, windows.UNSUPPORTED_WINDOW_FUNCTIONS)
     for family, title in FAMILIES.items():
-        yield row(f"expressions: {title}",
-                  [operator.name for operator in expressions.OPERATORS.values() if operator.family == family])
+        yield row(
+            f"expressions: {title}",
+            [operator.name for operator in expressions.OPERATORS.values() if operator.family == family],
+        )
     yield row("expressions that are not there", [], expressions.UNSUPPORTED)
     yield row("keywords of $jsonSchema", json_schema.SCHEMA_KEYWORDS, json_schema.UNSUPPORTED_SCHEMA_KEYWORDS)
 

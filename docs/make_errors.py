@@ -1,4 +1,5 @@
 """Writes docs/errors.md from the classes of the errors: `python docs/make_errors.py`."""
+
 from __future__ import annotations
 
 from pathlib import Path
@@ -6,13 +7,17 @@ from pathlib import Path
 from phantomdb import errors
 from phantomdb.server import failures
 
-CLASSES = [value for name in dir(errors)
-           if isinstance(value := getattr(errors, name), type) and issubclass(value, errors.PhantomError)]
+CLASSES = [
+    value
+    for name in dir(errors)
+    if isinstance(value := getattr(errors, name), type) and issubclass(value, errors.PhantomError)
+]
 
 
 def table(header: list[str], rows: list[list[str]]) -> str:
-    return "\n".join(["| " + " | ".join(header) + " |", "|---" * len(header) + "|",
-                      *("| " + " | ".join(row) + " |" for row in rows)])
+    return "\n".join(
+        ["| " + " | ".join(header) + " |", "|---" * len(header) + "|", *("| " + " | ".join(row) + " |" for row in rows)]
+    )
 
 
 def name(error: type, base: type) -> str:
@@ -28,19 +33,40 @@ def meaning(error: type[errors.PhantomError]) -> str:
 STATEMENTS = sorted((error for error in CLASSES if issubclass(error, errors.QueryError)), key=lambda one: one.sqlstate)
 DOCUMENTS = sorted((error for error in CLASSES if issubclass(error, errors.DocumentError)), key=lambda one: one.number)
 OTHERS = [error for error in CLASSES if error not in STATEMENTS + DOCUMENTS]
-HTTP = sorted((error for error in vars(failures).values()
-               if isinstance(error, type) and issubclass(error, failures.RequestError)), key=lambda one: one.status)
+HTTP = sorted(
+    (
+        error
+        for error in vars(failures).values()
+        if isinstance(error, type) and issubclass(error, failures.RequestError)
+    ),
+    key=lambda one: one.status,
+)
 
-OTHERS_TABLE = table(["class", "`code`", "`retry`", "meaning"], [
-    [name(error, errors.PhantomError), f"`{error.code}`", "yes" if error.retry else "", meaning(error)]
-    for error in OTHERS])
-STATEMENTS_TABLE = table(["`sqlstate`", "class", "`code`"], [
-    [error.sqlstate, name(error, errors.QueryError), f"`{error.code}`"] for error in STATEMENTS])
-DOCUMENTS_TABLE = table(["`code`", "class", "`phantom_code`"], [
-    ["varies" if error is errors.ExpressionError else str(error.number), name(error, errors.DocumentError),
-     f"`{error.phantom_code}`"] for error in DOCUMENTS])
-HTTP_TABLE = table(["status", "`code`", "meaning"], [
-    [str(error.status), f"`{error.code}`", error.advice] for error in HTTP])
+OTHERS_TABLE = table(
+    ["class", "`code`", "`retry`", "meaning"],
+    [
+        [name(error, errors.PhantomError), f"`{error.code}`", "yes" if error.retry else "", meaning(error)]
+        for error in OTHERS
+    ],
+)
+STATEMENTS_TABLE = table(
+    ["`sqlstate`", "class", "`code`"],
+    [[error.sqlstate, name(error, errors.QueryError), f"`{error.code}`"] for error in STATEMENTS],
+)
+DOCUMENTS_TABLE = table(
+    ["`code`", "class", "`phantom_code`"],
+    [
+        [
+            "varies" if error is errors.ExpressionError else str(error.number),
+            name(error, errors.DocumentError),
+            f"`{error.phantom_code}`",
+        ]
+        for error in DOCUMENTS
+    ],
+)
+HTTP_TABLE = table(
+    ["status", "`code`", "meaning"], [[str(error.status), f"`{error.code}`", error.advice] for error in HTTP]
+)
 
 PAGE = f"""# Errors
 

@@ -1,4 +1,5 @@
 """Writes docs/functions.md from the registry of core/functions: `python docs/make_functions.py`."""
+
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
@@ -117,8 +118,10 @@ def spelled(pattern: Pattern) -> str:
 
 def arguments_of(overload: Overload) -> str:
     first_optional = len(overload.arguments) - overload.optional
-    parts = [spelled(pattern) if index < first_optional else f"[{spelled(pattern)}]"
-             for index, pattern in enumerate(overload.arguments)]
+    parts = [
+        spelled(pattern) if index < first_optional else f"[{spelled(pattern)}]"
+        for index, pattern in enumerate(overload.arguments)
+    ]
     return ", ".join(parts) + (", ..." if overload.is_variadic else "")
 
 
@@ -138,8 +141,14 @@ def rows() -> Iterator[str]:
     for (name, kind), group in groupby(registry.all_overloads(), lambda overload: (overload.name, overload.kind)):
         overloads = list(group)
         how = together("own" if overload.duckdb is not None else "calls" for overload in overloads)
-        cells = (f"`{name}`", together(map(arguments_of, overloads)), together(map(result_of, overloads)), str(kind),
-                 "" if kind is FunctionKind.TABLE else how, together(overload.summary for overload in overloads))
+        cells = (
+            f"`{name}`",
+            together(map(arguments_of, overloads)),
+            together(map(result_of, overloads)),
+            str(kind),
+            "" if kind is FunctionKind.TABLE else how,
+            together(overload.summary for overload in overloads),
+        )
         yield "| " + " | ".join(cell.replace("|", "\\|") for cell in cells) + " |"
 
 
@@ -150,10 +159,17 @@ def missing() -> Iterator[str]:
 
 
 def page() -> str:
-    return "".join((
-        HEAD, "| function | arguments | result | kind | DuckDB | |\n|---|---|---|---|---|---|\n", "\n".join(rows()),
-        "\n\n## Not there\n\nOf the functions that the manual's chapters name:\n\n| chapter | not there |\n|---|---|\n",
-        "\n".join(missing()), "\n\n", WHOLE))
+    return "".join(
+        (
+            HEAD,
+            "| function | arguments | result | kind | DuckDB | |\n|---|---|---|---|---|---|\n",
+            "\n".join(rows()),
+            "\n\n## Not there\n\nOf the functions that the manual's chapters name:\n\n| chapter | not there |\n|---|---|\n",
+            "\n".join(missing()),
+            "\n\n",
+            WHOLE,
+        )
+    )
 
 
 if __name__ == "__main__":

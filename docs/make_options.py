@@ -1,4 +1,5 @@
 """Writes docs/options.md from the declarations of the options: `python docs/make_options.py`."""
+
 from __future__ import annotations
 
 from pathlib import Path

@@ -1,4 +1,5 @@
 """Writes the stubs of phantomdb/plugin, for type checkers and the manual: `python docs/make_plugin.py`."""
+
 from __future__ import annotations
 
 import textwrap

@@ -1,4 +1,5 @@
 """Hooks of MkDocs, so that the same pages read well in the repository and as a site."""
+
 from __future__ import annotations
 
 import posixpath
@@ -10,10 +11,16 @@ from mkdocs.structure.files import File
 
 ROOT = Path(__file__).resolve().parent.parent
 # Files outside docs/, and their names in the site. The example's page would take the place of its README.
-OUTSIDE = {"README.md": "index.md", "CHANGELOG.md": "changelog.md", "CONTRIBUTING.md": "contributing.md",
-           "SECURITY.md": "security.md", "LICENSE": "license.txt", "clients/javascript/README.md": "node.md",
-           "tests/protocol/protocol.json": "protocol.json",
-           "docs/examples/notes/index.html": "examples/notes/index.html.txt"}
+OUTSIDE = {
+    "README.md": "index.md",
+    "CHANGELOG.md": "changelog.md",
+    "CONTRIBUTING.md": "contributing.md",
+    "SECURITY.md": "security.md",
+    "LICENSE": "license.txt",
+    "clients/javascript/README.md": "node.md",
+    "tests/protocol/protocol.json": "protocol.json",
+    "docs/examples/notes/index.html": "examples/notes/index.html.txt",
+}
 ORIGINS = {name: path for path, name in OUTSIDE.items()}
 LINK = re.compile(r"(?<=\]\()[\w./-]+(?=[#)])")
 LOADED_FROM_A_HOST = re.compile(r'<(?:link|script|img|iframe)\b[^>]*\b(?:href|src)="((?:https?:)?//[^"]*)')
@@ -49,7 +56,7 @@ def on_page_markdown(markdown, page, **_):
     def in_site(link: re.Match[str]) -> str:
         target = posixpath.normpath(posixpath.join(folder, link[0]))
         if target not in OUTSIDE and not target.startswith("docs/"):
-            return link[0]                                   # MkDocs reports it
+            return link[0]  # MkDocs reports it
         return posixpath.relpath(OUTSIDE.get(target) or target.removeprefix("docs/"), posixpath.dirname(name) or ".")
 
     parts = re.split(r"(^```.*?^```|`[^`]+`)", markdown, flags=re.MULTILINE | re.DOTALL)

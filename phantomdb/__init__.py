@@ -1,13 +1,14 @@
 """PhantomDB: one transactional store with SQL, document and GraphQL frontends.
 
-    import phantomdb
+import phantomdb
 
-    with phantomdb.open("data") as db:
-        db.kv.put(b"key", b"value")
+with phantomdb.open("data") as db:
+    db.kv.put(b"key", b"value")
 """
+
 from __future__ import annotations
 
-TYPE_CHECKING = False                # replaces typing's, whose import takes longer than all the rest here
+TYPE_CHECKING = False  # replaces typing's, whose import takes longer than all the rest here
 
 if TYPE_CHECKING:
     import os
@@ -26,16 +27,40 @@ if TYPE_CHECKING:
     from phantomdb.core.transactions import Transaction
     from phantomdb.core.version import __version__ as __version__
 
-__all__ = ["AnyDatabase", "AnyTransaction", "AsyncMongoClient", "Collection", "Database", "MongoClient", "Options",
-           "PhantomError", "Result", "RetryableConflict", "Transaction", "aio", "connect", "dbapi", "errors", "open"]
+__all__ = [
+    "AnyDatabase",
+    "AnyTransaction",
+    "AsyncMongoClient",
+    "Collection",
+    "Database",
+    "MongoClient",
+    "Options",
+    "PhantomError",
+    "Result",
+    "RetryableConflict",
+    "Transaction",
+    "aio",
+    "connect",
+    "dbapi",
+    "errors",
+    "open",
+]
 
-_MODULES = {"AnyDatabase": "client.either", "AnyTransaction": "client.either", "AsyncMongoClient": "client.mongo",
-            "Collection": "core.frontends.documents", "Database": "core.database", "MongoClient": "client.mongo",
-            "Options": "core.options", "PhantomError": "core.errors", "Result": "core.query.result",
-            "RetryableConflict": "core.errors", "Transaction": "core.transactions",
-            "__version__": "core.version",
-            **{name: name for name in ("aio", "client", "core", "dbapi", "errors", "frontends", "plugin", "server",
-                                       "testing")}}
+_MODULES = {
+    "AnyDatabase": "client.either",
+    "AnyTransaction": "client.either",
+    "AsyncMongoClient": "client.mongo",
+    "Collection": "core.frontends.documents",
+    "Database": "core.database",
+    "MongoClient": "client.mongo",
+    "Options": "core.options",
+    "PhantomError": "core.errors",
+    "Result": "core.query.result",
+    "RetryableConflict": "core.errors",
+    "Transaction": "core.transactions",
+    "__version__": "core.version",
+    **{name: name for name in ("aio", "client", "core", "dbapi", "errors", "frontends", "plugin", "server", "testing")},
+}
 
 
 def open(path: str | os.PathLike[str], **options: Unpack[OptionArguments]) -> Database:
@@ -49,6 +74,7 @@ def open(path: str | os.PathLike[str], **options: Unpack[OptionArguments]) -> Da
     """
     from phantomdb.core.database import Database
     from phantomdb.core.options import Options
+
     return Database(path, Options.named(options) if options else None)
 
 
@@ -60,6 +86,7 @@ def connect(target: str | os.PathLike[str], *, key: str = "") -> RemoteDatabase:
     the folder exclusively, ConnectionLost when no server answers.
     """
     from phantomdb.client.database import connect as connected
+
     return connected(target, key=key)
 
 
@@ -68,12 +95,13 @@ def _load(name: str) -> object:
     if name not in _MODULES:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
     from importlib import import_module
+
     module = import_module(f"{__name__}.{_MODULES[name]}")
     value = globals()[name] = module if _MODULES[name].endswith(name) else getattr(module, name)
     return value
 
 
-if not TYPE_CHECKING:                # else a type checker would accept any name
+if not TYPE_CHECKING:  # else a type checker would accept any name
     __getattr__ = _load
 
 

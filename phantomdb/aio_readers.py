@@ -3,6 +3,7 @@
 A subscription wakes the event loop when it has an item. A worker thread reads it, so the loop never waits for the
 database.
 """
+
 from __future__ import annotations
 
 import asyncio
@@ -29,7 +30,7 @@ class Readers:
         self._working = 0
         self._waiting: deque[tuple[Subscription[Any], asyncio.Future[Any]]] = deque()
         self._callbacks: deque[Callable[[], object]] = deque()
-        self._is_called = False                              # the loop has been woken, and has not run them yet
+        self._is_called = False  # the loop has been woken, and has not run them yet
 
     def take(self, subscription: Subscription[T]) -> asyncio.Future[T | None]:
         """Called in the event loop: a future for the subscription's next item, which a thread fetches."""
@@ -44,11 +45,11 @@ class Readers:
         self._callbacks.append(call)
         if not self._is_called:
             self._is_called = True
-            with contextlib.suppress(RuntimeError):          # the loop has ended
+            with contextlib.suppress(RuntimeError):  # the loop has ended
                 loop.call_soon_threadsafe(self._listen)
 
     def _listen(self) -> None:
-        self._is_called = False                              # first, so that a later tell() wakes the loop again
+        self._is_called = False  # first, so that a later tell() wakes the loop again
         while self._callbacks:
             self._callbacks.popleft()()
 
@@ -67,16 +68,16 @@ class Readers:
                 return
             try:
                 self.tell(loop, partial(_complete, future, subscription._take()))
-            except Exception as error:                       # noqa: BLE001 - the waiting task gets it
+            except Exception as error:  # noqa: BLE001 - the waiting task gets it
                 self.tell(loop, partial(_complete, future, error=error))
 
     def _rest(self, loop: asyncio.AbstractEventLoop) -> None:
         self._working -= 1
-        self._start(loop)                                    # more may have been queued meanwhile
+        self._start(loop)  # more may have been queued meanwhile
 
 
 def _complete(waiting: asyncio.Future[Any], result: Any = None, error: Exception | None = None) -> None:
-    if waiting.done():                                       # cancelled
+    if waiting.done():  # cancelled
         return
     if error is None:
         waiting.set_result(result)
@@ -84,12 +85,13 @@ def _complete(waiting: asyncio.Future[Any], result: Any = None, error: Exception
         waiting.set_exception(error)
 
 
-async def items(subscription: Subscription[T], readers: Readers,
-                take: Callable[[], Awaitable[T | None]] | None = None) -> AsyncGenerator[T, None]:
+async def items(
+    subscription: Subscription[T], readers: Readers, take: Callable[[], Awaitable[T | None]] | None = None
+) -> AsyncGenerator[T, None]:
     """Yields a subscription's items as they come, and closes it at the end. `take` stands in for Readers.take."""
     loop = asyncio.get_running_loop()
     ready = asyncio.Event()
-    ready.set()                                              # the first item may be ready already
+    ready.set()  # the first item may be ready already
     subscription._on_ready = partial(readers.tell, loop, ready.set)
     try:
         while not subscription.is_closed:

@@ -3,6 +3,7 @@
 Nearly each is a PhantomError with a stable `code`; docs/errors.md lists them. The classes are defined in the layers
 that raise them. Those that need PyMongo or the client are loaded when they are first asked for.
 """
+
 from __future__ import annotations
 
 from importlib import import_module
@@ -22,10 +23,14 @@ from phantomdb.protocol.errors import TransactionLost as TransactionLost
 from phantomdb.protocol.errors import Unauthorized as Unauthorized
 
 _DOCUMENTS = "phantomdb.frontends.document.errors"
-_ELSEWHERE = {"EmbeddedOnly": "phantomdb.client.upkeep", "FileGuess": "phantomdb.core.files.importing",
-              "RequestError": "phantomdb.frontends.graphql.errors", "WrongServerKey": "phantomdb.protocol.curve",
-              **dict.fromkeys(("BulkWriteError", "InvalidName", "InvalidOperation"), "pymongo.errors"),
-              "InvalidDocument": "bson.errors"}
+_ELSEWHERE = {
+    "EmbeddedOnly": "phantomdb.client.upkeep",
+    "FileGuess": "phantomdb.core.files.importing",
+    "RequestError": "phantomdb.frontends.graphql.errors",
+    "WrongServerKey": "phantomdb.protocol.curve",
+    **dict.fromkeys(("BulkWriteError", "InvalidName", "InvalidOperation"), "pymongo.errors"),
+    "InvalidDocument": "bson.errors",
+}
 
 if TYPE_CHECKING:
     from bson.errors import InvalidDocument as InvalidDocument
@@ -38,12 +43,13 @@ if TYPE_CHECKING:
     from phantomdb.frontends.document.errors import *
     from phantomdb.frontends.graphql.errors import RequestError as RequestError
     from phantomdb.protocol.curve import WrongServerKey as WrongServerKey
-else:                                    # a type checker that saw __getattr__ would accept any name
+else:  # a type checker that saw __getattr__ would accept any name
+
     def _is_error(value):
         return isinstance(value, type) and issubclass(value, Exception)
 
     def __getattr__(name):
-        if name == "__all__":            # `import *` asks for it, and so loads all of them
+        if name == "__all__":  # `import *` asks for it, and so loads all of them
             return __dir__()
         if name[:1].isupper() and _is_error(error := vars(import_module(_ELSEWHERE.get(name, _DOCUMENTS))).get(name)):
             return error

@@ -1,4 +1,5 @@
 """Settings and fixtures that all tests share."""
+
 from __future__ import annotations
 
 import os
@@ -26,14 +27,22 @@ if TYPE_CHECKING:
 _relaxed = [HealthCheck.too_slow, HealthCheck.function_scoped_fixture]
 settings.register_profile("default", deadline=None, suppress_health_check=_relaxed)
 settings.register_profile("ci", deadline=None, suppress_health_check=_relaxed, derandomize=True, database=None)
-settings.register_profile("long", deadline=None, suppress_health_check=_relaxed, max_examples=2000,
-                          stateful_step_count=200)
+settings.register_profile(
+    "long", deadline=None, suppress_health_check=_relaxed, max_examples=2000, stateful_step_count=200
+)
 settings.load_profile(os.environ.get("HYPOTHESIS_PROFILE", "default"))
 
 SMALL: dict[str, Any] = {
-    "memtable_bytes": 256 << 10, "table_bytes": 64 << 10, "block_bytes": 512, "log_segment_bytes": 64 << 10,
-    "value_file_bytes": 64 << 10, "level0_compaction_count": 2, "retention_s": 0, "block_cache_bytes": 1 << 20,
-    "value_threshold_bytes": 64, "durability": "none",
+    "memtable_bytes": 256 << 10,
+    "table_bytes": 64 << 10,
+    "block_bytes": 512,
+    "log_segment_bytes": 64 << 10,
+    "value_file_bytes": 64 << 10,
+    "level0_compaction_count": 2,
+    "retention_s": 0,
+    "block_cache_bytes": 1 << 20,
+    "value_threshold_bytes": 64,
+    "durability": "none",
 }
 Opener = Callable[..., phantomdb.Database]
 
@@ -45,12 +54,14 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 def pytest_configure(config: pytest.Config) -> None:
     if config.getoption("--spread"):
         from tests.support.spread_everything import spread_everything
+
         spread_everything(pytest.MonkeyPatch())
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     if config.getoption("--spread"):
         from tests.support.spread_everything import skip_what_needs_the_root
+
         skip_what_needs_the_root(items)
 
 
@@ -58,6 +69,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
 def released() -> Release:
     """The newest released commit, built. For long tests."""
     from tests.support.released import built
+
     return built()
 
 

@@ -1,4 +1,5 @@
 """A build that was killed, or a machine that lost power, leaves files that end early: the next build mends them."""
+
 from __future__ import annotations
 
 import os
@@ -14,8 +15,13 @@ ROOT = Path(__file__).resolve().parent.parent
 
 
 def build(folder: Path) -> None:
-    done = subprocess.run([sys.executable, "setup.py", "-q", "build_ext", "--inplace"], cwd=folder, check=False,
-                          capture_output=True, text=True)
+    done = subprocess.run(
+        [sys.executable, "setup.py", "-q", "build_ext", "--inplace"],
+        cwd=folder,
+        check=False,
+        capture_output=True,
+        text=True,
+    )
     assert done.returncode == 0, done.stdout + done.stderr
 
 
@@ -42,12 +48,19 @@ def empty(path: Path) -> None:
 
 
 @pytest.mark.parametrize("spoil", [empty, halve])
-@pytest.mark.parametrize("patterns", [
-    ("phantomdb/**/one.*.so",), ("build/**/one.*.so",), ("build/**/one.c", "**/one.*.so"),
-    ("build/**/one.o", "**/one.*.so"),
-], ids=["in place", "built", "generated", "objects"])
-def test_a_file_cut_short_is_made_again(project: Path, patterns: tuple[str, ...],
-                                        spoil: Callable[[Path], None]) -> None:
+@pytest.mark.parametrize(
+    "patterns",
+    [
+        ("phantomdb/**/one.*.so",),
+        ("build/**/one.*.so",),
+        ("build/**/one.c", "**/one.*.so"),
+        ("build/**/one.o", "**/one.*.so"),
+    ],
+    ids=["in place", "built", "generated", "objects"],
+)
+def test_a_file_cut_short_is_made_again(
+    project: Path, patterns: tuple[str, ...], spoil: Callable[[Path], None]
+) -> None:
     found = [path for pattern in patterns for path in project.glob(pattern)]
     assert len(found) >= len(patterns)
     for path in found:

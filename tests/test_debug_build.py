@@ -3,6 +3,7 @@
 `make test-debug` and `make test-address` run the fast tests on them; here they run a workload that does everything
 once, some of it badly, in a process of its own, of which nothing may be left.
 """
+
 from __future__ import annotations
 
 import json
@@ -24,15 +25,27 @@ WORKLOAD = ROOT / "tests" / "support" / "storage" / "workload.py"
 def build(flavour: str) -> Path:
     """The folder to put on PYTHONPATH. Compiles only what changed since it was built last."""
     chosen = {"debug": {"PHANTOMDB_DEBUG": "1"}, "address": {"PHANTOMDB_SANITIZE": "address"}}[flavour]
-    done = subprocess.run([sys.executable, "setup.py", "-q", "build"], cwd=ROOT, env={**os.environ, **chosen},
-                          capture_output=True, text=True, check=False)
+    done = subprocess.run(
+        [sys.executable, "setup.py", "-q", "build"],
+        cwd=ROOT,
+        env={**os.environ, **chosen},
+        capture_output=True,
+        text=True,
+        check=False,
+    )
     assert done.returncode == 0, done.stderr
     return ROOT / "build" / flavour / "lib"
 
 
 def run(folder: Path, rounds: int, **environment: str) -> dict[str, Any]:
-    done = subprocess.run([sys.executable, "-X", "faulthandler", str(WORKLOAD), str(folder), str(rounds)],
-                          env={**os.environ, **environment}, capture_output=True, text=True, check=False, timeout=900)
+    done = subprocess.run(
+        [sys.executable, "-X", "faulthandler", str(WORKLOAD), str(folder), str(rounds)],
+        env={**os.environ, **environment},
+        capture_output=True,
+        text=True,
+        check=False,
+        timeout=900,
+    )
     assert done.returncode == 0, done.stderr[-5000:]
     assert done.stderr == ""
     report: dict[str, Any] = json.loads(done.stdout)
@@ -63,16 +76,24 @@ def test_the_census_counts_the_native_objects_of_an_open_database(tmp_path: Path
             assert alive[kind] > 0, kind
     """
     # not in the project's folder, where `python -c` would find the package in place
-    subprocess.run([sys.executable, "-c", script], cwd=tmp_path, check=True,
-                   env={**os.environ, "PYTHONPATH": str(build("debug"))})
+    subprocess.run(
+        [sys.executable, "-c", script], cwd=tmp_path, check=True, env={**os.environ, "PYTHONPATH": str(build("debug"))}
+    )
 
 
 def test_address_sanitizer_finds_nothing(tmp_path: Path) -> None:
-    library = subprocess.run([os.environ.get("CC", "cc"), "-print-file-name=libasan.so"], capture_output=True,
-                             text=True, check=True).stdout.strip()
+    library = subprocess.run(
+        [os.environ.get("CC", "cc"), "-print-file-name=libasan.so"], capture_output=True, text=True, check=True
+    ).stdout.strip()
     assert Path(library).is_absolute(), "the compiler has no AddressSanitizer: on Debian, apt-get install gcc"
-    counts = run(tmp_path, 4, PYTHONPATH=str(build("address")), LD_PRELOAD=library, PYTHONMALLOC="malloc",
-                 ASAN_OPTIONS="detect_leaks=0")["counts"]
+    counts = run(
+        tmp_path,
+        4,
+        PYTHONPATH=str(build("address")),
+        LD_PRELOAD=library,
+        PYTHONMALLOC="malloc",
+        ASAN_OPTIONS="detect_leaks=0",
+    )["counts"]
     assert not any(counts.values())
 
 

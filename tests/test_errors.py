@@ -1,4 +1,5 @@
 """phantomdb.errors has every error that a program can meet."""
+
 from __future__ import annotations
 
 import ast
@@ -28,21 +29,29 @@ def module_name(path: Path) -> str:
 def defined_errors() -> list[type[errors.PhantomError]]:
     """All classes of the package that derive from PhantomError, found by the names of their bases."""
     paths = {path for folder in ("", "core", "frontends", "cluster") for path in (PACKAGE / folder).rglob("*.py")}
-    classes = [(path.relative_to(PACKAGE), node.name, {ast.unparse(base).split(".")[-1] for base in node.bases})
-               for path in paths if not path.relative_to(PACKAGE).as_posix().startswith(NOT_RAISED_IN_PROGRAMS)
-               for node in ast.parse(path.read_text("utf-8")).body if isinstance(node, ast.ClassDef)]
+    classes = [
+        (path.relative_to(PACKAGE), node.name, {ast.unparse(base).split(".")[-1] for base in node.bases})
+        for path in paths
+        if not path.relative_to(PACKAGE).as_posix().startswith(NOT_RAISED_IN_PROGRAMS)
+        for node in ast.parse(path.read_text("utf-8")).body
+        if isinstance(node, ast.ClassDef)
+    ]
     names = {"PhantomError"}
     while more := {name for _, name, bases in classes if bases & names} - names:
         names |= more
-    candidates = [getattr(import_module(module_name(path)), name)
-                  for path, name, _ in classes if name in names - CAUGHT_INSIDE]
+    candidates = [
+        getattr(import_module(module_name(path)), name) for path, name, _ in classes if name in names - CAUGHT_INSIDE
+    ]
     return [candidate for candidate in candidates if issubclass(candidate, errors.PhantomError)]
 
 
 def test_each_error_is_caught_by_its_name() -> None:
     defined = defined_errors()
-    missing = [error for error in defined
-               if error.__name__ not in dir(errors) or not issubclass(error, getattr(errors, error.__name__))]
+    missing = [
+        error
+        for error in defined
+        if error.__name__ not in dir(errors) or not issubclass(error, getattr(errors, error.__name__))
+    ]
     assert len(defined) > 150 and not missing, missing
 
 
@@ -80,13 +89,14 @@ def example_of(kind: type[errors.PhantomError]) -> errors.PhantomError:
     return kind("what happened")
 
 
-@pytest.mark.parametrize("copied", [copy.copy, copy.deepcopy])      # by __reduce__, as between processes
+@pytest.mark.parametrize("copied", [copy.copy, copy.deepcopy])  # by __reduce__, as between processes
 def test_a_copy_of_each_error_has_its_message_and_attributes(copied) -> None:
     for kind in defined_errors():
         error = example_of(kind)
         error.add_note("a note")
-        one, other = ((type(each), str(each), each.args, each.code, each.errno, vars(each))
-                      for each in (error, copied(error)))
+        one, other = (
+            (type(each), str(each), each.args, each.code, each.errno, vars(each)) for each in (error, copied(error))
+        )
         assert one == other
 
 
@@ -100,10 +110,12 @@ def test_a_star_imports_each_error_and_nothing_else() -> None:
 
 def test_errors_of_pymongo_can_be_caught_through_the_errors_module() -> None:
     with phantomdb.open(":memory:") as db:
-        for kind, call in [(errors.InvalidName, lambda: db["a$b"]),
-                           (errors.InvalidDocument, lambda: db["c"].insert_one({"a": object()})),
-                           (errors.BulkWriteError, lambda: db["c"].insert_many([{"_id": 1}, {"_id": 1}])),
-                           (errors.InvalidOperation, lambda: db["c"].bulk_write([]))]:
+        for kind, call in [
+            (errors.InvalidName, lambda: db["a$b"]),
+            (errors.InvalidDocument, lambda: db["c"].insert_one({"a": object()})),
+            (errors.BulkWriteError, lambda: db["c"].insert_many([{"_id": 1}, {"_id": 1}])),
+            (errors.InvalidOperation, lambda: db["c"].bulk_write([])),
+        ]:
             with pytest.raises(kind):
                 call()
 

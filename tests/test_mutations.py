@@ -1,5 +1,6 @@
 """A test is worth something only if it can fail: each mistake of support/mutations.py is made in a copy of the
 package, and the test that it names has to notice. Consensus has its own, in support/cluster/mutants.py."""
+
 from __future__ import annotations
 
 import shutil
@@ -29,12 +30,30 @@ def test_a_mutation_makes_its_test_fail(name: str, tmp_path: Path) -> None:
     mutation, copy = MUTATIONS[name], tmp_path / "phantomdb"
     shutil.copytree(PACKAGE, copy, copy_function=lambda source, target: Path(target).symlink_to(source))
     source = (copy / mutation.file).read_text("utf-8").replace(mutation.right, mutation.wrong)
-    compile(source, mutation.file, "exec")                   # or any test would fail
-    (copy / mutation.file).unlink()                          # a link: writing would change the real file
+    compile(source, mutation.file, "exec")  # or any test would fail
+    (copy / mutation.file).unlink()  # a link: writing would change the real file
     (copy / mutation.file).write_text(source, "utf-8")
-    command = [sys.executable, "-m", "pytest", "-qx", "--tb=line", "-p", "no:cacheprovider", "-m", "long or not long",
-               f"--basetemp={tmp_path / 'files'}", f"{ROOT}/{mutation.test}"]
-    done = subprocess.run(command, cwd=tmp_path, env=environment(tmp_path) | {"HYPOTHESIS_PROFILE": "ci"},
-                          capture_output=True, text=True, timeout=1800, check=False)
+    command = [
+        sys.executable,
+        "-m",
+        "pytest",
+        "-qx",
+        "--tb=line",
+        "-p",
+        "no:cacheprovider",
+        "-m",
+        "long or not long",
+        f"--basetemp={tmp_path / 'files'}",
+        f"{ROOT}/{mutation.test}",
+    ]
+    done = subprocess.run(
+        command,
+        cwd=tmp_path,
+        env=environment(tmp_path) | {"HYPOTHESIS_PROFILE": "ci"},
+        capture_output=True,
+        text=True,
+        timeout=1800,
+        check=False,
+    )
     print(done.stdout[-3000:], done.stderr[-3000:])
     assert done.returncode == pytest.ExitCode.TESTS_FAILED and " 1 failed" in f" {done.stdout.splitlines()[-1]}"

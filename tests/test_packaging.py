@@ -1,4 +1,5 @@
 """The wheel and the source distribution: what is in them, and that both install and work elsewhere."""
+
 from __future__ import annotations
 
 import re
@@ -20,12 +21,24 @@ from packaging.utils import canonicalize_name
 
 ROOT = Path(__file__).resolve().parent.parent
 # Loaded on first use only: an embedded put and get must start fast.
-HEAVY = ["asyncio", "datafusion", "graphql", "http.client", "importlib.metadata", "pyarrow", "rich", "pgparse",
-         "sqlite3", "typer", "unittest", "zmq"]
+HEAVY = [
+    "asyncio",
+    "datafusion",
+    "graphql",
+    "http.client",
+    "importlib.metadata",
+    "pyarrow",
+    "rich",
+    "pgparse",
+    "sqlite3",
+    "typer",
+    "unittest",
+    "zmq",
+]
 
 LOCK = ROOT / "requirements" / "lock.txt"
 EXTENSIONS, BUILD = ("phantomdb/core/_ext", "phantomdb/protocol/_ext"), "build/release"
-STATIC = "phantomdb/server/console/static"       # the console's pages
+STATIC = "phantomdb/server/console/static"  # the console's pages
 
 PUT_AND_GET = """
 import sys
@@ -69,8 +82,11 @@ def test_lock_has_a_version_for_everything() -> None:
     assert not [line for line in lines if not re.fullmatch(r"[a-z0-9-]+==[\w.]+( ; [^/@]+)?", line)]
     locked = [Requirement(line) for line in lines]
     project = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))
-    named = [*project["build-system"]["requires"], *project["project"]["dependencies"],
-             *chain(*project["project"]["optional-dependencies"].values())]
+    named = [
+        *project["build-system"]["requires"],
+        *project["project"]["dependencies"],
+        *chain(*project["project"]["optional-dependencies"].values()),
+    ]
     for requirement in map(Requirement, named):
         versions = [str(line.specifier)[2:] for line in locked if line.name == canonicalize_name(requirement.name)]
         assert versions, f"make lock: {requirement} has no version"
@@ -80,8 +96,8 @@ def test_lock_has_a_version_for_everything() -> None:
 @pytest.mark.parametrize("name", ["duckdb", "uvicorn"])
 def test_no_untested_release_of_a_package_whose_private_parts_we_use(name: str) -> None:
     project = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]
-    allowed, = [one.specifier for one in map(Requirement, project["dependencies"]) if one.name == name]
-    (major, minor), = re.findall(rf"^{name}==(\d+)\.(\d+)", LOCK.read_text("utf-8"), re.MULTILINE)
+    (allowed,) = [one.specifier for one in map(Requirement, project["dependencies"]) if one.name == name]
+    ((major, minor),) = re.findall(rf"^{name}==(\d+)\.(\d+)", LOCK.read_text("utf-8"), re.MULTILINE)
     assert f"{major}.{int(minor) + 1}" not in allowed
 
 
@@ -114,8 +130,9 @@ def wheel(sdist: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
     """Built from the sdist. Its extensions have just been compiled in the tree. When all that a compilation reads is
     the same there, they are taken as they are, which saves minutes."""
     sources = unpacked(sdist, tmp_path_factory.mktemp("sources"))
-    read = [path for folder in EXTENSIONS for path in (ROOT / folder).rglob("*")
-            if path.suffix in {".pyx", ".pxd", ".h"}]
+    read = [
+        path for folder in EXTENSIONS for path in (ROOT / folder).rglob("*") if path.suffix in {".pyx", ".pxd", ".h"}
+    ]
     for path in (ROOT / "setup.py", *read):
         assert (sources / path.relative_to(ROOT)).read_bytes() == path.read_bytes(), path
     place = f"lib.{sysconfig.get_platform()}-{sys.implementation.cache_tag}"
@@ -128,8 +145,11 @@ def modules() -> set[str]:
     """Names of all modules that users get, as paths without suffix."""
     suffixes = {".py", ".pyx"}
     return {"phantomdb/_cython"} | {
-        path.relative_to(ROOT).with_suffix("").as_posix() for folder in ("", "core", "frontends", "cluster")
-        for path in (ROOT / "phantomdb" / folder).rglob("*") if path.suffix in suffixes and "probes" not in path.parts}
+        path.relative_to(ROOT).with_suffix("").as_posix()
+        for folder in ("", "core", "frontends", "cluster")
+        for path in (ROOT / "phantomdb" / folder).rglob("*")
+        if path.suffix in suffixes and "probes" not in path.parts
+    }
 
 
 @pytest.mark.long
@@ -163,10 +183,19 @@ def test_sdist_holds_sources_once(sdist: Path) -> None:
     assert not [member.name for member in members if member.issym() or member.islnk()]
     assert not [name for name in names if name.endswith((".c", ".cpp", ".so", ".pyc"))]
     assert not [name for name in names if name.startswith(("core/", "frontends/", "cluster/", "build/"))]
-    for needed in ("LICENSE", "README.md", "Makefile", "setup.py", "pyproject.toml", "tests/test_packaging.py",
-                   "phantomdb/py.typed", "phantomdb/core/_ext/storage/platform.h",
-                   "phantomdb/core/_ext/storage/status.pyx",
-                   "phantomdb/core/_ext/storage/status.pxd", "phantomdb/core/_ext/storage/status.pyi"):
+    for needed in (
+        "LICENSE",
+        "README.md",
+        "Makefile",
+        "setup.py",
+        "pyproject.toml",
+        "tests/test_packaging.py",
+        "phantomdb/py.typed",
+        "phantomdb/core/_ext/storage/platform.h",
+        "phantomdb/core/_ext/storage/status.pyx",
+        "phantomdb/core/_ext/storage/status.pxd",
+        "phantomdb/core/_ext/storage/status.pyi",
+    ):
         assert names.count(needed) == 1, needed
 
 
@@ -176,8 +205,20 @@ def test_wheel_installs_and_works_elsewhere(wheel: Path, tmp_path: Path) -> None
     home = tmp_path / "environment"
     venv.create(home, with_pip=True)
     python = home / "bin" / "python"
-    run(python, "-I", "-m", "pip", "install", "-q", "--disable-pip-version-check", "--no-compile", "-c", LOCK, wheel,
-        cwd=tmp_path)
+    run(
+        python,
+        "-I",
+        "-m",
+        "pip",
+        "install",
+        "-q",
+        "--disable-pip-version-check",
+        "--no-compile",
+        "-c",
+        LOCK,
+        wheel,
+        cwd=tmp_path,
+    )
     where = run(python, "-I", "-c", PUT_AND_GET, tmp_path / "data", cwd=tmp_path).strip()
     assert Path(where).is_relative_to(home)
     assert (Path(where).parent / "py.typed").exists()

@@ -1,4 +1,5 @@
 """The extensions compile for machines that we do not have, by zig: Apple silicon, and Linux on arm64."""
+
 from __future__ import annotations
 
 import os
@@ -28,8 +29,23 @@ int main(void) { return !(crc32c_in_hardware() && crc32c_hardware(0, "123456789"
 
 
 def compiled(target: str, source: Path, output: Path, *options: str) -> Path:
-    command = [sys.executable, "-m", "ziglang", "cc", "-target", target, "-std=gnu11", "-g0", "-fno-sanitize=undefined",
-               f"-I{HEADERS}", "-Werror=implicit-function-declaration", *options, str(source), "-o", str(output)]
+    command = [
+        sys.executable,
+        "-m",
+        "ziglang",
+        "cc",
+        "-target",
+        target,
+        "-std=gnu11",
+        "-g0",
+        "-fno-sanitize=undefined",
+        f"-I{HEADERS}",
+        "-Werror=implicit-function-declaration",
+        *options,
+        str(source),
+        "-o",
+        str(output),
+    ]
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     assert done.returncode == 0, f"{source.name}\n{done.stderr[-4000:]}"
     return output

@@ -1,4 +1,5 @@
 """What a program holds is typed: mypy accepts its right uses, and finds each typo."""
+
 from __future__ import annotations
 
 import ast
@@ -101,27 +102,34 @@ async def awaited() -> None:
 """
 
 
-@pytest.mark.long                        # without its cache, mypy reads the whole package
+@pytest.mark.long  # without its cache, mypy reads the whole package
 @pytest.mark.sample
 def test_mypy_finds_the_typos_and_nothing_else(tmp_path: Path) -> None:
     program = tmp_path / "program.py"
     program.write_text(PROGRAM, "utf-8")
-    done = subprocess.run([sys.executable, "-m", "mypy", program], cwd=ROOT, capture_output=True, text=True,
-                          check=False)
+    done = subprocess.run(
+        [sys.executable, "-m", "mypy", program], cwd=ROOT, capture_output=True, text=True, check=False
+    )
     refused = re.findall(r"program\.py:(\d+): error: .*\[([a-z-]+)\]$", done.stdout, re.MULTILINE)
-    marked = [(str(number), line.partition("  # ")[2]) for number, line in enumerate(PROGRAM.splitlines(), 1)
-              if "  # " in line]
+    marked = [
+        (str(number), line.partition("  # ")[2])
+        for number, line in enumerate(PROGRAM.splitlines(), 1)
+        if "  # " in line
+    ]
     assert refused == marked, done.stdout + done.stderr
 
 
 def annotations(cls: type) -> dict[str, str]:
     (definition,) = ast.parse(inspect.getsource(cls)).body
-    return {ast.unparse(line.target): ast.unparse(line.annotation) for line in definition.body
-            if isinstance(line, ast.AnnAssign)}
+    return {
+        ast.unparse(line.target): ast.unparse(line.annotation)
+        for line in definition.body
+        if isinstance(line, ast.AnnAssign)
+    }
 
 
 def test_each_option_is_a_typed_argument_of_open() -> None:
-    given = annotations(Options) | {"temporary_folder": "str | os.PathLike[str] | None"}     # kept as a str
+    given = annotations(Options) | {"temporary_folder": "str | os.PathLike[str] | None"}  # kept as a str
     assert "durability" in given and annotations(OptionArguments) == given
 
 
@@ -130,8 +138,11 @@ def test_each_option_of_a_file_is_a_typed_argument_of_load() -> None:
 
 
 def parameters(cls: type) -> dict[str, list[str]]:
-    return {name: list(inspect.signature(method).parameters)
-            for name, method in vars(cls).items() if inspect.isfunction(method) and not name.startswith("_")}
+    return {
+        name: list(inspect.signature(method).parameters)
+        for name, method in vars(cls).items()
+        if inspect.isfunction(method) and not name.startswith("_")
+    }
 
 
 @pytest.mark.parametrize("cls", [collection.Collection, cursor.Cursor, cursor.CommandCursor, watching.ChangeStream])
@@ -141,7 +152,9 @@ def test_the_types_of_documents_have_each_method_and_parameter(cls: type) -> Non
 
 def test_each_method_of_a_collection_has_a_signature_for_asyncio() -> None:
     assert {name for name in vars(Signatures) if name[0] != "_"} == parameters(documents.Collection).keys() - {
-        "find", "watch"}
+        "find",
+        "watch",
+    }
 
 
 def test_the_types_of_the_package_are_those_of_its_values() -> None:

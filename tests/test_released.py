@@ -1,4 +1,5 @@
 """Every name that a release has documented can still be imported from the same module, with the same parameters."""
+
 from __future__ import annotations
 
 import inspect

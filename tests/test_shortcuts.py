@@ -1,4 +1,5 @@
 """The counters of slower ways, the line of EXPLAIN, and the switch that turns all fast paths off."""
+
 from __future__ import annotations
 
 import asyncio
@@ -54,19 +55,27 @@ def fast_calls(db: Any) -> list[Callable[[], object]]:
         with db.transaction() as txn:
             return txn.sql(BY_KEY, [2]).fetchall()
 
-    return [lambda: db.sql(BY_KEY, [1]).fetchall(), lambda: notes.find_one({"_id": 1}), transaction,
-            lambda: db.sql("UPDATE ware SET name = name || ? WHERE id = ?", ["s", 1]).row_count]
+    return [
+        lambda: db.sql(BY_KEY, [1]).fetchall(),
+        lambda: notes.find_one({"_id": 1}),
+        transaction,
+        lambda: db.sql("UPDATE ware SET name = name || ? WHERE id = ?", ["s", 1]).row_count,
+    ]
 
 
-@pytest.mark.parametrize(("text", "parameters", "shown"), [
-    (BY_KEY, [1], "read"),
-    ("SELECT max(name) FROM ware WHERE id > ?", [0], "query"),
-    ("UPDATE ware SET name = ? WHERE id = ?", ["mug", 1], "change"),
-    ("SELECT name FROM ware WHERE id = :id", {"id": 1}, "none (sql_named_parameters)"),
-    (BY_KEY + " FOR UPDATE", [1], "none (sql_row_locks)"),
-    ("SELECT random(), name FROM ware", [], "none (sql_context)"),
-    ("WITH gone AS (DELETE FROM ware WHERE id = 9 RETURNING id) SELECT * FROM gone", [], "none (sql_steps)"),
-    ("SELECT * FROM note", [], "none (sql_collection_fields)")])
+@pytest.mark.parametrize(
+    ("text", "parameters", "shown"),
+    [
+        (BY_KEY, [1], "read"),
+        ("SELECT max(name) FROM ware WHERE id > ?", [0], "query"),
+        ("UPDATE ware SET name = ? WHERE id = ?", ["mug", 1], "change"),
+        ("SELECT name FROM ware WHERE id = :id", {"id": 1}, "none (sql_named_parameters)"),
+        (BY_KEY + " FOR UPDATE", [1], "none (sql_row_locks)"),
+        ("SELECT random(), name FROM ware", [], "none (sql_context)"),
+        ("WITH gone AS (DELETE FROM ware WHERE id = 9 RETURNING id) SELECT * FROM gone", [], "none (sql_steps)"),
+        ("SELECT * FROM note", [], "none (sql_collection_fields)"),
+    ],
+)
 def test_explain_and_counters_agree_on_the_path(db: phantomdb.Database, text: str, parameters: Any, shown: str) -> None:
     assert (f"Fast Path: {shown}",) in db.sql(f"EXPLAIN {text}", parameters).fetchall()
     assert missed(db, lambda: db.sql(text, parameters)) == dict.fromkeys(re.findall(r"\((.*)\)", shown), 1)
@@ -111,7 +120,8 @@ def test_fast_calls_count_nothing_and_a_server_counts_what_needs_a_thread() -> N
 
 @pytest.mark.parametrize("way", [phantomdb.open, phantomdb.connect])
 def test_the_switch_turns_every_fast_path_off_and_changes_no_result(
-        tmp_path: Path, monkeypatch: pytest.MonkeyPatch, way: Callable[[Path], Any]) -> None:
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, way: Callable[[Path], Any]
+) -> None:
     results = {}
     for value in ("on", "off"):
         monkeypatch.setenv(SWITCH, value)
@@ -121,7 +131,7 @@ def test_the_switch_turns_every_fast_path_off_and_changes_no_result(
             assert db.stats()["shortcuts"] is (value == "on")
             if value == "off":
                 counts = [missed(db, call) for call in calls]
-                least = 1 if way is phantomdb.open else 2    # the server counts, too
+                least = 1 if way is phantomdb.open else 2  # the server counts, too
                 assert all(count.keys() == {"switched_off"} and count["switched_off"] >= least for count in counts[:-1])
                 assert counts[-1] == {"switched_off": 1}
                 assert ("Fast Path: none (switched_off)",) in db.sql(f"EXPLAIN {BY_KEY}", [1]).fetchall()

@@ -3,6 +3,7 @@
 A module that a test complains of is loaded too early. Import it where it is needed: in the function that few call, and
 for types under TYPE_CHECKING. One that every statement needs belongs into the lists.
 """
+
 from __future__ import annotations
 
 import subprocess
@@ -62,8 +63,25 @@ STATEMENT = {
 }
 
 # They take longer to load than a statement to run, or bring such modules along.
-HEAVY = {"asyncio", "bson", "duckdb", "email", "graphql", "hashlib", "http", "importlib.metadata", "logging", "numpy",
-         "pyarrow", "pymongo", "regex", "socket", "subprocess", "tempfile", "zoneinfo"}
+HEAVY = {
+    "asyncio",
+    "bson",
+    "duckdb",
+    "email",
+    "graphql",
+    "hashlib",
+    "http",
+    "importlib.metadata",
+    "logging",
+    "numpy",
+    "pyarrow",
+    "pymongo",
+    "regex",
+    "socket",
+    "subprocess",
+    "tempfile",
+    "zoneinfo",
+}
 
 SETUP = """
 CREATE TABLE item (id integer PRIMARY KEY, name text NOT NULL, price numeric(10, 2) CHECK (price > 0));
@@ -87,8 +105,12 @@ def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 def named(*lists: dict[str, str]) -> set[str]:
-    return {f"phantomdb.{package}.{name}".replace("..", ".") for found in lists
-            for package, names in found.items() for name in names.split()}
+    return {
+        f"phantomdb.{package}.{name}".replace("..", ".")
+        for found in lists
+        for package, names in found.items()
+        for name in names.split()
+    }
 
 
 def test_opening_loads_only_the_listed_modules(folder: Path) -> None:
@@ -105,14 +127,21 @@ def test_a_first_statement_loads_only_the_listed_modules(folder: Path, tmp_path:
     assert not loaded & HEAVY
 
 
-@pytest.mark.parametrize("text", [
-    "SELECT name FROM item WHERE id = 1", "SELECT name, price * 2 FROM item WHERE price > 1 ORDER BY name LIMIT 3",
-    "SELECT count(*), max(price) FROM item", "INSERT INTO item VALUES (3, 'cap', 7)",
-    "UPDATE item SET price = price + 1 WHERE id = 2", "DELETE FROM item WHERE name = 'nothing'"])
+@pytest.mark.parametrize(
+    "text",
+    [
+        "SELECT name FROM item WHERE id = 1",
+        "SELECT name, price * 2 FROM item WHERE price > 1 ORDER BY name LIMIT 3",
+        "SELECT count(*), max(price) FROM item",
+        "INSERT INTO item VALUES (3, 'cap', 7)",
+        "UPDATE item SET price = price + 1 WHERE id = 2",
+        "DELETE FROM item WHERE name = 'nothing'",
+    ],
+)
 def test_statements_on_few_rows_load_no_vector_executor(folder: Path, text: str) -> None:
     loaded = run(folder, f"db.sql({text!r})")
     assert not loaded & HEAVY
-    assert "phantomdb.core.query.vector.lowering.plans" not in loaded                # texts for DuckDB
+    assert "phantomdb.core.query.vector.lowering.plans" not in loaded  # texts for DuckDB
 
 
 def test_documents_load_no_other_language(tmp_path: Path) -> None:

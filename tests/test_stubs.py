@@ -3,6 +3,7 @@
 Cython cannot write stubs, so nothing but this test keeps them true: public names, the members of classes, and the
 names and order of parameters, each compared in both directions.
 """
+
 from __future__ import annotations
 
 import ast
@@ -19,9 +20,11 @@ SOURCES = Path(__file__).resolve().parent.parent / "phantomdb"
 
 def names(pattern: str) -> list[str]:
     """Of the modules below each _ext, without "phantomdb."."""
-    return sorted(".".join(path.relative_to(SOURCES).with_suffix("").parts)
-                  for package in ("core", "protocol", "frontends/postgres")
-                  for path in (SOURCES / package / "_ext").rglob(pattern))
+    return sorted(
+        ".".join(path.relative_to(SOURCES).with_suffix("").parts)
+        for package in ("core", "protocol", "frontends/postgres")
+        for path in (SOURCES / package / "_ext").rglob(pattern)
+    )
 
 
 EXTENSIONS = names("*.pyx")
@@ -42,7 +45,7 @@ def stub_names(body: list[ast.stmt]) -> dict[str, ast.stmt]:
             names[node.target.id] = node
         elif isinstance(node, ast.Assign):
             names.update({target.id: node for target in node.targets if isinstance(target, ast.Name)})
-        elif isinstance(node, ast.ImportFrom):               # "a as a": what a checker takes from elsewhere
+        elif isinstance(node, ast.ImportFrom):  # "a as a": what a checker takes from elsewhere
             names.update({alias.name: node for alias in node.names if alias.asname == alias.name})
     return {name: node for name, node in names.items() if is_public(name)}
 
@@ -52,7 +55,8 @@ def is_type_alias(node: ast.stmt) -> bool:
     if isinstance(node, ast.AnnAssign):
         return isinstance(node.annotation, ast.Name) and node.annotation.id == "TypeAlias"
     return isinstance(node, ast.ClassDef) and any(
-        isinstance(base, ast.Name) and base.id in {"Protocol", "TypedDict"} for base in node.bases)
+        isinstance(base, ast.Name) and base.id in {"Protocol", "TypedDict"} for base in node.bases
+    )
 
 
 def module_names(module: ModuleType) -> set[str]:
@@ -82,7 +86,7 @@ def split_parameters(text: str) -> list[str]:
 def runtime_parameters(function: object) -> list[str] | None:
     """Parameter names from the signature, or from the one Cython embeds as the docstring's first line."""
     try:
-        names = list(inspect.signature(function).parameters)        # type: ignore[arg-type]
+        names = list(inspect.signature(function).parameters)  # type: ignore[arg-type]
     except (TypeError, ValueError):
         first = (getattr(function, "__doc__", None) or "").split("\n", 1)[0]
         match = re.search(r"\w\((.*)\)", first)
@@ -119,8 +123,9 @@ def compare_functions(where: str, node: ast.stmt, value: object) -> list[str]:
 
 
 def compare_names(where: str, declared: set[str], actual: set[str]) -> list[str]:
-    return ([f"{where}.{name}: in the stub only" for name in sorted(declared - actual)]
-            + [f"{where}.{name}: not in the stub" for name in sorted(actual - declared)])
+    return [f"{where}.{name}: in the stub only" for name in sorted(declared - actual)] + [
+        f"{where}.{name}: not in the stub" for name in sorted(actual - declared)
+    ]
 
 
 def compare(module: ModuleType, stub: str) -> list[str]:
@@ -161,14 +166,20 @@ def test_no_stub_without_extension() -> None:
     assert set(names("*.pyi")) <= set(EXTENSIONS)
 
 
-@pytest.mark.parametrize(("stub", "complaint"), [
-    ("def f(a: int, b: int) -> int: ...\nclass C:\n    def m(self, x: int) -> int: ...\nX: int\n", None),
-    ("def f(a: int) -> int: ...\nclass C:\n    def m(self, x: int) -> int: ...\nX: int\n", "stub has (a)"),
-    ("def f(a: int, b: int) -> int: ...\nclass C: ...\nX: int\n", "C.m: not in the stub"),
-    ("def f(a: int, b: int) -> int: ...\nclass C:\n    def m(self, y: int) -> int: ...\nX: int\n", "stub has (y)"),
-    ("class C:\n    def m(self, x: int) -> int: ...\nX: int\n", "f: not in the stub"),
-    ("def f(a: int, b: int) -> int: ...\nclass C:\n    def m(self, x: int) -> int: ...\nX: int\nY: int\n", "Y: in the"),
-])
+@pytest.mark.parametrize(
+    ("stub", "complaint"),
+    [
+        ("def f(a: int, b: int) -> int: ...\nclass C:\n    def m(self, x: int) -> int: ...\nX: int\n", None),
+        ("def f(a: int) -> int: ...\nclass C:\n    def m(self, x: int) -> int: ...\nX: int\n", "stub has (a)"),
+        ("def f(a: int, b: int) -> int: ...\nclass C: ...\nX: int\n", "C.m: not in the stub"),
+        ("def f(a: int, b: int) -> int: ...\nclass C:\n    def m(self, y: int) -> int: ...\nX: int\n", "stub has (y)"),
+        ("class C:\n    def m(self, x: int) -> int: ...\nX: int\n", "f: not in the stub"),
+        (
+            "def f(a: int, b: int) -> int: ...\nclass C:\n    def m(self, x: int) -> int: ...\nX: int\nY: int\n",
+            "Y: in the",
+        ),
+    ],
+)
 def test_the_comparison_finds_a_wrong_stub(stub: str, complaint: str | None) -> None:
     module = ModuleType("sample")
 

@@ -1,4 +1,5 @@
 """House rules that no linter knows, above all for Cython, which ruff cannot read."""
+
 from __future__ import annotations
 
 import ast
@@ -20,19 +21,27 @@ FILE_LINES_MAX = 700
 FOLDER_MODULES_MAX = 30
 SKIPPED_FOLDERS = {"build", "dist", "__pycache__", "node_modules"}
 
-Problem = tuple[int, str]            # line, what is wrong
+Problem = tuple[int, str]  # line, what is wrong
 Rule = Callable[[Path, str], Iterator[Problem]]
 
 
 def project_files() -> list[Path]:
     """Everything git tracks or would track, links left out; in an unpacked sdist, everything there is."""
     try:
-        listing = subprocess.run(["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"], cwd=ROOT,
-                                 capture_output=True, check=True, text=True).stdout
+        listing = subprocess.run(
+            ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"],
+            cwd=ROOT,
+            capture_output=True,
+            check=True,
+            text=True,
+        ).stdout
         names = [ROOT / name for name in listing.split("\0") if name]
     except (OSError, subprocess.CalledProcessError):
-        names = [path for path in ROOT.rglob("*")
-                 if not any(part.startswith(".") or part in SKIPPED_FOLDERS for part in path.relative_to(ROOT).parts)]
+        names = [
+            path
+            for path in ROOT.rglob("*")
+            if not any(part.startswith(".") or part in SKIPPED_FOLDERS for part in path.relative_to(ROOT).parts)
+        ]
     return sorted({path for path in names if path.suffix in SUFFIXES and path.is_file() and not path.is_symlink()})
 
 
@@ -47,7 +56,7 @@ def is_cython(path: Path) -> bool:
 def layout(_path: Path, text: str) -> Iterator[Problem]:
     lines = text.splitlines()
     for number, line in enumerate(lines, 1):
-        if len(line) > LINE_COLUMNS_MAX and not line.lstrip().startswith(("|", "http")):    # a table's row is one line
+        if len(line) > LINE_COLUMNS_MAX and not line.lstrip().startswith(("|", "http")):  # a table's row is one line
             yield number, f"{len(line)} columns"
         if "\t" in line:
             yield number, "a tab"
@@ -95,7 +104,7 @@ def exception_clauses(path: Path, text: str) -> Iterator[Problem]:
     for number, code in statements(text):
         if not FUNCTION.match(code):
             continue
-        after = code[code.rindex(")"):]
+        after = code[code.rindex(")") :]
         clause = re.search(r"\b(noexcept|except)\b", after)
         if re.search(r"\bnogil\b", after) and not clause:
             yield number, "nogil without noexcept or except"
@@ -137,8 +146,8 @@ def layers(path: Path, text: str) -> Iterator[Problem]:
     if not is_cython(path):
         return
     rooms = r"(?:storage|values|rows|text|wire)\b"
-    below = path.parent.parts[path.parts.index("_ext") + 1:] if "_ext" in path.parts else ()
-    up = rf"\.{{{max(len(below), 1) + 1}}}"                    # the dots that lead to _ext
+    below = path.parent.parts[path.parts.index("_ext") + 1 :] if "_ext" in path.parts else ()
+    up = rf"\.{{{max(len(below), 1) + 1}}}"  # the dots that lead to _ext
     outside = up if below[:1] == ("storage",) else rf"{up}(?:\.|(?!{rooms}))"
     for number, code in statements(text):
         if re.match(rf"^\s*(?:from|import|cimport)\s+(?:phantomdb(?!\.core\._ext\b)|{outside})", code):
@@ -186,7 +195,7 @@ NAMED_PATH = re.compile(r"`((?:core|frontends|cluster|phantomdb|tests)/[\w./-]*|
 
 def named_paths(path: Path, text: str) -> Iterator[Problem]:
     """The modules and folders that the manual names are there. A path may leave out its beginning."""
-    if path.suffix != ".md" or path.is_relative_to(ROOT / "tests"):          # those pages name other projects' files
+    if path.suffix != ".md" or path.is_relative_to(ROOT / "tests"):  # those pages name other projects' files
         return
     for number, line in enumerate(text.splitlines(), 1):
         for name in NAMED_PATH.findall(line):
@@ -210,59 +219,79 @@ def support_by_name(path: Path, text: str) -> Iterator[Problem]:
             yield number, "an import of a test: move what both need to tests/support"
 
 
-RULES: list[Rule] = [layout, header, exception_clauses, banned, portable, layers, no_sockets, unused_imports, links,
-                     named_paths, support_by_name]
+RULES: list[Rule] = [
+    layout,
+    header,
+    exception_clauses,
+    banned,
+    portable,
+    layers,
+    no_sockets,
+    unused_imports,
+    links,
+    named_paths,
+    support_by_name,
+]
 
 
 @pytest.mark.parametrize("rule", RULES, ids=lambda rule: rule.__name__)
 def test_every_project_file_passes_each_tidy_rule(rule: Rule) -> None:
-    problems = [f"{path.relative_to(ROOT)}:{line}: {what}"
-                for path in project_files() for line, what in rule(path, path.read_text("utf-8"))]
+    problems = [
+        f"{path.relative_to(ROOT)}:{line}: {what}"
+        for path in project_files()
+        for line, what in rule(path, path.read_text("utf-8"))
+    ]
     assert not problems, "\n" + "\n".join(problems)
 
 
 # Each rule is shown something it must object to: a rule that finds nothing anywhere proves nothing.
-@pytest.mark.parametrize(("rule", "name", "text"), [
-    (layout, "a.py", "x = 1 \n"),
-    (layout, "a.py", "x = 1\n\ty = 2\n"),
-    (layout, "a.py", "#" * (LINE_COLUMNS_MAX + 1) + "\n"),
-    (layout, "a.py", "x\n" * (FILE_LINES_MAX + 1)),
-    (header, "a.py", "x = 1\n"),
-    (header, "a.pyx", "cdef int x = 1\n"),
-    (exception_clauses, "a.pyx", "cdef int f(int a,\n            int b) nogil:\n    return 0\n"),
-    (exception_clauses, "a.pxd", "cdef inline void f(int a):\n    pass\n"),
-    (exception_clauses, "a.pxd", "ctypedef int (*callback)(void *context) nogil\n"),
-    (banned, "a.py", "from " + "core.errors import PhantomError\n"),
-    (banned, "a.pyx", "from " + "core._ext.files cimport File\n"),
-    (banned, "a.py", "import " + "pickle\n"),
-    (banned, "a.py", "y = eval(" + "'1')\n"),
-    (portable, "a.md", "see /" + "home/someone/notes\n"),
-    (layers, "a.pyx", "from phantomdb.core.errors import PhantomError\n"),
-    (layers, "a.pyx", "from ..errors import PhantomError\n"),
-    (layers, "a.pyx", "from ...errors import PhantomError\n"),
-    (layers, "_ext/storage/a.pyx", "from ..rows.writes cimport Written\n"),
-    (layers, "_ext/storage/log/a.pyx", "from ...rows.writes cimport Written\n"),
-    (layers, "_ext/rows/arrow/a.pyx", "from ....errors import PhantomError\n"),
-    (no_sockets, "core/_ext/a.pyx", 'cdef extern from "<sys/socket.h>" nogil:\n'),
-    (unused_imports, "a.pyx", "from .status cimport (fail,\n                      raise_status)\nfail()\n"),
-    (links, "a.md", "see [this](no-such-page.md)\n"),
-    (named_paths, "a.md", "see `tests/no_such_folder/`\n"),
-    (named_paths, "a.md", "see `storage/no_such_module.pyx`\n"),
-    (support_by_name, "tests/a.py", "sys.path.insert(0, here)\n"),
-    (support_by_name, "tests/a.py", "from tests.core.test_database import run\n"),
-])
+@pytest.mark.parametrize(
+    ("rule", "name", "text"),
+    [
+        (layout, "a.py", "x = 1 \n"),
+        (layout, "a.py", "x = 1\n\ty = 2\n"),
+        (layout, "a.py", "#" * (LINE_COLUMNS_MAX + 1) + "\n"),
+        (layout, "a.py", "x\n" * (FILE_LINES_MAX + 1)),
+        (header, "a.py", "x = 1\n"),
+        (header, "a.pyx", "cdef int x = 1\n"),
+        (exception_clauses, "a.pyx", "cdef int f(int a,\n            int b) nogil:\n    return 0\n"),
+        (exception_clauses, "a.pxd", "cdef inline void f(int a):\n    pass\n"),
+        (exception_clauses, "a.pxd", "ctypedef int (*callback)(void *context) nogil\n"),
+        (banned, "a.py", "from " + "core.errors import PhantomError\n"),
+        (banned, "a.pyx", "from " + "core._ext.files cimport File\n"),
+        (banned, "a.py", "import " + "pickle\n"),
+        (banned, "a.py", "y = eval(" + "'1')\n"),
+        (portable, "a.md", "see /" + "home/someone/notes\n"),
+        (layers, "a.pyx", "from phantomdb.core.errors import PhantomError\n"),
+        (layers, "a.pyx", "from ..errors import PhantomError\n"),
+        (layers, "a.pyx", "from ...errors import PhantomError\n"),
+        (layers, "_ext/storage/a.pyx", "from ..rows.writes cimport Written\n"),
+        (layers, "_ext/storage/log/a.pyx", "from ...rows.writes cimport Written\n"),
+        (layers, "_ext/rows/arrow/a.pyx", "from ....errors import PhantomError\n"),
+        (no_sockets, "core/_ext/a.pyx", 'cdef extern from "<sys/socket.h>" nogil:\n'),
+        (unused_imports, "a.pyx", "from .status cimport (fail,\n                      raise_status)\nfail()\n"),
+        (links, "a.md", "see [this](no-such-page.md)\n"),
+        (named_paths, "a.md", "see `tests/no_such_folder/`\n"),
+        (named_paths, "a.md", "see `storage/no_such_module.pyx`\n"),
+        (support_by_name, "tests/a.py", "sys.path.insert(0, here)\n"),
+        (support_by_name, "tests/a.py", "from tests.core.test_database import run\n"),
+    ],
+)
 def test_a_rule_objects_to_a_bad_sample(rule: Rule, name: str, text: str) -> None:
     assert list(rule(ROOT / name, text))
 
 
-@pytest.mark.parametrize("code", [
-    "cdef int f(int a,\n            int b) noexcept nogil:\n    return 0\n",
-    "cdef int f(int a) except -1 nogil\n",
-    "cdef extern from 'x.h' nogil:\n    void g()\n",
-    "cdef uint32_t a = f(1)\n",
-    "cdef object f(int a):\n    return a\n",
-    "cdef void (*callback)(int) noexcept nogil\n",
-])
+@pytest.mark.parametrize(
+    "code",
+    [
+        "cdef int f(int a,\n            int b) noexcept nogil:\n    return 0\n",
+        "cdef int f(int a) except -1 nogil\n",
+        "cdef extern from 'x.h' nogil:\n    void g()\n",
+        "cdef uint32_t a = f(1)\n",
+        "cdef object f(int a):\n    return a\n",
+        "cdef void (*callback)(int) noexcept nogil\n",
+    ],
+)
 def test_right_exception_clauses_are_accepted(code: str) -> None:
     assert not list(exception_clauses(Path("a.pyx"), code))
 
@@ -271,23 +300,32 @@ def test_there_is_no_circle_of_imports() -> None:
     """Imports inside functions and for types count, too: a CycleError names the modules."""
     graph = grimp.build_graph("phantomdb", cache_dir=None)
     imports = {module: graph.find_modules_directly_imported_by(module) for module in graph.modules}
-    assert "phantomdb.core.query.engine" in imports["phantomdb.core.query.sessions.state"]        # for types
+    assert "phantomdb.core.query.engine" in imports["phantomdb.core.query.sessions.state"]  # for types
     TopologicalSorter(imports).prepare()
 
 
 def test_the_product_imports_no_module_by_an_earlier_name() -> None:
     """Those names are kept for the programs of earlier releases."""
     graph = grimp.build_graph("phantomdb", cache_dir=None)
-    earlier = [".".join(("phantomdb", *path.relative_to(ROOT).with_suffix("").parts))
-               for path in (ROOT / "core").rglob("*.py") if path.read_text("utf-8").startswith('"""An earlier name')]
+    earlier = [
+        ".".join(("phantomdb", *path.relative_to(ROOT).with_suffix("").parts))
+        for path in (ROOT / "core").rglob("*.py")
+        if path.read_text("utf-8").startswith('"""An earlier name')
+    ]
     assert earlier
     assert not {name: users for name in earlier if (users := graph.find_modules_that_directly_import(name))}
 
 
 def test_the_modules_of_a_folder_fit_on_a_screen() -> None:
-    counts = Counter(path.parent.relative_to(ROOT) for path in project_files()
-                     if path.suffix in {".py", ".pyx"} and path.stem != "__init__")
-    product = {folder: count for folder, count in counts.items()
-               if folder.parts[:1] in {("core",), ("frontends",), ("cluster",), ("phantomdb",)}}
+    counts = Counter(
+        path.parent.relative_to(ROOT)
+        for path in project_files()
+        if path.suffix in {".py", ".pyx"} and path.stem != "__init__"
+    )
+    product = {
+        folder: count
+        for folder, count in counts.items()
+        if folder.parts[:1] in {("core",), ("frontends",), ("cluster",), ("phantomdb",)}
+    }
     assert product
     assert not {str(folder): count for folder, count in product.items() if count > FOLDER_MODULES_MAX}

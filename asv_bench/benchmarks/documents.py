@@ -2,6 +2,7 @@
 
 Each timed call makes `CALLS` calls; divide by that for the time of one.
 """
+
 from __future__ import annotations
 
 import random
@@ -16,9 +17,16 @@ CALLS = 1000
 
 
 def person(number: int) -> dict[str, Any]:
-    return {"_id": number, "name": f"Person Number {number}", "email": f"user{number}@example.com",
-            "age": number * 7919 % 100, "city": f"city{number % 50:02}", "tags": ["red", f"t{number % 97}"],
-            "visits": 0, "address": {"street": f"{number % 1000} Long Street", "zip": f"{number:05}"}}
+    return {
+        "_id": number,
+        "name": f"Person Number {number}",
+        "email": f"user{number}@example.com",
+        "age": number * 7919 % 100,
+        "city": f"city{number % 50:02}",
+        "tags": ["red", f"t{number % 97}"],
+        "visits": 0,
+        "address": {"street": f"{number % 1000} Long Street", "zip": f"{number:05}"},
+    }
 
 
 class Documents:
@@ -69,10 +77,17 @@ class Documents:
 
     def time_pipeline(self) -> None:
         """As one plan."""
-        list(self.people.aggregate([
-            {"$match": {"age": {"$gte": 10}}}, {"$unwind": "$tags"},
-            {"$group": {"_id": {"city": "$city", "tag": "$tags"}, "n": {"$sum": 1}, "age": {"$avg": "$age"}}},
-            {"$sort": {"n": -1, "_id": 1}}, {"$limit": 10}]))
+        list(
+            self.people.aggregate(
+                [
+                    {"$match": {"age": {"$gte": 10}}},
+                    {"$unwind": "$tags"},
+                    {"$group": {"_id": {"city": "$city", "tag": "$tags"}, "n": {"$sum": 1}, "age": {"$avg": "$age"}}},
+                    {"$sort": {"n": -1, "_id": 1}},
+                    {"$limit": 10},
+                ]
+            )
+        )
 
     def time_sort(self) -> None:
         """Without an index."""

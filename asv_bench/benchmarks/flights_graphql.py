@@ -3,6 +3,7 @@ store with resolvers that gather their keys and ask once for all (DataLoader's w
 
     python asv_bench/benchmarks/flights_graphql.py [--runs N]        both in turns, and how many times as fast we are
 """
+
 from __future__ import annotations
 
 import argparse
@@ -62,12 +63,26 @@ def filled() -> phantomdb.Database:
     insert = db.frontend("sql").execute_many
     insert("INSERT INTO airline VALUES (?, ?)", [(row["carrier"], row["name"]) for row in rows("airlines.csv")])
     airports = {row["faa"]: row for row in rows("airports.csv")}
-    insert("INSERT INTO airport VALUES (?, ?, ?, ?)",
-           [(code, row["name"], float(row["lat"]), float(row["lon"])) for code, row in airports.items()])
-    insert("INSERT INTO flight VALUES (?, ?, ?, ?, ?, ?, ?, ?)", [
-        (number, int(row["month"]), int(row["day"]), int(row["flight"]), int(row["distance"]), row["carrier"],
-         row["origin"], row["dest"] if row["dest"] in airports else None)
-        for number, row in enumerate(islice(rows("flights.csv.zip"), FLIGHTS))])
+    insert(
+        "INSERT INTO airport VALUES (?, ?, ?, ?)",
+        [(code, row["name"], float(row["lat"]), float(row["lon"])) for code, row in airports.items()],
+    )
+    insert(
+        "INSERT INTO flight VALUES (?, ?, ?, ?, ?, ?, ?, ?)",
+        [
+            (
+                number,
+                int(row["month"]),
+                int(row["day"]),
+                int(row["flight"]),
+                int(row["distance"]),
+                row["carrier"],
+                row["origin"],
+                row["dest"] if row["dest"] in airports else None,
+            )
+            for number, row in enumerate(islice(rows("flights.csv.zip"), FLIGHTS))
+        ],
+    )
     return db
 
 
@@ -105,6 +120,7 @@ def peer(db: phantomdb.Database) -> Callable[[], bytes]:
     def related(loader: str, column: str) -> Callable[[Any, Any], Any]:
         def resolve(row: Any, info: Any) -> Any:
             return None if row[column] is None else info.context[loader].load(row[column])
+
         return resolve
 
     assert schema.query_type is not None
@@ -168,15 +184,19 @@ def main() -> None:
     flights.setup()
     times: dict[str, list[float]] = {"phantomdb": [], "graphql-core": []}
     for _ in range(runs):
-        for name, call, count in (("phantomdb", flights.time_phantomdb, 60),
-                                  ("graphql-core", flights.time_graphql_core_with_loaders, 3)):
-            began = time.process_time()          # other programs on the machine do not count
+        for name, call, count in (
+            ("phantomdb", flights.time_phantomdb, 60),
+            ("graphql-core", flights.time_graphql_core_with_loaders, 3),
+        ):
+            began = time.process_time()  # other programs on the machine do not count
             for _ in range(count):
                 call()
             times[name].append((time.process_time() - began) / count * 1e6)
     medians = {name: statistics.median(values) for name, values in times.items()}
-    print(", ".join(f"{name} {median:.0f} µs" for name, median in medians.items()),
-          f": {medians['graphql-core'] / medians['phantomdb']:.1f} times as fast")
+    print(
+        ", ".join(f"{name} {median:.0f} µs" for name, median in medians.items()),
+        f": {medians['graphql-core'] / medians['phantomdb']:.1f} times as fast",
+    )
     flights.teardown()
 
 

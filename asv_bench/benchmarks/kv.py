@@ -4,6 +4,7 @@ Each timed call does `OPERATIONS` operations on keys of 16 and values of 100 byt
 kv_peers.py; divide by that for the time of one. Durability is "none" unless the name says otherwise, so that the disk's
 sync rate does not drown what is measured.
 """
+
 from __future__ import annotations
 
 import contextlib
@@ -55,7 +56,7 @@ class Opened:
         random.Random(1).shuffle(numbers)
         if self.filled:
             for start in range(0, ENTRIES, 1000):
-                self.db.kv.write(pairs(numbers[start:start + 1000]))
+                self.db.kv.write(pairs(numbers[start : start + 1000]))
             if self.compacted:
                 self.db.compact()
         self.hits = [key(number) for number in numbers[:OPERATIONS]]
@@ -63,8 +64,9 @@ class Opened:
         self.fresh = itertools.count(2 * ENTRIES)
 
     def open(self) -> Any:
-        return phantomdb.open(self.folder, durability=self.durability, block_cache_bytes=BLOCK_CACHE_BYTES,
-                              memtable_bytes=MEMTABLE_BYTES)
+        return phantomdb.open(
+            self.folder, durability=self.durability, block_cache_bytes=BLOCK_CACHE_BYTES, memtable_bytes=MEMTABLE_BYTES
+        )
 
     def teardown(self, *_parameters: object) -> None:
         self.db.close()
@@ -89,7 +91,7 @@ class Get(Opened):
 
     def time_multi_get(self) -> None:
         for start in range(0, OPERATIONS, 100):
-            self.db.kv.multi_get(self.hits[start:start + 100])
+            self.db.kv.multi_get(self.hits[start : start + 100])
 
     def time_snapshot_hit(self) -> None:
         with self.db.kv.snapshot() as snapshot:
@@ -120,7 +122,7 @@ class Put(Opened):
     def time_batches_of_100(self) -> None:
         batch = self.fresh_pairs()
         for start in range(0, OPERATIONS, 100):
-            self.db.kv.write(batch[start:start + 100])
+            self.db.kv.write(batch[start : start + 100])
 
     def time_delete(self) -> None:
         delete = self.db.kv.delete
@@ -149,7 +151,7 @@ class Scan(Opened):
         assert sum(1 for _ in self.db.kv.scan(reverse=reverse)) == ENTRIES
 
     def time_ranges_of_100(self, reverse: bool) -> None:
-        for name in self.hits[:OPERATIONS // 100]:
+        for name in self.hits[: OPERATIONS // 100]:
             bound = {"stop": name} if reverse else {"start": name}
             for _ in self.db.kv.scan(limit=100, reverse=reverse, **bound):
                 pass
@@ -176,10 +178,12 @@ class Open(Opened):
         super().setup()
         self.db.close()
         self.killed = self.folder + "-killed"
-        program = ("import os, signal, sys, phantomdb\n"
-                   "db = phantomdb.open(sys.argv[1], durability='none')\n"
-                   f"for n in range({ENTRIES}): db.kv.put(b'%016d' % n, b'v' * 100)\n"
-                   "os.kill(os.getpid(), signal.SIGKILL)\n")
+        program = (
+            "import os, signal, sys, phantomdb\n"
+            "db = phantomdb.open(sys.argv[1], durability='none')\n"
+            f"for n in range({ENTRIES}): db.kv.put(b'%016d' % n, b'v' * 100)\n"
+            "os.kill(os.getpid(), signal.SIGKILL)\n"
+        )
         child = subprocess.run([sys.executable, "-c", program, self.killed], check=False, env=CHILD_ENVIRONMENT)
         assert child.returncode == -signal.SIGKILL
 
@@ -199,10 +203,10 @@ class Footprint(Opened):
     """What it costs beside time."""
 
     def track_bytes_per_entry(self) -> float:
-        self.db.close()                         # tables that compaction replaced are gone then
+        self.db.close()  # tables that compaction replaced are gone then
         return sum(path.stat().st_size for path in Path(self.folder).rglob("*.table")) / ENTRIES
 
-    track_bytes_per_entry.unit = "bytes"        # type: ignore[attr-defined]
+    track_bytes_per_entry.unit = "bytes"  # type: ignore[attr-defined]
 
     def peakmem_fill(self) -> None:
         for _ in range(10):

@@ -3,6 +3,7 @@
 Each timed call of the first three does `OPERATIONS` operations; divide by that for the time of one. `Arrow` reads
 `ROWS` rows with the columns of TPC-H's lineitem from a compacted database in the cache.
 """
+
 from __future__ import annotations
 
 import datetime
@@ -93,11 +94,22 @@ class Documents:
 def lineitem(random_: random.Random) -> tuple[Any, ...]:
     day = datetime.date(1992, 1, 1) + datetime.timedelta(days=random_.randrange(2500))
     month = datetime.timedelta(days=30)
-    return (random_.randrange(20_000), random_.randrange(1000), Decimal(random_.randrange(1, 51)),
-            Decimal(random_.randrange(10**5, 10**7)).scaleb(-2), Decimal(random_.randrange(11)).scaleb(-2),
-            Decimal(random_.randrange(9)).scaleb(-2), random_.choice("RAN"), random_.choice("OF"), day, day + month,
-            day + month, random_.choice(["DELIVER IN PERSON", "COLLECT COD", "NONE"]),
-            random_.choice(["AIR", "MAIL", "SHIP"]), "carefully final deposits")
+    return (
+        random_.randrange(20_000),
+        random_.randrange(1000),
+        Decimal(random_.randrange(1, 51)),
+        Decimal(random_.randrange(10**5, 10**7)).scaleb(-2),
+        Decimal(random_.randrange(11)).scaleb(-2),
+        Decimal(random_.randrange(9)).scaleb(-2),
+        random_.choice("RAN"),
+        random_.choice("OF"),
+        day,
+        day + month,
+        day + month,
+        random_.choice(["DELIVER IN PERSON", "COLLECT COD", "NONE"]),
+        random_.choice(["AIR", "MAIL", "SHIP"]),
+        "carefully final deposits",
+    )
 
 
 class Arrow:
@@ -114,13 +126,19 @@ class Arrow:
         random_ = random.Random(1)
         records = [self.record.encode(lineitem(random_)) for _ in range(5000)]
         for start in range(0, ROWS, 1000):
-            self.db.kv.write([(self.key.encode((number // 4, number % 4)), records[number % len(records)])
-                              for number in range(start, start + 1000)])
+            self.db.kv.write(
+                [
+                    (self.key.encode((number // 4, number % 4)), records[number % len(records)])
+                    for number in range(start, start + 1000)
+                ]
+            )
         self.db.compact()
         self.columns = [ArrowColumn(f"k{position}", FROM_KEY, position, Kind.INT) for position in range(2)]
-        self.columns += [ArrowColumn(f"c{position}", FROM_RECORD, position, kind, precision=15, scale=2)
-                         for position, kind in enumerate(self.kinds)]
-        self.time_all_columns()                             # the blocks are in the cache from here on
+        self.columns += [
+            ArrowColumn(f"c{position}", FROM_RECORD, position, kind, precision=15, scale=2)
+            for position, kind in enumerate(self.kinds)
+        ]
+        self.time_all_columns()  # the blocks are in the cache from here on
 
     def teardown(self) -> None:
         self.db.close()

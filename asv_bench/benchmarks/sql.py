@@ -3,6 +3,7 @@
 The statements are those of an OLTP application: a table of `ROWS` rows with a primary key and an index, and a small one
 that points to it. Each timed call runs `STATEMENTS` statements; divide by that for the time of one.
 """
+
 from __future__ import annotations
 
 import random
@@ -26,8 +27,9 @@ class _Database:
     def setup(self) -> None:
         self.folder = tempfile.mkdtemp()
         self.db = phantomdb.dbapi.connect(self.folder, durability="none", autocommit=True)
-        self.db.execute("CREATE TABLE item (id integer PRIMARY KEY, grp integer, name text, price double precision, "
-                        "note text)")
+        self.db.execute(
+            "CREATE TABLE item (id integer PRIMARY KEY, grp integer, name text, price double precision, note text)"
+        )
         self.db.execute("CREATE INDEX item_grp ON item (grp)")
         self.db.execute("CREATE TABLE line (id integer PRIMARY KEY, item_id integer, qty integer)")
         rows = [item(number) for number in range(ROWS)]
@@ -57,11 +59,12 @@ class Reads(_Database):
         self.db.execute("COMMIT")
 
     def time_10_rows_by_index(self) -> None:
-        self.run("SELECT id, name, price FROM item WHERE grp = ?", [(key % (ROWS // 10),) for key, in self.keys])
+        self.run("SELECT id, name, price FROM item WHERE grp = ?", [(key % (ROWS // 10),) for (key,) in self.keys])
 
     def time_join_by_key(self) -> None:
-        self.run("SELECT line.qty, item.name FROM line JOIN item ON item.id = line.item_id "
-                 "WHERE line.id = ?", self.keys)
+        self.run(
+            "SELECT line.qty, item.name FROM line JOIN item ON item.id = line.item_id WHERE line.id = ?", self.keys
+        )
 
     def time_100_rows(self) -> None:
         """A tenth as many statements."""
@@ -83,7 +86,7 @@ class Writes(_Database):
         self.run(INSERT, [item(ROWS + number) for number in range(STATEMENTS)])
 
     def time_update(self) -> None:
-        self.run("UPDATE item SET price = ? WHERE id = ?", [(key + 0.5, key) for key, in self.keys])
+        self.run("UPDATE item SET price = ? WHERE id = ?", [(key + 0.5, key) for (key,) in self.keys])
 
     def time_update_in_transaction(self) -> None:
         self.db.execute("BEGIN")

@@ -2,6 +2,7 @@
 
 A script registers its engines and gives main() its phases: functions that take a Phase and record what they measure.
 """
+
 import argparse
 import contextlib
 import gc
@@ -21,13 +22,14 @@ def register(name):
     def wrap(cls):
         ENGINES[name] = cls
         return cls
+
     return wrap
 
 
 def in_slices(items, body, budget, parts=20):
     """body(slice) over items, stopping after budget seconds; returns (done, seconds)."""
     step = max(1, (len(items) + parts - 1) // parts)
-    slices = [items[i:i + step] for i in range(0, len(items), step)]
+    slices = [items[i : i + step] for i in range(0, len(items), step)]
     done, t0 = 0, time.perf_counter()
     elapsed = 0.0
     for s in slices:
@@ -41,8 +43,7 @@ def in_slices(items, body, budget, parts=20):
 
 def status_kb(*fields):
     with open("/proc/self/status") as f:
-        found = {line.split(":")[0]: int(line.split()[1]) for line in f
-                 if line.split(":")[0] in fields}
+        found = {line.split(":")[0]: int(line.split()[1]) for line in f if line.split(":")[0] in fields}
     return [found[f] for f in fields]
 
 
@@ -131,14 +132,22 @@ class Phase:
         hwm, anon = status_kb("VmHWM", "RssAnon")
         wall = time.perf_counter() - self.t0
         foreign = (busy_seconds() - self.busy0) - (own_seconds() - self.own0)
-        self.info.update(peak_rss_mb=(hwm - self.base_rss) / 1024, anon_mb=(anon - self.base_anon) / 1024,
-                         foreign_cpu=foreign / wall, wall=wall)
+        self.info.update(
+            peak_rss_mb=(hwm - self.base_rss) / 1024,
+            anon_mb=(anon - self.base_anon) / 1024,
+            foreign_cpu=foreign / wall,
+            wall=wall,
+        )
 
 
 def spawn(engine, phase, path, *more):
     """This script again, with the same options, for one phase of one engine."""
-    return subprocess.Popen([sys.executable, *sys.argv, "--engines", engine, "--child", phase, "--path", path, *more],
-                            stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+    return subprocess.Popen(
+        [sys.executable, *sys.argv, "--engines", engine, "--child", phase, "--path", path, *more],
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        text=True,
+    )
 
 
 def run_phase(engine, phase, path, *more):
@@ -158,9 +167,12 @@ def least_disturbed(args, run, engine, phase, label):
             out = {"results": {}, "info": {}} | run(engine, phase, os.path.join(where, "db"))
         foreign, wall = out["info"].get("foreign_cpu", 0), out["info"].pop("wall", 0)
         tries.append((foreign, out))
-        print(f"{label} {phase:10} {engine:16} before {idle:.2f} foreign {foreign:.2f} {out.get('error', '')}",
-              file=sys.stderr, flush=True)
-        if foreign <= args.max_foreign or wall < 2:          # short phases: the kernel's clock ticks are too coarse
+        print(
+            f"{label} {phase:10} {engine:16} before {idle:.2f} foreign {foreign:.2f} {out.get('error', '')}",
+            file=sys.stderr,
+            flush=True,
+        )
+        if foreign <= args.max_foreign or wall < 2:  # short phases: the kernel's clock ticks are too coarse
             break
     return min(tries, key=lambda one: one[0])[1]
 
@@ -185,8 +197,7 @@ def table(title, names, engines, data, fmt):
                 cells.append("-")
                 continue
             m = statistics.median(v)
-            cells.append(fmt(m) + (f" ±{(max(v) - min(v)) / 2 / m * 100:.0f}%"
-                                   if len(v) > 1 and m else ""))
+            cells.append(fmt(m) + (f" ±{(max(v) - min(v)) / 2 / m * 100:.0f}%" if len(v) > 1 and m else ""))
         lines.append(f"| {name} | " + " | ".join(cells) + " |")
     return "\n".join(lines)
 
@@ -205,8 +216,10 @@ def compare(args, run, order):
                 out = least_disturbed(args, run, engine, phase, f"run {number}")
                 if out.get("version"):
                     versions[engine] = out["version"]
-                info = {f"#{phase}.{name}" if name in ("peak_rss_mb", "anon_mb", "foreign_cpu") else f"#{name}": value
-                        for name, value in out["info"].items()}
+                info = {
+                    f"#{phase}.{name}" if name in ("peak_rss_mb", "anon_mb", "foreign_cpu") else f"#{name}": value
+                    for name, value in out["info"].items()
+                }
                 values = data.setdefault(engine, {})
                 for name, value in (out["results"] | info).items():
                     values.setdefault(name, []).append(value)
@@ -231,10 +244,15 @@ def options(doc, phases, budget):
     ap.add_argument("--runs", type=int, default=3)
     ap.add_argument("--scale", type=float, default=1.0, help="factor on all counts")
     ap.add_argument("--budget", type=float, default=budget, help="seconds at most per workload")
-    ap.add_argument("--max-foreign", type=float, default=0.3,
-                    help="repeat a phase if others used more of a core than this meanwhile")
-    ap.add_argument("--wait", type=float, default=300,
-                    help="seconds at most to wait for an idle machine before each phase")
+    ap.add_argument(
+        "--max-foreign",
+        type=float,
+        default=0.3,
+        help="repeat a phase if others used more of a core than this meanwhile",
+    )
+    ap.add_argument(
+        "--wait", type=float, default=300, help="seconds at most to wait for an idle machine before each phase"
+    )
     ap.add_argument("--tmp", help="folder for the databases (default: the system's)")
     ap.add_argument("--json", help="write all single results here; merged with what is there")
     ap.add_argument("--list", action="store_true", help="show the engines and their settings")
@@ -251,7 +269,7 @@ def main(parser, phases, run=run_phase, order=()):
         phases[args.child](p)
         p.stop()
         print(json.dumps({"results": p.results, "info": p.info, "version": p.engine.version()}), flush=True)
-        os._exit(0)                                          # closing is not measured
+        os._exit(0)  # closing is not measured
     if args.list:
         for name, cls in ENGINES.items():
             print(f"{name:18} {cls.settings}")

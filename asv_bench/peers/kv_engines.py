@@ -1,4 +1,5 @@
 """The stores that kv_peers.py compares. Each binds its own C methods, so that no adapter is measured."""
+
 import contextlib
 import itertools
 
@@ -10,11 +11,12 @@ MEMTABLE = 64 << 20
 
 class Engine:
     """What a workload may call. get/put/delete are plain callables set by open()."""
+
     settings = ""
-    ordered = True           # has scans in key order
-    persistent = True        # survives the process: fill_sync and recover apply
-    has_multi_get = True     # has a native call for many keys
-    compact = None           # or a method: merge everything down
+    ordered = True  # has scans in key order
+    persistent = True  # survives the process: fill_sync and recover apply
+    has_multi_get = True  # has a native call for many keys
+    compact = None  # or a method: merge everything down
 
     def open(self, path, sync=False):
         raise NotImplementedError
@@ -57,6 +59,7 @@ class RocksDict(Engine):
 
     def options(self):
         from rocksdict import BlockBasedOptions, Cache, DataBlockIndexType, DBCompressionType, Options
+
         o = Options(raw_mode=True)
         b = BlockBasedOptions()
         b.set_bloom_filter(10, False)
@@ -69,6 +72,7 @@ class RocksDict(Engine):
 
     def open(self, path, sync=False):
         from rocksdict import Rdict, WriteBatch, WriteOptions
+
         # On reopening, rocksdict takes the default column family's options from the database's
         # own OPTIONS file (cache of 8 MiB, no bloom filter), unless they are given once more here.
         options = self.options()
@@ -101,6 +105,7 @@ class RocksDict(Engine):
 
     def version(self):
         from importlib.metadata import version
+
         return "rocksdict " + version("rocksdict")
 
     def close(self):
@@ -115,9 +120,15 @@ class Plyvel(Engine):
 
     def open(self, path, sync=False):
         import plyvel
-        self.db = db = plyvel.DB(path, create_if_missing=True, write_buffer_size=MEMTABLE,
-                                 lru_cache_size=BLOCK_CACHE, bloom_filter_bits=10,
-                                 compression=self.compression)
+
+        self.db = db = plyvel.DB(
+            path,
+            create_if_missing=True,
+            write_buffer_size=MEMTABLE,
+            lru_cache_size=BLOCK_CACHE,
+            bloom_filter_bits=10,
+            compression=self.compression,
+        )
         self.get, self.put, self.delete = db.get, db.put, db.delete
         if sync:
             self.put = lambda k, v: db.put(k, v, sync=True)
@@ -139,6 +150,7 @@ class Plyvel(Engine):
 
     def version(self):
         import plyvel
+
         return f"plyvel {plyvel.__version__} (LevelDB {plyvel.__leveldb_version__})"
 
     def close(self):
@@ -152,7 +164,7 @@ class LmdbReader:
         self.cursor = txn.cursor()
 
     def multi_get(self, keys):
-        get = self.get          # measured: faster than cursor.getmulti()
+        get = self.get  # measured: faster than cursor.getmulti()
         return [get(k) for k in keys]
 
     def scan(self, reverse=False):
@@ -166,14 +178,15 @@ class LmdbReader:
 
 @register("lmdb")
 class Lmdb(Engine):
-    settings = ("no compression; writemap, map_async, sync off; one write txn per put; "
-                "bulk reads in one read txn")
+    settings = "no compression; writemap, map_async, sync off; one write txn per put; bulk reads in one read txn"
     has_multi_get = False
 
     def open(self, path, sync=False):
         import lmdb
-        self.env = lmdb.open(path, map_size=16 << 30, writemap=not sync, map_async=not sync,
-                             sync=sync, metasync=sync, max_spare_txns=4)
+
+        self.env = lmdb.open(
+            path, map_size=16 << 30, writemap=not sync, map_async=not sync, sync=sync, metasync=sync, max_spare_txns=4
+        )
         self.begin = self.env.begin
 
     def put(self, k, v):
@@ -203,6 +216,7 @@ class Lmdb(Engine):
 
     def version(self):
         import lmdb
+
         return f"lmdb {lmdb.__version__} (LMDB {'.'.join(map(str, lmdb.version()))})"
 
     def close(self):
@@ -215,8 +229,10 @@ class PhantomDB(Engine):
 
     def open(self, path, sync=False):
         import phantomdb
-        self.db = phantomdb.open(path, durability="commit" if sync else "none",
-                                 block_cache_bytes=BLOCK_CACHE, memtable_bytes=MEMTABLE)
+
+        self.db = phantomdb.open(
+            path, durability="commit" if sync else "none", block_cache_bytes=BLOCK_CACHE, memtable_bytes=MEMTABLE
+        )
         self.kv = kv = self.db.kv
         self.get, self.put, self.delete = kv.get, kv.put, kv.delete
 
@@ -242,6 +258,7 @@ class PhantomDB(Engine):
 
     def version(self):
         import phantomdb
+
         return "phantomdb " + phantomdb.__version__
 
     def close(self):

@@ -6,6 +6,7 @@ Each engine, phase and run is a fresh process with a fresh folder. Runs are inte
 hits all alike. Keys, values and operations are made before the clock starts. A cell is the median of the runs, and "±"
 half their range. Rates count operations, but entries for scans and keys for multi_get.
 """
+
 import argparse
 import collections
 import itertools
@@ -22,6 +23,7 @@ KEY_BYTES, VALUE_BYTES = 16, 100
 
 class Values:
     """Half-compressible values, many more than fit one block, indexed by any integer."""
+
     COUNT = 1 << 16
 
     def __init__(self, seed=7):
@@ -54,11 +56,11 @@ class Zipfian:
     def __init__(self, n, seed, scrambled=True, theta=0.99):
         self.n, self.theta, self.scrambled = n, theta, scrambled
         self.random = random.Random(seed).random
-        self.zetan = sum(1.0 / i ** theta for i in range(1, n + 1))
-        zeta2 = 1.0 + 0.5 ** theta
+        self.zetan = sum(1.0 / i**theta for i in range(1, n + 1))
+        zeta2 = 1.0 + 0.5**theta
         self.alpha = 1.0 / (1.0 - theta)
         self.eta = (1 - (2.0 / n) ** (1 - theta)) / (1 - zeta2 / self.zetan)
-        self.second = 1.0 + 0.5 ** theta
+        self.second = 1.0 + 0.5**theta
 
     def next(self):
         u = self.random()
@@ -79,12 +81,12 @@ class Zipfian:
 
 READ, UPDATE, INSERT, SCAN, RMW = range(5)
 YCSB = {  # mix, key choice
-    "a": (((READ, .50), (UPDATE, .50)), "zipf"),
-    "b": (((READ, .95), (UPDATE, .05)), "zipf"),
+    "a": (((READ, 0.50), (UPDATE, 0.50)), "zipf"),
+    "b": (((READ, 0.95), (UPDATE, 0.05)), "zipf"),
     "c": (((READ, 1.0),), "zipf"),
-    "d": (((READ, .95), (INSERT, .05)), "latest"),
-    "e": (((SCAN, .95), (INSERT, .05)), "zipf"),
-    "f": (((READ, .50), (RMW, .50)), "zipf"),
+    "d": (((READ, 0.95), (INSERT, 0.05)), "latest"),
+    "e": (((SCAN, 0.95), (INSERT, 0.05)), "zipf"),
+    "f": (((READ, 0.50), (RMW, 0.50)), "zipf"),
 }
 
 
@@ -124,6 +126,7 @@ def fill(engine, keys, values, budget=1e9):
     def body(part):
         for k, v in zip(part, it, strict=False):
             put(k, v)
+
     return in_slices(keys, body, budget)
 
 
@@ -141,6 +144,7 @@ def bulk_get(reader, keys, budget, expect_missing):
     def body(part):
         nonlocal missing
         missing += count_missing(get, part)
+
     done, seconds = in_slices(keys, body, budget)
     wanted = done if expect_missing else 0
     if missing != wanted:
@@ -164,6 +168,7 @@ def run_ycsb(engine, ops, values, budget):
             else:
                 get(k)
                 put(k, next_value())
+
     return in_slices(ops, body, budget)
 
 
@@ -174,6 +179,7 @@ def run_ycsb_threads(engine, ops, values, threads):
     def worker(i):
         go.wait()
         run_ycsb(handles[i], ops[i::threads], values.cycle(i), 1e9)
+
     workers = [threading.Thread(target=worker, args=(i,)) for i in range(threads)]
     for w in workers:
         w.start()
@@ -199,7 +205,7 @@ def phase_fill_seq(p):
 def phase_fill_batch(p):
     n, values = p.n(1_000_000), Values().cycle()
     pairs = [(key(i), v) for i, v in zip(shuffled(n, 3), values, strict=False)]
-    batches = [pairs[i:i + 1000] for i in range(0, n, 1000)]
+    batches = [pairs[i : i + 1000] for i in range(0, n, 1000)]
     p.start()
     e = p.engine
     e.open(p.path)
@@ -208,6 +214,7 @@ def phase_fill_batch(p):
         for b in batches:
             e.write_batch(b)
         return n
+
     p.record("fill_batch", *timed(work))
 
 
@@ -231,7 +238,7 @@ def phase_main(p):
     many = [random_keys(100, n, 1000 + i) for i in range(n // 200)]
     starts = random_keys(n // 100, n - 200, 13)
     overwrites = random_keys(n // 2, n, 14)
-    deletes = [key(i) for i in shuffled(n, 15)[:n // 4]]
+    deletes = [key(i) for i in shuffled(n, 15)[: n // 4]]
     mixes, top = {}, n
     for letter in "abcfd":
         mixes[letter], top = ycsb_ops(letter, n // 5, top, 100 + ord(letter))
@@ -248,7 +255,7 @@ def phase_main(p):
         p.info["disk_per_entry"] = disk_bytes(p.path) / filled
         e.open(p.path)
     with e.reader() as r:
-        count_missing(r.get, hits[:n // 4])      # warm up
+        count_missing(r.get, hits[: n // 4])  # warm up
         p.record("get_hit", *bulk_get(r, hits, budget, False))
         p.record("get_miss", *bulk_get(r, misses, budget, True))
         multi = e.multi_get if r is e else r.multi_get
@@ -258,6 +265,7 @@ def phase_main(p):
         def many_body(part):
             for ks in part:
                 multi(ks)
+
         done, seconds = in_slices(many, many_body, budget)
         p.record("multi_get" if e.has_multi_get else "multi_get_loop", done * 100, seconds)
 
@@ -277,14 +285,16 @@ def phase_main(p):
             def range_body(part):
                 for k in part:
                     r.range_scan(k, 100)
+
             p.record("range100" + suffix, *in_slices(starts, range_body, budget))
+
     scans("")
     if e.compact is not None:
         t = time.perf_counter()
         e.compact()
         p.info["compact_s"] = time.perf_counter() - t
         with e.reader() as r:
-            count_missing(r.get, hits[:n // 4])
+            count_missing(r.get, hits[: n // 4])
             p.record("get_hit_compacted", *bulk_get(r, hits, budget, False))
         scans("_compacted")
     for letter in "abcfd":
@@ -298,6 +308,7 @@ def phase_main(p):
     def delete_body(part):
         for k in part:
             delete(k)
+
     p.record("delete", *in_slices(deletes, delete_body, args.fill_budget))
     assert e.get(deletes[0]) is None
 
@@ -312,14 +323,14 @@ def phase_big(p):
     p.record("big_fill", done, seconds)
     p.info["big_fill_done"] = done
     rest = list(zip(load[done:], values.cycle(), strict=False))
-    for i in range(0, len(rest), 1000):        # too slow one by one: the rest goes in batches
-        e.write_batch(rest[i:i + 1000])
+    for i in range(0, len(rest), 1000):  # too slow one by one: the rest goes in batches
+        e.write_batch(rest[i : i + 1000])
     if e.persistent:
         e.close()
         p.info["big_disk_mb"] = disk_bytes(p.path) / 2**20
         e.open(p.path)
     with e.reader() as r:
-        count_missing(r.get, hits[:n // 10])
+        count_missing(r.get, hits[: n // 10])
         p.record("big_get_hit", *bulk_get(r, hits, p.args.budget, False))
 
 
@@ -337,7 +348,7 @@ def phase_recover(p):
     """Second half: reopen after kill -9, until the first key is read; then count what is there."""
     filled = p.args.filled
     keys = [key(i) for i in shuffled(p.n(1_000_000), 31)][:filled]
-    p.engine.version()                          # imports the module outside the clock
+    p.engine.version()  # imports the module outside the clock
     p.start()
     t = time.perf_counter()
     p.engine.open(p.path)
@@ -348,12 +359,33 @@ def phase_recover(p):
         p.info["recover_lost"] = count_missing(r.get, keys)
 
 
-PHASES = {"fill_seq": phase_fill_seq, "fill_batch": phase_fill_batch,
-          "fill_sync": phase_fill_sync, "main": phase_main, "big": phase_big,
-          "recover": phase_recover}
-ORDER = ["fill_seq", "fill_random", "fill_batch", "fill_sync", "get_hit", "get_hit_compacted", "get_miss", "multi_get",
-         "multi_get_loop", "scan_fwd", "scan_fwd_compacted", "scan_rev", "scan_rev_compacted", "range100",
-         "range100_compacted", "overwrite", "delete"]
+PHASES = {
+    "fill_seq": phase_fill_seq,
+    "fill_batch": phase_fill_batch,
+    "fill_sync": phase_fill_sync,
+    "main": phase_main,
+    "big": phase_big,
+    "recover": phase_recover,
+}
+ORDER = [
+    "fill_seq",
+    "fill_random",
+    "fill_batch",
+    "fill_sync",
+    "get_hit",
+    "get_hit_compacted",
+    "get_miss",
+    "multi_get",
+    "multi_get_loop",
+    "scan_fwd",
+    "scan_fwd_compacted",
+    "scan_rev",
+    "scan_rev_compacted",
+    "range100",
+    "range100_compacted",
+    "overwrite",
+    "delete",
+]
 
 
 def run(engine, phase, path):

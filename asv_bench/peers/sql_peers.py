@@ -3,6 +3,7 @@
 One table of 200,000 rows has a primary key and an index, and a small one is joined to it. Each engine and run is a
 fresh process with a fresh folder, runs are interleaved, and a cell is their median.
 """
+
 import os
 import random
 import time
@@ -59,10 +60,11 @@ class Sqlite(SqlEngine):
 
     def open(self, path):
         import sqlite3
+
         os.makedirs(path, exist_ok=True)
-        self.db = sqlite3.connect(os.path.join(path, "sql.db"),
-                                  isolation_level=None, cached_statements=256,
-                                  check_same_thread=False)
+        self.db = sqlite3.connect(
+            os.path.join(path, "sql.db"), isolation_level=None, cached_statements=256, check_same_thread=False
+        )
         self.db.execute("PRAGMA journal_mode=WAL").fetchall()
         self.db.execute("PRAGMA synchronous=NORMAL")
         self.db.execute("PRAGMA cache_size=-524288")
@@ -77,6 +79,7 @@ class Sqlite(SqlEngine):
 
     def version(self):
         import sqlite3
+
         return "SQLite " + sqlite3.sqlite_version
 
 
@@ -86,10 +89,12 @@ class PhantomDB(SqlEngine):
 
     def open(self, path):
         import phantomdb.dbapi
+
         self.db = phantomdb.dbapi.connect(path, durability="none", autocommit=True)
 
     def version(self):
         import phantomdb
+
         return "phantomdb " + phantomdb.__version__
 
 
@@ -108,8 +113,7 @@ def oltp(p):
     some = [(int(r() * n),) for _ in range(count)]
     p.start()
     e.open(p.path)
-    e.run("CREATE TABLE item (id INTEGER PRIMARY KEY, grp INTEGER, name TEXT, price DOUBLE, "
-          "note TEXT)")
+    e.run("CREATE TABLE item (id INTEGER PRIMARY KEY, grp INTEGER, name TEXT, price DOUBLE, note TEXT)")
     e.run("CREATE INDEX item_grp ON item (grp)")
     e.run("CREATE TABLE line (id INTEGER PRIMARY KEY, item_id INTEGER, qty INTEGER)")
 
@@ -118,11 +122,12 @@ def oltp(p):
         p.record(name, done * per, seconds)
 
     sql = "INSERT INTO item VALUES (?,?,?,?,?)"
-    chunks = [rows[i:i + 1000] for i in range(0, n // 2, 1000)]
+    chunks = [rows[i : i + 1000] for i in range(0, n // 2, 1000)]
 
     def insert_chunks(part):
         for c in part:
             e.insert_many(sql, c)
+
     measure("insert_executemany_rows", chunks, insert_chunks, 1000)
     done = e.query("SELECT count(*) FROM item")[0][0]
     rest = rows[done:]
@@ -140,22 +145,34 @@ def oltp(p):
         def body(part):
             for one in part:
                 query(sql_text, one)
+
         measure(name, params, body)
+
     by_pk = "SELECT id, grp, name, price FROM item WHERE id = ?"
     select("select_pk", by_pk, some)
     e.begin()
     select("select_pk_in_txn", by_pk, some)
     e.commit()
-    select("select_secondary_10rows", "SELECT id, name, price FROM item WHERE grp = ?",
-           [(one[0] % groups,) for one in some], 10)
-    select("join_by_pk", "SELECT line.qty, item.name FROM line JOIN item "
-           "ON item.id = line.item_id WHERE line.id = ?", some)
-    select("range_100rows", "SELECT id, name, price FROM item WHERE id >= ? ORDER BY id LIMIT 100",
-           [(one[0] % (n - 100),) for one in some[:count // 5]], 100)
+    select(
+        "select_secondary_10rows",
+        "SELECT id, name, price FROM item WHERE grp = ?",
+        [(one[0] % groups,) for one in some],
+        10,
+    )
+    select(
+        "join_by_pk", "SELECT line.qty, item.name FROM line JOIN item ON item.id = line.item_id WHERE line.id = ?", some
+    )
+    select(
+        "range_100rows",
+        "SELECT id, name, price FROM item WHERE id >= ? ORDER BY id LIMIT 100",
+        [(one[0] % (n - 100),) for one in some[: count // 5]],
+        100,
+    )
 
     def aggregate(part):
         for _ in part:
             assert len(e.query("SELECT grp % 50, count(*), avg(price) FROM item GROUP BY 1")) == 50
+
     measure("group_by_scan_rows", list(range(10)), aggregate, n)
 
     def writes(sql_text):
@@ -164,18 +181,27 @@ def oltp(p):
         def body(part):
             for one in part:
                 run(sql_text, one)
+
         return body
-    measure("update_pk_txn", [(i * 1.5, one[0]) for i, one in enumerate(some)],
-            writes("UPDATE item SET price = ? WHERE id = ?"))
+
+    measure(
+        "update_pk_txn",
+        [(i * 1.5, one[0]) for i, one in enumerate(some)],
+        writes("UPDATE item SET price = ? WHERE id = ?"),
+    )
     measure("insert_txn", [item(n + i, groups, r) for i in range(count)], writes(sql))
-    measure("delete_pk_txn", [(i,) for i in random.Random(8).sample(range(n), count)],
-            writes("DELETE FROM item WHERE id = ?"))
+    measure(
+        "delete_pk_txn",
+        [(i,) for i in random.Random(8).sample(range(n), count)],
+        writes("DELETE FROM item WHERE id = ?"),
+    )
 
     def batch_update(part):
         e.begin()
         for one in part:
             e.run("UPDATE item SET price = ? WHERE id = ?", one)
         e.commit()
+
     measure("update_pk_in_txn_1000", [(i * 2.5, one[0]) for i, one in enumerate(some)], batch_update)
     p.stop()
     e.close()

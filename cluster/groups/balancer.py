@@ -10,6 +10,7 @@ It comes to rest, because each step lowers one of these and raises none before i
 groups that are missing, pairs of a group's replicas in one zone, the sum of the squares of the nodes' bytes, the same
 of the groups they lead.
 """
+
 from __future__ import annotations
 
 from collections import Counter
@@ -23,10 +24,10 @@ from phantomdb.cluster.groups.placement import group_count
 from phantomdb.cluster.groups.view import Led, View, sharing
 from phantomdb.cluster.members import SERIAL_STEP, Members, node_of
 
-GIVE_UP_S = 30.0                         # of silence, after which a move to that node ends
-TOLERANCE = 0.1                          # a move must leave its target so much emptier than its source was
-TREE_BYTES = 16 << 20                    # added for each tree: groups that are still small will grow alike
-STEPS_MAX = 1000                         # that are looked ahead; a cluster has at most 160 replicas
+GIVE_UP_S = 30.0  # of silence, after which a move to that node ends
+TOLERANCE = 0.1  # a move must leave its target so much emptier than its source was
+TREE_BYTES = 16 << 20  # added for each tree: groups that are still small will grow alike
+STEPS_MAX = 1000  # that are looked ahead; a cluster has at most 160 replicas
 Reason = Literal["given_up", "dead", "drain", "split", "zones", "bytes", "leaders"]
 
 
@@ -46,8 +47,11 @@ def next_step(known: GroupMap, view: View) -> Step | None:
 
 def is_calm(known: GroupMap, view: View) -> bool:
     """A node that restarts must find its share as it left it."""
-    return (known.phase == "spread" and all(map(view.is_stable, known.groups))
-            and all(view.answers(node) or view.is_dead(known, node) for node in view.silent_s))
+    return (
+        known.phase == "spread"
+        and all(map(view.is_stable, known.groups))
+        and all(view.answers(node) or view.is_dead(known, node) for node in view.silent_s)
+    )
 
 
 def steps_ahead(known: GroupMap, view: View) -> Iterator[Step]:
@@ -61,8 +65,11 @@ def steps_ahead(known: GroupMap, view: View) -> Iterator[Step]:
             elif group.is_new and group.parent in sizes:
                 sizes[group.parent] = sizes[group.number] = sizes[group.parent] // 2
         known = replace(known, groups=tuple(replace(group, leaving=(), is_new=False) for group in known.groups))
-        view = view._replace(led={group.number: _as_mapped(group, sizes[group.number])
-                                  for group in known.groups if group.number in sizes})
+        view = view._replace(
+            led={
+                group.number: _as_mapped(group, sizes[group.number]) for group in known.groups if group.number in sizes
+            }
+        )
         if (step := next_step(known, view)) is None:
             return
         yield step
@@ -76,8 +83,13 @@ def kept_apart(first: GroupMap, nodes: Mapping[int, str]) -> GroupMap:
     for step in steps_ahead(replace(first, phase="spread"), view):
         groups = step.after.groups
     founders = [tuple(sorted(SERIAL_STEP + node_of(replica) for replica in group.replicas)) for group in groups]
-    return replace(first, groups=tuple(Group(group.number, group.trees, replicas, group.leader, founders=replicas)
-                                       for group, replicas in zip(groups, founders, strict=True)))
+    return replace(
+        first,
+        groups=tuple(
+            Group(group.number, group.trees, replicas, group.leader, founders=replicas)
+            for group, replicas in zip(groups, founders, strict=True)
+        ),
+    )
 
 
 def _as_mapped(group: Group, size: int) -> Led:
@@ -94,8 +106,10 @@ def _with_leader(known: GroupMap, view: View, group: Group) -> Group:
     if group.leader in map(node_of, group.replicas):
         return group
     led, sound = Counter(other.leader for other in known.groups), view.sound(group)
-    transferee = min(group.replicas, key=lambda replica: (
-        replica not in sound, node_of(replica) in known.draining, led[node_of(replica)], replica))
+    transferee = min(
+        group.replicas,
+        key=lambda replica: (replica not in sound, node_of(replica) in known.draining, led[node_of(replica)], replica),
+    )
     return replace(group, leader=node_of(transferee))
 
 
@@ -107,11 +121,15 @@ def _give_up(known: GroupMap, view: View) -> Step | None:
         for replica in group.replicas:
             node = node_of(replica)
             if replica not in led.members.voting and (
-                    view.silent_s.get(node, 0) > min(GIVE_UP_S, known.replace_after_s)
-                    or (node in known.draining and view.sound(group).intersection(staying))):
+                view.silent_s.get(node, 0) > min(GIVE_UP_S, known.replace_after_s)
+                or (node in known.draining and view.sound(group).intersection(staying))
+            ):
                 changed = group.without(replica)
-                changed = replace(changed, replicas=changed.replicas + staying,
-                                  leaving=tuple(other for other in changed.leaving if other not in staying))
+                changed = replace(
+                    changed,
+                    replicas=changed.replicas + staying,
+                    leaving=tuple(other for other in changed.leaving if other not in staying),
+                )
                 return Step("given_up", known.with_group(_with_leader(known, view, changed)))
     return None
 
@@ -135,20 +153,29 @@ def places(known: GroupMap, view: View, group: Group) -> list[int]:
 
 
 def _replace(known: GroupMap, view: View) -> Step | None:
-    due = sorted((not view.is_dead(known, node), group.number, replica) for group in known.groups
-                 for replica in group.replicas
-                 if (node := node_of(replica)) in known.draining or view.is_dead(known, node))
+    due = sorted(
+        (not view.is_dead(known, node), group.number, replica)
+        for group in known.groups
+        for replica in group.replicas
+        if (node := node_of(replica)) in known.draining or view.is_dead(known, node)
+    )
     if not due:
         return None
     loads = _loads(known, view)
-    copying = {node_of(replica) for group in known.groups if (led := view.led.get(group.number))
-               for replica in group.replicas if replica not in led.members.voters}
+    copying = {
+        node_of(replica)
+        for group in known.groups
+        if (led := view.led.get(group.number))
+        for replica in group.replicas
+        if replica not in led.members.voters
+    }
     for is_alive, number, replica in due:
         group = known.by_number[number]
         if view.can_move(group) and (targets := places(known, view, group)):
             others = [node_of(other) for other in group.replicas if other != replica]
-            *_, target = min((sharing(view.zones, node, others), loads[node], node in copying, node)
-                             for node in targets)
+            *_, target = min(
+                (sharing(view.zones, node, others), loads[node], node in copying, node) for node in targets
+            )
             if target not in copying:
                 return Step("drain" if is_alive else "dead", moved(known, view, group, replica, target))
     return None
@@ -191,15 +218,19 @@ def _even_replicas(known: GroupMap, view: View) -> Step | None:
 def _even_leaders(known: GroupMap, view: View) -> Step | None:
     """The node that leads most passes a group on, if need be along a chain, to one that leads at least two fewer."""
     usable, led = view.usable(known), Counter(group.leader for group in known.groups)
-    transferees = {group.number: sorted({*map(node_of, view.sound(group))}.intersection(usable),
-                                  key=lambda node: (led[node], node)) for group in known.groups}
+    transferees = {
+        group.number: sorted(
+            {*map(node_of, view.sound(group))}.intersection(usable), key=lambda node: (led[node], node)
+        )
+        for group in known.groups
+    }
     for group in known.groups:
         if group.leader not in usable and transferees[group.number]:
             return Step("leaders", known.with_group(replace(group, leader=transferees[group.number][0])))
     for first in sorted(usable, key=lambda node: (-led[node], node)):
         if led[first] < min(led[node] for node in usable) + 2:
             break
-        chains, reached = {first: known}, [first]            # by node: the map in which the chain ends there
+        chains, reached = {first: known}, [first]  # by node: the map in which the chain ends there
         for node in reached:
             for group in known.groups:
                 for transferee in transferees[group.number] if group.leader == node else ():

@@ -6,6 +6,7 @@
 A replica takes part only once GROUPS names it, and is never made twice: one that has lost its folder has forgotten its
 votes. So a folder that GROUPS does not name is a leftover, and a name without a folder is a replica that is gone.
 """
+
 from __future__ import annotations
 
 import os
@@ -31,7 +32,7 @@ class Made(Struct, frozen=True):
 
 
 class _Record(Struct):
-    owner: str                           # of the node's identity
+    owner: str  # of the node's identity
     replicas: dict[GroupNumber, Made]
 
 
@@ -51,15 +52,18 @@ class Folders:
             raise CorruptionError(f"the list of groups cannot be read: {error}", path=str(self._file)) from None
         if record.owner != owner:
             raise InvalidArgument(f"{self._folder} has the groups of another node: join with a new, empty folder")
-        self.made = record.replicas                          # replaced as a whole, so any thread may read it
+        self.made = record.replicas  # replaced as a whole, so any thread may read it
 
     def path(self, group: int, replica: int) -> str:
         return str(self._folder / f"{group:02d}.{replica}")
 
     def present(self) -> dict[int, Made]:
         """The replicas whose folders are there."""
-        return {group: made for group, made in self.made.items()
-                if any(Path(self.path(group, made.replica), name).exists() for name in (CURRENT, REPLACE))}
+        return {
+            group: made
+            for group, made in self.made.items()
+            if any(Path(self.path(group, made.replica), name).exists() for name in (CURRENT, REPLACE))
+        }
 
     def prepare(self, group: int, replica: int) -> str:
         """The path for a new replica's store; call note() once that is on disk."""

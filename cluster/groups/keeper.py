@@ -1,4 +1,5 @@
 """The groups of one node. A thread keeps its replicas as the map says, steers the groups that it leads, and reports."""
+
 from __future__ import annotations
 
 import logging
@@ -36,10 +37,10 @@ if TYPE_CHECKING:
     from phantomdb.cluster.transactions.draining import Leave
     from phantomdb.core.storage.store import LocalStore
 
-BUSY_S = 0.2                             # between turns while something is under way
-HURRY_S = 3.0                            # after a new map with a split, whose rows wait for each turn
-PAUSE_S = 0.02                           # at least, between two turns
-STAY_S = 3.0                             # a leader keeps a group so long: its predecessor may be about to stop
+BUSY_S = 0.2  # between turns while something is under way
+HURRY_S = 3.0  # after a new map with a split, whose rows wait for each turn
+PAUSE_S = 0.02  # at least, between two turns
+STAY_S = 3.0  # a leader keeps a group so long: its predecessor may be about to stop
 log = logging.getLogger("phantomdb.cluster")
 
 
@@ -47,27 +48,32 @@ class Groups:
     """Its life: open(), the node's start(), start(), stop(), the node's stop(), close(). `failed` gets an error
     after which the node cannot go on. `zones` gives those of the nodes."""
 
-    def __init__(self, node: Node, folders: Folders, failed: Callable[[BaseException], object],
-                 zones: Callable[[], Mapping[int, str]]) -> None:
+    def __init__(
+        self,
+        node: Node,
+        folders: Folders,
+        failed: Callable[[BaseException], object],
+        zones: Callable[[], Mapping[int, str]],
+    ) -> None:
         self.node, self.folders, self._failed, self._zones = node, folders, failed, zones
         self.reports = Reports(node)
         self._stores = GroupStores(lambda: node.log.store)
         self._resting = Resting()
         self.map = GroupMap()
-        self.undecided: set[int] = set()                     # groups led here whose replicas differ without a majority
+        self.undecided: set[int] = set()  # groups led here whose replicas differ without a majority
         self.rebuilds = 0
-        self._given_up: set[tuple[int, int]] = set()         # (group, replica)
+        self._given_up: set[tuple[int, int]] = set()  # (group, replica)
         self._stored: bytes | None = None
-        self._mutex = threading.Lock()                       # guards changes of these two
-        self._announced = 0                                  # the newest version of the map that any node has named
-        self._stays_until: dict[int, float] = {}             # by group, as the next
+        self._mutex = threading.Lock()  # guards changes of these two
+        self._announced = 0  # the newest version of the map that any node has named
+        self._stays_until: dict[int, float] = {}  # by group, as the next
         self._leaving_since: dict[int, float] = {}
-        self.leave: Callable[[int, Leave], object] = lambda *_: None         # see Draining.leave()
-        self._missing: dict[int, Made] = {}                  # replicas that the map names, and whose folders are gone
+        self.leave: Callable[[int, Leave], object] = lambda *_: None  # see Draining.leave()
+        self._missing: dict[int, Made] = {}  # replicas that the map names, and whose folders are gone
         self._bytes: dict[int, int] = {}
-        self._problem = ""                                   # of the last turn
-        self._root_changed_at = -inf                         # when this node began or stopped leading the root
-        self._counted: dict[int, tuple[float, int, float]] = {}      # by group: (when, requests, their rate before)
+        self._problem = ""  # of the last turn
+        self._root_changed_at = -inf  # when this node began or stopped leading the root
+        self._counted: dict[int, tuple[float, int, float]] = {}  # by group: (when, requests, their rate before)
         self._is_due, self._is_ending = threading.Event(), threading.Event()
         self.splits = Splits(node, folders, self.reports, self._is_due.set)
         self._hurry_until = -inf
@@ -99,7 +105,7 @@ class Groups:
 
     def refresh(self) -> GroupMap:
         """The map as far as this node's replica of the root has come; `map` may be a moment older."""
-        with suppress(PhantomError):                         # the root is being replaced
+        with suppress(PhantomError):  # the root is being replaced
             data = maps.stored(self.node.log.store)
             if data != self._stored:
                 found = maps.decode(data)
@@ -147,14 +153,19 @@ class Groups:
         reports, recent = self.reports, self.reports.recent()
         # A new leader may have been cut off itself, so it first listens to all.
         led_s = time.monotonic() - self._root_changed_at
-        silent_s = {node: 0.0 if node in recent else min(reports.silent_s(node), led_s if led_s < KNOWN_S else inf)
-                    for node in self.node.raft.members.all}
+        silent_s = {
+            node: 0.0 if node in recent else min(reports.silent_s(node), led_s if led_s < KNOWN_S else inf)
+            for node in self.node.raft.members.all
+        }
         led = {}
         for group, leader in reports.of_leaders().items():
             assert leader.members is not None
             # The smallest replica has the least garbage, and stays the same when the leader changes.
-            sizes = [report.bytes for voter in leader.members.voters
-                     if voter in leader.current and (report := reports.of_replica(group, voter)) and report.bytes]
+            sizes = [
+                report.bytes
+                for voter in leader.members.voters
+                if voter in leader.current and (report := reports.of_replica(group, voter)) and report.bytes
+            ]
             led[group] = Led(leader.members, leader.current, min(sizes, default=0), leader.split)
         return View(silent_s, self._zones(), led)
 
@@ -194,7 +205,7 @@ class Groups:
             raft.change(*change, now)
         elif successor := steering.successor(group, raft):
             raft.transfer(successor, now)
-            self._stays_until[number] = now + 4 * STAY_S     # commits wait during each attempt
+            self._stays_until[number] = now + 4 * STAY_S  # commits wait during each attempt
         else:
             return False
         return True
@@ -206,8 +217,11 @@ class Groups:
     def _report(self) -> None:
         held = {replica.group: replica for replica in self.held()}
         replicas = [self._report_of(replica) for replica in held.values()]
-        replicas += [ReplicaReport(group, made.replica, is_lost=True) for group, made in self._missing.items()
-                     if group not in held]
+        replicas += [
+            ReplicaReport(group, made.replica, is_lost=True)
+            for group, made in self._missing.items()
+            if group not in held
+        ]
         report = Report(self.node.number, self.map.version, tuple(replicas), self._bytes.get(ROOT, 0), self._problem)
         self.reports.note(report)
         self.node.transport.send_report(report)
@@ -219,12 +233,21 @@ class Groups:
             rate = max(0, replica.requests - requests) / (now - counted)
             self._counted[replica.group] = now, replica.requests, rate
         return ReplicaReport(
-            replica.group, raft.replica, False, raft.term, self._bytes.get(replica.group, 0), replica.requests, rate,
+            replica.group,
+            raft.replica,
+            False,
+            raft.term,
+            self._bytes.get(replica.group, 0),
+            replica.requests,
+            rate,
             differs=replica.group in self.undecided,
             members=raft.term_index.members_at(raft.committed) if replica.is_leading else None,
-            current=steering.current(raft), copying=replica.copying.progress,
-            split=self.splits.reported(replica.group), is_split_held_up=self.splits.is_held_up(replica.group),
-            is_hand_over_held_up=now > self._leaving_since.get(replica.group, inf) + HELD_UP_S)
+            current=steering.current(raft),
+            copying=replica.copying.progress,
+            split=self.splits.reported(replica.group),
+            is_split_held_up=self.splits.is_held_up(replica.group),
+            is_hand_over_held_up=now > self._leaving_since.get(replica.group, inf) + HELD_UP_S,
+        )
 
     # ---- the thread ------------------------------------------------------------------------------
 
@@ -233,8 +256,10 @@ class Groups:
             while not self._is_ending.wait(PAUSE_S if self._is_due.is_set() else 0):
                 self._is_due.clear()
                 is_busy = self._turn()
-                if time.monotonic() < self._hurry_until and (self._announced > self.map.version or any(
-                        group.is_splitting or group.is_new for group in self.map.groups)):
+                if time.monotonic() < self._hurry_until and (
+                    self._announced > self.map.version
+                    or any(group.is_splitting or group.is_new for group in self.map.groups)
+                ):
                     self._is_due.set()
                 # In step with the heartbeats of quiet groups, so that an idle node wakes once for both.
                 self._is_due.wait(BUSY_S if is_busy else QUIET_S - time.monotonic() % QUIET_S)
@@ -249,9 +274,9 @@ class Groups:
                 self._hold(group)
                 self._steer(group)
                 self.splits.turn(known, group)
-            except (ChangeRefused, LogFull, NotLeader, TimeoutError):        # the next turn tries again
+            except (ChangeRefused, LogFull, NotLeader, TimeoutError):  # the next turn tries again
                 pass
-            except (OSError, PhantomError) as error:         # a full disk, say
+            except (OSError, PhantomError) as error:  # a full disk, say
                 log.warning("cluster", extra={"facts": {"group": group.number, "cannot_be_held": str(error)}})
                 problem = str(error)
                 self._is_ending.wait(QUIET_S)
@@ -265,9 +290,12 @@ class Groups:
         if known.groups and self.node.root.is_leading:
             with suppress(PhantomError):
                 self._mend(known)
-        return (self._announced > known.version or (bool(known.groups) and known.phase == "founding")
-                or any(replica.raft.members.learners for replica in self.held())
-                or any(group.leaving or group.is_splitting or group.is_new for group in known.groups))
+        return (
+            self._announced > known.version
+            or (bool(known.groups) and known.phase == "founding")
+            or any(replica.raft.members.learners for replica in self.held())
+            or any(group.leaving or group.is_splitting or group.is_new for group in known.groups)
+        )
 
     def _hold(self, group: Group) -> None:
         """Remove the replica that the group no longer has, and make the one that it should have here."""
@@ -276,7 +304,7 @@ class Groups:
             number = replica.raft.replica
             is_map_old = group.serial < serial_of(max(number, replica.raft.members.newest_id))
             if (group.number, number) in self._given_up:
-                if replica.raft.leading:                     # or the others would wait for it, as its node answers
+                if replica.raft.leading:  # or the others would wait for it, as its node answers
                     replica.call(lambda raft, now: raft.transfer(0, now))
                     return
             elif not replica.raft.is_gone and (is_map_old or number in group.replicas + group.leaving):
@@ -313,8 +341,12 @@ class Groups:
             arrival.install(store)
             store = self._stores.open(store.directory)
             self._is_due.set()
-            log.info("cluster", extra={"facts": {"node": self.node.number, "group": group,
-                                                 "is": "up to date by another node's tables"}})
+            log.info(
+                "cluster",
+                extra={
+                    "facts": {"node": self.node.number, "group": group, "is": "up to date by another node's tables"}
+                },
+            )
             return store
 
         self.node.add(group, made.replica, StoreLog(store), reopen)
@@ -322,8 +354,11 @@ class Groups:
     def _steer(self, group: Group) -> None:
         replica = self.replica(group.number)
         is_leaving = False
-        if replica is not None and replica.is_leading and (
-                group.leader != self.node.number or not steering.is_stable(group, replica.raft.members)):
+        if (
+            replica is not None
+            and replica.is_leading
+            and (group.leader != self.node.number or not steering.is_stable(group, replica.raft.members))
+        ):
             is_leaving = replica.call(partial(self._take_step, group))
         if is_leaving:
             self._leaving_since.setdefault(group.number, time.monotonic())
@@ -333,24 +368,35 @@ class Groups:
     def _look_after_stores(self) -> None:
         stores = {group: replica.store for group, replica in self.node.replicas.items()}
         for group, store in stores.items():
-            with suppress(PhantomError):                     # it is being replaced
+            with suppress(PhantomError):  # it is being replaced
                 self._bytes[group] = bytes_of(store)
-        self._stores.divide({store: self.splits.trees(group) for group, store in stores.items() if group != ROOT},
-                            {store: self._bytes.get(group, 0) for group, store in stores.items()})
+        self._stores.divide(
+            {store: self.splits.trees(group) for group, store in stores.items() if group != ROOT},
+            {store: self._bytes.get(group, 0) for group, store in stores.items()},
+        )
 
     def _mend(self, known: GroupMap) -> None:
         raft, lost, view = self.node.raft, self.reports.lost(), self.view()
         members = {group: led.members for group, led in view.led.items()}
         mended = placement.mended(
-            known, members, lambda group, replica: raft.has_removed(node_of(replica)) or (group, replica) in lost,
-            [*filter(view.answers, view.silent_s)], view.zones)
-        mended = replace(placement.with_splits(mended, view.led),
-                         draining=tuple(node for node in known.draining if not raft.has_removed(node)))
+            known,
+            members,
+            lambda group, replica: raft.has_removed(node_of(replica)) or (group, replica) in lost,
+            [*filter(view.answers, view.silent_s)],
+            view.zones,
+        )
+        mended = replace(
+            placement.with_splits(mended, view.led),
+            draining=tuple(node for node in known.draining if not raft.has_removed(node)),
+        )
         if mended != known:
             self.change(mended)
         elif step := balancer.next_step(known, view):
             self.change(step.after)
             for group in {*step.after.groups} - {*known.groups}:
-                facts = {"is": "being split"} if step.reason == "split" else {
-                    "goes_to": [*map(node_of, group.replicas)], "leader": group.leader, "reason": step.reason}
+                facts = (
+                    {"is": "being split"}
+                    if step.reason == "split"
+                    else {"goes_to": [*map(node_of, group.replicas)], "leader": group.leader, "reason": step.reason}
+                )
                 log.info("cluster", extra={"facts": {"group": group.number, **facts}})

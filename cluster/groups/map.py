@@ -1,4 +1,5 @@
 """The map: which group owns which trees, and where its replicas should be. It is one row of the root, in JSON."""
+
 from __future__ import annotations
 
 from collections import Counter
@@ -18,23 +19,23 @@ from phantomdb.core.errors import CorruptionError, RetryableConflict
 if TYPE_CHECKING:
     from phantomdb.core.storage.store import LocalStore
 
-PREFIX, KEY = 0x6D, b"map"               # b"m"
+PREFIX, KEY = 0x6D, b"map"  # b"m"
 Phase = Literal["founding", "rewriting", "spread"]
 
 
 class Group(Struct, frozen=True):
     """`replicas` is the aim; the group's own log says who its members are."""
 
-    number: GroupNumber                  # its first tree
+    number: GroupNumber  # its first tree
     trees: int
-    replicas: tuple[int, ...]            # members.py says how a number names its node
-    leader: int                          # the node that should lead it
-    founders: tuple[int, ...] = ()       # the replicas that begin with its first entry; all others begin empty
-    leaving: tuple[int, ...] = ()        # former replicas, which stay until the group has committed their removal
-    serial: int = 1                      # the highest of any replica that it has had
-    is_splitting: bool = False           # it is to give up the upper half of its trees
-    split_at: int = 0                    # the entry of its parent's log at which its own begins; 0: it has no parent
-    is_new: bool = False                 # it comes from a split, and has had no leader yet
+    replicas: tuple[int, ...]  # members.py says how a number names its node
+    leader: int  # the node that should lead it
+    founders: tuple[int, ...] = ()  # the replicas that begin with its first entry; all others begin empty
+    leaving: tuple[int, ...] = ()  # former replicas, which stay until the group has committed their removal
+    serial: int = 1  # the highest of any replica that it has had
+    is_splitting: bool = False  # it is to give up the upper half of its trees
+    split_at: int = 0  # the entry of its parent's log at which its own begins; 0: it has no parent
+    is_new: bool = False  # it comes from a split, and has had no leader yet
 
     @property
     def parent(self) -> int:
@@ -55,8 +56,9 @@ class Group(Struct, frozen=True):
         return replace(self, replicas=(*self.replicas, serial * SERIAL_STEP + node), serial=serial)
 
     def without(self, replica: int) -> Group:
-        return replace(self, replicas=tuple(other for other in self.replicas if other != replica),
-                       leaving=(*self.leaving, replica))
+        return replace(
+            self, replicas=tuple(other for other in self.replicas if other != replica), leaving=(*self.leaving, replica)
+        )
 
 
 class GroupMap(Struct, frozen=True, dict=True):
@@ -64,16 +66,17 @@ class GroupMap(Struct, frozen=True, dict=True):
     declared before move into them; then all is done."""
 
     version: int = 0
-    copies: int = 0                      # the replicas that each group should have
+    copies: int = 0  # the replicas that each group should have
     phase: Phase = "founding"
-    groups: tuple[Group, ...] = ()       # in order of their trees
-    draining: tuple[int, ...] = ()       # nodes that are to hold nothing
-    is_paused: bool = False              # nothing is evened out
-    replace_after_s: float = 300.0       # of silence, after which a node's replicas are made anew elsewhere
+    groups: tuple[Group, ...] = ()  # in order of their trees
+    draining: tuple[int, ...] = ()  # nodes that are to hold nothing
+    is_paused: bool = False  # nothing is evened out
+    replace_after_s: float = 300.0  # of silence, after which a node's replicas are made anew elsewhere
 
     def __post_init__(self) -> None:
-        if self.groups and [tree for group in self.groups
-                            for tree in range(group.number, group.number + min(group.trees, TREES))] != [*range(TREES)]:
+        if self.groups and [
+            tree for group in self.groups for tree in range(group.number, group.number + min(group.trees, TREES))
+        ] != [*range(TREES)]:
             raise ValueError("each tree must have one group")
 
     @cached_property
@@ -90,14 +93,21 @@ class GroupMap(Struct, frozen=True, dict=True):
         half, led = group.trees // 2, Counter(other.leader for other in self.groups)
         replicas = tuple(sorted(SERIAL_STEP + node_of(replica) for replica in group.replicas))
         leader = min(map(node_of, replicas), key=lambda node: (node in self.draining, led[node], node))
-        halves = (replace(group, trees=half, is_splitting=False),
-                  Group(group.number + half, half, replicas, leader, replicas, split_at=split_at, is_new=True))
-        return replace(self, groups=tuple(one for other in self.groups
-                                          for one in (halves if other.number == group.number else (other,))))
+        halves = (
+            replace(group, trees=half, is_splitting=False),
+            Group(group.number + half, half, replicas, leader, replicas, split_at=split_at, is_new=True),
+        )
+        return replace(
+            self,
+            groups=tuple(
+                one for other in self.groups for one in (halves if other.number == group.number else (other,))
+            ),
+        )
 
     def with_group(self, changed: Group) -> GroupMap:
-        return replace(self, groups=tuple(changed if group.number == changed.number else group
-                                          for group in self.groups))
+        return replace(
+            self, groups=tuple(changed if group.number == changed.number else group for group in self.groups)
+        )
 
 
 def serial_of(replica: int) -> int:

@@ -1,5 +1,6 @@
 """What an administrator asks for, as a changed map. Each function raises InvalidArgument with the reason if that cannot
 be done, and returns the same map if it has been asked for already."""
+
 from __future__ import annotations
 
 from msgspec.structs import replace
@@ -26,7 +27,8 @@ def drain(known: GroupMap, view: View, node: int) -> GroupMap:
             if len({*view.usable(after)} - holders) < len(holders.intersection(after.draining)):
                 raise InvalidArgument(
                     f"group {group.number} has no place to go: its {known.copies} replicas take as many nodes that "
-                    "answer and are not drained. Let another node join first, or start those that are down")
+                    "answer and are not drained. Let another node join first, or start those that are down"
+                )
     return after
 
 
@@ -45,8 +47,9 @@ def move(known: GroupMap, view: View, number: int, source: int, target: int) -> 
             return known
         raise InvalidArgument(f"node {source} does not hold group {number}: {_holders(group)}")
     if target in replicas:
-        raise InvalidArgument(f"node {target} holds group {number} already; phantomdb cluster transfer --group "
-                              f"{number} lets it lead")
+        raise InvalidArgument(
+            f"node {target} holds group {number} already; phantomdb cluster transfer --group {number} lets it lead"
+        )
     _require_leader(view, group)
     if group.is_splitting or group.is_new:
         raise InvalidArgument(f"group {number} is being split: wait for that; see phantomdb cluster status")
@@ -74,15 +77,18 @@ def balance(known: GroupMap, _view: View, is_paused: bool | None, replace_after_
     if replace_after_s is None:
         return known
     if type(replace_after_s) not in (int, float) or not REPLACE_AFTER_S_MIN <= replace_after_s <= REPLACE_AFTER_S_MAX:
-        raise InvalidArgument(f"a silent node is replaced after {REPLACE_AFTER_S_MIN} to {REPLACE_AFTER_S_MAX:,} "
-                              f"seconds, not {replace_after_s!r}")
+        raise InvalidArgument(
+            f"a silent node is replaced after {REPLACE_AFTER_S_MIN} to {REPLACE_AFTER_S_MAX:,} "
+            f"seconds, not {replace_after_s!r}"
+        )
     return replace(known, replace_after_s=float(replace_after_s))
 
 
 def _require_groups(known: GroupMap) -> None:
     if not known.groups:
-        raise InvalidArgument("this cluster has no groups, and every node holds everything: see phantomdb cluster "
-                              "spread")
+        raise InvalidArgument(
+            "this cluster has no groups, and every node holds everything: see phantomdb cluster spread"
+        )
     if known.phase == "founding":
         raise InvalidArgument("the groups are just being made: wait for phantomdb cluster spread")
 
@@ -109,8 +115,10 @@ def _require_usable(known: GroupMap, view: View, node: int) -> None:
 
 def _require_leader(view: View, group: Group) -> None:
     if group.number not in view.led:
-        raise InvalidArgument(f"group {group.number} has no leader, so nothing of it can move: {_holders(group)}, and "
-                              "most of them must answer")
+        raise InvalidArgument(
+            f"group {group.number} has no leader, so nothing of it can move: {_holders(group)}, and "
+            "most of them must answer"
+        )
 
 
 def _holders(group: Group) -> str:

@@ -1,4 +1,5 @@
 """Where replicas and leaders should be. These functions only compute maps; the root's leader commits them."""
+
 from __future__ import annotations
 
 from collections import Counter
@@ -49,8 +50,13 @@ def even_leaders(places: Sequence[Collection[int]], nodes: Sequence[int]) -> lis
     return leaders
 
 
-def mended(before: GroupMap, members: Mapping[int, Members], is_lost: Callable[[int, int], bool],
-           ready: Collection[int], zones: Mapping[int, str]) -> GroupMap:
+def mended(
+    before: GroupMap,
+    members: Mapping[int, Members],
+    is_lost: Callable[[int, int], bool],
+    ready: Collection[int],
+    zones: Mapping[int, str],
+) -> GroupMap:
     """The map after what has happened: finished changes are closed, and replicas that are lost for good get successors
     on the `ready` nodes that hold least, if possible in other zones. `members`: the committed ones of each group that
     has a leader; other groups can change nothing. `is_lost` takes a group's number and a replica's."""
@@ -59,23 +65,36 @@ def mended(before: GroupMap, members: Mapping[int, Members], is_lost: Callable[[
         if group.number not in members:
             continue
         group = _following(group, members[group.number])
-        lost = [replica for replica in group.replicas
-                if is_lost(group.number, replica) or members[group.number].is_gone(replica)]
-        if len(lost) == len(group.replicas):                 # its leader is being removed; the next one tells more
+        lost = [
+            replica
+            for replica in group.replicas
+            if is_lost(group.number, replica) or members[group.number].is_gone(replica)
+        ]
+        if len(lost) == len(group.replicas):  # its leader is being removed; the next one tells more
             continue
         for replica in lost:
             group = group.without(replica)
-        for replica in group.leaving:                        # such as the target of a move that was given up too late
-            if (len(group.replicas) < before.copies and replica in members[group.number].voters
-                    and node_of(replica) not in map(node_of, group.replicas) and not is_lost(group.number, replica)):
-                group = replace(group, replicas=(*group.replicas, replica),
-                                leaving=tuple(other for other in group.leaving if other != replica))
-        held = Counter(node_of(replica) for other in after.groups if other.number != group.number
-                       for replica in other.replicas)
+        for replica in group.leaving:  # such as the target of a move that was given up too late
+            if (
+                len(group.replicas) < before.copies
+                and replica in members[group.number].voters
+                and node_of(replica) not in map(node_of, group.replicas)
+                and not is_lost(group.number, replica)
+            ):
+                group = replace(
+                    group,
+                    replicas=(*group.replicas, replica),
+                    leaving=tuple(other for other in group.leaving if other != replica),
+                )
+        held = Counter(
+            node_of(replica) for other in after.groups if other.number != group.number for replica in other.replicas
+        )
         taken = {node_of(replica) for replica in group.replicas + group.leaving if not is_lost(group.number, replica)}
         while len(group.replicas) < before.copies and (free := {*ready} - taken):
-            *_, node = min((node in before.draining, sharing(zones, node, map(node_of, group.replicas)), held[node],
-                            node) for node in free)
+            *_, node = min(
+                (node in before.draining, sharing(zones, node, map(node_of, group.replicas)), held[node], node)
+                for node in free
+            )
             group = group.with_replica_on(node)
             taken.add(node)
         if group.leader not in map(node_of, group.replicas):
@@ -98,6 +117,6 @@ def with_splits(before: GroupMap, led: Mapping[int, Led]) -> GroupMap:
 
 
 def _following(group: Group, members: Members) -> Group:
-    if serial_of(members.newest_id) > group.serial:          # after `cluster recover`
+    if serial_of(members.newest_id) > group.serial:  # after `cluster recover`
         return replace(group, replicas=members.voters, leaving=(), founders=(), serial=serial_of(members.newest_id))
     return replace(group, leaving=tuple(replica for replica in group.leaving if replica in members.all))

@@ -6,6 +6,7 @@ left of the old group is removed. It is made beside the old folder, which a cras
 A folder may be in the middle of a split: its map may lack a group that has been split off, and a group may be there
 only as trees of its parent.
 """
+
 from __future__ import annotations
 
 import os
@@ -27,7 +28,7 @@ from phantomdb.core.storage.spread.splits import copy_trees, is_unchanged, last_
 from phantomdb.core.storage.store import LocalStore
 from phantomdb.core.storage.store_files import as_file_system
 
-SERIAL_GAP = 1000                        # above any serial that the lost nodes may have given out unseen
+SERIAL_GAP = 1000  # above any serial that the lost nodes may have given out unseen
 
 
 class Found(NamedTuple):
@@ -37,8 +38,8 @@ class Found(NamedTuple):
     entry: int
     path: str
     members: Members
-    trees: int                           # that it has kept
-    in_files: int                        # trees, from its first on: also those that it has not dropped yet
+    trees: int  # that it has kept
+    in_files: int  # trees, from its first on: also those that it has not dropped yet
 
 
 def found_in(folders: Iterable[Folders]) -> dict[int, Found]:
@@ -72,8 +73,9 @@ def with_splits(known: GroupMap, found: Mapping[int, Found]) -> GroupMap:
 
 def holder_of(group: Group, found: Mapping[int, Found]) -> int | None:
     """The group whose replica has this one's trees: itself, or one from which it was split off."""
-    return max((number for number, one in found.items() if number <= group.number < number + one.in_files),
-               default=None)
+    return max(
+        (number for number, one in found.items() if number <= group.number < number + one.in_files), default=None
+    )
 
 
 def has_majority(group: Group, found: Found | None, lost: Collection[int]) -> bool:
@@ -85,8 +87,9 @@ def take_over(folders: Folders, node: int, group: Group, found: Found | None, *,
     """Make the group's only replica from `found`, or without any rows. `is_parent`: that is of another group, which has
     been taken over."""
     before = folders.made.get(group.number)
-    serial = max(group.serial, serial_of(found.members.newest_id) if found else 0,
-                 serial_of(before.replica) if before else 0)
+    serial = max(
+        group.serial, serial_of(found.members.newest_id) if found else 0, serial_of(before.replica) if before else 0
+    )
     replica = (serial + SERIAL_GAP) * SERIAL_STEP + node
     path = folders.prepare(group.number, replica)
     if found is not None and is_parent:

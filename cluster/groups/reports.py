@@ -1,5 +1,6 @@
 """What the nodes have last said about their replicas. It is a hint for routing, repairs and people; no promise rests on
 it. Any thread may read it."""
+
 from __future__ import annotations
 
 import time
@@ -11,13 +12,13 @@ if TYPE_CHECKING:
     from phantomdb.cluster.frames import ReplicaReport, Report
     from phantomdb.cluster.node import Node
 
-KNOWN_S = 7.0                            # a report expires after this
+KNOWN_S = 7.0  # a report expires after this
 
 
 class Reports:
     def __init__(self, node: Node) -> None:
         self._node, self._began = node, time.monotonic()
-        self._last: dict[int, tuple[float, Report]] = {}     # by node: (heard at, report); replaced as a whole
+        self._last: dict[int, tuple[float, Report]] = {}  # by node: (heard at, report); replaced as a whole
 
     def note(self, report: Report) -> None:
         """For the loop."""
@@ -43,12 +44,18 @@ class Reports:
 
     def of_leaders(self) -> dict[int, ReplicaReport]:
         """By group, for those that have a leader."""
-        replicas = sorted((replica for report in self.recent().values() for replica in report.replicas),
-                          key=lambda replica: (replica.term, replica.members is not None))
+        replicas = sorted(
+            (replica for report in self.recent().values() for replica in report.replicas),
+            key=lambda replica: (replica.term, replica.members is not None),
+        )
         newest = {replica.group: replica for replica in replicas}
         return {group: replica for group, replica in newest.items() if replica.members is not None}
 
     def lost(self) -> set[tuple[int, int]]:
         """(group, replica) of those whose folders are gone."""
-        return {(replica.group, replica.replica) for report in self.last().values() for replica in report.replicas
-                if replica.is_lost}
+        return {
+            (replica.group, replica.replica)
+            for report in self.last().values()
+            for replica in report.replicas
+            if replica.is_lost
+        }

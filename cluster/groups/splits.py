@@ -8,6 +8,7 @@
 
 A replica that comes too late for the second step begins empty, and gets a checkpoint like any other that lags.
 """
+
 from __future__ import annotations
 
 import time
@@ -28,7 +29,7 @@ if TYPE_CHECKING:
     from phantomdb.cluster.node import Node
     from phantomdb.cluster.replica import LocalReplica
 
-HELD_UP_S = 2.0                          # after which `status` says why a split or a leader waits
+HELD_UP_S = 2.0  # after which `status` says why a split or a leader waits
 
 
 class Splits:
@@ -38,9 +39,9 @@ class Splits:
         self._node, self._folders, self._reports, self._wake = node, folders, reports, wake
         # (group, whether it hands over, what to call after the entry): cluster/transactions/splitting.py
         self.take_step: Callable[[Group, bool, Callable[[], object]], object] = lambda *_: None
-        self._last: dict[int, Split | None] = {}             # by group
-        self._flushed: set[tuple[int, int]] = set()          # (group, its trees before the split)
-        self._tried_since: dict[int, float] = {}             # by group, while this node leads it
+        self._last: dict[int, Split | None] = {}  # by group
+        self._flushed: set[tuple[int, int]] = set()  # (group, its trees before the split)
+        self._tried_since: dict[int, float] = {}  # by group, while this node leads it
 
     def reported(self, group: int) -> tuple[int, int] | None:
         """Any thread may ask."""
@@ -63,7 +64,7 @@ class Splits:
         if replica is None:
             self._last.pop(group.number, None)
             return
-        with suppress(DatabaseClosed, CommitUnknown):        # a checkpoint replaces the store; it has no majority
+        with suppress(DatabaseClosed, CommitUnknown):  # a checkpoint replaces the store; it has no majority
             self._last[group.number] = split = committed_split(replica.store, group.number)
             if group.is_new and group.leader == self._node.number and self._has_majority(group):
                 replica.call(steering.campaign_first)
@@ -73,7 +74,7 @@ class Splits:
                 self._begin(group, replica)
 
     def _begin(self, group: Group, replica: LocalReplica) -> None:
-        if (group.number, group.trees) not in self._flushed:     # so that little is left to flush while rows wait
+        if (group.number, group.trees) not in self._flushed:  # so that little is left to flush while rows wait
             replica.store.flush()
             self._flushed.add((group.number, group.trees))
         if replica.is_leading:
@@ -89,13 +90,17 @@ class Splits:
 
     def _has_majority(self, group: Group) -> bool:
         """Whether enough replicas are there to answer a request for votes."""
-        return 2 * sum(self._reports.of_replica(group.number, replica) is not None
-                       for replica in group.founders) > len(group.founders)
+        return 2 * sum(self._reports.of_replica(group.number, replica) is not None for replica in group.founders) > len(
+            group.founders
+        )
 
     def _is_due(self, group: Group) -> bool:
         """Whether this node has yet to make its first replica of a group that comes from a split."""
-        return bool(group.split_at) and group.number not in self._folders.made and any(
-            node_of(replica) == self._node.number and replica in group.replicas for replica in group.founders)
+        return (
+            bool(group.split_at)
+            and group.number not in self._folders.made
+            and any(node_of(replica) == self._node.number and replica in group.replicas for replica in group.founders)
+        )
 
     def must_wait(self, group: Group, number: int) -> bool:
         """Whether this replica can be made from files that its parent is about to have here."""

@@ -4,6 +4,7 @@
 
 The functions run in the node's loop: see LocalReplica.call().
 """
+
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
@@ -15,7 +16,7 @@ from phantomdb.core.storage.timestamps import LOGICAL_BITS
 if TYPE_CHECKING:
     from phantomdb.cluster.raft import Raft
 
-LAG_MS_MAX = 1000                        # the lag up to which a replica may take over a duty
+LAG_MS_MAX = 1000  # the lag up to which a replica may take over a duty
 
 
 def is_stable(group: Group, members: Members) -> bool:
@@ -27,8 +28,11 @@ def current(raft: Raft) -> tuple[int, ...]:
     leading = raft.leading
     if leading is None:
         return ()
-    return raft.replica, *(replica for replica, peer in leading.peers.items()
-                           if peer.streaming and not peer.is_lost and peer.match >= leading.first)
+    return raft.replica, *(
+        replica
+        for replica, peer in leading.peers.items()
+        if peer.streaming and not peer.is_lost and peer.match >= leading.first
+    )
 
 
 def _has_caught_up(raft: Raft, replica: int) -> bool:
@@ -40,7 +44,7 @@ def _has_caught_up(raft: Raft, replica: int) -> bool:
 def next_members(group: Group, raft: Raft) -> tuple[tuple[int, ...], tuple[int, ...]] | None:
     """The voters and learners of the change that is due, if there is one."""
     members = raft.members
-    if members.outgoing or group.serial < serial_of(members.newest_id):      # this node's map is an old one
+    if members.outgoing or group.serial < serial_of(members.newest_id):  # this node's map is an old one
         return None
     learners = tuple(sorted({*group.replicas} - {*members.voters}))
     if learners != tuple(sorted(members.learners)):
@@ -58,5 +62,11 @@ def campaign_first(raft: Raft, _now: float) -> None:
 
 def successor(group: Group, raft: Raft) -> int:
     """The replica on the node that should lead, if it is another and can take over at once; else 0."""
-    return next((replica for replica in raft.members.voters
-                 if node_of(replica) == group.leader and _has_caught_up(raft, replica)), 0)
+    return next(
+        (
+            replica
+            for replica in raft.members.voters
+            if node_of(replica) == group.leader and _has_caught_up(raft, replica)
+        ),
+        0,
+    )

@@ -1,10 +1,11 @@
 """The stores of a node's groups. They share background threads, and the budgets of the root's options.
 
-    write buffers   the root keeps its own; the groups together get twice as much, out of `block_cache_bytes`
-    block cache     the rest: half of it in equal parts for the root and each group, half by the bytes that they hold
-    log             each group keeps its trees' share of `log_kept_bytes`, and so bridges the same absence as the root;
-                    at rest none (resting.py)
+write buffers   the root keeps its own; the groups together get twice as much, out of `block_cache_bytes`
+block cache     the rest: half of it in equal parts for the root and each group, half by the bytes that they hold
+log             each group keeps its trees' share of `log_kept_bytes`, and so bridges the same absence as the root;
+                at rest none (resting.py)
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
@@ -21,10 +22,15 @@ from phantomdb.core.storage.store import LocalStore
 if TYPE_CHECKING:
     from phantomdb.core.options import StoredValue
 
-USUAL_GROUPS = 4                         # on one node; divides what cannot change while a store is open
+USUAL_GROUPS = 4  # on one node; divides what cannot change while a store is open
 FILE_BYTES_MIN = 64 << 10
-_AS_THE_ROOT = ("level0_compaction_count", "level0_slowdown_count", "level0_stop_count", "temporary_folder",
-                "compaction_bytes_per_second")
+_AS_THE_ROOT = (
+    "level0_compaction_count",
+    "level0_slowdown_count",
+    "level0_stop_count",
+    "temporary_folder",
+    "compaction_bytes_per_second",
+)
 
 
 class GroupStore(LocalStore):
@@ -46,7 +52,7 @@ class GroupStores:
 
     def __init__(self, root: Callable[[], LocalStore]) -> None:
         self._root = root
-        self._threads: SharedThreads | None = None           # a cluster that spreads nothing starts none
+        self._threads: SharedThreads | None = None  # a cluster that spreads nothing starts none
 
     def open(self, path: str, *, create: bool = False) -> LocalStore:
         """All groups have all trees, and use their own run of them; so a tree's files can pass to another group. The
@@ -54,8 +60,12 @@ class GroupStores:
         root = self._root()
         options = root.options
         own = Options(
-            create=create, replicated=True, partitions=TREES, block_cache_bytes=options.block_cache_bytes // 8,
-            memtable_bytes=limits.MIN_MEMTABLE_BYTES, log_kept_bytes=options.log_kept_bytes // USUAL_GROUPS,
+            create=create,
+            replicated=True,
+            partitions=TREES,
+            block_cache_bytes=options.block_cache_bytes // 8,
+            memtable_bytes=limits.MIN_MEMTABLE_BYTES,
+            log_kept_bytes=options.log_kept_bytes // USUAL_GROUPS,
             max_open_tables=max(16, options.max_open_tables // (2 * USUAL_GROUPS)),
             log_segment_bytes=max(FILE_BYTES_MIN, options.log_segment_bytes // USUAL_GROUPS),
         ).with_values({name: getattr(options, name) for name in _AS_THE_ROOT} | _of_the_data(root))
@@ -63,8 +73,9 @@ class GroupStores:
         try:
             store = GroupStore(path, own, self._threads)
         except CorruptionError as error:
-            raise CorruptionError(f"{error}. Other nodes have this group: remove the folder {path}, and this node gets "
-                                  "a new copy") from None
+            raise CorruptionError(
+                f"{error}. Other nodes have this group: remove the folder {path}, and this node gets a new copy"
+            ) from None
         store.control.set_budgets(options.block_cache_bytes // 64, limits.MIN_MEMTABLE_BYTES, 0, root.transaction_bytes)
         return store
 
@@ -74,8 +85,10 @@ class GroupStores:
         options, tree_count = root.options, sum(trees.values())
         buffers = min(2 * options.memtable_bytes, options.block_cache_bytes // 2)
         memtable_bytes = max(limits.MIN_MEMTABLE_BYTES, buffers // limits.MAX_MEMTABLES // max(1, tree_count))
-        cache_bytes = max(options.block_cache_bytes // 8,
-                          options.block_cache_bytes - memtable_bytes * limits.MAX_MEMTABLES * tree_count)
+        cache_bytes = max(
+            options.block_cache_bytes // 8,
+            options.block_cache_bytes - memtable_bytes * limits.MAX_MEMTABLES * tree_count,
+        )
         total = sum(held.get(store, 0) + 1 for store in (root, *trees))
 
         def cache_of(store: LocalStore) -> int:
@@ -84,8 +97,10 @@ class GroupStores:
         root.control.set_budgets(cache_of(root), 0, 0, 0)
         for store, count in trees.items():
             store.control.set_budgets(cache_of(store), memtable_bytes, count, 0)
-            wanted = _of_the_data(root) | {"memtable_bytes": memtable_bytes * limits.MAX_MEMTABLES * count,
-                                           "log_kept_bytes": options.log_kept_bytes * count // TREES}
+            wanted = _of_the_data(root) | {
+                "memtable_bytes": memtable_bytes * limits.MAX_MEMTABLES * count,
+                "log_kept_bytes": options.log_kept_bytes * count // TREES,
+            }
             if any(getattr(store.options, name) != value for name, value in wanted.items()):
                 store.options = store.options.with_values(wanted)
 
@@ -100,12 +115,16 @@ def _of_the_data(root: LocalStore) -> dict[str, StoredValue]:
     holds the pieces of finished transactions until it is full."""
     options = root.options
     return {name: getattr(options, name) for name in STORED if name != "level_count"} | {
-        "value_file_bytes": max(FILE_BYTES_MIN, options.value_file_bytes // TREES)}
+        "value_file_bytes": max(FILE_BYTES_MIN, options.value_file_bytes // TREES)
+    }
 
 
 def bytes_of(store: LocalStore) -> int:
     """In tables, value files and memtables. Raises DatabaseClosed."""
     with store.use():
         tree, in_memory = store.tree, store.control.memtable_data_bytes()
-    return in_memory + sum(table.file_size for table in tree.tables()) + sum(
-        file.total_bytes - file.garbage_bytes for file in tree.value_files)
+    return (
+        in_memory
+        + sum(table.file_size for table in tree.tables())
+        + sum(file.total_bytes - file.garbage_bytes for file in tree.value_files)
+    )

@@ -1,4 +1,5 @@
 """What a node knows of all nodes and groups at one moment. With the map it is all that decides where replicas go."""
+
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
@@ -11,16 +12,16 @@ from phantomdb.cluster.members import Members, node_of
 class Led(NamedTuple):
     """A group that has a leader."""
 
-    members: Members                     # the committed ones
-    current: tuple[int, ...]             # the replicas that take new entries
+    members: Members  # the committed ones
+    current: tuple[int, ...]  # the replicas that take new entries
     bytes: int
-    split: tuple[int, int] | None = None             # its last: the entry, and the trees that it has kept
+    split: tuple[int, int] | None = None  # its last: the entry, and the trees that it has kept
 
 
 class View(NamedTuple):
-    silent_s: Mapping[int, float]        # for each node of the cluster; 0: it answers
-    zones: Mapping[int, str]             # of the nodes that have one
-    led: Mapping[int, Led]               # by group
+    silent_s: Mapping[int, float]  # for each node of the cluster; 0: it answers
+    zones: Mapping[int, str]  # of the nodes that have one
+    led: Mapping[int, Led]  # by group
 
     def answers(self, node: int) -> bool:
         return self.silent_s.get(node) == 0
@@ -36,8 +37,11 @@ class View(NamedTuple):
     def is_stable(self, group: Group) -> bool:
         """Whether it has a leader, and the members that the map names, and has no part in a split."""
         led = self.led.get(group.number)
-        return led is not None and not (group.leaving or group.is_splitting or group.is_new) and {
-            *led.members.voters} == {*group.replicas} == {*led.members.all}
+        return (
+            led is not None
+            and not (group.leaving or group.is_splitting or group.is_new)
+            and {*led.members.voters} == {*group.replicas} == {*led.members.all}
+        )
 
     def sound(self, group: Group) -> set[int]:
         """Its replicas that answer and keep up."""

@@ -2,6 +2,7 @@
 
 Requests run in the node's loop. One that has to wait gets a thread, as a statement of the leader's own clients has.
 """
+
 from __future__ import annotations
 
 import threading
@@ -40,7 +41,7 @@ class _Session:
         self.number, self.term = number, term
         self.rows, self.advisory = term.locks, term.part(AdvisoryLocks)
         self.owners: dict[int, _Owner] = {}
-        self.is_lost = False                                 # its locks only wait for the end of its lease
+        self.is_lost = False  # its locks only wait for the end of its lease
 
     def owner(self, number: int, age: int = 0) -> _Owner:
         owner = self.owners.get(number) or self.owners.setdefault(number, _Owner(age))
@@ -66,7 +67,7 @@ class Granting:
 
     def __init__(self, transactions: Transactions, ended: Callable[[], object]) -> None:
         self._transactions, self._agent, self._ended = transactions, transactions.agent, ended
-        self._sessions: dict[int, _Session] = {}             # by node
+        self._sessions: dict[int, _Session] = {}  # by node
         transactions.on_lost(self._lose)
         transactions.serve(messages.OPEN, self._open)
         transactions.serve(messages.RENEW, self._renew)
@@ -79,14 +80,17 @@ class Granting:
 
     def owners(self) -> dict[int, tuple[int, int]]:
         """By the id() of each owner in the tables: its node, and its number there. Any thread may call this."""
-        return {id(owner): (node, number) for node, session in self._sessions.copy().items()
-                for number, owner in session.owners.copy().items()}
+        return {
+            id(owner): (node, number)
+            for node, session in self._sessions.copy().items()
+            for number, owner in session.owners.copy().items()
+        }
 
     # ---------------------------------------------------------------- sessions
 
     async def _open(self, node: int, number: int) -> int:
         leadership = self._agent.leaderships.of(ROOT)
-        if before := self._sessions.get(node):               # its node has given it up
+        if before := self._sessions.get(node):  # its node has given it up
             self._close(before)
         self._sessions[node] = _Session(number, self._agent.host.replicas[ROOT].store.term)
         return leadership.term
@@ -140,11 +144,19 @@ class Granting:
     async def _advisory_lock(self, node: int, request: AdvisoryLock) -> bool:
         session = self._session(node, request.session)
         owner = session.owner(request.owner)
-        take = partial(session.advisory.acquire, id(owner), request.key, is_shared=request.is_shared,
-                       is_local=request.is_local, check=owner.check)
+        take = partial(
+            session.advisory.acquire,
+            id(owner),
+            request.key,
+            is_shared=request.is_shared,
+            is_local=request.is_local,
+            check=owner.check,
+        )
         try:
-            return take(timeout_s=0.0) or (request.timeout_s != 0 and bool(
-                await self._in_thread(session, request, partial(take, timeout_s=request.timeout_s))))
+            return take(timeout_s=0.0) or (
+                request.timeout_s != 0
+                and bool(await self._in_thread(session, request, partial(take, timeout_s=request.timeout_s)))
+            )
         finally:
             session.forget_if_idle(request.owner)
 
@@ -175,5 +187,5 @@ class Granting:
         try:
             return await future
         finally:
-            if session.owners.get(request.owner) is not owner:           # it has ended meanwhile
+            if session.owners.get(request.owner) is not owner:  # it has ended meanwhile
                 session.release(owner)

@@ -1,4 +1,5 @@
 """A follower's side: a term whose locks are asked of the leader."""
+
 from __future__ import annotations
 
 import itertools
@@ -26,9 +27,9 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.locks import LockOwner
 
 Q = TypeVar("Q")
-CHECK_S = 0.1                        # between the checks of a waiting thread whether it should stop
-LOOK_S = 0.04                        # between two looks whether the leader is still the same; less than a tick
-TRUSTED_S = LEASE_S / 2              # of a lease; the rest is for the commit to arrive
+CHECK_S = 0.1  # between the checks of a waiting thread whether it should stop
+LOOK_S = 0.04  # between two looks whether the leader is still the same; less than a tick
+TRUSTED_S = LEASE_S / 2  # of a lease; the rest is for the commit to arrive
 LOST = "this node has lost its leader, and the locks that it had there"
 
 
@@ -53,8 +54,9 @@ class Following:
 
     def _is_current(self, term: Term) -> bool:
         raft = self._root.raft
-        return not term.is_over and (not isinstance(term, RemoteTerm) or (
-            (node_of(raft.leader), raft.term) == (term.leader, term.number)))
+        return not term.is_over and (
+            not isinstance(term, RemoteTerm) or ((node_of(raft.leader), raft.term) == (term.leader, term.number))
+        )
 
     # ---------------------------------------------------------------- in the loop
 
@@ -73,7 +75,7 @@ class Following:
             raise NotLeader
         number = await agent.requests.ask(leader, messages.OPEN, session)
         term = RemoteTerm(self._transactions, leader, number, session, asked_s)
-        await agent.ticks.take()                             # no transaction of this term may miss an earlier term's
+        await agent.ticks.take()  # no transaction of this term may miss an earlier term's
         if store is self._root.store and store.term.is_over and self._is_current(term):
             store.term = term
             agent.tasks.start(self._watch(term))
@@ -93,7 +95,7 @@ class _Call:
 
     def __init__(self) -> None:
         self.done = threading.Event()
-        self.answer: Future[bool] | None = None              # None: the term has ended first
+        self.answer: Future[bool] | None = None  # None: the term has ended first
 
 
 class RemoteTerm(Term):
@@ -179,10 +181,10 @@ class _RowLocks:
 
     def __init__(self, term: RemoteTerm) -> None:
         self._term = term
-        self._numbers = itertools.count(-1, -1)              # holders of advisory locks have the positive ones
+        self._numbers = itertools.count(-1, -1)  # holders of advisory locks have the positive ones
         self._owners: dict[LockOwner, int] = {}
-        self._waiting: dict[LockOwner, int] = {}             # only for their turn
-        self._known: set[LockOwner] = set()                  # those with keys that others may ask for without waiting
+        self._waiting: dict[LockOwner, int] = {}  # only for their turn
+        self._known: set[LockOwner] = set()  # those with keys that others may ask for without waiting
 
     def numbered(self) -> list[tuple[LockOwner, int]]:
         return list((self._owners | self._waiting).items())
@@ -225,16 +227,24 @@ class _AdvisoryLocks(AdvisoryLocks):
         super().__init__()
         self._term = term
 
-    def acquire(self, holder: int, key: Key, *, is_shared: bool, is_local: bool, timeout_s: float | None,
-                check: Callable[[], None]) -> bool:
+    def acquire(
+        self,
+        holder: int,
+        key: Key,
+        *,
+        is_shared: bool,
+        is_local: bool,
+        timeout_s: float | None,
+        check: Callable[[], None],
+    ) -> bool:
         while self.gone:
-            with suppress(IndexError):                       # another thread was first
+            with suppress(IndexError):  # another thread was first
                 self.release_all(self.gone.popleft())
         request = AdvisoryLock(self._term.session, holder, key, is_shared, is_local, timeout_s)
         if not self._term.ask(messages.ADVISORY_LOCK, request, check):
             return False
         super().acquire(holder, key, is_shared=is_shared, is_local=is_local, timeout_s=0.0, check=check)
-        self._term.catch_up()                                # with what the previous holder has committed
+        self._term.catch_up()  # with what the previous holder has committed
         return True
 
     def release(self, holder: int, key: Key, *, is_shared: bool) -> bool:

@@ -1,4 +1,5 @@
 """One node's part in the protocol, without a clock, a thread or a socket: its host provides these."""
+
 from __future__ import annotations
 
 from itertools import count

@@ -7,6 +7,7 @@
 Rooms stay below a bound that is in the log, and the next leader begins there. So time never goes back, whatever the
 clocks show. While nothing is spread there are neither rooms nor a bound, and a tick is only an entry of the root.
 """
+
 from __future__ import annotations
 
 from functools import partial
@@ -24,13 +25,13 @@ from phantomdb.core.storage.store import LocalStore
 from phantomdb.core.storage.timestamps import LOGICAL_BITS
 
 BOUND_KEY = b"mbound"
-AHEAD = 500 << LOGICAL_BITS          # of a new bound; less than an election takes
+AHEAD = 500 << LOGICAL_BITS  # of a new bound; less than an election takes
 
 
 class Clock:
     def __init__(self, tasks: Tasks, requests: Requests, leaderships: Leaderships, ticks: Ticks) -> None:
         self._tasks, self._leaderships, self._ticks = tasks, leaderships, ticks
-        self._found = 0                                      # the bound when this node was last elected
+        self._found = 0  # the bound when this node was last elected
         self._term: _Term | None = None
         requests.serve(TICK, self._answer)
         leaderships.on_begin.append(self._begin)
@@ -44,7 +45,7 @@ class Clock:
 
     def _begin(self, leadership: Leadership) -> None:
         if leadership.group == ROOT:
-            self._ticks.advance(self._found)                 # groups may have committed anything below it
+            self._ticks.advance(self._found)  # groups may have committed anything below it
             self._term = _Term(self._tasks, leadership, self._ticks, self._found)
 
     @property
@@ -65,7 +66,7 @@ class Clock:
 class _Term:
     def __init__(self, tasks: Tasks, leadership: Leadership, ticks: Ticks, bound: int) -> None:
         self._tasks, self.leadership, self._ticks = tasks, leadership, ticks
-        self.bound = bound                                   # that is committed
+        self.bound = bound  # that is committed
         self._next: Future[Tick] | None = None
         self._extension: Future[None] | None = None
 
@@ -90,7 +91,7 @@ class _Term:
         await leadership.committed(index)
         tick = Tick(ts, index, leadership.term)
         await self._ticks.adopt(tick)
-        self._ticks.advance(ts + ROOM - 2)                   # so a snapshot here needs no tick of its own
+        self._ticks.advance(ts + ROOM - 2)  # so a snapshot here needs no tick of its own
         return tick
 
     async def _extend(self, bound: int) -> None:

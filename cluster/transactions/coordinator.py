@@ -6,6 +6,7 @@
 
 Prepare and commit are sent once. Without an answer to the commit the coordinator never assumes one: it asks the anchor.
 """
+
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -43,7 +44,7 @@ from phantomdb.core.errors import (
 from phantomdb.core.storage.spread.router import Work
 
 ABORTED = Stamp(0, Tick())
-REFUSALS = RetryableConflict, GroupUnavailable, NotLeader, LimitExceeded, Moved      # of a commit that did nothing
+REFUSALS = RetryableConflict, GroupUnavailable, NotLeader, LimitExceeded, Moved  # of a commit that did nothing
 INTERRUPTED = "a node of the cluster was lost during the commit, and nothing of it was applied; run it again"
 
 
@@ -54,29 +55,34 @@ class Attempt:
 
     def __init__(self, name: bytes, work: Work, term: int) -> None:
         self.name, self.work, self.term = name, work, term
-        self.asked: set[int] = set()                         # the groups in which it may be prepared
+        self.asked: set[int] = set()  # the groups in which it may be prepared
         self.is_large = False
 
 
 class Coordinator:
-    def __init__(self, tasks: Tasks, requests: Requests, leaders: Leaders, ticks: Ticks, clock: Clock,
-                 numbers: Iterator[int]) -> None:
+    def __init__(
+        self, tasks: Tasks, requests: Requests, leaders: Leaders, ticks: Ticks, clock: Clock, numbers: Iterator[int]
+    ) -> None:
         self._tasks, self._leaders, self._ticks, self._clock = tasks, leaders, ticks, clock
         self._node, self._numbers = requests.node, numbers
-        self._open: set[bytes] = set()                       # attempts with prepares, whose outcome is not known
-        self._tokens: dict[int, dict[int, int]] = {}         # of the transactions with claims: by holder, by group
+        self._open: set[bytes] = set()  # attempts with prepares, whose outcome is not known
+        self._tokens: dict[int, dict[int, int]] = {}  # of the transactions with claims: by holder, by group
         requests.serve(messages.OPEN, self._still_open)
 
     async def _still_open(self, _node: int, asked: Open) -> Open:
-        return Open([name for name in asked.names if name in self._open],
-                    [holder for holder in asked.holders if holder in self._tokens])
+        return Open(
+            [name for name in asked.names if name in self._open],
+            [holder for holder in asked.holders if holder in self._tokens],
+        )
 
     async def read(self, requests: Sequence[tuple[int, bytes]]) -> list[bytes]:
         if len(requests) == 1:
             group, request = requests[0]
             return [await self._leaders.ask(group, messages.READ, Read(group, request))]
-        answers = [self._tasks.start(self._leaders.ask(group, messages.READ, Read(group, request)))
-                   for group, request in requests]
+        answers = [
+            self._tasks.start(self._leaders.ask(group, messages.READ, Read(group, request)))
+            for group, request in requests
+        ]
         return [await answer for answer in answers]
 
     # ---- read committed --------------------------------------------------------------------------
@@ -87,7 +93,8 @@ class Coordinator:
         tokens = self._tokens[work.holder] = dict(self._tokens.get(work.holder, ()))
         for group, part in sorted(work.parts.items()):
             settled = await self._leaders.ask(
-                group, messages.SETTLE, Settle(group, part, Claims(work.holder, tokens.get(group, 0))))
+                group, messages.SETTLE, Settle(group, part, Claims(work.holder, tokens.get(group, 0)))
+            )
             tokens[group] = settled.token
             if settled.outcome:
                 await self._ticks.take()
@@ -122,13 +129,13 @@ class Coordinator:
         try:
             outcome = await self._decide(attempt)
         except CommitUnknown:
-            self._open.discard(attempt.name)                 # the prepared groups go on asking the anchor
+            self._open.discard(attempt.name)  # the prepared groups go on asking the anchor
             raise
         except PhantomError as error:
             aborts = self._finish(attempt, ABORTED)
             if isinstance(error, RetryableConflict | Moved):
                 await self._refresh()
-            if isinstance(error, Moved):                     # or the next attempt would conflict with this one
+            if isinstance(error, Moved):  # or the next attempt would conflict with this one
                 await _all(aborts)
             raise
         finishes = self._finish(attempt, outcome)
@@ -137,7 +144,7 @@ class Coordinator:
             self._ticks.advance(outcome.ts)
         except NotLeader:
             self._ticks.is_behind = True
-        if attempt.is_large:                                 # or the program's next write would find its claims
+        if attempt.is_large:  # or the program's next write would find its claims
             await _all(finishes)
         return outcome.ts
 
@@ -153,11 +160,19 @@ class Coordinator:
         anchor, above = _anchor_of(work), 0
         others = {group: part for group, part in parts.items() if group not in (anchor, ROOT)}
         if (others or anchor != ROOT) and ticks.newest.ts < work.snapshot and self._clock.is_running:
-            await ticks.take()                               # it is free here, and a group would need one
+            await ticks.take()  # it is free here, and a group would need one
         if others:
             above = await self._prepare(attempt, others, anchor)
-        commit = Commit(anchor, attempt.name, parts[anchor], ticks.newest, self._claims(work, anchor), above,
-                        None if anchor == ROOT else parts.get(ROOT), attempt.term)
+        commit = Commit(
+            anchor,
+            attempt.name,
+            parts[anchor],
+            ticks.newest,
+            self._claims(work, anchor),
+            above,
+            None if anchor == ROOT else parts.get(ROOT),
+            attempt.term,
+        )
         try:
             return await self._leaders.ask(anchor, messages.COMMIT, commit)
         except REFUSALS:
@@ -172,9 +187,24 @@ class Coordinator:
         """Returns the newest stamp. It waits for all answers even after a refusal, so that no abort overtakes one."""
         self._open.add(attempt.name)
         attempt.asked.update(parts)
-        answers = [self._tasks.start(self._leaders.ask(group, messages.PREPARE, Prepare(
-            group, attempt.name, part, self._ticks.newest, self._claims(attempt.work, group), anchor, is_piece)))
-            for group, part in parts.items()]
+        answers = [
+            self._tasks.start(
+                self._leaders.ask(
+                    group,
+                    messages.PREPARE,
+                    Prepare(
+                        group,
+                        attempt.name,
+                        part,
+                        self._ticks.newest,
+                        self._claims(attempt.work, group),
+                        anchor,
+                        is_piece,
+                    ),
+                )
+            )
+            for group, part in parts.items()
+        ]
         for answer in answers:
             with suppress(PhantomError):
                 await answer
@@ -197,8 +227,10 @@ class Coordinator:
 
     def _finish(self, attempt: Attempt, outcome: Stamp) -> list[Future[bool]]:
         self._open.discard(attempt.name)
-        finishes = [self._tasks.start(self._leaders.ask(group, messages.FINISH, Finish(group, attempt.name, outcome)))
-                    for group in sorted(attempt.asked)]
+        finishes = [
+            self._tasks.start(self._leaders.ask(group, messages.FINISH, Finish(group, attempt.name, outcome)))
+            for group in sorted(attempt.asked)
+        ]
         for finish in finishes:
             finish.then(report)
         return finishes

@@ -4,6 +4,7 @@ A busy group has no such moment by itself, so newcomers wait briefly. That is tr
 the last look have ended: a transaction that stays open delays the step, and nobody else. A node tries it in one group
 at a time, or two transactions could each hold one group and wait for the other.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Set
@@ -21,20 +22,25 @@ from phantomdb.cluster.transactions.tasks import Tasks, Work
 from phantomdb.core.errors import PhantomError
 
 T = TypeVar("T")
-Leave = Callable[[Raft, float], bool]                        # begins to end the term; False: that is no longer due
-DRAIN_S = 0.5                        # how long newcomers wait at most for the others, and then for the next leader
+Leave = Callable[[Raft, float], bool]  # begins to end the term; False: that is no longer due
+DRAIN_S = 0.5  # how long newcomers wait at most for the others, and then for the next leader
 LOOK_S = 0.1
-PATIENCE_S = 30.0                    # after which a leader leaves anyway: an idle client must not stop a node's drain
+PATIENCE_S = 30.0  # after which a leader leaves anyway: an idle client must not stop a node's drain
 
 
 class Draining:
     def __init__(self, host: Host, tasks: Tasks, leaderships: Leaderships) -> None:
         self._host, self._tasks, self._leaderships = host, tasks, leaderships
-        self._is_waiting = False                             # in some group, for the last who hold something there
+        self._is_waiting = False  # in some group, for the last who hold something there
         self._leaving: set[Leadership] = set()
 
-    async def run(self, leadership: Leadership, held: Callable[[], Set[object]], step: Callable[[], Work[T]],
-                  deadline: float = inf) -> T:
+    async def run(
+        self,
+        leadership: Leadership,
+        held: Callable[[], Set[object]],
+        step: Callable[[], Work[T]],
+        deadline: float = inf,
+    ) -> T:
         """Take the step when nothing is `held`, or else at the deadline. Newcomers wait until it has ended. Raises
         Elsewhere."""
         participant, now = leadership.ready.value, self._host.now
@@ -68,8 +74,12 @@ class Draining:
             if leadership not in self._leaving:
                 self._leaving.add(leadership)
                 try:
-                    await self.run(leadership, lambda: {*participant.holders()},
-                                   partial(self._end_term, leadership, begin), self._host.now() + PATIENCE_S)
+                    await self.run(
+                        leadership,
+                        lambda: {*participant.holders()},
+                        partial(self._end_term, leadership, begin),
+                        self._host.now() + PATIENCE_S,
+                    )
                 finally:
                     self._leaving.discard(leadership)
 

@@ -3,6 +3,7 @@
 Each node tells the root's leader its oldest snapshot, and gets the oldest of all. Nothing but availability depends on
 this: a store refuses to read or validate at a snapshot whose versions it has dropped.
 """
+
 from __future__ import annotations
 
 from contextlib import suppress
@@ -20,16 +21,22 @@ from phantomdb.core._ext.spread.state import keep_versions, oldest_snapshot
 from phantomdb.core.errors import PhantomError
 
 REPORT_S = 2.0
-SILENT_S = 10.0                      # after that, a node's snapshots no longer count
+SILENT_S = 10.0  # after that, a node's snapshots no longer count
 
 
 class Horizons:
-    def __init__(self, host: Host, tasks: Tasks, requests: Requests, leaders: Leaders, leaderships: Leaderships,
-                 ticks: Ticks) -> None:
+    def __init__(
+        self, host: Host, tasks: Tasks, requests: Requests, leaders: Leaders, leaderships: Leaderships, ticks: Ticks
+    ) -> None:
         self._host, self._tasks, self._leaders, self._leaderships, self._ticks = (
-            host, tasks, leaders, leaderships, ticks)
-        self.oldest = 0                                      # as this node was last told; 0: it was not
-        self._reports: dict[int, tuple[int, float]] = {}     # at the root's leader, by node: (snapshot, when)
+            host,
+            tasks,
+            leaders,
+            leaderships,
+            ticks,
+        )
+        self.oldest = 0  # as this node was last told; 0: it was not
+        self._reports: dict[int, tuple[int, float]] = {}  # at the root's leader, by node: (snapshot, when)
         requests.serve(messages.HORIZON, self._answer)
         leaderships.on_begin.append(self._begin)
         tasks.start(self._keep()).then(report)
@@ -53,9 +60,9 @@ class Horizons:
 
     async def _report(self) -> None:
         engine = self._host.replicas[ROOT].store.engine
-        present = max(self._ticks.now, engine.visible_timestamp)         # first: no later snapshot is older
+        present = max(self._ticks.now, engine.visible_timestamp)  # first: no later snapshot is older
         horizon = await self._leaders.ask(ROOT, messages.HORIZON, min(oldest_snapshot(engine) or present, present))
         self.oldest = horizon.oldest or self.oldest
         for replica in self._host.replicas.values() if self.oldest else ():
             keep_versions(replica.store.engine, self.oldest)
-        await self._ticks.adopt(horizon.tick)                # or an idle node would hold all others back
+        await self._ticks.adopt(horizon.tick)  # or an idle node would hold all others back

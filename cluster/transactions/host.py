@@ -1,4 +1,5 @@
 """What the protocol needs of the node that runs it. service.py implements it, and so does the simulator."""
+
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence

@@ -1,4 +1,5 @@
 """Requests to whichever node leads a group."""
+
 from __future__ import annotations
 
 from collections.abc import Iterable
@@ -13,14 +14,14 @@ from phantomdb.core.errors import GroupUnavailable, NotLeader, PhantomError
 
 Q = TypeVar("Q")
 A = TypeVar("A")
-PATIENCE_S = 4.0                     # for a group without a leader: enough for two elections
-PAUSE_S = 0.01                       # after all its nodes have refused
+PATIENCE_S = 4.0  # for a group without a leader: enough for two elections
+PAUSE_S = 0.01  # after all its nodes have refused
 
 
 class Leaders:
     def __init__(self, host: Host, tasks: Tasks, requests: Requests) -> None:
         self._host, self._tasks, self._requests = host, tasks, requests
-        self._found: dict[int, int] = {}                     # by group: the node that answered last
+        self._found: dict[int, int] = {}  # by group: the node that answered last
 
     async def ask(self, group: int, method: Method[Q, A], request: Q) -> A:
         """A handler says by NotLeader that it has done nothing, and another node is asked. If none leads in time, this
@@ -63,19 +64,23 @@ class Leaders:
     def _has_no_majority(self, group: int) -> bool:
         """Whether too many of its nodes have been away for so long that a caller should not wait for them."""
         requests, nodes, before = self._requests, self._host.nodes(group), self._host.now() - PATIENCE_S
-        return 2 * sum(node not in requests.there and requests.lost_at.get(node, inf) < before
-                       for node in nodes) > len(nodes)
+        return 2 * sum(node not in requests.there and requests.lost_at.get(node, inf) < before for node in nodes) > len(
+            nodes
+        )
 
     def unavailable(self, group: int) -> PhantomError:
         if group == ROOT:
-            return NotLeader("the nodes that can reach each other are not a majority of this cluster, or are just "
-                             "electing a leader")
+            return NotLeader(
+                "the nodes that can reach each other are not a majority of this cluster, or are just electing a leader"
+            )
         nodes = self._host.nodes(group)
         silent = [node for node in nodes if node != self._host.number and node not in self._requests.there]
         return GroupUnavailable(
             f"group {group} has no leader that answers, so its rows cannot be used now: it needs a majority of the "
-            f"nodes {_listed(nodes)}" + (f", and there is no connection to {_listed(silent)}" if silent else "")
-            + "; see phantomdb cluster status")
+            f"nodes {_listed(nodes)}"
+            + (f", and there is no connection to {_listed(silent)}" if silent else "")
+            + "; see phantomdb cluster status"
+        )
 
 
 def _listed(nodes: Iterable[int]) -> str:

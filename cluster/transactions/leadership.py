@@ -1,4 +1,5 @@
 """The terms in which this node leads groups. All that a leader waits for ends with its term."""
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -13,7 +14,7 @@ from phantomdb.cluster.transactions.tasks import Future, Tasks
 from phantomdb.core.storage.spread.participant import Participant
 
 T = TypeVar("T")
-READY_S = 1.0                        # how long a request waits for a new leader to get ready
+READY_S = 1.0  # how long a request waits for a new leader to get ready
 
 
 class Leadership:
@@ -22,12 +23,12 @@ class Leadership:
     def __init__(self, replica: Replica, host: Host, tasks: Tasks) -> None:
         self.replica, self.group, self.term = replica, replica.group, replica.raft.term
         self._leader, self._host, self._tasks = replica.raft.leading, host, tasks
-        self.ready: Future[Participant] = Future()           # any thread may use it once it is done
-        self.claims: dict[int, tuple[int, int]] = {}         # by holder: (its coordinator, its token)
-        self.stuck: dict[bytes, str] = {}                    # prepared transactions whose anchor is down, and why
+        self.ready: Future[Participant] = Future()  # any thread may use it once it is done
+        self.claims: dict[int, tuple[int, int]] = {}  # by holder: (its coordinator, its token)
+        self.stuck: dict[bytes, str] = {}  # prepared transactions whose anchor is down, and why
         self._visible = replica.visible
         self._change: Future[None] | None = None
-        self._waiting: list[tuple[int, int, Future[None]]] = []      # for an entry's commit; a heap
+        self._waiting: list[tuple[int, int, Future[None]]] = []  # for an entry's commit; a heap
         self._numbers = count()
 
     @property

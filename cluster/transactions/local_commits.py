@@ -11,6 +11,7 @@ that: the next batch waits once more as long as the last has queued.
 Such a commit leaves no outcome behind, which saves a row and its later removal. So if the group's term ends first,
 only the transaction's own rows can tell what became of it.
 """
+
 from __future__ import annotations
 
 from collections import deque
@@ -26,18 +27,18 @@ from phantomdb.core._ext.spread.placer import SmallCommit
 from phantomdb.core.errors import CommitUnknown, NotLeader, PhantomError, RetryableConflict
 from phantomdb.core.storage.spread.router import NeedsTick, NotNow
 
-Done = Callable[[PhantomError | None], object]               # None: it is committed; CommitUnknown: it may be
-_Waiting = tuple[SmallCommit, int, bool, Done]               # with the root's term in which it ran, and `needs_tick`
-FEW = 4                              # commits in a batch that the next does not wait for
+Done = Callable[[PhantomError | None], object]  # None: it is committed; CommitUnknown: it may be
+_Waiting = tuple[SmallCommit, int, bool, Done]  # with the root's term in which it ran, and `needs_tick`
+FEW = 4  # commits in a batch that the next does not wait for
 LINGER_MIN_S, LINGER_MAX_S = 0.001, 0.05
-QUICKEST_GROWTH = 1.01               # in each round, so that a lasting change of the network or the disks is learned
+QUICKEST_GROWTH = 1.01  # in each round, so that a lasting change of the network or the disks is learned
 
 
 class _Queue:
     def __init__(self) -> None:
         self.waiting: deque[_Waiting] = deque()
         self.is_served = False
-        self._quickest_s = inf                               # of its recent rounds
+        self._quickest_s = inf  # of its recent rounds
 
     def queued_s(self, round_s: float) -> float:
         """Notes the time of a round, and returns how much of it was avoidable."""
@@ -51,7 +52,7 @@ class LocalCommits:
     def __init__(self, agent: Agent, submit: Callable[[Work[None]], object]) -> None:
         self._ticks, self._leaderships, self._submit = agent.ticks, agent.leaderships.by_group, submit
         self._root, self._tasks = agent.host.replicas[ROOT], agent.tasks
-        self._lingering: Future[None] | None = None          # groups end it together, and so share ticks and frames
+        self._lingering: Future[None] | None = None  # groups end it together, and so share ticks and frames
         self._queues: dict[int, _Queue] = {}
         self._unserved: list[int] = []
 
@@ -84,7 +85,7 @@ class LocalCommits:
                 await self._round(group, queue)
         finally:
             queue.is_served = False
-        if waiting and not queue.is_served:                  # add() came in between
+        if waiting and not queue.is_served:  # add() came in between
             queue.is_served = True
             self._submit(self._serve(group))
 
@@ -134,7 +135,7 @@ class LocalCommits:
                 begun.append(done)
             except NeedsTick:
                 break
-            except (NotNow, NotLeader, RetryableConflict):   # a coordinator knows which of these are worth a wait
+            except (NotNow, NotLeader, RetryableConflict):  # a coordinator knows which of these are worth a wait
                 done(RetryableConflict())
             except PhantomError as error:
                 done(_unknown(error))
@@ -148,7 +149,7 @@ class LocalCommits:
 
     def _answer(self, begun: list[Done], stamp: int, majority: Future[None]) -> None:
         if majority.error is None:
-            self._ticks.advance(stamp)                       # a client's next statement may run before its tick
+            self._ticks.advance(stamp)  # a client's next statement may run before its tick
         for done in begun:
             done(None if majority.error is None else _unknown(majority.error))
 

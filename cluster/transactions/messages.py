@@ -1,5 +1,6 @@
 """The requests of the protocol. Parts of transactions and requests for rows are the storage's bytes
 (core/storage/spread/messages.py)."""
+
 from __future__ import annotations
 
 import struct
@@ -11,10 +12,10 @@ from phantomdb.cluster.messages import Number
 from phantomdb.cluster.transactions.requests import Method
 from phantomdb.core.errors import PhantomError
 
-_NAME = struct.Struct(">QIQ")        # of a transaction: snapshot, coordinator, a number; old ones sort first
+_NAME = struct.Struct(">QIQ")  # of a transaction: snapshot, coordinator, a number; old ones sort first
 Name = Annotated[bytes, Meta(min_length=_NAME.size, max_length=_NAME.size)]
-COMMIT_S = 30.0                      # how long an entry may wait for a majority that is slow, but there
-HELD_UP_S = 5.0                      # how long a coordinator that is connected may be silent
+COMMIT_S = 30.0  # how long an entry may wait for a majority that is slow, but there
+HELD_UP_S = 5.0  # how long a coordinator that is connected may be silent
 
 
 def name_of(snapshot: int, node: int, number: int) -> bytes:
@@ -42,16 +43,16 @@ class _Message(Struct, frozen=True, array_like=True, gc=False):
 class Tick(_Message, frozen=True):
     """A moment, and a room of timestamps after it in which only groups stamp."""
 
-    ts: Number = 0                   # 0: it has no room, as nothing is spread
-    index: Number = 0                # an entry of the root that is committed; the next one comes after the room
-    term: Number = 0                 # of the root's leader
+    ts: Number = 0  # 0: it has no room, as nothing is spread
+    index: Number = 0  # an entry of the root that is committed; the next one comes after the room
+    term: Number = 0  # of the root's leader
 
 
 class Claims(_Message, frozen=True):
     """What a transaction at "read committed" holds in one group."""
 
     holder: Number
-    token: Number                    # from the answer to its last Settle there; 0: none
+    token: Number  # from the answer to its last Settle there; 0: none
 
 
 class Read(_Message, frozen=True):
@@ -66,8 +67,8 @@ class Settle(_Message, frozen=True):
 
 
 class Settled(_Message, frozen=True):
-    outcome: int                     # as of TransactionCore.settle()
-    token: Number                    # differs each time that a group begins to hold claims for the transaction
+    outcome: int  # as of TransactionCore.settle()
+    token: Number  # differs each time that a group begins to hold claims for the transaction
 
 
 class Release(_Message, frozen=True):
@@ -82,7 +83,7 @@ class Prepare(_Message, frozen=True):
     tick: Tick
     claims: Claims | None
     anchor: int
-    is_piece: bool                   # of a large transaction: more will come
+    is_piece: bool  # of a large transaction: more will come
 
 
 class Commit(_Message, frozen=True):
@@ -91,9 +92,9 @@ class Commit(_Message, frozen=True):
     part: bytes
     tick: Tick
     claims: Claims | None
-    above: Number                    # the newest of its prepares
-    root_part: bytes | None          # what it has read in the root, unless that is the anchor
-    term: Number                     # of the root, which must not have ended
+    above: Number  # the newest of its prepares
+    root_part: bytes | None  # what it has read in the root, unless that is the anchor
+    term: Number  # of the root, which must not have ended
 
 
 class Stamp(_Message, frozen=True):
@@ -106,7 +107,7 @@ class Stamp(_Message, frozen=True):
 class Finish(_Message, frozen=True):
     group: int
     name: Name
-    outcome: Stamp                   # timestamp 0: it is aborted
+    outcome: Stamp  # timestamp 0: it is aborted
 
 
 class Resolve(_Message, frozen=True):
@@ -116,12 +117,12 @@ class Resolve(_Message, frozen=True):
 
 class Resolved(_Message, frozen=True):
     outcome: Stamp
-    is_certain: bool                 # False: it is so old that its commit may have been swept away
+    is_certain: bool  # False: it is so old that its commit may have been swept away
 
 
 class Trees(_Message, frozen=True):
     group: int
-    count: Number                    # as the asker's map has it
+    count: Number  # as the asker's map has it
 
 
 class Open(_Message, frozen=True):
@@ -132,11 +133,11 @@ class Open(_Message, frozen=True):
 
 
 class Horizon(_Message, frozen=True):
-    oldest: Number                   # snapshot in the cluster; 0: not known yet
-    tick: Tick                       # the newest
+    oldest: Number  # snapshot in the cluster; 0: not known yet
+    tick: Tick  # the newest
 
 
-TICK = Method("tick", bool, Tick, timeout_s=1.0, is_repeatable=True)         # (whether it needs a room)
+TICK = Method("tick", bool, Tick, timeout_s=1.0, is_repeatable=True)  # (whether it needs a room)
 READ = Method("read", Read, bytes, is_repeatable=True)
 SETTLE = Method("settle", Settle, Settled, is_repeatable=True)
 RELEASE = Method("release", Release, bool, is_repeatable=True)
@@ -146,4 +147,4 @@ FINISH = Method("finish", Finish, bool, timeout_s=COMMIT_S, is_repeatable=True)
 RESOLVE = Method("resolve", Resolve, Resolved, is_repeatable=True)
 PREPARED = Method("prepared", Trees, list[Name], is_repeatable=True)
 OPEN = Method("open", Open, Open, timeout_s=HELD_UP_S)
-HORIZON = Method("horizon", int, Horizon, is_repeatable=True)                # (the node's oldest snapshot)
+HORIZON = Method("horizon", int, Horizon, is_repeatable=True)  # (the node's oldest snapshot)

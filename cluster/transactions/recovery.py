@@ -4,6 +4,7 @@ The leader asks the coordinator about all that it has held for a while. Claims t
 are released. For such a prepared transaction the leader asks the anchor, which makes its answer final. So a wrong
 suspicion costs a transaction one attempt, and nothing else.
 """
+
 from __future__ import annotations
 
 from collections import defaultdict
@@ -18,14 +19,14 @@ from phantomdb.cluster.transactions.serving import Serving
 from phantomdb.cluster.transactions.tasks import Future, Tasks
 from phantomdb.core.errors import PhantomError
 
-LOOK_S = 0.4                         # what is there at two looks is asked about
+LOOK_S = 0.4  # what is there at two looks is asked about
 
 
 class Recovery:
     def __init__(self, tasks: Tasks, requests: Requests, leaders: Leaders, serving: Serving) -> None:
         self._tasks, self._requests, self._leaders, self._serving = tasks, requests, leaders, serving
         self._watched: set[Leadership] = set()
-        self.resolved = 0                                    # prepared transactions that this node has ended so
+        self.resolved = 0  # prepared transactions that this node has ended so
         serving.on_held = self._note
 
     def _note(self, leadership: Leadership) -> None:
@@ -36,7 +37,7 @@ class Recovery:
     async def _watch(self, leadership: Leadership) -> None:
         """It runs only while the group holds something, so an idle node sleeps."""
         participant = leadership.ready.value
-        asking: dict[int, Future[None]] = {}                 # by coordinator
+        asking: dict[int, Future[None]] = {}  # by coordinator
         resolving: dict[bytes, Future[None]] = {}
         try:
             while not leadership.is_over:

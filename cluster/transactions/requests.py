@@ -10,6 +10,7 @@ one of three ends:
     Unreachable      it was not sent
     NoAnswer         it may have had its effect, or may still have it
 """
+
 from __future__ import annotations
 
 import logging
@@ -26,9 +27,9 @@ from phantomdb.core.errors import InvalidArgument, NotLeader, PhantomError
 
 Q = TypeVar("Q")
 A = TypeVar("A")
-FRAME_BYTES = PIECE_BYTES - 1024     # of several messages; the transport sends a larger frame on another connection
-SLOWEST_BYTES_PER_S = 100_000        # a large request gets more time, as on a link of this speed
-RESEND_S = 2.0                       # how long an answer waits for a connection back
+FRAME_BYTES = PIECE_BYTES - 1024  # of several messages; the transport sends a larger frame on another connection
+SLOWEST_BYTES_PER_S = 100_000  # a large request gets more time, as on a link of this speed
+RESEND_S = 2.0  # how long an answer waits for a connection back
 logger = logging.getLogger("phantomdb.cluster")
 encode = msgspec.msgpack.Encoder().encode
 
@@ -63,15 +64,16 @@ class Method(Generic[Q, A]):
     """A kind of request. Both types are checked on arrival; new fields come last and have a default, so that
     neighbouring versions understand each other. `is_repeatable`: sending it again after NoAnswer does no harm."""
 
-    def __init__(self, name: str, request: type[Q], answer: type[A], *, timeout_s: float = 10.0,
-                 is_repeatable: bool = False) -> None:
+    def __init__(
+        self, name: str, request: type[Q], answer: type[A], *, timeout_s: float = 10.0, is_repeatable: bool = False
+    ) -> None:
         self.name, self.timeout_s, self.is_repeatable = name, timeout_s, is_repeatable
         self.decode_request: Callable[[Raw], Q] = msgspec.msgpack.Decoder(request).decode
         self.decode_answer: Callable[[Raw], A] = msgspec.msgpack.Decoder(answer).decode
 
 
 class Request(Struct, array_like=True, tag=1, gc=False):
-    number: int                      # 0: it needs no answer
+    number: int  # 0: it needs no answer
     method: str
     body: Raw
 
@@ -87,10 +89,10 @@ class Failure(Struct, array_like=True, tag=3, gc=False):
     message: str
     offset: int | None = None
     sqlstate: str | None = None
-    node: int = 0                    # of Elsewhere
+    node: int = 0  # of Elsewhere
 
 
-Handler = Callable[[int, Q], Work[A]]                        # (the node that asks, its request)
+Handler = Callable[[int, Q], Work[A]]  # (the node that asks, its request)
 _Message = Request | Answer | Failure
 _decode = msgspec.msgpack.Decoder(list[_Message]).decode
 
@@ -99,10 +101,10 @@ class _Peer:
     """What is under way between this node and another."""
 
     def __init__(self) -> None:
-        self.waiting: dict[int, tuple[Future[Any], Method[Any, Any], float]] = {}    # number: (.., .., deadline)
-        self.frames: list[list[_Message]] = []               # to be sent
-        self.room = 0                                        # in the last of them
-        self.unsent: list[tuple[float, list[_Message]]] = []         # answers, with the time to give up on them
+        self.waiting: dict[int, tuple[Future[Any], Method[Any, Any], float]] = {}  # number: (.., .., deadline)
+        self.frames: list[list[_Message]] = []  # to be sent
+        self.room = 0  # in the last of them
+        self.unsent: list[tuple[float, list[_Message]]] = []  # answers, with the time to give up on them
 
 
 class Requests:
@@ -111,12 +113,12 @@ class Requests:
 
     def __init__(self, node: int, tasks: Tasks, send: Callable[[int, bytes], bool], first_number: int) -> None:
         self.node, self._tasks, self._send, self._number = node, tasks, send, first_number
-        self.there: set[int] = set()                         # the other nodes that are connected both ways
-        self.lost_at: dict[int, float] = {}                  # when the connections of others have ended
-        self.on_lost: list[Callable[[int], object]] = []     # called with a node whose connection has ended
+        self.there: set[int] = set()  # the other nodes that are connected both ways
+        self.lost_at: dict[int, float] = {}  # when the connections of others have ended
+        self.on_lost: list[Callable[[int], object]] = []  # called with a node whose connection has ended
         self._handlers: dict[str, tuple[Method[Any, Any], Handler[Any, Any]]] = {}
         self._peers: dict[int, _Peer] = {}
-        self._due: dict[int, _Peer] = {}                     # those with frames
+        self._due: dict[int, _Peer] = {}  # those with frames
 
     def serve(self, method: Method[Q, A], handler: Handler[Q, A]) -> None:
         """Handlers begin in the order in which their requests arrive. They must not block."""
@@ -200,8 +202,10 @@ class Requests:
                 method, handler = self._handlers[request.method]
                 decoded = method.decode_request(request.body)
             except (KeyError, msgspec.DecodeError):
-                raise InvalidArgument(f"node {self.node} does not understand the request {request.method}; do all "
-                                      "nodes run the same version?") from None
+                raise InvalidArgument(
+                    f"node {self.node} does not understand the request {request.method}; do all "
+                    "nodes run the same version?"
+                ) from None
             body = encode(await handler(node, decoded))
             answer: _Message = Answer(request.number, Raw(body))
             size = len(body)
@@ -214,15 +218,20 @@ class Requests:
     @property
     def is_waiting(self) -> bool:
         """Whether the next tick may have something to send, or to give up."""
-        return any(peer.unsent or any(deadline < inf for _, _, deadline in peer.waiting.values())
-                   for peer in self._peers.values())
+        return any(
+            peer.unsent or any(deadline < inf for _, _, deadline in peer.waiting.values())
+            for peer in self._peers.values()
+        )
 
     def tick(self, there: set[int]) -> None:
         lost, self.there, now = self.there - there, there, self._tasks.now()
         for node, peer in self._peers.items():
             if peer.unsent:
-                peer.unsent = [(until, frame) for until, frame in peer.unsent
-                               if now < until and not self._send(node, encode(frame))]
+                peer.unsent = [
+                    (until, frame)
+                    for until, frame in peer.unsent
+                    if now < until and not self._send(node, encode(frame))
+                ]
             if peer.waiting:
                 self._expire(node, peer, now if node in there else inf)
         for node in sorted(lost):
@@ -240,15 +249,21 @@ def _failure_of(number: int, error: Exception) -> Failure:
     if not isinstance(error, PhantomError):
         logger.error("a request of another node has failed", exc_info=error)
         return Failure(number, PhantomError.code, f"{type(error).__name__}: {error}")
-    return Failure(number, error.code, str(error), error.offset, vars(error).get("sqlstate"),
-                   error.node if isinstance(error, Elsewhere) else 0)
+    return Failure(
+        number,
+        error.code,
+        str(error),
+        error.offset,
+        vars(error).get("sqlstate"),
+        error.node if isinstance(error, Elsewhere) else 0,
+    )
 
 
 def _error_of(failure: Failure) -> PhantomError:
     if failure.node:
         return Elsewhere(failure.node)
     kinds = [PhantomError]
-    for kind in kinds:                                       # a class comes before those that inherit its code
+    for kind in kinds:  # a class comes before those that inherit its code
         if kind.code == failure.code:
             error = kind() if issubclass(kind, MemoryError) else kind.__new__(kind)
             PhantomError.__init__(error, failure.message, offset=failure.offset)

@@ -1,4 +1,5 @@
 """The Router of a cluster's node: statements call it in their own threads, and wait for the node's loop."""
+
 from __future__ import annotations
 
 import threading
@@ -20,7 +21,7 @@ from phantomdb.core.storage.store import LocalStore
 from phantomdb.core.support import stopping
 
 T = TypeVar("T")
-GRACE_S = 5.0                        # for a commit to learn its outcome when its statement is cancelled
+GRACE_S = 5.0  # for a commit to learn its outcome when its statement is cancelled
 
 
 class ClusterRouter:
@@ -52,7 +53,7 @@ class ClusterRouter:
 
     def now(self) -> int:
         if self._ticks.is_behind and stopping.thread.may_wait and not self._transactions.is_in_loop():
-            with suppress(NotLeader):                        # the next call of a client is refused
+            with suppress(NotLeader):  # the next call of a client is refused
                 self._transactions.catch_up()
         return self._ticks.now
 
@@ -97,8 +98,9 @@ class ClusterRouter:
             self._groups.refresh()
             raise TreesMoved from None
         except (NoAnswer, DatabaseClosed):
-            raise CommitUnknown("the statement was stopped before its commit had an outcome; it may take effect yet, "
-                                "or not at all") from None
+            raise CommitUnknown(
+                "the statement was stopped before its commit had an outcome; it may take effect yet, or not at all"
+            ) from None
 
     async def committing(self, work: Work, needs_tick: bool) -> int:
         """commit() for Transactions.submit(), of work without pieces. Its snapshot should stay open meanwhile.

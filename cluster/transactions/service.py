@@ -1,4 +1,5 @@
 """The protocol in a running node: its loop drives the Agent, and other threads hand it their work."""
+
 from __future__ import annotations
 
 import os
@@ -26,8 +27,8 @@ from phantomdb.core.support import stopping
 Q = TypeVar("Q")
 A = TypeVar("A")
 T = TypeVar("T")
-CHECK_S = 0.05                       # between the checks of a waiting thread whether it should stop
-THREADS_MAX = 32                     # for work that waits for a disk; more of it waits in line
+CHECK_S = 0.05  # between the checks of a waiting thread whether it should stop
+THREADS_MAX = 32  # for work that waits for a disk; more of it waits in line
 
 
 class _NodeHost:
@@ -72,7 +73,7 @@ class _NodeHost:
                 value = work()
                 self._node.post(lambda: future.set(value))
             except Exception as error:  # noqa: BLE001    passed to the task that waits
-                self._node.post(lambda error=error: future.fail(error))      # type: ignore[misc]
+                self._node.post(lambda error=error: future.fail(error))  # type: ignore[misc]
 
         self.threads.submit(run)
         return future
@@ -88,7 +89,7 @@ class Transactions:
         self.agent = Agent(self._host, int.from_bytes(os.urandom(7)))
         self._submitted: deque[tuple[Work[Any], Callable[[Future[Any]], object]]] = deque()
         self._is_awake = self._is_closed = False
-        self._loop = 0                                       # its thread
+        self._loop = 0  # its thread
         node.log.before_leading = self.agent.clock.before_leading
         node.attach(self)
         groups.splits.take_step = self._take_split_step
@@ -117,6 +118,7 @@ class Transactions:
 
     def serve_blocking(self, method: Method[Q, A], handler: Callable[[int, Q], A]) -> None:
         """The handler runs in one of a few threads. It may wait for a disk, but not for other clients."""
+
         async def in_thread(node: int, request: Q) -> A:
             return await self._host.in_thread(lambda: handler(node, request))
 
@@ -156,9 +158,9 @@ class Transactions:
         self.submit(work, done)
         if not lock.acquire(timeout=min(CHECK_S, timeout_s)):
             deadline = time.monotonic() + timeout_s - CHECK_S
-            with stopping.waiting():                         # a group that is down must not hold up other statements
+            with stopping.waiting():  # a group that is down must not hold up other statements
                 while not lock.acquire(timeout=CHECK_S):
-                    self._node.log.store.engine.check()      # closed, or in a child process, which has no loop
+                    self._node.log.store.engine.check()  # closed, or in a child process, which has no loop
                     if self._is_closed or self._node.failure is not None:
                         raise NoAnswer("this node is stopping")
                     if time.monotonic() > deadline:
@@ -222,7 +224,7 @@ class Transactions:
 
     def work(self) -> None:
         submitted, tasks = self._submitted, self.agent.tasks
-        self._is_awake = False                               # first: work that comes later wakes the loop again
+        self._is_awake = False  # first: work that comes later wakes the loop again
         while submitted:
             work, done = submitted.popleft()
             tasks.start(work).then(done)

@@ -1,5 +1,6 @@
 """What the leader of a group, or of the root, does for coordinators. The storage's Participant has the steps; this
 module gives them their ticks, their lease and their majority, and waits where they cannot go on."""
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
@@ -37,20 +38,29 @@ from phantomdb.core.storage.spread.participant import OUTCOMES, Participant
 from phantomdb.core.storage.spread.router import ALL_TREES, TREE_COUNT, ClaimsLost, MustWait, NeedsTick, TreesMoved
 
 T = TypeVar("T")
-SWEPT_KEY = OUTCOMES                 # outcomes of transactions with a snapshot below its value may be gone
-WAIT_S = 2.0                         # for a prepared transaction; then the coordinator is told to ask again
-FINISH_S = 0.1                       # how long a conflict may turn out to be only a finish that is on its way
+SWEPT_KEY = OUTCOMES  # outcomes of transactions with a snapshot below its value may be gone
+WAIT_S = 2.0  # for a prepared transaction; then the coordinator is told to ask again
+FINISH_S = 0.1  # how long a conflict may turn out to be only a finish that is on its way
 RETRY_S = 0.05
-MAP_S = 0.02                         # between two looks at the map
-LOST = ("the transaction's locks were lost, as a leader has changed or a node of the cluster was lost, and nothing of "
-        "it was applied; run it again")
+MAP_S = 0.02  # between two looks at the map
+LOST = (
+    "the transaction's locks were lost, as a leader has changed or a node of the cluster was lost, and nothing of "
+    "it was applied; run it again"
+)
 
 
 class Serving:
     """`on_held` is called with a leadership that may have prepared transactions or claims."""
 
-    def __init__(self, host: Host, tasks: Tasks, requests: Requests, leaderships: Leaderships, ticks: Ticks,
-                 tokens: Iterator[int]) -> None:
+    def __init__(
+        self,
+        host: Host,
+        tasks: Tasks,
+        requests: Requests,
+        leaderships: Leaderships,
+        ticks: Ticks,
+        tokens: Iterator[int],
+    ) -> None:
         self._host, self._tasks, self._leaderships, self._ticks, self._tokens = host, tasks, leaderships, ticks, tokens
         self.on_held: Callable[[Leadership], object] = lambda _leadership: None
         self.on_decided: Callable[[Leadership], object] = lambda _leadership: None
@@ -72,7 +82,7 @@ class Serving:
             try:
                 ts = 0 if group == ROOT else (await self._ticks.take(needs_room=True)).ts
                 participant = await leadership.in_store(partial(_participant, leadership, ts, trees), is_large=True)
-                leadership.require()                         # it may have ended meanwhile, as after a quick hand-over
+                leadership.require()  # it may have ended meanwhile, as after a quick hand-over
             except PhantomError:
                 await self._tasks.sleep(RETRY_S)
             else:
@@ -115,8 +125,11 @@ class Serving:
     async def _await_map(self, leadership: Leadership) -> None:
         """Until the map names the group that has the next trees, a coordinator would only ask here again."""
         deadline = self._host.now() + WAIT_S
-        while (leadership.ready.value.trees.bit_length() not in (*self._host.groups(), TREE_COUNT)
-               and self._host.now() < deadline and not leadership.is_over):
+        while (
+            leadership.ready.value.trees.bit_length() not in (*self._host.groups(), TREE_COUNT)
+            and self._host.now() < deadline
+            and not leadership.is_over
+        ):
             await self._tasks.sleep(MAP_S, is_exact=True)
 
     async def _validated(self, leadership: Leadership, name: bytes, step: Callable[[bool], int]) -> int:
@@ -148,10 +161,10 @@ class Serving:
     async def _prepared(self, _node: int, asked: Trees) -> list[bytes]:
         leadership, participant = await self.leading(asked.group)
         await leadership.confirm()
-        if asked.count > participant.tree_count:             # the asker does not know all groups
+        if asked.count > participant.tree_count:  # the asker does not know all groups
             raise Moved
         names = list(participant.prepared)
-        await leadership.committed(participant.last)         # a finish that is taken back would prepare one again
+        await leadership.committed(participant.last)  # a finish that is taken back would prepare one again
         return names
 
     # ---- read committed --------------------------------------------------------------------------
@@ -225,12 +238,12 @@ class Serving:
     async def finish(self, leadership: Leadership, name: bytes, outcome: Stamp) -> None:
         """It needs no majority: if it is lost, the next leader finds the transaction prepared, and asks again."""
         participant = leadership.ready.value
-        with suppress(NotLeader):                            # it can take a tick of its own
+        with suppress(NotLeader):  # it can take a tick of its own
             await self._ticks.adopt(outcome.tick)
         while name in participant.prepared:
             ts = await self.attempt(leadership, partial(participant.finish, name, outcome.ts))
             if name in participant.prepared:
-                await leadership.committed(ts)               # one piece at a time, so that other commits pass
+                await leadership.committed(ts)  # one piece at a time, so that other commits pass
         leadership.stuck.pop(name, None)
         leadership.note_change()
 
@@ -254,13 +267,18 @@ def _participant(leadership: Leadership, ts: int, trees: int, _may_block: bool) 
 
 def _require_claims(leadership: Leadership, claims: Claims | None, part: bytes) -> None:
     """Claims that were lost may seem to be there: a Settle that was held up on its way takes some of them again."""
-    if (claims is not None and claims.token and claims.token != leadership.claims.get(claims.holder, (0, 0))[1]
-            and decode_part(part).flags & HAS_CLAIMS):
+    if (
+        claims is not None
+        and claims.token
+        and claims.token != leadership.claims.get(claims.holder, (0, 0))[1]
+        and decode_part(part).flags & HAS_CLAIMS
+    ):
         raise ClaimsLost
 
 
 def _still_waiting(leadership: Leadership) -> PhantomError:
     for reason in leadership.stuck.values():
-        return GroupUnavailable(f"rows of group {leadership.group} wait for a transaction that another group decides: "
-                                + reason)
+        return GroupUnavailable(
+            f"rows of group {leadership.group} wait for a transaction that another group decides: " + reason
+        )
     return Later()

@@ -1,8 +1,9 @@
 """What a group's leader does for a split: two entries of its log (core/storage/spread/splits.py).
 
-    split       when nothing is prepared or claimed (draining.py), the group gives up the upper half of its trees
-    hand over   when the new group has its majority, the replicas may drop them
+split       when nothing is prepared or claimed (draining.py), the group gives up the upper half of its trees
+hand over   when the new group has its majority, the replicas may drop them
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -33,13 +34,16 @@ class Splitting:
         """`trees`: how many it has kept."""
         return await self._step(group, trees, True, self._hand_over)
 
-    async def _step(self, group: int, trees: int, is_handing_over: bool, step: Callable[[Leadership], Work[int]]
-                    ) -> bool:
+    async def _step(
+        self, group: int, trees: int, is_handing_over: bool, step: Callable[[Leadership], Work[int]]
+    ) -> bool:
         with suppress(PhantomError):
             leadership = self._leaderships.of(group, is_upkeep=True)
             participant = await leadership.participant()
             if leadership not in self._busy and (participant.tree_count, participant.is_handing_over) == (
-                    trees, is_handing_over):
+                trees,
+                is_handing_over,
+            ):
                 self._busy.add(leadership)
                 try:
                     await leadership.committed(await step(leadership))
@@ -53,8 +57,9 @@ class Splitting:
 
     async def _split(self, leadership: Leadership) -> int:
         participant = leadership.ready.value
-        return await self._draining.run(leadership, partial(_held, participant),
-                                        partial(self._serving.attempt, leadership, participant.split))
+        return await self._draining.run(
+            leadership, partial(_held, participant), partial(self._serving.attempt, leadership, participant.split)
+        )
 
 
 def _held(participant: Participant) -> set[bytes | int]:

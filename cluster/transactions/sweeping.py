@@ -4,6 +4,7 @@ A group asks while it is prepared, so all groups are asked first what they still
 snapshot is open, so only outcomes below the horizon go. If it was cut off and asks later, the row SWEPT_KEY makes the
 answer "unknown" rather than "aborted".
 """
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -26,7 +27,7 @@ from phantomdb.core.errors import PhantomError
 from phantomdb.core.storage.spread.participant import OUTCOMES, Participant
 
 SWEEP_S = 10.0
-ROWS = 2000                          # in one entry
+ROWS = 2000  # in one entry
 
 
 class Sweeping:
@@ -45,7 +46,7 @@ class Sweeping:
         participant = leadership.ready.value
         try:
             while not leadership.is_over:
-                oldest = self._horizons.oldest               # an older one is a margin for writes without a snapshot
+                oldest = self._horizons.oldest  # an older one is a margin for writes without a snapshot
                 await self._tasks.sleep(SWEEP_S)
                 with suppress(PhantomError):
                     last = participant.last
@@ -59,13 +60,18 @@ class Sweeping:
 
     async def sweep(self, leadership: Leadership, oldest: int) -> None:
         participant = leadership.ready.value
-        last = participant.last                              # what is decided by now was prepared before
-        asked = [Trees(ROOT, 0), *(Trees(group, following - group)
-                                   for group, following in pairwise([*sorted(self._host.groups()), TREES]))]
+        last = participant.last  # what is decided by now was prepared before
+        asked = [
+            Trees(ROOT, 0),
+            *(Trees(group, following - group) for group, following in pairwise([*sorted(self._host.groups()), TREES])),
+        ]
         answers = [self._tasks.start(self._leaders.ask(one.group, messages.PREPARED, one)) for one in asked]
         needed = {name for answer in answers for name in await answer}
-        unneeded = (OUTCOMES + name for name, commit_ts in _outcomes(participant, oldest)
-                    if commit_ts <= last and name not in needed)
+        unneeded = (
+            OUTCOMES + name
+            for name, commit_ts in _outcomes(participant, oldest)
+            if commit_ts <= last and name not in needed
+        )
         attempt = partial(self._serving.attempt, leadership, is_large=True)
         while keys := await attempt(lambda _may_block: list(islice(unneeded, ROWS))):
             await leadership.committed(await attempt(partial(_remove, participant, keys)))

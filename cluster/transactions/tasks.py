@@ -3,6 +3,7 @@
 A coroutine awaits only a Future. Completing a future never runs its waiters at once: they run in Tasks.run(), so no
 code finds its state changed in the middle of a step.
 """
+
 from __future__ import annotations
 
 from collections import deque
@@ -80,7 +81,7 @@ class Tasks:
         self.now = clock
         self._ready: deque[_Task[Any]] = deque()
         self._timers: list[tuple[float, int, Future[None]]] = []
-        self._alarms: list[float] = []                       # the ends of exact sleeps; a heap
+        self._alarms: list[float] = []  # the ends of exact sleeps; a heap
         self._numbers = count()
         self._is_closed = False
 

@@ -1,4 +1,5 @@
 """A node's ticks: one request at a time serves all calls that waited when it was sent."""
+
 from __future__ import annotations
 
 from phantomdb.cluster.replica import ROOT
@@ -8,7 +9,7 @@ from phantomdb.cluster.transactions.messages import TICK, Tick
 from phantomdb.cluster.transactions.tasks import Future, Tasks
 from phantomdb.core.errors import NotLeader, PhantomError
 
-CATCH_UP_S = 4.0                     # how long a tick waits for this node's replica of the root
+CATCH_UP_S = 4.0  # how long a tick waits for this node's replica of the root
 
 
 class Ticks:
@@ -17,12 +18,12 @@ class Ticks:
     def __init__(self, host: Host, tasks: Tasks, leaders: Leaders) -> None:
         self._host, self._tasks, self._leaders = host, tasks, leaders
         self._root = host.replicas[ROOT]
-        self.newest = Tick()                                 # that is adopted
-        self.now = 0                                         # the root is complete up to here: a snapshot may begin
-        self.is_behind = False                               # `now` lacks something that a caller here knows of
-        self._next: Future[Tick] | None = None               # for those who came after the last request was sent
+        self.newest = Tick()  # that is adopted
+        self.now = 0  # the root is complete up to here: a snapshot may begin
+        self.is_behind = False  # `now` lacks something that a caller here knows of
+        self._next: Future[Tick] | None = None  # for those who came after the last request was sent
         self._is_asking = self._needs_room = False
-        self._arriving: list[tuple[int, Future[None], float]] = []       # (entry that is not visible yet, .., deadline)
+        self._arriving: list[tuple[int, Future[None], float]] = []  # (entry that is not visible yet, .., deadline)
 
     def take(self, needs_room: bool = False) -> Future[Tick]:
         """A tick that was asked for after this call, and is adopted. NotLeader: there is none to be had."""

@@ -2,6 +2,7 @@
 
 While a feed waits, each group's leader has one request of this node, which it answers at its next commit.
 """
+
 from __future__ import annotations
 
 import threading
@@ -35,13 +36,19 @@ NEWER = Method("newer", Newer, int, timeout_s=inf, is_repeatable=True)
 
 
 class Watching:
-    def __init__(self, host: Host, tasks: Tasks, requests: Requests, leaders: Leaders, leaderships: Leaderships,
-                 ticks: Ticks) -> None:
+    def __init__(
+        self, host: Host, tasks: Tasks, requests: Requests, leaders: Leaders, leaderships: Leaderships, ticks: Ticks
+    ) -> None:
         self._host, self._tasks, self._leaders, self._leaderships, self._ticks = (
-            host, tasks, leaders, leaderships, ticks)
-        self._waiting: dict[threading.Event, int] = {}       # with the timestamp that each has seen
-        self._asking: set[int] = set()                       # the groups that have a request
-        self._newest = 0                                     # that any group has named
+            host,
+            tasks,
+            leaders,
+            leaderships,
+            ticks,
+        )
+        self._waiting: dict[threading.Event, int] = {}  # with the timestamp that each has seen
+        self._asking: set[int] = set()  # the groups that have a request
+        self._newest = 0  # that any group has named
         requests.serve(NEWER, self._answer)
 
     async def _answer(self, _node: int, asked: Newer) -> int:
@@ -64,7 +71,7 @@ class Watching:
                     newest = await self._leaders.ask(group, NEWER, Newer(group, min(seen)))
                     self._newest = max(self._newest, newest)
                     self._tell()
-                except PhantomError:                         # nothing is committed there meanwhile
+                except PhantomError:  # nothing is committed there meanwhile
                     await self._tasks.sleep(RETRY_S)
         finally:
             self._asking.discard(group)
@@ -82,7 +89,7 @@ class Watching:
 
     async def _wake(self, due: list[threading.Event], newest: int) -> None:
         if self._ticks.now < newest:
-            with suppress(PhantomError):                     # the feed finds nothing, and watches again
+            with suppress(PhantomError):  # the feed finds nothing, and watches again
                 await self._ticks.take()
         for changed in due:
             changed.set()

@@ -9,6 +9,7 @@
 The grants and policies are today's. What their subqueries read is as it was before the commit for the old row, and
 after it for the new one.
 """
+
 from __future__ import annotations
 
 from collections.abc import Collection
@@ -36,8 +37,14 @@ class GuardedChanges(ChangeStream):
     """Nothing else may use `session`. A stream of named tables ends with InsufficientPrivilege as soon as the role may
     not read one of them; a stream of all tables leaves these out."""
 
-    def __init__(self, session: SessionState, wanted: Collection[int] | None, since: int | None,
-                 timeout_s: float | None, has_definitions: bool) -> None:
+    def __init__(
+        self,
+        session: SessionState,
+        wanted: Collection[int] | None,
+        since: int | None,
+        timeout_s: float | None,
+        has_definitions: bool,
+    ) -> None:
         self._session, self._tells_definitions = session, has_definitions
         self._tables = tuple(wanted or ())
         catalog = session.catalog
@@ -74,9 +81,15 @@ class GuardedChanges(ChangeStream):
     def _shown(self, batch: RowBatch) -> tuple[RowChange, ...]:
         catalog = self._session.catalog
         rights = self._session.limits(catalog)
-        if rights is None:                                   # a table that had policies may have been dropped since
-            return tuple([change for change in batch.changes if change.key is None or not (
-                change.table.has_row_security and catalog.get(change.table.id) is None)])
+        if rights is None:  # a table that had policies may have been dropped since
+            return tuple(
+                [
+                    change
+                    for change in batch.changes
+                    if change.key is None
+                    or not (change.table.has_row_security and catalog.get(change.table.id) is None)
+                ]
+            )
         self._require_tables(rights, catalog)
         with ExitStack() as snapshots:
             commit = _Commit(self._session, rights, catalog, batch.timestamp, snapshots)
@@ -92,7 +105,7 @@ def _may_follow(rights: Rights, table: Table) -> bool:
     try:
         rights.require_use(table)
         rights.require("select", table, _key_columns(table))
-    except (InsufficientPrivilege, KeyError):                # KeyError: its schema has been dropped
+    except (InsufficientPrivilege, KeyError):  # KeyError: its schema has been dropped
         return False
     return True
 
@@ -100,15 +113,16 @@ def _may_follow(rights: Rights, table: Table) -> bool:
 class _Commit:
     """Judges the changes of one commit."""
 
-    def __init__(self, session: SessionState, rights: Rights, catalog: Catalog, timestamp: int, snapshots: ExitStack
-                 ) -> None:
+    def __init__(
+        self, session: SessionState, rights: Rights, catalog: Catalog, timestamp: int, snapshots: ExitStack
+    ) -> None:
         self._session, self._rights, self._catalog = session, rights, catalog
         self._timestamp, self._snapshots = timestamp, snapshots
-        self._rows: dict[int, RowTransaction] = {}           # by timestamp
+        self._rows: dict[int, RowTransaction] = {}  # by timestamp
 
     def shown(self, change: RowChange) -> RowChange | None:
         then, today = change.table, self._catalog.get(change.table.id)
-        if not isinstance(today, Table):                     # dropped: its last rules say who learns of that
+        if not isinstance(today, Table):  # dropped: its last rules say who learns of that
             is_told = _may_follow(self._rights, then) and (change.key is None or self._rights.sees_all(then))
             return change if is_told else None
         if not _may_follow(self._rights, today):
@@ -118,8 +132,15 @@ class _Commit:
         old = change.old if self._is_visible(today, then, change.old, self._timestamp - 1) else None
         new = change.new if self._is_visible(today, then, change.new, self._timestamp) else None
         if old is not None and new is None and change.new is not None:
-            old = cast("Row", tuple([value if column.id in then.primary_key else HIDDEN
-                                     for column, value in zip(then.columns, old, strict=True)]))
+            old = cast(
+                "Row",
+                tuple(
+                    [
+                        value if column.id in then.primary_key else HIDDEN
+                        for column, value in zip(then.columns, old, strict=True)
+                    ]
+                ),
+            )
         mask = masking(self._rights, today, then)
         if mask is not None:
             old, new = old and mask(old), new and mask(new)
@@ -132,8 +153,9 @@ class _Commit:
             return row is not None
         if then.columns != today.columns:
             values = {(column.id, column.type.kind): value for column, value in zip(then.columns, row, strict=True)}
-            row = cast("Row", tuple([values.get((column.id, column.type.kind), column.missing)
-                                     for column in today.columns]))
+            row = cast(
+                "Row", tuple([values.get((column.id, column.type.kind), column.missing) for column in today.columns])
+            )
         return test.failed(self._session, self._rows_at(timestamp) if test.needs_rows else None, row) is None
 
     def _rows_at(self, timestamp: int) -> RowTransaction:
@@ -141,6 +163,7 @@ class _Commit:
             tables = self._session.engine.tables
             transaction = KeyTransaction(tables.store, 0, "snapshot", as_of=timestamp)
             self._snapshots.callback(transaction.rollback)
-            self._rows[timestamp] = RowTransaction(transaction, self._catalog, tables.layouts, tables.sequences,
-                                                   lambda: moment_of(timestamp))
+            self._rows[timestamp] = RowTransaction(
+                transaction, self._catalog, tables.layouts, tables.sequences, lambda: moment_of(timestamp)
+            )
         return self._rows[timestamp]

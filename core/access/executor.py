@@ -1,6 +1,7 @@
 """The executor of a session that is not the admin's. Each plan that comes to it passes the guard (guard.py) first, so a
 frontend cannot forget that. The result is cached by the plan object, the role and the catalog, like prepared queries.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
@@ -46,6 +47,7 @@ class GuardedQueries(PreparedQueries):
         cached: tuple[int, Guarded[S]] | None = self._cached(statement, kind)
         if cached is None or cached[0] != catalog.version:
             from phantomdb.core.access.guard import Guard
+
             cached = catalog.version, cast("Guarded[S]", Guard(rights, catalog, kind[1]).guarded(statement))
             self._store(statement, kind, cached)
         return cached[1]
@@ -58,11 +60,16 @@ class GuardedQueries(PreparedQueries):
 
     def change(self, statement: plan.Change, catalog: Catalog, *, is_for_vector: bool = False) -> ChangeProgram:
         guarded = self.guarded(statement, catalog)
-        return self.shared.change(statement if guarded is None else guarded.statement, catalog,
-                                  is_for_vector=is_for_vector)
+        return self.shared.change(
+            statement if guarded is None else guarded.statement, catalog, is_for_vector=is_for_vector
+        )
 
-    def fast(self, statement: plan.Statement, catalog: Catalog,
-             make: Callable[[plan.Statement, PreparedQueries], FastStatement | None]) -> FastStatement | None:
+    def fast(
+        self,
+        statement: plan.Statement,
+        catalog: Catalog,
+        make: Callable[[plan.Statement, PreparedQueries], FastStatement | None],
+    ) -> FastStatement | None:
         guarded = self.guarded(statement, catalog)
         fast = make(statement if guarded is None else guarded.statement, self.shared)
         if fast is None or guarded is None:
@@ -70,8 +77,11 @@ class GuardedQueries(PreparedQueries):
         fast.add_relations(guarded.used)
         if guarded.session_values is None and guarded.run_values is None:
             return fast
-        fits = None if guarded.run_values is None else fitting((tuple(
-            part for part in walk(statement) if isinstance(part, plan.Parameter)),))
+        fits = (
+            None
+            if guarded.run_values is None
+            else fitting((tuple(part for part in walk(statement) if isinstance(part, plan.Parameter)),))
+        )
         if guarded.run_values is not None and fits is None:
             return None
         return GuardedStatement(fast, guarded, _parameter_count(statement), fits)
@@ -96,12 +106,19 @@ class _GuardedQuery:
     def __init__(self, session: SessionState, guarded: Guarded[plan.Query], prepared: PreparedQuery) -> None:
         self._session, self._guarded, self._prepared = session, guarded, prepared
 
-    def rows(self, core: TransactionCore | None, parameters: Sequence[Any], rows: RowTransaction | None = None,
-             version: bytes | None = None, check: Callable[[], None] | None = None) -> Any:
+    def rows(
+        self,
+        core: TransactionCore | None,
+        parameters: Sequence[Any],
+        rows: RowTransaction | None = None,
+        version: bytes | None = None,
+        check: Callable[[], None] | None = None,
+    ) -> Any:
         if self._session.cancellation is None and facts(self._prepared.query.plan).traits & CONTEXT:
-            return None                                      # a policy needs the context of a running statement
-        return self._prepared.rows(core, self._guarded.parameters(self._session, parameters), rows and rows.unguarded,
-                                   version, check)
+            return None  # a policy needs the context of a running statement
+        return self._prepared.rows(
+            core, self._guarded.parameters(self._session, parameters), rows and rows.unguarded, version, check
+        )
 
 
 class GuardedStatement(GuardedRun, FastStatement):
@@ -119,8 +136,11 @@ class GuardedStatement(GuardedRun, FastStatement):
         self.inner.add_relations(relations)
 
     def run_in(self, attempt: Attempt, parameters: Parameters) -> Result | None:
-        result: Result | None = None if self.run_values is not None else self.inner.run_in(
-            attempt, self._guarded.parameters(attempt.caller, parameters)[:self.width])
+        result: Result | None = (
+            None
+            if self.run_values is not None
+            else self.inner.run_in(attempt, self._guarded.parameters(attempt.caller, parameters)[: self.width])
+        )
         return result
 
 
@@ -141,8 +161,9 @@ class GuardedExecutor(Executor):
     def profiles(self, profiles: list[Profile] | None) -> None:
         self.unguarded.profiles = profiles
 
-    def _ready(self, statement: S, rows: RowTransaction, parameters: Sequence[Any]
-               ) -> tuple[S, RowTransaction, Sequence[Any]]:
+    def _ready(
+        self, statement: S, rows: RowTransaction, parameters: Sequence[Any]
+    ) -> tuple[S, RowTransaction, Sequence[Any]]:
         """The arguments for `unguarded`."""
         guarded = self.prepared.guarded(statement, rows.catalog)
         if guarded is None:
@@ -156,17 +177,19 @@ class GuardedExecutor(Executor):
             return self.unguarded.execute(statement, rows, parameters, tag)
         session, rows = self.session, rows.unguarded
         result = self.unguarded.execute(guarded.statement, rows, guarded.parameters(session, parameters), tag)
-        self._note(guarded, rows)                            # afterwards: FOR UPDATE must be the first to read
+        self._note(guarded, rows)  # afterwards: FOR UPDATE must be the first to read
         return result
 
-    def execute_many(self, statement: plan.Change | plan.Steps, rows: RowTransaction,
-                     parameters: Sequence[Sequence[Any]]) -> int:
+    def execute_many(
+        self, statement: plan.Change | plan.Steps, rows: RowTransaction, parameters: Sequence[Sequence[Any]]
+    ) -> int:
         guarded = self.prepared.guarded(statement, rows.catalog)
         if guarded is None:
             return self.unguarded.execute_many(statement, rows, parameters)
         self._note(guarded, rows)
-        return self.unguarded.execute_many(guarded.statement, rows.unguarded,
-                                           [guarded.parameters(self.session, row) for row in parameters])
+        return self.unguarded.execute_many(
+            guarded.statement, rows.unguarded, [guarded.parameters(self.session, row) for row in parameters]
+        )
 
     def _note(self, guarded: Guarded[Any], rows: RowTransaction) -> None:
         """Makes the commit of a change fail if a grant, policy or role that allowed it has changed."""
@@ -175,8 +198,14 @@ class GuardedExecutor(Executor):
         if not isinstance(guarded.statement, plan.Query):
             rows.fence_all(guarded.used, writes=True)
 
-    def change(self, program: ChangeProgram, rows: RowTransaction, parameters: Sequence[Any],
-               source: list[Row] | None = None, unfinished: Unfinished | None = None) -> Result:
+    def change(
+        self,
+        program: ChangeProgram,
+        rows: RowTransaction,
+        parameters: Sequence[Any],
+        source: list[Row] | None = None,
+        unfinished: Unfinished | None = None,
+    ) -> Result:
         return self.unguarded.change(program, rows.unguarded, parameters, source, unfinished)
 
     def query(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any], tag: str = "SELECT") -> Result:
@@ -191,8 +220,9 @@ class GuardedExecutor(Executor):
     def vector(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any], tag: str = "SELECT") -> Result:
         return self.unguarded.vector(*self._ready(query, rows, parameters), tag)
 
-    def stream(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any], use: Callable[[RowStream], T]
-               ) -> T:
+    def stream(
+        self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any], use: Callable[[RowStream], T]
+    ) -> T:
         return self.unguarded.stream(*self._ready(query, rows, parameters), use)
 
     def profiled(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any]) -> int:
@@ -203,5 +233,6 @@ class GuardedExecutor(Executor):
         if (guarded := self.prepared.guarded(statement, catalog)) is not None:
             rights = self.session.limits(catalog)
             assert rights is not None
-            rights.require_figures(what, [catalog.table(number) for relation in guarded.used
-                                          for number in catalog.tables_below(relation)])
+            rights.require_figures(
+                what, [catalog.table(number) for relation in guarded.used for number in catalog.tables_below(relation)]
+            )

@@ -1,4 +1,5 @@
 """GRANT, REVOKE and ALTER DEFAULT PRIVILEGES, as functions of the catalog."""
+
 from __future__ import annotations
 
 from collections.abc import Collection
@@ -22,15 +23,29 @@ from phantomdb.core.catalog.objects import (
 
 # For each kind of object its privileges, with the letters and in the order of PostgreSQL's ACLs.
 PRIVILEGES: dict[str, dict[str, str]] = {
-    "table": {"insert": "a", "select": "r", "update": "w", "delete": "d", "truncate": "D", "references": "x",
-              "trigger": "t"},
+    "table": {
+        "insert": "a",
+        "select": "r",
+        "update": "w",
+        "delete": "d",
+        "truncate": "D",
+        "references": "x",
+        "trigger": "t",
+    },
     "column": {"insert": "a", "select": "r", "update": "w", "references": "x"},
     "sequence": {"select": "r", "update": "w", "usage": "U"},
     "function": {"execute": "X"},
     "schema": {"usage": "U", "create": "C"},
-    "database": {"create": "C", "temporary": "T", "connect": "c"}}
-_CLASSES: dict[type, str] = {Table: "table", View: "table", Sequence: "sequence", Function: "function",
-                             Schema: "schema", Database: "database"}
+    "database": {"create": "C", "temporary": "T", "connect": "c"},
+}
+_CLASSES: dict[type, str] = {
+    Table: "table",
+    View: "table",
+    Sequence: "sequence",
+    Function: "function",
+    Schema: "schema",
+    Database: "database",
+}
 
 
 def class_of(item: Securable) -> str:
@@ -43,17 +58,24 @@ def with_grants(catalog: Catalog, number: int, grants: Collection[Grant], *, are
     item = catalog.objects[number]
     assert isinstance(item, Securable)
     before = grants_of(item)
-    after = dict.fromkeys((*before, *grants)) if are_granted else [
-        grant for grant in before if grant not in grants and replace(grant, column=0) not in grants]
+    after = (
+        dict.fromkeys((*before, *grants))
+        if are_granted
+        else [grant for grant in before if grant not in grants and replace(grant, column=0) not in grants]
+    )
     return catalog if tuple(after) == before else catalog.with_object(replace(item, grants=tuple(after)))
 
 
-def with_default_grants(catalog: Catalog, database: int, defaults: Collection[DefaultGrant], *, are_granted: bool
-                        ) -> Catalog:
+def with_default_grants(
+    catalog: Catalog, database: int, defaults: Collection[DefaultGrant], *, are_granted: bool
+) -> Catalog:
     item = catalog.objects[database]
     assert isinstance(item, Database)
-    after = dict.fromkeys((*item.default_grants, *defaults)) if are_granted else [
-        default for default in item.default_grants if default not in defaults]
+    after = (
+        dict.fromkeys((*item.default_grants, *defaults))
+        if are_granted
+        else [default for default in item.default_grants if default not in defaults]
+    )
     return catalog.with_object(replace(item, default_grants=tuple(after)))
 
 
@@ -67,7 +89,14 @@ def with_defaults_applied(before: Catalog, catalog: Catalog) -> Catalog:
         database = catalog.objects[schema.database]
         assert isinstance(database, Database)
         if schema.name != TEMPORARY_SCHEMA:
-            catalog = with_grants(catalog, number, [
-                default.grant for default in database.default_grants
-                if default.kind == class_of(item) and default.schema in (0, schema.id)], are_granted=True)
+            catalog = with_grants(
+                catalog,
+                number,
+                [
+                    default.grant
+                    for default in database.default_grants
+                    if default.kind == class_of(item) and default.schema in (0, schema.id)
+                ],
+                are_granted=True,
+            )
     return catalog

@@ -6,6 +6,7 @@
 
 Which policies apply to what is as in PostgreSQL's table "Policies Applied by Command Type".
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -33,7 +34,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.sessions.state import SessionState
 
 T = TypeVar("T")
-_common_tables = count(1 << 32)          # numbers above those that a binder assigns
+_common_tables = count(1 << 32)  # numbers above those that a binder assigns
 
 
 class Guarded(Struct, Generic[T], frozen=True):
@@ -75,7 +76,7 @@ class Guard:
         self._used = set(rights.role_ids)
         self._settings = Lifter()
         self._has_barriers = False
-        self._inside: list[int] = []                         # the tables whose policies are being added
+        self._inside: list[int] = []  # the tables whose policies are being added
 
     def guarded(self, statement: plan.Statement) -> Guarded[plan.Statement]:
         """Its `statement` is the same object if there was nothing to add."""
@@ -87,14 +88,22 @@ class Guard:
     def finished(self, tree: T) -> Guarded[T]:
         tree, operands = self._settings.numbered(tree), Lifter()
         if self._has_barriers:
-            late = [step.parameter or 0 for step in tree.before if step.parameter is not None] if isinstance(
-                tree, plan.Steps) else []
+            late = (
+                [step.parameter or 0 for step in tree.before if step.parameter is not None]
+                if isinstance(tree, plan.Steps)
+                else []
+            )
             tree = operands.numbered(operands.without_operands(tree, late))
         settings, values = tuple(self._settings.expressions), None
-        if settings:                                         # a role's statements share them
+        if settings:  # a role's statements share them
             values = self.rights.cache.get(settings) or self.rights.cache.setdefault(settings, SessionValues(settings))
-        return Guarded(tree, frozenset(self._used), values,
-                       run_values(operands.expressions) if operands.expressions else None, tuple(operands.expressions))
+        return Guarded(
+            tree,
+            frozenset(self._used),
+            values,
+            run_values(operands.expressions) if operands.expressions else None,
+            tuple(operands.expressions),
+        )
 
     def _statement(self, statement: plan.Query | plan.Change) -> plan.Query | plan.Change:
         for part in walk(statement):
@@ -127,7 +136,7 @@ class Guard:
         table = self.catalog.get(scan.table)
         is_past = isinstance(scan, plan.Scan) and scan.as_of is not None
         if not isinstance(table, Table):
-            if is_past and not isinstance(self.rights.role, str):        # dropped since; its binder knows its rules
+            if is_past and not isinstance(self.rights.role, str):  # dropped since; its binder knows its rules
                 return scan
             raise InsufficientPrivilege("permission denied for a table that has been dropped")
         self._used.add(table.id)
@@ -146,14 +155,23 @@ class Guard:
         if not self.rights.has_policies(table):
             return scan
         columns = {item.source: item.column for item in scan.columns}
-        more = [plan.ScanColumn(plan.extra_column(column.type, column.name), column.id) for column in table.columns
-                if column.id not in columns]
+        more = [
+            plan.ScanColumn(plan.extra_column(column.type, column.name), column.id)
+            for column in table.columns
+            if column.id not in columns
+        ]
         columns.update({item.source: item.column for item in more})
-        conditions = [condition for command in commands for _, condition in self._conditions(
-            table, command, columns.__getitem__, is_of_new_row=False)]
+        conditions = [
+            condition
+            for command in commands
+            for _, condition in self._conditions(table, command, columns.__getitem__, is_of_new_row=False)
+        ]
         self._has_barriers = True
-        return barrier(plan.Filter(replace(scan, columns=(*scan.columns, *more)),
-                                   conjunction(dict.fromkeys(conditions)) or plan.TRUE))
+        return barrier(
+            plan.Filter(
+                replace(scan, columns=(*scan.columns, *more)), conjunction(dict.fromkeys(conditions)) or plan.TRUE
+            )
+        )
 
     def _view(self, scan: plan.ViewScan, reading: _Reading) -> plan.Node:
         view = self.catalog.get(scan.view)
@@ -166,12 +184,17 @@ class Guard:
         query = renumbered(view.query, plan.extra_column, _common_tables.__next__)
         if scan.as_of is not None:
             self.rights.require_past(view, "AS OF")
-            query = transform(query, lambda part: replace(part, as_of=scan.as_of)
-                              if isinstance(part, plan.Scan) and part.as_of is None else part)
+            query = transform(
+                query,
+                lambda part: (
+                    replace(part, as_of=scan.as_of) if isinstance(part, plan.Scan) and part.as_of is None else part
+                ),
+            )
         tree = self._read(query.plan, _Reading(references(query), is_owners=self._is_owners(view)))
         self._has_barriers = True
-        return barrier(plan.Project(tree, tuple([plan.Item(item.column, query.columns[item.stored - 1])
-                                                 for item in scan.columns])))
+        return barrier(
+            plan.Project(tree, tuple([plan.Item(item.column, query.columns[item.stored - 1]) for item in scan.columns]))
+        )
 
     def _require_view(self, privilege: str, view: View, positions: Iterable[int]) -> None:
         self.rights.require(privilege, view, positions)
@@ -235,7 +258,7 @@ class Guard:
                 self._require_view(privilege, current, [positions.get(column, -1) for column in columns])
             is_own = current.is_invoker or not self._is_owners(view)
             above, current = current, view_below(self.catalog, current)
-            if is_own and any(privilege == "select" for privilege, _ in needs):          # of all that the view names
+            if is_own and any(privilege == "select" for privilege, _ in needs):  # of all that the view names
                 self._require_views_below(above)
                 if current is None:
                     scan = shown_rows(above).scan
@@ -269,9 +292,11 @@ class Guard:
 
     # ---------------------------------------------------------------- policies
 
-    def checks(self, table: Table, command: str, others: Sequence[str], *, is_of_new_row: bool, row: str = "new"
-               ) -> list[plan.PolicyCheck]:
+    def checks(
+        self, table: Table, command: str, others: Sequence[str], *, is_of_new_row: bool, row: str = "new"
+    ) -> list[plan.PolicyCheck]:
         """The checks for a row of `command`: its policies, and the USING of those for the `others`."""
+
         def column(number: int) -> plan.Column:
             stored = table.column_by_id(number)
             return plan.Column(stored.type, number, stored.name)
@@ -281,41 +306,69 @@ class Guard:
         for which in (command, *others):
             for name, condition in self._conditions(table, which, column, is_of_new_row and which == command):
                 conditions.setdefault(condition, name)
-        return [plan.PolicyCheck(command, is_of_new_row, condition, " ".join(filter(None, [
-            f"{row} row violates row-level security policy", name and f'"{name}"',
-            "" if is_of_new_row else "(USING expression)", f'for table "{table.name}"'])))
-            for condition, name in conditions.items()]
+        return [
+            plan.PolicyCheck(
+                command,
+                is_of_new_row,
+                condition,
+                " ".join(
+                    filter(
+                        None,
+                        [
+                            f"{row} row violates row-level security policy",
+                            name and f'"{name}"',
+                            "" if is_of_new_row else "(USING expression)",
+                            f'for table "{table.name}"',
+                        ],
+                    )
+                ),
+            )
+            for condition, name in conditions.items()
+        ]
 
-    def _conditions(self, table: Table, command: str, column: Callable[[int], plan.Column], is_of_new_row: bool
-                    ) -> list[tuple[str, plan.Expression]]:
+    def _conditions(
+        self, table: Table, command: str, column: Callable[[int], plan.Column], is_of_new_row: bool
+    ) -> list[tuple[str, plan.Expression]]:
         """What must all be true: one of the permissive policies, and each restrictive one, which comes with its
         name."""
         if not self._applies_policies:
-            raise InsufficientPrivilege(f'query would be affected by row-level security policy for table '
-                                        f'"{table.name}"', table=table.name)
-        policies = [(policy, stored) for policy in self.rights.policies(table, command)
-                    if (stored := (policy.check if is_of_new_row else None) or policy.using) is not None]
+            raise InsufficientPrivilege(
+                f'query would be affected by row-level security policy for table "{table.name}"', table=table.name
+            )
+        policies = [
+            (policy, stored)
+            for policy in self.rights.policies(table, command)
+            if (stored := (policy.check if is_of_new_row else None) or policy.using) is not None
+        ]
         if all(policy.is_restrictive for policy, _ in policies):
             return [("", plan.FALSE)]
         if table.id in self._inside and any(_has_subquery(policy) for policy, _ in policies):
-            raise InvalidObjectDefinition(f'infinite recursion detected in policy for relation "{table.name}"',
-                                          table=table.name)
+            raise InvalidObjectDefinition(
+                f'infinite recursion detected in policy for relation "{table.name}"', table=table.name
+            )
         self._inside.append(table.id)
         conditions = [(policy, self._condition(stored, column)) for policy, stored in policies]
         self._inside.pop()
-        return [("", _any([condition for policy, condition in conditions if not policy.is_restrictive])),
-                *[(policy.name, condition) for policy, condition in conditions if policy.is_restrictive]]
+        return [
+            ("", _any([condition for policy, condition in conditions if not policy.is_restrictive])),
+            *[(policy.name, condition) for policy, condition in conditions if policy.is_restrictive],
+        ]
 
     def _condition(self, stored: StoredExpression, column: Callable[[int], plan.Column]) -> plan.Expression:
         """The condition of a policy over the given columns. Its subqueries are read with the role's rights."""
         condition, own = stored.bound, facts(stored.bound).columns
         if facts(condition).traits & SUBQUERY:
             outer = {part.id: part for part in walk(condition) if isinstance(part, plan.Column) and part.id in own}
-            copy = renumbered(plan.Query(plan.Filter(plan.Values((), ()), condition), (), tuple(outer.values())),
-                              plan.extra_column, _common_tables.__next__)
+            copy = renumbered(
+                plan.Query(plan.Filter(plan.Values((), ()), condition), (), tuple(outer.values())),
+                plan.extra_column,
+                _common_tables.__next__,
+            )
             assert isinstance(copy.plan, plan.Filter)
-            condition, columns = copy.plan.condition, {new.id: column(old) for old, new in zip(outer, copy.columns,
-                                                                                               strict=True)}
+            condition, columns = (
+                copy.plan.condition,
+                {new.id: column(old) for old, new in zip(outer, copy.columns, strict=True)},
+            )
         else:
             columns = {number: column(number) for number in own}
         condition = self._settings.without_settings(condition)
@@ -328,8 +381,13 @@ def _has_subquery(policy: Policy) -> bool:
 
 
 def _any(conditions: Sequence[plan.Expression]) -> plan.Expression:
-    return plan.FALSE if not conditions else conditions[0] if len(conditions) == 1 else plan.Call(
-        BOOL, "or", tuple(conditions))
+    return (
+        plan.FALSE
+        if not conditions
+        else conditions[0]
+        if len(conditions) == 1
+        else plan.Call(BOOL, "or", tuple(conditions))
+    )
 
 
 def _named(table: Table, columns: Iterable[plan.ScanColumn], named: set[int]) -> list[int]:
@@ -351,9 +409,16 @@ def _target(change: plan.Change) -> plan.Scan | None:
     """The scan of the rows to change."""
     if isinstance(change, plan.Insert):
         return None
-    target = next((part for part in walk(change.source) if isinstance(part, plan.Scan) and part.table == change.table
-                   and any(item.column.id == change.key.id and item.source == plan.ROW_KEY for item in part.columns)),
-                  None)
+    target = next(
+        (
+            part
+            for part in walk(change.source)
+            if isinstance(part, plan.Scan)
+            and part.table == change.table
+            and any(item.column.id == change.key.id and item.source == plan.ROW_KEY for item in part.columns)
+        ),
+        None,
+    )
     if target is None:
         raise InsufficientPrivilege("permission denied: the keys of the rows to change must come from their scan")
     return target
@@ -361,6 +426,7 @@ def _target(change: plan.Change) -> plan.Scan | None:
 
 def _needs(table: Table, change: plan.Change, named: set[int]) -> list[tuple[str, Sequence[int]]]:
     """The privileges that a change takes, each with its columns."""
+
     def targets(assignments: Iterable[plan.Assignment]) -> list[int]:
         return [item.target for item in assignments]
 
@@ -368,35 +434,57 @@ def _needs(table: Table, change: plan.Change, named: set[int]) -> list[tuple[str
     seen = list(target.columns) if (target := _target(change)) is not None else []
     read: list[int] = []
     if isinstance(change, plan.Merge):
-        needs += [(clause.action.value, targets(clause.assignments)) for clause in change.clauses
-                  if clause.action is not plan.MergeAction.NOTHING]
+        needs += [
+            (clause.action.value, targets(clause.assignments))
+            for clause in change.clauses
+            if clause.action is not plan.MergeAction.NOTHING
+        ]
     else:
-        needs.append((type(change).__name__.lower(), [] if isinstance(change, plan.Delete) else targets(
-            change.assignments)))
+        needs.append(
+            (type(change).__name__.lower(), [] if isinstance(change, plan.Delete) else targets(change.assignments))
+        )
         seen += change.returning.stored if change.returning is not None else ()
     if isinstance(change, plan.Insert) and (conflict := change.on_conflict) is not None:
         seen += (*conflict.existing, *conflict.proposed)
         if conflict.assignments:
             needs.append(("update", targets(conflict.assignments)))
         if conflict.index is not None:
-            read += table.primary_key if conflict.index == table.id else index_columns_of(
-                next(index for index in table.indexes if index.id == conflict.index))
+            read += (
+                table.primary_key
+                if conflict.index == table.id
+                else index_columns_of(next(index for index in table.indexes if index.id == conflict.index))
+            )
     read += _named(table, seen, named)
     return [*needs, ("select", read)] if read else needs
 
 
 def _inserted(change: plan.Change) -> list[set[int]]:
     """For each way in which the change inserts rows, the columns that get a value in all of them."""
+
     def given(assignments: Iterable[plan.Assignment], defaults: set[int]) -> set[int]:
-        return {item.target for item in assignments if not isinstance(item.expression, plan.Default)
-                and defaults.isdisjoint(facts(item.expression).columns)}
+        return {
+            item.target
+            for item in assignments
+            if not isinstance(item.expression, plan.Default) and defaults.isdisjoint(facts(item.expression).columns)
+        }
 
     if isinstance(change, plan.Merge):
-        return [given(clause.assignments, set()) for clause in change.clauses
-                if clause.action is plan.MergeAction.INSERT]
+        return [
+            given(clause.assignments, set()) for clause in change.clauses if clause.action is plan.MergeAction.INSERT
+        ]
     if not isinstance(change, plan.Insert):
         return []
     source = change.source
-    return [given(change.assignments, {column.id for row in source.rows for column, cell in zip(
-        source.columns, row, strict=True) if isinstance(cell, plan.Default)} if isinstance(source, plan.Values)
-        else set())]
+    return [
+        given(
+            change.assignments,
+            {
+                column.id
+                for row in source.rows
+                for column, cell in zip(source.columns, row, strict=True)
+                if isinstance(cell, plan.Default)
+            }
+            if isinstance(source, plan.Values)
+            else set(),
+        )
+    ]

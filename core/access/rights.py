@@ -1,9 +1,10 @@
 """What a role may do in one catalog.
 
-    admin             owns everything, and no rule applies to it
-    reader, writer    need no grants, but obey policies
-    any other role    may do what is granted to it, to the roles that it inherits from, and to PUBLIC
+admin             owns everything, and no rule applies to it
+reader, writer    need no grants, but obey policies
+any other role    may do what is granted to it, to the roles that it inherits from, and to PUBLIC
 """
+
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable
@@ -30,8 +31,14 @@ if TYPE_CHECKING:
 
 _OF_READERS = frozenset({"select", "usage", "execute", "connect", "temporary"})
 _NOT_OF_WRITERS = frozenset({"create", "references", "trigger"})
-_KINDS: dict[type, str] = {Table: "table", View: "view", Sequence: "sequence", Function: "function", Schema: "schema",
-                           Database: "database"}
+_KINDS: dict[type, str] = {
+    Table: "table",
+    View: "view",
+    Sequence: "sequence",
+    Function: "function",
+    Schema: "schema",
+    Database: "database",
+}
 
 
 def rights_of(catalog: Catalog, role: AnyRole) -> Rights:
@@ -92,10 +99,12 @@ class Rights:
         self.level = max((BUILT_IN[name] for name in inherited if name in BUILT_IN), default=None)
         self._bypasses = role is Role.ADMIN or (own is not None and own.bypasses_policies)
         self.may_read_past = role is Role.ADMIN or (own is not None and own.reads_past)
-        self.is_limited = isinstance(role, str) or (not self._bypasses and any(
-            isinstance(item, Table) and item.has_row_security for item in catalog.objects.values()))
+        self.is_limited = isinstance(role, str) or (
+            not self._bypasses
+            and any(isinstance(item, Table) and item.has_row_security for item in catalog.objects.values())
+        )
         self.key = role if self.is_limited else None
-        self.cache: dict[object, Any] = {}                   # what the other modules derive from these rights
+        self.cache: dict[object, Any] = {}  # what the other modules derive from these rights
 
     # ---------------------------------------------------------------- grants
 
@@ -103,17 +112,29 @@ class Rights:
         """Whether the role has the privilege on the object, or on that column of it. TRUNCATE removes hidden rows,
         too, so under policies even a writer needs a grant for it."""
         passes_policies = privilege == "truncate" and isinstance(item, Table) and self.has_policies(item)
-        if self.level is not None and not passes_policies and (self.level is Role.ADMIN or (
-                privilege not in _NOT_OF_WRITERS if self.level is Role.WRITER
-                else privilege in _OF_READERS and not (privilege == "usage" and isinstance(item, Sequence)))):
+        if (
+            self.level is not None
+            and not passes_policies
+            and (
+                self.level is Role.ADMIN
+                or (
+                    privilege not in _NOT_OF_WRITERS
+                    if self.level is Role.WRITER
+                    else privilege in _OF_READERS and not (privilege == "usage" and isinstance(item, Sequence))
+                )
+            )
+        ):
             return True
-        return any(grant.privilege == privilege and grant.role in self.names and grant.column in (0, column)
-                   for grant in grants_of(item))
+        return any(
+            grant.privilege == privilege and grant.role in self.names and grant.column in (0, column)
+            for grant in grants_of(item)
+        )
 
     def may_any(self, privilege: str, relation: Table | View) -> bool:
         """Whether it has the privilege on the relation, or on some column."""
-        return self.may(privilege, relation) or any(self.may(privilege, relation, column)
-                                                    for column in column_ids(relation))
+        return self.may(privilege, relation) or any(
+            self.may(privilege, relation, column) for column in column_ids(relation)
+        )
 
     def may_use(self, item: Table | View | Sequence | Function) -> bool:
         """Whether it may name the object, which takes USAGE on its schema and CONNECT on its database."""
@@ -165,24 +186,41 @@ class Rights:
 
     def policies(self, table: Table, command: str) -> list[Policy]:
         """Those that apply to the role for "select", "insert", "update" or "delete", by name."""
-        return sorted((policy for policy in table.policies if policy.command in (command, "all")
-                       and not self.names.isdisjoint(policy.roles)), key=lambda policy: policy.name)
+        return sorted(
+            (
+                policy
+                for policy in table.policies
+                if policy.command in (command, "all") and not self.names.isdisjoint(policy.roles)
+            ),
+            key=lambda policy: policy.name,
+        )
 
     def sees_all(self, table: Table) -> bool:
         """Whether it may read every row and column, so that figures about the table tell it nothing new."""
-        return not self.is_limited or (not self.has_policies(table) and self.may("select", table)
-                                       and self.may_use(table))
+        return not self.is_limited or (
+            not self.has_policies(table) and self.may("select", table) and self.may_use(table)
+        )
 
     def hides_figures_of(self, item: Table | Sequence) -> bool:
         """Whether the statistics of the object, or its last value, would tell the role something new."""
-        return not self.sees_all(item) if isinstance(item, Table) else not (
-            self.may("select", item) or self.may("usage", item))
+        return (
+            not self.sees_all(item)
+            if isinstance(item, Table)
+            else not (self.may("select", item) or self.may("usage", item))
+        )
 
     def is_free_in(self, table: Table) -> bool:
         """Whether no rule limits what it reads and changes in the table. A reader's session refuses changes itself."""
-        return not self.is_limited or (self.sees_all(table) and (isinstance(self.role, Role) or (
-            all(self.may(privilege, table) for privilege in ("insert", "update", "delete"))
-            and all(column.sequence is None for column in table.columns))))
+        return not self.is_limited or (
+            self.sees_all(table)
+            and (
+                isinstance(self.role, Role)
+                or (
+                    all(self.may(privilege, table) for privilege in ("insert", "update", "delete"))
+                    and all(column.sequence is None for column in table.columns)
+                )
+            )
+        )
 
     def require_figures(self, what: str, tables: Iterable[Table] | None = None) -> None:
         """Refuses plans and estimates, which tell of hidden rows. `tables`: those that they are about; None: any."""
@@ -193,17 +231,25 @@ class Rights:
         """Refuses a partition by its name where policies apply, since these are those of the partitioned table."""
         root = view.partition and self._objects[view.partition.root]
         if isinstance(root, Table) and self.has_policies(root):
-            raise InsufficientPrivilege(f"permission denied for partition {view.name}: it has row security, and is "
-                                        f"open only through table {root.name}", table=view.name)
+            raise InsufficientPrivilege(
+                f"permission denied for partition {view.name}: it has row security, and is "
+                f"open only through table {root.name}",
+                table=view.name,
+            )
 
     def require_past(self, table: Table | View, what: str) -> None:
         """Refuses earlier states, which may have rows that were hidden then or have been removed since."""
-        if not self.may_read_past and (isinstance(self.role, str) or (
-                isinstance(table, Table) and self.has_policies(table))):
-            raise InsufficientPrivilege(f"permission denied for {what} of {table.name}: it takes ALTER ROLE "
-                                        f"{self.role} REPLICATION", table=table.name)
+        if not self.may_read_past and (
+            isinstance(self.role, str) or (isinstance(table, Table) and self.has_policies(table))
+        ):
+            raise InsufficientPrivilege(
+                f"permission denied for {what} of {table.name}: it takes ALTER ROLE {self.role} REPLICATION",
+                table=table.name,
+            )
 
 
 def denied(item: Securable) -> InsufficientPrivilege:
-    return InsufficientPrivilege(f"permission denied for {kind_of(item)} {item.name}",
-                                 table=item.name if isinstance(item, Table | View) else None)
+    return InsufficientPrivilege(
+        f"permission denied for {kind_of(item)} {item.name}",
+        table=item.name if isinstance(item, Table | View) else None,
+    )

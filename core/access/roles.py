@@ -1,4 +1,5 @@
 """CREATE, ALTER and DROP ROLE, and membership, as functions of the catalog."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -20,7 +21,7 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.roles import BUILT_IN, OWNER, PUBLIC, Role
 
-ADMINS = (OWNER, str(Role.ADMIN))        # they may do everything, so that a grant to them has no effect
+ADMINS = (OWNER, str(Role.ADMIN))  # they may do everything, so that a grant to them has no effect
 
 
 def exists(catalog: Catalog, name: str) -> bool:
@@ -104,8 +105,11 @@ def drop_role(catalog: Catalog, name: str) -> Catalog:
     """UndefinedObject; DependentObjects: a grant or a policy names it."""
     definition = _own(catalog, name)
     if users := list(_users(catalog, name)):
-        raise DependentObjects(f'role "{name}" cannot be dropped because some objects depend on it; DROP OWNED BY '
-                               "removes its grants and policies", detail="\n".join(users[:NAMED_COUNT]))
+        raise DependentObjects(
+            f'role "{name}" cannot be dropped because some objects depend on it; DROP OWNED BY '
+            "removes its grants and policies",
+            detail="\n".join(users[:NAMED_COUNT]),
+        )
     for other in catalog.roles():
         if name in other.member_of:
             catalog = _leaving(catalog, other, name)
@@ -117,8 +121,9 @@ def drop_owned(catalog: Catalog, name: str) -> Catalog:
     DependentObjects."""
     require_role(catalog, name)
     if name in ADMINS:
-        raise DependentObjects(f"cannot drop objects owned by role {name} because they are required by the database "
-                               "system")
+        raise DependentObjects(
+            f"cannot drop objects owned by role {name} because they are required by the database system"
+        )
     return _with_rights(catalog, name, None)
 
 
@@ -135,21 +140,39 @@ def _users(catalog: Catalog, name: str) -> Iterator[str]:
 
 def _with_rights(catalog: Catalog, name: str, successor: str | None) -> Catalog:
     """Passes the grants and policies of a role to a new name, or removes them."""
+
     def renamed(role: str) -> str | None:
         return successor if role == name else role
 
     for item in [item for item in catalog.objects.values() if isinstance(item, Securable)]:
         after = item
         if item.grants:
-            after = replace(after, grants=tuple([replace(grant, role=role) for grant in item.grants
-                                                 if (role := renamed(grant.role))]))
+            after = replace(
+                after,
+                grants=tuple([replace(grant, role=role) for grant in item.grants if (role := renamed(grant.role))]),
+            )
         if isinstance(after, Database):
-            after = replace(after, default_grants=tuple([
-                replace(default, grant=replace(default.grant, role=role)) for default in after.default_grants
-                if (role := renamed(default.grant.role))]))
+            after = replace(
+                after,
+                default_grants=tuple(
+                    [
+                        replace(default, grant=replace(default.grant, role=role))
+                        for default in after.default_grants
+                        if (role := renamed(default.grant.role))
+                    ]
+                ),
+            )
         if isinstance(after, Table) and after.policies:
-            after = replace(after, policies=tuple([replace(policy, roles=roles) for policy in after.policies
-                                                   if (roles := tuple(filter(None, map(renamed, policy.roles))))]))
+            after = replace(
+                after,
+                policies=tuple(
+                    [
+                        replace(policy, roles=roles)
+                        for policy in after.policies
+                        if (roles := tuple(filter(None, map(renamed, policy.roles))))
+                    ]
+                ),
+            )
         if after != item:
             catalog = catalog.with_object(after)
     return catalog

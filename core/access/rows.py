@@ -3,6 +3,7 @@
 A session that rules may concern hands out GuardedRows in place of its RowTransaction. Through them, hidden rows are
 missing, hidden columns are HIDDEN, changes are checked, and the keys and records below the rows are refused.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -42,10 +43,16 @@ class RowTest:
 
     def __init__(self, guard: Guard, table: Table, command: str, is_of_new_row: bool) -> None:
         self._what = command, is_of_new_row
-        self.guarded: Guarded[tuple[plan.PolicyCheck, ...]] = guard.finished(tuple(guard.checks(
-            table, command, () if command in ("select", "insert") else ("select",), is_of_new_row=is_of_new_row)))
-        self._checks = RowChecks(table.name, self.guarded.statement,
-                                 {column.id: position for position, column in enumerate(table.columns)})
+        self.guarded: Guarded[tuple[plan.PolicyCheck, ...]] = guard.finished(
+            tuple(
+                guard.checks(
+                    table, command, () if command in ("select", "insert") else ("select",), is_of_new_row=is_of_new_row
+                )
+            )
+        )
+        self._checks = RowChecks(
+            table.name, self.guarded.statement, {column.id: position for position, column in enumerate(table.columns)}
+        )
         self.needs_rows = any(facts(check.condition).traits & (CONTEXT | SUBQUERY) for check in self.guarded.statement)
 
     def failed(self, session: SessionState, rows: RowTransaction | None, row: Sequence[Any]) -> str | None:
@@ -53,14 +60,16 @@ class RowTest:
         if not self.needs_rows:
             return self._checks.failed(self.guarded.parameters(session, ()), None, *self._what, row)
         assert rows is not None
-        running: Any = session                               # a Session, whose module imports this one
+        running: Any = session  # a Session, whose module imports this one
         with running.context(rows):
-            return self._checks.failed(self.guarded.parameters(session, ()), partial(running.query_unguarded, rows),
-                                       *self._what, row)
+            return self._checks.failed(
+                self.guarded.parameters(session, ()), partial(running.query_unguarded, rows), *self._what, row
+            )
 
 
-def row_test(session: SessionState, catalog: Catalog, table: Table, command: str, is_of_new_row: bool = False
-             ) -> RowTest | None:
+def row_test(
+    session: SessionState, catalog: Catalog, table: Table, command: str, is_of_new_row: bool = False
+) -> RowTest | None:
     """None: no policies apply. Raises the errors of Guard."""
     rights = rights_of(catalog, session.role)
     if not rights.has_policies(table):
@@ -76,8 +85,13 @@ def masking(rights: Rights, table: Table, then: Table | None = None) -> Callable
     """The function that puts HIDDEN into a row; None: the role reads all columns. `then`: the definition that the row
     has, if it is an earlier one."""
     are_hidden = [not rights.may("select", table, column.id) for column in (then or table).columns]
-    return None if not any(are_hidden) else lambda row: cast("Row", tuple([
-        HIDDEN if is_hidden else value for is_hidden, value in zip(are_hidden, row, strict=True)]))
+    return (
+        None
+        if not any(are_hidden)
+        else lambda row: cast(
+            "Row", tuple([HIDDEN if is_hidden else value for is_hidden, value in zip(are_hidden, row, strict=True)])
+        )
+    )
 
 
 def hide_values(error: QueryError, rights: Rights, catalog: Catalog) -> None:
@@ -85,8 +99,12 @@ def hide_values(error: QueryError, rights: Rights, catalog: Catalog) -> None:
     if error.detail and isinstance(error, IntegrityViolation | CheckOptionViolation):
         tables = [item for item in catalog.objects.values() if isinstance(item, Table) and item.name == error.table]
         if isinstance(error, ForeignKeyViolation) and "still referenced" in error.detail:
-            tables = [catalog.table(key.target) for table in tables for key in table.foreign_keys
-                      if key.name == error.constraint]
+            tables = [
+                catalog.table(key.target)
+                for table in tables
+                for key in table.foreign_keys
+                if key.name == error.constraint
+            ]
         if not tables or not all(map(rights.sees_all, tables)):
             error.detail = None
 
@@ -112,17 +130,21 @@ class GuardedRows(RowTransaction):
         self._refuse()
 
     # The fields of the base are empty here.
-    transaction, catalog, layouts, sequences, fenced, constraint_modes, make_routines, _pending = map(_forwarded, (
-        "transaction", "catalog", "layouts", "sequences", "fenced", "constraint_modes", "make_routines", "_pending"))
-    catalog_space, routines, now, fence_at, skips_last_statement = map(_forwarded, (
-        "catalog_space", "routines", "now", "fence_at", "skips_last_statement"))
+    transaction, catalog, layouts, sequences, fenced, constraint_modes, make_routines, _pending = map(
+        _forwarded,
+        ("transaction", "catalog", "layouts", "sequences", "fenced", "constraint_modes", "make_routines", "_pending"),
+    )
+    catalog_space, routines, now, fence_at, skips_last_statement = map(
+        _forwarded, ("catalog_space", "routines", "now", "fence_at", "skips_last_statement")
+    )
 
     def __setattr__(self, name: str, value: object) -> None:
         setattr(self._unguarded, name, value)
 
     def _refuse(self) -> NoReturn:
-        raise InsufficientPrivilege(f'permission denied: role "{self.session.role}" may not use the keys and records '
-                                    "of tables")
+        raise InsufficientPrivilege(
+            f'permission denied: role "{self.session.role}" may not use the keys and records of tables'
+        )
 
     @property
     def unguarded(self) -> RowTransaction:
@@ -167,11 +189,15 @@ class GuardedRows(RowTransaction):
     def get(self, layout: TableLayout, row_key: bytes) -> Row | None:
         return self.shown(layout.table, self._unguarded.get(layout, row_key))
 
-    def scan(self, layout: TableLayout, start: bytes | None = None, stop: bytes | None = None, *,
-             reverse: bool = False) -> Iterator[tuple[bytes, Row]]:
+    def scan(
+        self, layout: TableLayout, start: bytes | None = None, stop: bytes | None = None, *, reverse: bool = False
+    ) -> Iterator[tuple[bytes, Row]]:
         self.mask(layout.table)
-        return ((key, shown) for key, row in self._unguarded.scan(layout, start, stop, reverse=reverse)
-                if (shown := self.shown(layout.table, row)) is not None)
+        return (
+            (key, shown)
+            for key, row in self._unguarded.scan(layout, start, stop, reverse=reverse)
+            if (shown := self.shown(layout.table, row)) is not None
+        )
 
     def clear(self, layout: TableLayout) -> None:
         self.rights.require_use(layout.table)
@@ -207,8 +233,9 @@ class GuardedWriter(TableWriter):
     def update(self, row_key: bytes, old: Row, values: Sequence[object]) -> Row | None:
         columns = self._table.columns
         changed = [position for position, value in enumerate(values) if value is not old[position]]
-        self._rights.require("update", self._table, [columns[position].id for position in changed
-                                                     if columns[position].generated is None])
+        self._rights.require(
+            "update", self._table, [columns[position].id for position in changed if columns[position].generated is None]
+        )
         if self._stored(row_key, "update") is None:
             return None
         return self._checked(super().update, row_key, old, values)
@@ -220,8 +247,11 @@ class GuardedWriter(TableWriter):
     def holder(self, index: int, values: Sequence[object]) -> bytes | None:
         table, rows = self._table, self._guarded
         self._rights.require("update", table, ())
-        self._rights.require("select", table, table.primary_key if index == table.id else index_columns_of(
-            self.layout.index(index).index))
+        self._rights.require(
+            "select",
+            table,
+            table.primary_key if index == table.id else index_columns_of(self.layout.index(index).index),
+        )
         row_key = super().holder(index, values)
         row = None if row_key is None else rows.unguarded.get(self.layout, row_key)
         if row is not None and (message := rows.failed(table, "update", row)) is not None:

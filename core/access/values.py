@@ -6,6 +6,7 @@
 The first kind lets the users of a role share a plan, with an index over `owner`. The second kind lets a comparison pass
 a barrier (planning/barriers.py): left in the plan, it would fail only if a row reached it, and so tell of that row.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
@@ -46,6 +47,7 @@ class Lifter:
     def without_settings(self, condition: plan.Expression) -> plan.Expression:
         """Lifts what depends on the user and the program's own settings alone. A CASE that stays keeps its branches,
         which it may protect from errors."""
+
         def lifted(part: plan.Expression, _is_inside: bool) -> plan.Expression | None:
             if facts(part).traits & CONTEXT and all(map(_is_of_session, walk(part))):
                 return self._lifted(part)
@@ -56,9 +58,13 @@ class Lifter:
     def without_operands(self, tree: T, late: Collection[int]) -> T:
         """Lifts the operands that keep conditions from being leakproof, if they are the same for all rows. `late`: the
         parameters that have no value before the statement runs."""
+
         def is_fixed(part: plan.Expression) -> bool:
-            return not facts(part).columns and not facts(part).traits & (SUBQUERY | VOLATILE | ROUTINE) and not any(
-                isinstance(inner, plan.Parameter) and inner.index in late for inner in walk(part))
+            return (
+                not facts(part).columns
+                and not facts(part).traits & (SUBQUERY | VOLATILE | ROUTINE)
+                and not any(isinstance(inner, plan.Parameter) and inner.index in late for inner in walk(part))
+            )
 
         def lifted(part: plan.Expression, _is_inside: bool) -> plan.Expression | None:
             return part if is_safe_operand(part) else self._lifted(part) if is_fixed(part) else None
@@ -67,8 +73,12 @@ class Lifter:
             if not isinstance(node, plan.Filter | plan.Join) or node.condition is None:
                 return node
             before = conjuncts(node.condition)
-            after = [substitute(part, lifted) if compares_only(
-                part, lambda operand: is_safe_operand(operand) or is_fixed(operand)) else part for part in before]
+            after = [
+                substitute(part, lifted)
+                if compares_only(part, lambda operand: is_safe_operand(operand) or is_fixed(operand))
+                else part
+                for part in before
+            ]
             return node if after == before else replace(node, condition=conjunction(after) or plan.TRUE)
 
         return transform(tree, changed)
@@ -78,20 +88,40 @@ class Lifter:
         count = len(self.expressions)
         if not count:
             return tree
-        tree = transform(tree, lambda part: part if not isinstance(part, plan.Parameter) else replace(
-            part, index=part.index + count if part.index >= 0 else -1 - part.index))
+        tree = transform(
+            tree,
+            lambda part: (
+                part
+                if not isinstance(part, plan.Parameter)
+                else replace(part, index=part.index + count if part.index >= 0 else -1 - part.index)
+            ),
+        )
         if isinstance(tree, plan.Steps):
-            return cast("T", replace(tree, before=tuple([
-                step if step.parameter is None else replace(step, parameter=step.parameter + count)
-                for step in tree.before])))
+            return cast(
+                "T",
+                replace(
+                    tree,
+                    before=tuple(
+                        [
+                            step if step.parameter is None else replace(step, parameter=step.parameter + count)
+                            for step in tree.before
+                        ]
+                    ),
+                ),
+            )
         return tree
 
 
 def _without_select(part: Any) -> Any:
     """(SELECT auth.uid()) is how PostgreSQL's users have a value computed once."""
-    if isinstance(part, plan.Subquery) and part.kind is plan.SubqueryKind.SCALAR and isinstance(
-            select := part.plan, plan.Project) and select.input == _NO_TABLE and len(select.items) == 1 and (
-            all(map(_is_of_session, walk(value := select.items[0].expression))) and value.type == part.type):
+    if (
+        isinstance(part, plan.Subquery)
+        and part.kind is plan.SubqueryKind.SCALAR
+        and isinstance(select := part.plan, plan.Project)
+        and select.input == _NO_TABLE
+        and len(select.items) == 1
+        and (all(map(_is_of_session, walk(value := select.items[0].expression))) and value.type == part.type)
+    ):
         return value
     return part
 
@@ -99,7 +129,7 @@ def _without_select(part: Any) -> Any:
 def _is_of_session(part: object) -> bool:
     match part:
         case plan.Call(name="current_setting", arguments=(plan.Literal(value=str() as name), *_)):
-            return "." in name                               # others may follow the transaction
+            return "." in name  # others may follow the transaction
         case plan.Call():
             return part.name in _OF_THE_USER or volatility_of(part.name, part.arguments) is Volatility.IMMUTABLE
         case plan.Cast():
@@ -129,7 +159,7 @@ def run_values(expressions: Sequence[plan.Expression]) -> Callable[[SessionState
         return (*[evaluate(parameters) for evaluate in compiled], *parameters)
 
     def in_context(session: SessionState, parameters: Row) -> Row:
-        if session.cancellation is not None:                 # a statement is running, and has its context
+        if session.cancellation is not None:  # a statement is running, and has its context
             return computed(session, parameters)
         with context.use(session.context_without_rows()):
             return computed(session, parameters)

@@ -4,6 +4,7 @@ A holder may take a lock several times and must release it as often; a lock take
 Several holders may have a shared lock. Advisory locks block only each other, never reads or writes. In a cluster they
 end with the leader's term (storage/term.py).
 """
+
 from __future__ import annotations
 
 import threading
@@ -14,8 +15,8 @@ from collections.abc import Callable
 from phantomdb.core.errors import NotLeader, RetryableConflict
 from phantomdb.core.support.stopping import waiting
 
-Key = tuple[str, tuple[int, ...]]                        # database, and one number or two: separate key spaces
-CHECK_S, LONGEST_CHECK_S = 0.1, 0.5                      # between checks whether a waiting statement must end
+Key = tuple[str, tuple[int, ...]]  # database, and one number or two: separate key spaces
+CHECK_S, LONGEST_CHECK_S = 0.1, 0.5  # between checks whether a waiting statement must end
 
 
 class AdvisoryHolder:
@@ -44,23 +45,31 @@ class AdvisoryHolder:
 
     def __del__(self) -> None:
         if self.locks is not None:
-            self.locks.gone.append(self.number)              # only queued: the collector may run at any line below
+            self.locks.gone.append(self.number)  # only queued: the collector may run at any line below
 
 
 class AdvisoryLocks:
     """The advisory locks of one database folder in one term. Any thread may call any method."""
 
     def __init__(self) -> None:
-        self._mutex = threading.RLock()                      # guards what follows
+        self._mutex = threading.RLock()  # guards what follows
         # For each lock and holder, how often it was taken, by (is it shared, is it for a transaction).
         self._held: dict[Key, dict[int, Counter[tuple[bool, bool]]]] = {}
         # The longest waiter first. Each has its own condition, so that a release does not wake them all.
         self._waiting: dict[int, tuple[Key, bool, threading.Condition]] = {}
-        self.gone: deque[int] = deque()                      # holders whose locks must be released
+        self.gone: deque[int] = deque()  # holders whose locks must be released
         self.is_closed = False
 
-    def acquire(self, holder: int, key: Key, *, is_shared: bool, is_local: bool, timeout_s: float | None,
-                check: Callable[[], None]) -> bool:
+    def acquire(
+        self,
+        holder: int,
+        key: Key,
+        *,
+        is_shared: bool,
+        is_local: bool,
+        timeout_s: float | None,
+        check: Callable[[], None],
+    ) -> bool:
         """Whether `holder` got the lock. With `timeout_s` None it waits without limit. `check` is called during the
         wait and may end it by raising. RetryableConflict: a deadlock. NotLeader: the term is over."""
         end = None if timeout_s is None else time.monotonic() + timeout_s
@@ -111,16 +120,23 @@ class AdvisoryLocks:
     def is_held_by(self, holder: int, *, for_session: bool = False) -> bool:
         """Whether `holder` has any lock; or one that it has taken for the session."""
         with self._mutex:
-            return any(not for_session or counts[False, False] or counts[True, False]
-                       for holders in self._held.values() if (counts := holders.get(holder)) is not None)
+            return any(
+                not for_session or counts[False, False] or counts[True, False]
+                for holders in self._held.values()
+                if (counts := holders.get(holder)) is not None
+            )
 
     def listed(self) -> list[tuple[Key, int, bool, bool]]:
         """(key, holder, is it shared, is it granted), first of the locks that are held, then of those waited for."""
         with self._mutex:
-            return [(key, holder, is_shared, True) for key, holders in self._held.items()
-                    for holder, counts in holders.items() if holder not in self.gone for is_shared in (False, True)
-                    if counts[is_shared, False] or counts[is_shared, True]] + [
-                (key, holder, is_shared, False) for holder, (key, is_shared, _) in self._waiting.items()]
+            return [
+                (key, holder, is_shared, True)
+                for key, holders in self._held.items()
+                for holder, counts in holders.items()
+                if holder not in self.gone
+                for is_shared in (False, True)
+                if counts[is_shared, False] or counts[is_shared, True]
+            ] + [(key, holder, is_shared, False) for holder, (key, is_shared, _) in self._waiting.items()]
 
     def close(self) -> None:
         """Ends all waits, and grants no lock any more."""
@@ -150,8 +166,11 @@ class AdvisoryLocks:
                     break
 
     def _blockers(self, holder: int, key: Key, is_shared: bool) -> list[int]:
-        return [other for other, counts in self._held.get(key, {}).items()
-                if other != holder and (not is_shared or counts[False, False] or counts[False, True])]
+        return [
+            other
+            for other, counts in self._held.get(key, {}).items()
+            if other != holder and (not is_shared or counts[False, False] or counts[False, True])
+        ]
 
     def _is_deadlocked(self, holder: int) -> bool:
         seen: set[int] = set()

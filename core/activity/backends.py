@@ -1,4 +1,5 @@
 """Sessions as others see them, under the numbers that PostgreSQL calls process ids."""
+
 from __future__ import annotations
 
 import itertools
@@ -35,7 +36,7 @@ class Backends:
         self._mutex = threading.Lock()
         self._by_number: WeakValueDictionary[int, Backend] = WeakValueDictionary()
         self.history = History()
-        self.nodes: Nodes | None = None                      # of a cluster
+        self.nodes: Nodes | None = None  # of a cluster
 
     def add(self, backend: Backend) -> None:
         with self._mutex:
@@ -55,15 +56,15 @@ class Backend(BackendFields):
     # A server sets these. Any thread may call `end`, which ends the connection and with it the transaction, and `wake`,
     # which says that `listener` may have more; only a protocol that can tell its client things unasked has `wake`.
     protocol, address = "embedded", ""
-    trace_parent = ""                                        # the header of that name
-    is_connected = False                                     # it is listed while it is idle, too
+    trace_parent = ""  # the header of that name
+    is_connected = False  # it is listed while it is idle, too
     end: Callable[[PhantomError], object] | None = None
     wake: Callable[[], None] | None = None
-    listener: Listener | None = None                         # from the first LISTEN on
+    listener: Listener | None = None  # from the first LISTEN on
 
-    is_user = False                                          # it has the claims of an application's user
-    is_terminated = False                                    # and the session has not been told yet
-    last: Statement | None = None                            # of the general path
+    is_user = False  # it has the claims of an application's user
+    is_terminated = False  # and the session has not been told yet
+    last: Statement | None = None  # of the general path
     transaction_started_s = 0.0
 
     def __init__(self, session: Watched, backends: Backends) -> None:
@@ -93,8 +94,15 @@ class Backend(BackendFields):
 
     # ---------------------------------------------------------------- statements
 
-    def run(self, session: Watched, language: str, text: str, function: Callable[P, T], *arguments: P.args,
-            **named: P.kwargs) -> T:
+    def run(
+        self,
+        session: Watched,
+        language: str,
+        text: str,
+        function: Callable[P, T],
+        *arguments: P.args,
+        **named: P.kwargs,
+    ) -> T:
         """Calls `function` as a statement, or as a part of the one that runs. May raise SessionTerminated."""
         if self.statement is not None:
             return function(*arguments, **named)
@@ -128,13 +136,14 @@ class Backend(BackendFields):
         self.last, self.statement, self.fast_text = statement, None, None
         self.count += 1
         if self.is_terminated:
-            self.is_terminated = not statement.error         # else the next statement tells the client
+            self.is_terminated = not statement.error  # else the next statement tells the client
             self._let_go()
         self.history.note(statement, session, self)
 
     def repeat(self, session: Watched, count: int, function: Callable[[], T]) -> T:
         """run() for the further attempts at a call whose commit has met a conflict after its statements had ended.
         `count`: that field before the first attempt."""
+
         def marked() -> T:
             assert self.statement is not None
             self.statement.is_repeated = self.count != count
@@ -152,7 +161,7 @@ class Backend(BackendFields):
         statement.started_s, statement.duration_s, statement.rows = time.time() - duration_s, duration_s, rows
         self.last, self.fast_text = statement, None
         self.count += 1
-        with suppress(Exception):                            # a server would take it for a statement without effect
+        with suppress(Exception):  # a server would take it for a statement without effect
             self.history.note(statement, session, self)
 
     def note_inner_definition(self, text: str) -> None:
@@ -182,8 +191,9 @@ class Backend(BackendFields):
         if ends and end is not None and (statement is None or self.wake is not None):
             end(SessionTerminated())
             return
-        if ends and (statement is not None or any(one.in_transaction or one.advisory_holder.holds_any
-                                                  for one in sessions)):
+        if ends and (
+            statement is not None or any(one.in_transaction or one.advisory_holder.holds_any for one in sessions)
+        ):
             self.is_terminated = True
         if statement is not None:
             statement.cancellation.cancel()

@@ -1,4 +1,5 @@
 """What remains of a statement: its share in pg_stat_statements, perhaps a line of the log, perhaps a span."""
+
 from __future__ import annotations
 
 import sys
@@ -15,16 +16,16 @@ if TYPE_CHECKING:
     from phantomdb.core.roles import AnyRole
     from phantomdb.core.support.cancellation import Cancellation
 
-TEXT_MAX = 4096                          # characters that are kept of a statement
-ENTRIES_MAX = 5000                       # of pg_stat_statements; then the tenth that took the least time goes
-RECENT_MAX = 100                         # texts that are counted as they came, so that few need to be normalized
-FAST_MAX = 5000                          # the same of fast statements, which normalizing would slow down far more
+TEXT_MAX = 4096  # characters that are kept of a statement
+ENTRIES_MAX = 5000  # of pg_stat_statements; then the tenth that took the least time goes
+RECENT_MAX = 100  # texts that are counted as they came, so that few need to be normalized
+FAST_MAX = 5000  # the same of fast statements, which normalizing would slow down far more
 SLOW_S = 1.0
 # After these errors any word of the text may be a value, so none is kept.
 UNREADABLE, UNREAD = frozenset({"syntax_error", "GRAPHQL_PARSE_FAILED"}), "(a text that could not be read)"
 LOGGER = "phantomdb.statements"
-Source = tuple[str, "AnyRole", bool, str, str]           # user, role, is_user, database, language
-Key = tuple[Source, str]                                 # and the text
+Source = tuple[str, "AnyRole", bool, str, str]  # user, role, is_user, database, language
+Key = tuple[Source, str]  # and the text
 
 
 class Watched(Protocol):
@@ -59,9 +60,9 @@ class Statement:
     """`request`: the cancellation that the session had before. `error`: its code."""
 
     duration_s, rows, error, changes_definitions = 0.0, 0, "", False
-    is_repeated = False                                      # it stands for the attempts after a conflict
-    inner_definitions: set[str] | None = None                # the texts of those that its routines have run
-    report: Report | None = None                             # what it has seen of other sessions
+    is_repeated = False  # it stands for the attempts after a conflict
+    inner_definitions: set[str] | None = None  # the texts of those that its routines have run
+    report: Report | None = None  # what it has seen of other sessions
 
     def __init__(self, language: str, text: str, cancellation: Cancellation, request: Cancellation | None) -> None:
         self.language, self.text, self.cancellation, self.request = language, text[:TEXT_MAX], cancellation, request
@@ -73,15 +74,17 @@ class History(HistoryFields):
 
     def __init__(self) -> None:
         self.slow_s = SLOW_S
-        self._mutex = threading.RLock()                      # a finalizer may close a session, which runs a statement
+        self._mutex = threading.RLock()  # a finalizer may close a session, which runs a statement
         self._failures: Counter[tuple[str, str]] = Counter()
         self._recent: dict[Key, Figures] = {}
         self._fast_count = 0
         self._normalized: dict[Key, Figures] = {}
 
     def note(self, statement: Statement, session: Watched, backend: Origin) -> None:
-        key = self.source(session, backend, statement.language), (
-            UNREAD if statement.error in UNREADABLE else statement.text)
+        key = (
+            self.source(session, backend, statement.language),
+            (UNREAD if statement.error in UNREADABLE else statement.text),
+        )
         duration_s = statement.duration_s
         with self._mutex:
             if (figures := self._recent.get(key)) is None:
@@ -91,7 +94,7 @@ class History(HistoryFields):
             if statement.error:
                 figures.errors += 1
                 self._failures[statement.language, statement.error] += 1
-            elif statement.is_repeated:                      # its first attempt was counted as the call
+            elif statement.is_repeated:  # its first attempt was counted as the call
                 figures.total_s += duration_s
                 figures.squares += duration_s * duration_s
                 figures.max_s = max(figures.max_s, duration_s)
@@ -136,6 +139,7 @@ class History(HistoryFields):
 
     def _normalize(self) -> None:
         from phantomdb.core.activity.texts import normalized
+
         recent, self._recent, known = self._recent, {}, self._normalized
         for (source, text), figures in recent.items():
             known.setdefault((source, normalized(source[-1], text)), Figures()).add(figures)
@@ -147,16 +151,25 @@ class History(HistoryFields):
 
 def _log(statement: Statement, session: Watched, backend: Origin) -> None:
     import logging
+
     log = logging.getLogger(LOGGER)
     if not log.isEnabledFor(logging.INFO):
         return
     from phantomdb.core.activity import texts
+
     text = texts.normalized(statement.language, statement.text)
     facts: dict[str, object] = {
-        "status": statement.error or "ok", "time_ms": round(statement.duration_s * 1000, 3), "pid": backend.number,
-        "protocol": backend.protocol, "client": backend.address or None, "caller": session.login[0],
-        "role": str(session.role), "database": session.name, "language": statement.language,
-        "query_id": str(texts.query_id(text))}
+        "status": statement.error or "ok",
+        "time_ms": round(statement.duration_s * 1000, 3),
+        "pid": backend.number,
+        "protocol": backend.protocol,
+        "client": backend.address or None,
+        "caller": session.login[0],
+        "role": str(session.role),
+        "database": session.name,
+        "language": statement.language,
+        "query_id": str(texts.query_id(text)),
+    }
     if statement.error not in UNREADABLE:
         facts["query"] = text
     if trace_id := texts.trace_id(backend.trace_parent):

@@ -1,4 +1,5 @@
 """What a node knows of its sessions, locks and past statements, in a form that can travel to another."""
+
 from __future__ import annotations
 
 from typing import Protocol

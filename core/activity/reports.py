@@ -1,4 +1,5 @@
 """Reads the sessions, locks and past statements of this node."""
+
 from __future__ import annotations
 
 from contextlib import suppress
@@ -22,10 +23,24 @@ def report(engine: QueryEngine, *, of_statements: bool) -> Report:
     """This node's sessions and locks, or else its statements."""
     backends = engine.shared(Backends)
     if of_statements:
-        return Report(statements=[
-            StatementReport(Login(user or str(role), str(role), is_user), database, language, text, one.calls,
-                            one.errors, one.rows, one.total_s, one.squares, one.min_s, one.max_s)
-            for ((user, role, is_user, database, language), text), one in backends.history.entries().items()])
+        return Report(
+            statements=[
+                StatementReport(
+                    Login(user or str(role), str(role), is_user),
+                    database,
+                    language,
+                    text,
+                    one.calls,
+                    one.errors,
+                    one.rows,
+                    one.total_s,
+                    one.squares,
+                    one.min_s,
+                    one.max_s,
+                )
+                for ((user, role, is_user, database, language), text), one in backends.history.entries().items()
+            ]
+        )
     return Report(list(filter(None, map(_session, backends.all()))), _locks(engine))
 
 
@@ -38,8 +53,11 @@ def signal(engine: QueryEngine, pid: int, *, ends: bool) -> bool:
 
 def advisory_pids(engine: QueryEngine) -> dict[int, int]:
     """By the numbers that sessions have as holders of advisory locks."""
-    return {session.advisory_holder.number: backend.number for backend in engine.shared(Backends).all()
-            for session in backend.sessions}
+    return {
+        session.advisory_holder.number: backend.number
+        for backend in engine.shared(Backends).all()
+        for session in backend.sessions
+    }
 
 
 def _session(backend: Backend) -> SessionReport | None:
@@ -52,9 +70,16 @@ def _session(backend: Backend) -> SessionReport | None:
     if not running and any(one.is_failed for one in sessions):
         state += " (aborted)"
     found = SessionReport(
-        backend.number, Login(session.login[0], str(session.login[1]), backend.is_user), session.name,
-        session.settings.get("application_name", ""), backend.protocol, backend.address, state, backend.started_s,
-        backend.transaction_started_s if is_inside else running.started_s if running else 0)
+        backend.number,
+        Login(session.login[0], str(session.login[1]), backend.is_user),
+        session.name,
+        session.settings.get("application_name", ""),
+        backend.protocol,
+        backend.address,
+        state,
+        backend.started_s,
+        backend.transaction_started_s if is_inside else running.started_s if running else 0,
+    )
     if not running and (text := backend.fast_text) is not None:
         found.statement_started_s = found.changed_s = max(backend.fast_ended_s, found.transaction_started_s)
         found.language, found.text = backend.fast_language, printable(text[:TEXT_MAX])
@@ -71,16 +96,34 @@ def _locks(engine: QueryEngine) -> list[LockReport]:
         return []
     catalog = engine.tables.catalogs.as_of(0)
     for target, (key, owners) in enumerate(term.locks.listed()):
-        relation = int.from_bytes(key[1:1 + ID_BYTES])
-        is_row = key[:1] == bytes([ROWS_PREFIX]) and catalog.get(relation) is not None    # other keys begin alike
+        relation = int.from_bytes(key[1 : 1 + ID_BYTES])
+        is_row = key[:1] == bytes([ROWS_PREFIX]) and catalog.get(relation) is not None  # other keys begin alike
         kind = "tuple" if is_row else "transactionid" if key.startswith(END_OF) else "userlock"
-        found += [LockReport(kind, target, id(owner), owner.pid if isinstance(owner, LockHolder) else 0, not place,
-                             relation=relation if is_row else 0)
-                  for place, owner in enumerate(owners)]
+        found += [
+            LockReport(
+                kind,
+                target,
+                id(owner),
+                owner.pid if isinstance(owner, LockHolder) else 0,
+                not place,
+                relation=relation if is_row else 0,
+            )
+            for place, owner in enumerate(owners)
+        ]
     targets: dict[object, int] = {}
     pids = advisory_pids(engine)
     with suppress(NotLeader):
-        found += [LockReport("advisory", targets.setdefault(name, -1 - len(targets)), holder, pids.get(holder, 0),
-                             is_granted, is_shared, database=name[0], numbers=name[1])
-                  for name, holder, is_shared, is_granted in term.part(AdvisoryLocks).listed()]
+        found += [
+            LockReport(
+                "advisory",
+                targets.setdefault(name, -1 - len(targets)),
+                holder,
+                pids.get(holder, 0),
+                is_granted,
+                is_shared,
+                database=name[0],
+                numbers=name[1],
+            )
+            for name, holder, is_shared, is_granted in term.part(AdvisoryLocks).listed()
+        ]
     return found

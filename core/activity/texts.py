@@ -2,6 +2,7 @@
 
 A text may be cut off or wrong, so no parser reads it, and a quotation that does not end takes all the rest.
 """
+
 from __future__ import annotations
 
 import itertools
@@ -11,21 +12,29 @@ import mmh3
 
 _NUMBER = r"(?<![\w$])\.?\d(?:[eE][+-]|[\w.])*"
 _TOKENS = {
-    "sql": re.compile(rf"""
+    "sql": re.compile(
+        rf"""
         (?P<name>"[^"]*") | (?P<blank>(?:\s|--[^\n]*|/\*.*?(?:\*/|\Z))+)
         | (?<!\w)[eE]'(?:[^'\\]|\\.?|'')*(?:'|\Z) | (?:(?<!\w)(?:[bBnNxX]|[uU]&))?'(?:[^']|'')*(?:'|\Z)
         | (?<![\w$])\$(?P<tag>(?:[^\W\d]\w*)?)\$.*?(?:\$(?P=tag)\$|\Z) | (?<![\w$])\$\d+ | \? | {_NUMBER}""",
-                      re.VERBOSE | re.DOTALL),
-    "graphql": re.compile(rf'''
-        (?P<blank>(?:\s|\#[^\n]*)+) | "{{3}}(?:\\"{{3}}|.)*?(?:"{{3}}|\Z) | "(?:[^"\\]|\\.?)*(?:"|\Z) | {_NUMBER}''',
-                          re.VERBOSE | re.DOTALL)}
+        re.VERBOSE | re.DOTALL,
+    ),
+    "graphql": re.compile(
+        rf"""
+        (?P<blank>(?:\s|\#[^\n]*)+) | "{{3}}(?:\\"{{3}}|.)*?(?:"{{3}}|\Z) | "(?:[^"\\]|\\.?)*(?:"|\Z) | {_NUMBER}""",
+        re.VERBOSE | re.DOTALL,
+    ),
+}
 _VALUE = "\0"
 _SIGN = re.compile(r"([=<>(\[,] ?)-(?=\0)")
 _LIST = re.compile(r"(\bIN ?\(\0)(?: ?, ?\0)+", re.IGNORECASE)
 _ROWS = re.compile(r"(\(\0(?: ?, ?\0)*\))(?: ?, ?\1)+")
 _TRACE_PARENT = re.compile(r"[0-9a-f]{2}-([0-9a-f]{32})-")
-_RIGHTS = re.compile(r"GRANT|REVOKE|(CREATE|ALTER|DROP) (ROLE|USER|GROUP|POLICY|OWNED|DEFAULT PRIVILEGES)\b"
-                     r"|ALTER TABLE .* ROW LEVEL SECURITY", re.IGNORECASE)
+_RIGHTS = re.compile(
+    r"GRANT|REVOKE|(CREATE|ALTER|DROP) (ROLE|USER|GROUP|POLICY|OWNED|DEFAULT PRIVILEGES)\b"
+    r"|ALTER TABLE .* ROW LEVEL SECURITY",
+    re.IGNORECASE,
+)
 
 
 def normalized(language: str, text: str) -> str:
@@ -33,8 +42,9 @@ def normalized(language: str, text: str) -> str:
     text = printable(text)
     if (tokens := _TOKENS.get(language)) is None:
         return text
-    text = tokens.sub(lambda token: " " if token.lastgroup == "blank" else token[0] if token.lastgroup == "name"
-                      else _VALUE, text)
+    text = tokens.sub(
+        lambda token: " " if token.lastgroup == "blank" else token[0] if token.lastgroup == "name" else _VALUE, text
+    )
     text = _SIGN.sub(r"\1", text)
     numbers = itertools.count(1)
     return re.sub(_VALUE, lambda _: f"${next(numbers)}", _ROWS.sub(r"\1", _LIST.sub(r"\1", text))).strip(" ;")

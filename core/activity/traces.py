@@ -1,4 +1,5 @@
 """A span of OpenTelemetry for each statement, with the attributes that its conventions have for databases."""
+
 from __future__ import annotations
 
 import re
@@ -27,10 +28,16 @@ class Spans:
         parent = propagate.extract({"traceparent": backend.trace_parent}) if backend.trace_parent else None
         span = self._tracer.start_span(statement.language, parent, start_time=int(statement.started_s * 1e9))
         if span.is_recording():
-            span.set_attributes({
-                "db.system.name": "phantomdb", "db.namespace": session.name, "phantomdb.language": statement.language,
-                "phantomdb.protocol": backend.protocol, "phantomdb.role": str(session.role),
-                "phantomdb.pid": backend.number})
+            span.set_attributes(
+                {
+                    "db.system.name": "phantomdb",
+                    "db.namespace": session.name,
+                    "phantomdb.language": statement.language,
+                    "phantomdb.protocol": backend.protocol,
+                    "phantomdb.role": str(session.role),
+                    "phantomdb.pid": backend.number,
+                }
+            )
             if statement.error not in UNREADABLE:
                 text = normalized(statement.language, statement.text)
                 span.set_attribute("db.query.text", text)

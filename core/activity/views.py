@@ -1,4 +1,5 @@
 """The reports of all nodes as a session's role may see them, and its signals to other sessions."""
+
 from __future__ import annotations
 
 import math
@@ -24,7 +25,7 @@ if TYPE_CHECKING:
 
 Row = dict[str, object]
 HIDDEN = "<insufficient privilege>"
-LOOK_S = 0.05                            # between two looks whether a terminated session has let go
+LOOK_S = 0.05  # between two looks whether a terminated session has let go
 
 
 class Viewer:
@@ -35,14 +36,20 @@ class Viewer:
         self._statement = session.backend.statement
         self._is_admin = session.role is Role.ADMIN
         self._is_blind = session.backend.is_user and not self._is_admin
-        self._roles = memberships(catalog, session.role, only_inherited=True).keys() - BUILT_IN.keys() if isinstance(
-            session.role, str) else set()
+        self._roles = (
+            memberships(catalog, session.role, only_inherited=True).keys() - BUILT_IN.keys()
+            if isinstance(session.role, str)
+            else set()
+        )
 
     def _ask(self, *, of_statements: bool = False) -> Report:
         if self._is_blind:
             return Report()
-        report = reports.report(self._session.engine, of_statements=of_statements) if self._nodes is None else (
-            self._nodes.report(of_statements=of_statements))
+        report = (
+            reports.report(self._session.engine, of_statements=of_statements)
+            if self._nodes is None
+            else (self._nodes.report(of_statements=of_statements))
+        )
         self._session.notices += [warning(f"node {node} has not answered, and is left out") for node in report.silent]
         return report
 
@@ -57,8 +64,10 @@ class Viewer:
     def _owns(self, login: Login) -> bool:
         """The users of an application share a role, but not their statements."""
         session = self._session
-        return self._is_admin or (not login.is_user and (
-            login.role in self._roles or (login.user, login.role) == (session.user, str(session.role))))
+        return self._is_admin or (
+            not login.is_user
+            and (login.role in self._roles or (login.user, login.role) == (session.user, str(session.role)))
+        )
 
     def _database(self, name: str) -> int | None:
         database = self._catalog.database(name)
@@ -78,30 +87,59 @@ class Viewer:
         report = self._now()
         waits = {lock.pid: lock.kind for lock in report.locks if not lock.is_granted}
         for one in report.sessions:
-            if one.login.is_user and not self._is_admin:     # even its name is the application's data
+            if one.login.is_user and not self._is_admin:  # even its name is the application's data
                 continue
-            row: Row = {"datid": self._database(one.database), "datname": one.database, "pid": one.pid,
-                        "usename": one.login.user, "application_name": one.application, "query": HIDDEN,
-                        "usesysid": self._role(one.login), "node": one.node or None}
+            row: Row = {
+                "datid": self._database(one.database),
+                "datname": one.database,
+                "pid": one.pid,
+                "usename": one.login.user,
+                "application_name": one.application,
+                "query": HIDDEN,
+                "usesysid": self._role(one.login),
+                "node": one.node or None,
+            }
             if self._owns(one.login):
-                wait = ("Lock", waits[one.pid]) if one.pid in waits else (None, None) if one.state == "active" else (
-                    "Client", "ClientRead")
-                row |= {"client_addr": one.address or None, "backend_start": _moment(one.started_s),
-                        "xact_start": _moment(one.transaction_started_s), "state": one.state, "query": one.text,
-                        "query_start": _moment(one.statement_started_s), "state_change": _moment(one.changed_s),
-                        "query_id": texts.query_id(texts.normalized(one.language, one.text)) if one.text else None,
-                        "wait_event_type": wait[0], "wait_event": wait[1], "role": one.login.role,
-                        "protocol": one.protocol, "language": one.language or None}
+                wait = (
+                    ("Lock", waits[one.pid])
+                    if one.pid in waits
+                    else (None, None)
+                    if one.state == "active"
+                    else ("Client", "ClientRead")
+                )
+                row |= {
+                    "client_addr": one.address or None,
+                    "backend_start": _moment(one.started_s),
+                    "xact_start": _moment(one.transaction_started_s),
+                    "state": one.state,
+                    "query": one.text,
+                    "query_start": _moment(one.statement_started_s),
+                    "state_change": _moment(one.changed_s),
+                    "query_id": texts.query_id(texts.normalized(one.language, one.text)) if one.text else None,
+                    "wait_event_type": wait[0],
+                    "wait_event": wait[1],
+                    "role": one.login.role,
+                    "protocol": one.protocol,
+                    "language": one.language or None,
+                }
             yield row
 
     def locks(self) -> Iterator[Row]:
         for lock in self._now().locks:
-            row: Row = {"locktype": lock.kind, "pid": lock.pid or None, "granted": lock.is_granted,
-                        "mode": "ShareLock" if lock.is_shared else "ExclusiveLock"}
+            row: Row = {
+                "locktype": lock.kind,
+                "pid": lock.pid or None,
+                "granted": lock.is_granted,
+                "mode": "ShareLock" if lock.is_shared else "ExclusiveLock",
+            }
             if lock.kind == "advisory":
                 high, low = lock.numbers if len(lock.numbers) == 2 else divmod(lock.numbers[0], 1 << 32)
-                row |= {"database": self._database(lock.database), "classid": high % (1 << 32),
-                        "objid": low % (1 << 32), "objsubid": len(lock.numbers)}
+                row |= {
+                    "database": self._database(lock.database),
+                    "classid": high % (1 << 32),
+                    "objid": low % (1 << 32),
+                    "objsubid": len(lock.numbers),
+                }
             elif lock.kind == "tuple":
                 row |= {"relation": oid(lock.relation), "tuple": lock.target}
             else:
@@ -111,13 +149,23 @@ class Viewer:
     def statements(self) -> Iterator[Row]:
         for one in self._ask(of_statements=True).statements:
             mean_s, is_own = one.total_s / (one.calls or 1), self._owns(one.login)
-            yield {"dbid": self._database(one.database), "usename": one.login.user, "node": one.node or None,
-                   "queryid": texts.query_id(one.text) if is_own else None, "query": one.text if is_own else HIDDEN,
-                   "userid": self._role(one.login), "language": one.language,
-                   "calls": one.calls, "errors": one.errors, "rows": one.rows,
-                   "total_exec_time": one.total_s * 1000, "min_exec_time": one.min_s * 1000 if one.calls else 0.0,
-                   "max_exec_time": one.max_s * 1000, "mean_exec_time": mean_s * 1000,
-                   "stddev_exec_time": math.sqrt(max(one.squares / (one.calls or 1) - mean_s ** 2, 0)) * 1000}
+            yield {
+                "dbid": self._database(one.database),
+                "usename": one.login.user,
+                "node": one.node or None,
+                "queryid": texts.query_id(one.text) if is_own else None,
+                "query": one.text if is_own else HIDDEN,
+                "userid": self._role(one.login),
+                "language": one.language,
+                "calls": one.calls,
+                "errors": one.errors,
+                "rows": one.rows,
+                "total_exec_time": one.total_s * 1000,
+                "min_exec_time": one.min_s * 1000 if one.calls else 0.0,
+                "max_exec_time": one.max_s * 1000,
+                "mean_exec_time": mean_s * 1000,
+                "stddev_exec_time": math.sqrt(max(one.squares / (one.calls or 1) - mean_s**2, 0)) * 1000,
+            }
 
     # ---------------------------------------------------------------- functions
 
@@ -128,8 +176,13 @@ class Viewer:
         if place is None:
             return []
         wanted = locks[place]
-        return list(dict.fromkeys(lock.pid for lock in locks[:place] if lock.target == wanted.target
-                                  and lock.pid != pid and not (lock.is_shared and wanted.is_shared)))
+        return list(
+            dict.fromkeys(
+                lock.pid
+                for lock in locks[:place]
+                if lock.target == wanted.target and lock.pid != pid and not (lock.is_shared and wanted.is_shared)
+            )
+        )
 
     def signal(self, pid: int, *, ends: bool, timeout_ms: int = 0) -> bool:
         """Whether there is such a session; with `timeout_ms`, whether it has let go by then. May raise
@@ -146,8 +199,9 @@ class Viewer:
         if pid != session.backend.number and not self._owns(found.login):
             raise InsufficientPrivilege("permission denied: only an admin may end the statements of another role")
         is_sent = reports.signal(session.engine, pid, ends=ends) or (
-            self._nodes is not None and self._nodes.signal(found.node, pid, ends=ends))
-        stopping.check()                                     # it may be its own
+            self._nodes is not None and self._nodes.signal(found.node, pid, ends=ends)
+        )
+        stopping.check()  # it may be its own
         return is_sent and (not timeout_ms or self._wait_for(pid, timeout_ms))
 
     def _wait_for(self, pid: int, timeout_ms: int) -> bool:
@@ -155,8 +209,9 @@ class Viewer:
         with stopping.waiting():
             while _is_busy(self._ask(), pid):
                 if time.monotonic() >= deadline:
-                    self._session.notices.append(warning(
-                        f"backend with PID {pid} did not terminate within {timeout_ms} milliseconds"))
+                    self._session.notices.append(
+                        warning(f"backend with PID {pid} did not terminate within {timeout_ms} milliseconds")
+                    )
                     return False
                 stopping.check()
                 time.sleep(LOOK_S)
@@ -173,7 +228,8 @@ class Viewer:
 
 def _is_busy(report: Report, pid: int) -> bool:
     return any(one.pid == pid and one.state != "idle" for one in report.sessions) or any(
-        lock.pid == pid for lock in report.locks)
+        lock.pid == pid for lock in report.locks
+    )
 
 
 def _moment(seconds: float) -> datetime | None:

@@ -5,6 +5,7 @@
 
 A name ends with the size of the file, so an upload that broke off is known by the listing, and counts for nothing.
 """
+
 from __future__ import annotations
 
 import re
@@ -27,13 +28,13 @@ PART: Final = "part"
 CHANGES: Final = "changes"
 _NAME = re.compile(r"([0-9a-f]{16})-(base|part|changes)-(\d{20})-(\d{20})-(\d{1,12})-(\d{1,12})(\.tmp)?", re.ASCII)
 
-Write = tuple[bytes, bytes | None, bytes | None]             # as feed.Change
-Commit = tuple[int, list[tuple[int, list[Write]]]]           # its timestamp, and its writes by keyspace
+Write = tuple[bytes, bytes | None, bytes | None]  # as feed.Change
+Commit = tuple[int, list[tuple[int, list[Write]]]]  # its timestamp, and its writes by keyspace
 
 
 class Part(NamedTuple):
     prefix: int
-    pairs: list[tuple[bytes, bytes]]     # some of that keyspace, in order
+    pairs: list[tuple[bytes, bytes]]  # some of that keyspace, in order
 
 
 class Head(msgspec.Struct):
@@ -45,7 +46,7 @@ class Head(msgspec.Struct):
 
 
 class Changes(msgspec.Struct):
-    format: int                          # of the folder; a definition among the commits may have raised it
+    format: int  # of the folder; a definition among the commits may have raised it
     commits: list[Commit]
 
 
@@ -121,8 +122,9 @@ class Contents:
                 self.changes[file.series].append(file)
             elif file.kind == PART:
                 self._parts[file.series, file.end].append(file)
-        self.whole_bases = [base for base in self.bases
-                            if [part.number for part in self.parts(base)] == list(range(base.number))]
+        self.whole_bases = [
+            base for base in self.bases if [part.number for part in self.parts(base)] == list(range(base.number))
+        ]
 
     def parts(self, base: File) -> list[File]:
         return self._parts[base.series, base.end]
@@ -173,7 +175,10 @@ class Contents:
         starts = {base.series: base.start for base in reversed(kept)}
         taken, newest = {(base.series, base.end) for base in kept}, self.whole_bases[-1].end
         for file in sorted(self.files, key=lambda file: (file.kind != BASE, file)):
-            if file.end < newest and (file.end <= starts.get(file.series, newest) if file.kind == CHANGES
-                                      else (file.series, file.end) not in taken):
+            if file.end < newest and (
+                file.end <= starts.get(file.series, newest)
+                if file.kind == CHANGES
+                else (file.series, file.end) not in taken
+            ):
                 yield file.name
         yield from (name for name, file in self.unfinished.items() if file.end < newest)

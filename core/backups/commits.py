@@ -1,4 +1,5 @@
 """The commits of a store in one order, each with its writes to the catalog, the rows and `db.kv`."""
+
 from __future__ import annotations
 
 import heapq
@@ -34,12 +35,14 @@ class Commits:
     def __init__(self, store: LocalStore, after: int) -> None:
         self._store, self._position = store, after
         self._root = {prefix: Changes(store) for prefix in KEYSPACES}
-        self._ahead: dict[int, tuple[int, list[Write]]] = {}                 # read, but later than was asked for
+        self._ahead: dict[int, tuple[int, list[Write]]] = {}  # read, but later than was asked for
         with ExitStack() as stack:
             self._kept = stack.enter_context(snapshot_of(store, after))
             # A node's log has a commit across groups in several entries; only the feed of rows puts them together.
-            self._feeds = {prefix: stack.enter_context(closing(open_feed(store, prefix, after, BATCH_BYTES_MAX)))
-                           for prefix in (KEYSPACES if store.replica is None else (ROWS_PREFIX,))}
+            self._feeds = {
+                prefix: stack.enter_context(closing(open_feed(store, prefix, after, BATCH_BYTES_MAX)))
+                for prefix in (KEYSPACES if store.replica is None else (ROWS_PREFIX,))
+            }
             stack.pop_all()
 
     def close(self) -> None:
@@ -51,8 +54,9 @@ class Commits:
         """The next commits, up to a snapshot that the caller holds."""
         if timestamp <= self._position:
             return
-        sources = [(self._of_feed if prefix in self._feeds else self._of_root)(prefix, timestamp)
-                   for prefix in KEYSPACES]
+        sources = [
+            (self._of_feed if prefix in self._feeds else self._of_root)(prefix, timestamp) for prefix in KEYSPACES
+        ]
         for committed, parts in groupby(heapq.merge(*sources, key=itemgetter(0)), itemgetter(0)):
             yield committed, [(prefix, writes) for _, prefix, writes in parts]
         kept, self._kept, self._position = self._kept, snapshot_of(self._store, timestamp), timestamp

@@ -1,4 +1,5 @@
 """Where an archive lies. All methods raise StorageError; a write that fails may leave the beginning of its file."""
+
 from __future__ import annotations
 
 import os
@@ -16,7 +17,7 @@ EXAMPLE = "s3://BUCKET/FOLDER?endpoint=https://HOST&region=REGION"
 
 
 class Place(Protocol):
-    name: str                            # for messages; it holds no secret
+    name: str  # for messages; it holds no secret
 
     def sizes(self) -> dict[str, int]:
         """The size of each file, by name."""
@@ -56,7 +57,7 @@ class Folder:
         sizes = {}
         with _trying("list", self):
             for name in os.listdir(self._path) if self._path.exists() else ():
-                with suppress(FileNotFoundError):            # the server has just removed it
+                with suppress(FileNotFoundError):  # the server has just removed it
                     sizes[name] = (self._path / name).stat().st_size
         return sizes
 
@@ -69,7 +70,7 @@ class Folder:
         unfinished = self._path / f"{name}.tmp"
         with _trying("write to", self):
             if not self._path.exists():
-                self._path.mkdir(0o700)                      # without parents: a disk may not be mounted
+                self._path.mkdir(0o700)  # without parents: a disk may not be mounted
                 _sync(self._path.parent)
             unfinished.write_bytes(data)
             _sync(unfinished)
@@ -106,16 +107,25 @@ class Bucket:
         if endpoint.scheme not in ("http", "https") or not endpoint.netloc:
             raise InvalidArgument(f"name the storage's endpoint, as in {EXAMPLE}, or in AWS_ENDPOINT_URL")
         if not key or not secret or "@" in url.netloc + endpoint.netloc:
-            raise InvalidArgument("the credentials for S3 belong in the environment: AWS_ACCESS_KEY_ID and "
-                                  "AWS_SECRET_ACCESS_KEY")
+            raise InvalidArgument(
+                "the credentials for S3 belong in the environment: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
+            )
         from pyarrow import fs
+
         self._path = "/".join(filter(None, (url.netloc, *unquote(url.path).split("/"))))
         self.name = f"s3://{self._path}"
         self._selector = fs.FileSelector(self._path, allow_not_found=True)
         self._files = fs.S3FileSystem(
-            access_key=key, secret_key=secret, session_token=os.environ.get("AWS_SESSION_TOKEN") or None,
-            region=region, scheme=endpoint.scheme, endpoint_override=endpoint.netloc, background_writes=False,
-            connect_timeout=CONNECT_S, request_timeout=SILENCE_S)
+            access_key=key,
+            secret_key=secret,
+            session_token=os.environ.get("AWS_SESSION_TOKEN") or None,
+            region=region,
+            scheme=endpoint.scheme,
+            endpoint_override=endpoint.netloc,
+            background_writes=False,
+            connect_timeout=CONNECT_S,
+            request_timeout=SILENCE_S,
+        )
 
     def sizes(self) -> dict[str, int]:
         with _trying("list", self):

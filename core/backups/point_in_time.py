@@ -1,4 +1,5 @@
 """Restores a database to an earlier moment, from a source that still has the versions of that moment."""
+
 from __future__ import annotations
 
 import contextlib
@@ -18,15 +19,16 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.store import LocalStore
     from phantomdb.core.storage.timestamps import AsOf
 
-PREFIXES = range(256)                    # each kind of data has its own: core/catalog/keys.py, core/instance.py
+PREFIXES = range(256)  # each kind of data has its own: core/catalog/keys.py, core/instance.py
 
 
 @contextlib.contextmanager
 def everything_at(store: LocalStore, timestamp: int) -> Iterator[list[tuple[int, Snapshot]]]:
     """(prefix, snapshot) for each kind of data, all at `timestamp`. May raise SnapshotTooOld."""
     with contextlib.ExitStack() as stack:
-        yield [(prefix, stack.enter_context(KeySpace(store.engine, prefix).snapshot_at(timestamp)))
-               for prefix in PREFIXES]
+        yield [
+            (prefix, stack.enter_context(KeySpace(store.engine, prefix).snapshot_at(timestamp))) for prefix in PREFIXES
+        ]
 
 
 def restore_as_of(source: Database, path: str | os.PathLike[str], as_of: AsOf) -> None:
@@ -36,23 +38,31 @@ def restore_as_of(source: Database, path: str | os.PathLike[str], as_of: AsOf) -
     if source.store.engine.has_rules:
         raise InvalidArgument("a node has only a share of the spread tables: restore a backup of the running cluster")
     if moment > source.timestamp and not isinstance(as_of, int):
-        raise InvalidArgument(f"the newest commit there is from {moment_of(source.timestamp):%Y-%m-%d %H:%M:%S} UTC; "
-                              "a later backup may have that moment")
+        raise InvalidArgument(
+            f"the newest commit there is from {moment_of(source.timestamp):%Y-%m-%d %H:%M:%S} UTC; "
+            "a later backup may have that moment"
+        )
     files = source.store.file_system
     if files.exists(target) and files.list_dir(target):
         raise FileAlreadyExists("a new or empty folder is needed", path=target)
-    restored = Database(target, Options(partitions=source.options.partitions, file_system=source.options.file_system)
-                        .with_values(source.store.stored.known))
+    restored = Database(
+        target,
+        Options(partitions=source.options.partitions, file_system=source.options.file_system).with_values(
+            source.store.stored.known
+        ),
+    )
     try:
         try:
             with everything_at(source.store, moment) as kinds:
                 for prefix, snapshot in kinds:
-                    if prefix != stored_options.PREFIX:          # a cluster's; the new database has its own
+                    if prefix != stored_options.PREFIX:  # a cluster's; the new database has its own
                         restored.store.ingest(prefix, snapshot.scan())
         except SnapshotTooOld:
             oldest = moment_of(source.stats()["oldest_readable_ts"])
-            raise SnapshotTooOld(f"the oldest moment that is kept there is {oldest:%Y-%m-%d %H:%M:%S} UTC; a larger "
-                                 "retention_s, when the database is opened, keeps more") from None
+            raise SnapshotTooOld(
+                f"the oldest moment that is kept there is {oldest:%Y-%m-%d %H:%M:%S} UTC; a larger "
+                "retention_s, when the database is opened, keeps more"
+            ) from None
         restored.close()
     except BaseException:
         restored.close()

@@ -1,4 +1,5 @@
 """Makes a database from an archive: the last base before a moment, and the commits from there to the moment."""
+
 from __future__ import annotations
 
 import os
@@ -23,7 +24,7 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 Progress = Callable[[str, int, int], None]
-BATCH_BYTES, PAIR_BYTES = 1 << 20, 50    # of one commit to the new database; what a pair counts besides its bytes
+BATCH_BYTES, PAIR_BYTES = 1 << 20, 50  # of one commit to the new database; what a pair counts besides its bytes
 
 
 def shown(timestamp: int) -> str:
@@ -47,7 +48,7 @@ def restore(place: Place, path: str | os.PathLike[str], as_of: AsOf = None, prog
         try:
             with building(PosixFileSystem(), os.path.abspath(path)) as folder:
                 _Restore(place, contents, bases.pop(), moment, progress).into(folder)
-        except CorruptionError as error:                     # an earlier base, with more changes, gives the same
+        except CorruptionError as error:  # an earlier base, with more changes, gives the same
             if not bases or "-changes-" in os.path.basename(error.path or ""):
                 raise
         else:
@@ -62,8 +63,11 @@ def _newest(contents: Contents) -> int:
 def _reaches(contents: Contents, base: File, moment: int) -> bool:
     # A time that a user names stands for a whole microsecond.
     first, last = contents.span(base)
-    return first <= moment and (moment <= last or shown(moment) == shown(last) or any(
-        moment <= later.end and contents.leads_to(base, later) for later in contents.bases))
+    return first <= moment and (
+        moment <= last
+        or shown(moment) == shown(last)
+        or any(moment <= later.end and contents.leads_to(base, later) for later in contents.bases)
+    )
 
 
 def _lacking(contents: Contents, moment: int, *, is_named: bool) -> Exception:
@@ -137,5 +141,5 @@ def _apply(store: LocalStore, commits: Iterator[tuple[int, list[Write]]]) -> Non
                 write()
                 size = 0
             if stop is not None:
-                KeySpace(store.engine, prefix).delete_range(key, stop or None)       # empty: the keyspace's end
+                KeySpace(store.engine, prefix).delete_range(key, stop or None)  # empty: the keyspace's end
     write()

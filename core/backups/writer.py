@@ -1,4 +1,5 @@
 """Adds to an archive: the commits since the last call, or a base."""
+
 from __future__ import annotations
 
 import os
@@ -17,8 +18,8 @@ if TYPE_CHECKING:
     from phantomdb.core.backups.places import Place
     from phantomdb.core.storage.store import LocalStore
 
-FILE_BYTES = 8 << 20                     # before compression; a commit is never divided
-PAIR_BYTES = 50                          # what a pair counts besides its key and value
+FILE_BYTES = 8 << 20  # before compression; a commit is never divided
+PAIR_BYTES = 50  # what a pair counts besides its key and value
 
 
 class Writer:
@@ -28,7 +29,7 @@ class Writer:
     def __init__(self, store: LocalStore, place: Place, *, continues: bool = True) -> None:
         self._store, self._place = store, place
         self._sizes = place.sizes()
-        self.base: File | None = None                        # the newest of its series
+        self.base: File | None = None  # the newest of its series
         contents = self.contents()
         for base in contents.whole_bases[-1:]:
             self._position = contents.reach(base)
@@ -42,7 +43,7 @@ class Writer:
     def _has_commit(self, timestamp: int) -> bool:
         """No other history has a commit in the same microsecond: not a restored copy, nor another database."""
         with snapshot_of(self._store) as now, suppress(FeedLost, SnapshotTooOld):
-            if timestamp >> LOGICAL_BITS == 0:               # every database begins so
+            if timestamp >> LOGICAL_BITS == 0:  # every database begins so
                 return False
             if timestamp == now.timestamp:
                 return True
@@ -74,12 +75,13 @@ class Writer:
         try:
             for commit in self._commits.until(until):
                 commits.append(commit)
-                size += sum([PAIR_BYTES + len(key) + len(value or b"")
-                             for _, writes in commit[1] for key, value, _ in writes])
+                size += sum(
+                    [PAIR_BYTES + len(key) + len(value or b"") for _, writes in commit[1] for key, value, _ in writes]
+                )
                 if size >= FILE_BYTES:
                     self._write_changes(commits)
                     commits, size = [], 0
-        except FeedLost:                                     # the moments before a commit that is too large stay
+        except FeedLost:  # the moments before a commit that is too large stay
             self._write_changes(commits)
             raise
         self._write_changes(commits)

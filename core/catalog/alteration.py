@@ -3,6 +3,7 @@
 A new column costs nothing when one value serves all existing rows: the rows stay as they are, and reading them gives
 `missing`. A dropped column keeps its field in existing records, which readers skip.
 """
+
 from __future__ import annotations
 
 from msgspec.structs import replace
@@ -52,25 +53,28 @@ from phantomdb.core.plans import plan
 from phantomdb.core.values import Kind, Type, Value
 
 
-def add_column(catalog: Catalog, table: int, definition: ColumnDefinition, missing: Value = None, *,
-               fill: bool = False) -> Change:
+def add_column(
+    catalog: Catalog, table: int, definition: ColumnDefinition, missing: Value = None, *, fill: bool = False
+) -> Change:
     """`missing`: the value of the default for existing rows. `fill`: the default has a different value for each row.
     The caller adds the column's constraints afterwards. DuplicateColumn, ProgramLimitExceeded, and all errors of
     create_table."""
     of = catalog.table(table)
     require_strict(of)
     if of.column(definition.name) is not None:
-        raise DuplicateColumn(f'column "{definition.name}" of relation "{of.name}" already exists', table=of.name,
-                              column=definition.name)
+        raise DuplicateColumn(
+            f'column "{definition.name}" of relation "{of.name}" already exists', table=of.name, column=definition.name
+        )
     kept = len(of.record_columns) + (0 if of.has_hidden_key else len(of.primary_key))
     if kept >= MAX_TABLE_COLUMNS:
-        raise ProgramLimitExceeded(f"a table has at most {MAX_TABLE_COLUMNS} columns, dropped ones included",
-                                   table=of.name)
+        raise ProgramLimitExceeded(
+            f"a table has at most {MAX_TABLE_COLUMNS} columns, dropped ones included", table=of.name
+        )
     fill = fill or definition.generated is not None or definition.sequence is not None
-    column = replace(new_column(of.name, of.columns, of.next_column_id, definition),
-                     missing=None if fill else missing)
-    after = replace(of, columns=(*of.columns, column), record_columns=(*of.record_columns, column.id),
-                    next_column_id=column.id + 1)
+    column = replace(new_column(of.name, of.columns, of.next_column_id, definition), missing=None if fill else missing)
+    after = replace(
+        of, columns=(*of.columns, column), record_columns=(*of.record_columns, column.id), next_column_id=column.id + 1
+    )
     check_expressions(after, column)
     catalog = catalog.with_object(after)
     if definition.sequence is not None:
@@ -91,8 +95,9 @@ def rename_column(catalog: Catalog, table: int, name: str, new_name: str) -> Cat
     require_strict(of)
     column = column_named(of, name)
     if of.column(names.checked(new_name)) is not None:
-        raise DuplicateColumn(f'column "{new_name}" of relation "{of.name}" already exists', table=of.name,
-                              column=new_name)
+        raise DuplicateColumn(
+            f'column "{new_name}" of relation "{of.name}" already exists', table=of.name, column=new_name
+        )
     return _with_column(catalog, of, replace(column, name=new_name))
 
 
@@ -119,11 +124,13 @@ def add_identity(catalog: Catalog, table: int, name: str, identity: str, sequenc
     if column.default is not None or column.generated is not None or column.sequence is not None:
         raise InvalidDefinition(f"{told} already has a default value", table=of.name, column=name)
     if column.is_nullable:
-        raise InvalidDefinition(f"{told} must be declared NOT NULL before identity can be added", table=of.name,
-                                column=name)
+        raise InvalidDefinition(
+            f"{told} must be declared NOT NULL before identity can be added", table=of.name, column=name
+        )
     if column.type.kind is not Kind.INT:
-        raise InvalidParameterValue("identity column type must be smallint, integer, or bigint", table=of.name,
-                                    column=name)
+        raise InvalidParameterValue(
+            "identity column type must be smallint, integer, or bigint", table=of.name, column=name
+        )
     return add_sequence(_with_column(catalog, of, replace(column, identity=identity)), table, column.id, sequence)
 
 
@@ -132,8 +139,9 @@ def identity_column(catalog: Catalog, table: int, name: str) -> Column:
     of = catalog.table(table)
     column = column_named(of, name)
     if not column.identity:
-        raise NotInThatState(f'column "{name}" of relation "{of.name}" is not an identity column', table=of.name,
-                             column=name)
+        raise NotInThatState(
+            f'column "{name}" of relation "{of.name}" is not an identity column', table=of.name, column=name
+        )
     return column
 
 
@@ -150,8 +158,9 @@ def drop_expression(catalog: Catalog, table: int, name: str) -> Change:
     of = catalog.table(table)
     column = column_named(of, name)
     if column.generated is None:
-        raise NotInThatState(f'column "{name}" of relation "{of.name}" is not a stored generated column',
-                             table=of.name, column=name)
+        raise NotInThatState(
+            f'column "{name}" of relation "{of.name}" is not a stored generated column', table=of.name, column=name
+        )
     return Change(set_column(catalog, table, replace(column, generated=None)))
 
 
@@ -172,8 +181,9 @@ def drop_not_null(catalog: Catalog, table: int, name: str) -> Catalog:
     if column.id in of.primary_key:
         raise InvalidDefinition(f'column "{name}" is in a primary key', table=of.name, column=name)
     if column.identity:
-        raise SyntaxFailure(f'column "{name}" of relation "{of.name}" is an identity column', table=of.name,
-                            column=name)
+        raise SyntaxFailure(
+            f'column "{name}" of relation "{of.name}" is an identity column', table=of.name, column=name
+        )
     return _with_column(catalog, of, replace(column, is_nullable=True))
 
 
@@ -189,39 +199,62 @@ def change_type(catalog: Catalog, after: Table, column: Column, conversion: Stor
     users += [f"column {other.name}" for other in of.columns if column.id in columns_of(other.generated)]
     users += [describe_policy(*policy) for policy in policies_using(catalog, of, column.id)]
     if users:
-        raise FeatureNotSupported(f'cannot alter type of column "{column.name}": {", ".join(users)} depends on it',
-                                  table=of.name, column=column.name)
+        raise FeatureNotSupported(
+            f'cannot alter type of column "{column.name}": {", ".join(users)} depends on it',
+            table=of.name,
+            column=column.name,
+        )
     if column.generated is not None:
         raise FeatureNotSupported("changing the type of a generated column", table=of.name, column=column.name)
     if (column.identity or column.sequence is not None) and changed.type.kind is not Kind.INT:
-        raise InvalidDefinition(f'column "{column.name}" takes its values from a sequence: its type must be smallint, '
-                                "integer or bigint", table=of.name, column=column.name)
+        raise InvalidDefinition(
+            f'column "{column.name}" takes its values from a sequence: its type must be smallint, integer or bigint',
+            table=of.name,
+            column=column.name,
+        )
     if column.identity and column.sequence is not None:
         catalog = with_sequence_type(catalog, column.sequence, changed.type)
     keys = [(user, key) for user, key in catalog.referencing(of.id) if column.id in key.target_columns]
-    for user, key in [*keys, *((of, key) for key in of.foreign_keys if column.id in key.columns or (
-            key.target == of.id and column.id in key.target_columns))]:
+    for user, key in [
+        *keys,
+        *(
+            (of, key)
+            for key in of.foreign_keys
+            if column.id in key.columns or (key.target == of.id and column.id in key.target_columns)
+        ),
+    ]:
         target = after if key.target == of.id else catalog.table(key.target)
         child = after if user.id == of.id else user
         for number, other in zip(key.columns, key.target_columns, strict=True):
             a, b = child.column_by_id(number), target.column_by_id(other)
             if not are_comparable(a.type, b.type):
-                raise DatatypeMismatch(f'foreign key constraint "{key.name}" cannot be implemented: "{a.name}" would '
-                                       f'be of type {a.type}, "{b.name}" of type {b.type}', table=user.name,
-                                       constraint=key.name)
-    if isinstance(conversion.bound, plan.Column) or (isinstance(conversion.bound, plan.Cast) and isinstance(
-            conversion.bound.argument, plan.Column) and _holds_all_of(changed.type, column.type)):
+                raise DatatypeMismatch(
+                    f'foreign key constraint "{key.name}" cannot be implemented: "{a.name}" would '
+                    f'be of type {a.type}, "{b.name}" of type {b.type}',
+                    table=user.name,
+                    constraint=key.name,
+                )
+    if isinstance(conversion.bound, plan.Column) or (
+        isinstance(conversion.bound, plan.Cast)
+        and isinstance(conversion.bound.argument, plan.Column)
+        and _holds_all_of(changed.type, column.type)
+    ):
         return Change(catalog.with_object(after))
     after = _with_all_stored(after, changed)
-    return Change(catalog.with_object(after), (ConvertColumn(of, after, column.id, conversion),
-                                               *(ValidateForeignKey(user.id, key.name) for user, key in keys
-                                                 if user.id != of.id)))
+    return Change(
+        catalog.with_object(after),
+        (
+            ConvertColumn(of, after, column.id, conversion),
+            *(ValidateForeignKey(user.id, key.name) for user, key in keys if user.id != of.id),
+        ),
+    )
 
 
 def _with_all_stored(table: Table, column: Column) -> Table:
     """All rows are rewritten, so none lacks a value."""
-    return replace(table, columns=tuple(replace(other, missing=None) if other is column else other
-                                        for other in table.columns))
+    return replace(
+        table, columns=tuple(replace(other, missing=None) if other is column else other for other in table.columns)
+    )
 
 
 def _holds_all_of(new: Type, old: Type) -> bool:
@@ -231,14 +264,16 @@ def _holds_all_of(new: Type, old: Type) -> bool:
     match new.kind:
         case Kind.TEXT:
             if (new.form, new.enumeration, new.composite) != (old.form, old.enumeration, old.composite) and (
-                    new.form or new.enumeration or old.form == "inet"):      # whose text gets a mask
+                new.form or new.enumeration or old.form == "inet"
+            ):  # whose text gets a mask
                 return False
             return new.length is None or (old.length is not None and old.length <= new.length)
         case Kind.INT:
             return old.bits <= new.bits
         case Kind.DECIMAL:
-            return new.precision is None or (old.precision is not None and old.scale == new.scale
-                                             and old.precision <= new.precision)
+            return new.precision is None or (
+                old.precision is not None and old.scale == new.scale and old.precision <= new.precision
+            )
     return False
 
 
@@ -265,5 +300,6 @@ def set_column(catalog: Catalog, table: int, column: Column) -> Catalog:
 
 
 def _with_column(catalog: Catalog, table: Table, column: Column) -> Catalog:
-    return catalog.with_object(replace(table, columns=tuple(
-        column if other.id == column.id else other for other in table.columns)))
+    return catalog.with_object(
+        replace(table, columns=tuple(column if other.id == column.id else other for other in table.columns))
+    )

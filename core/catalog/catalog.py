@@ -11,6 +11,7 @@ are random, so that two transactions that change the same catalog at the same ti
 `stored_version` is the version of the stored catalog that this one extends; the two differ where a session sees more
 than is stored (core/tables/temporary.py).
 """
+
 from __future__ import annotations
 
 import os
@@ -53,17 +54,19 @@ from phantomdb.core.values import Composite, Enumeration
 Relation = Table | View | SequenceObject
 R = TypeVar("R", Table, View, SequenceObject)
 
-MAIN_ID = 1                          # the id of the database and the schema that always exist
+MAIN_ID = 1  # the id of the database and the schema that always exist
 PUBLIC_ID = 2
 FIRST_ID = 3
-IMPLIED: dict[int, CatalogObject] = {MAIN_ID: Database(MAIN_ID, DEFAULT_DATABASE),
-                                     PUBLIC_ID: Schema(PUBLIC_ID, MAIN_ID, DEFAULT_SCHEMA)}
+IMPLIED: dict[int, CatalogObject] = {
+    MAIN_ID: Database(MAIN_ID, DEFAULT_DATABASE),
+    PUBLIC_ID: Schema(PUBLIC_ID, MAIN_ID, DEFAULT_SCHEMA),
+}
 
-VERSION_RANDOM_BITS = 64             # the low bits of `version`; a counter of changes stands above them
+VERSION_RANDOM_BITS = 64  # the low bits of `version`; a counter of changes stands above them
 
 _KIND_NAMES: dict[type, str] = {Table: "table", View: "view", SequenceObject: "sequence"}
-_Name = tuple[int, str]              # (scope, name); the scope is a schema, for schemas a database, and for databases 0
-_ROLES = -1                          # the scope of roles
+_Name = tuple[int, str]  # (scope, name); the scope is a schema, for schemas a database, and for databases 0
+_ROLES = -1  # the scope of roles
 
 
 def _no_ids() -> int:
@@ -76,11 +79,12 @@ class Catalog:
 
     __slots__ = ("_functions", "_names", "_users", "new_id", "objects", "rights", "stored_version", "version")
 
-    def __init__(self, objects: Iterable[CatalogObject] = IMPLIED.values(), version: int = 0,
-                 new_id: Callable[[], int] = _no_ids) -> None:
+    def __init__(
+        self, objects: Iterable[CatalogObject] = IMPLIED.values(), version: int = 0, new_id: Callable[[], int] = _no_ids
+    ) -> None:
         self.version, self.stored_version, self.new_id = version, version, new_id
-        self._functions: dict[_Name, list[Function]] | None = None       # made on first use
-        self.rights: dict[object, Any] = {}                              # by role: core/access/rights.py
+        self._functions: dict[_Name, list[Function]] | None = None  # made on first use
+        self.rights: dict[object, Any] = {}  # by role: core/access/rights.py
         items = list(objects)
         self.objects = PersistentMap((item.id, item) for item in items)
         names: dict[_Name, int] = {}
@@ -136,8 +140,13 @@ class Catalog:
         """A composite type, or the type of the rows of a table or view."""
         item = self.objects.get(number)
         if isinstance(item, Table):
-            return Composite(item.id, item.schema, item.name, tuple([column.name for column in item.columns]),
-                             tuple([column.type for column in item.columns]))
+            return Composite(
+                item.id,
+                item.schema,
+                item.name,
+                tuple([column.name for column in item.columns]),
+                tuple([column.type for column in item.columns]),
+            )
         if isinstance(item, View):
             return Composite(item.id, item.schema, item.name, item.column_names, item.column_types)
         return item if isinstance(item, Composite) else None
@@ -246,7 +255,7 @@ class Catalog:
         return bool(self._named_functions())
 
     def _named_functions(self) -> dict[_Name, list[Function]]:
-        if self._functions is None:                          # each call of a built-in function asks, too
+        if self._functions is None:  # each call of a built-in function asks, too
             functions: dict[_Name, list[Function]] = {}
             for item in self.objects.values():
                 if isinstance(item, Function):
@@ -264,9 +273,13 @@ class Catalog:
 
     def referencing(self, table: int) -> list[tuple[Table, ForeignKey]]:
         """The foreign keys of other tables that reference this one, each with its table."""
-        return [(user, key) for number in sorted(self._users.get(table, ()))
-                if number != table and isinstance(user := self.objects[number], Table)
-                for key in user.foreign_keys if key.target == table]
+        return [
+            (user, key)
+            for number in sorted(self._users.get(table, ()))
+            if number != table and isinstance(user := self.objects[number], Table)
+            for key in user.foreign_keys
+            if key.target == table
+        ]
 
     def dependents(self, number: int) -> list[View]:
         """The views directly over a table or view; a materialized view is represented by the query that fills it."""
@@ -276,9 +289,13 @@ class Catalog:
 
     def policies_over(self, number: int) -> list[tuple[Table, Policy]]:
         """The policies whose subqueries read a table or view, each with its table."""
-        return [(user, policy) for of in sorted(self._users.get(number, ()))
-                if isinstance(user := self.objects[of], Table) for policy in user.policies
-                if number in policy.depends_on]
+        return [
+            (user, policy)
+            for of in sorted(self._users.get(number, ()))
+            if isinstance(user := self.objects[of], Table)
+            for policy in user.policies
+            if number in policy.depends_on
+        ]
 
     def tables_below(self, relation: int) -> frozenset[int]:
         """The tables whose rows a relation shows: the table itself, or those below the view."""
@@ -292,8 +309,9 @@ class Catalog:
 
     def owned_sequences(self, table: int) -> list[SequenceObject]:
         """The sequences that are dropped with the table."""
-        return [user for of in sorted(self._users.get(table, ()))
-                if isinstance(user := self.objects[of], SequenceObject)]
+        return [
+            user for of in sorted(self._users.get(table, ())) if isinstance(user := self.objects[of], SequenceObject)
+        ]
 
     def sequence_users(self, sequence: int) -> list[Table]:
         """The tables with a column that takes its values from the sequence."""
@@ -340,6 +358,7 @@ def next_version(version: int) -> int:
 
 # -------------------------------------------------------------------- what the maps are made of
 
+
 def _where(item: CatalogObject) -> int:
     """The scope in which its name is unique: see _Name."""
     if isinstance(item, Schema):
@@ -364,11 +383,15 @@ def _names_of(item: CatalogObject | None) -> tuple[_Name, ...]:
 def _used_by(item: CatalogObject | None) -> frozenset[int]:
     """Ids of the objects that this one cannot exist without."""
     if isinstance(item, Table):
-        return frozenset([*(key.target for key in item.foreign_keys),
-                          *(number for policy in item.policies for number in policy.depends_on),
-                          *(item.materialized.depends_on if item.materialized is not None else ()),
-                          *(column.sequence for column in item.columns if column.sequence is not None),
-                          *(column.domain for column in item.columns if column.domain is not None)])
+        return frozenset(
+            [
+                *(key.target for key in item.foreign_keys),
+                *(number for policy in item.policies for number in policy.depends_on),
+                *(item.materialized.depends_on if item.materialized is not None else ()),
+                *(column.sequence for column in item.columns if column.sequence is not None),
+                *(column.domain for column in item.columns if column.domain is not None),
+            ]
+        )
     if isinstance(item, View):
         return frozenset(item.depends_on)
     if isinstance(item, SequenceObject) and item.owner is not None:
@@ -394,6 +417,7 @@ def _raise_duplicate(item: CatalogObject | None, taken: _Name) -> None:
 def relation_named(catalog: Catalog, database: int, search_path: Iterable[str], text: str) -> Relation | None:
     """The relation that a text in nextval() and similar functions names. It is looked up first as written, as stored
     defaults have it, then by PostgreSQL's rules, where Item is "item" and "My.Item" is one name."""
+
     def find(name: str, *schema: str) -> Relation | None:
         path = (catalog.schema(database, item) for item in schema or search_path)
         return catalog.find([entry.id for entry in path if entry is not None], name)
@@ -402,6 +426,7 @@ def relation_named(catalog: Catalog, database: int, search_path: Iterable[str], 
     relation = find(plain.strip('"'), *filter(None, [schema.strip('"')]))
     if relation is None:
         from phantomdb.core.functions.text.quoting import parse_ident
+
         with suppress(InvalidParameterValue):
             *schemas, plain = parse_ident(text)
             relation = find(plain, *schemas[-1:])

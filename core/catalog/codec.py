@@ -11,6 +11,7 @@ field must never change.
 Writing and reading both check each field against its annotation. So nothing is written that could not be read again,
 and everything read has the types that the rest of core relies on.
 """
+
 from __future__ import annotations
 
 import datetime
@@ -41,10 +42,10 @@ Check = Callable[[object], bool]
 # How deeply containers may nest; an expression takes two levels. Python's own limit is a thousand calls.
 MAX_DEPTH = 400
 
-_REQUIRED = object()                 # marks a field that has no default
+_REQUIRED = object()  # marks a field that has no default
 _PLAIN = frozenset({type(None), bool, float, str, bytes})
-_WHOLE = _PLAIN | {int}              # types whose values need no decoding
-_INT_MIN, _INT_MAX = -(1 << 63), (1 << 64) - 1                   # the range of MessagePack's integers
+_WHOLE = _PLAIN | {int}  # types whose values need no decoding
+_INT_MIN, _INT_MAX = -(1 << 63), (1 << 64) - 1  # the range of MessagePack's integers
 _MODULES = ((objects, ""), (values, ""), (plan, "plan."))
 
 
@@ -53,9 +54,9 @@ class _Shape(Struct, frozen=True):
 
     tag: str
     make: Callable[..., object]
-    fields: tuple[tuple[str, Check, object], ...]        # name, check, default
+    fields: tuple[tuple[str, Check, object], ...]  # name, check, default
     checks: dict[str, Check]
-    required: frozenset[str]                             # those without a default
+    required: frozenset[str]  # those without a default
 
 
 # Types that MessagePack lacks: the tag, the items that follow it, and the function that reads them back.
@@ -64,24 +65,28 @@ _SCALARS: dict[type, tuple[str, Callable[[Any], Collection[object]], Callable[..
     datetime.date: ("date", lambda value: [value.isoformat()], datetime.date.fromisoformat),
     datetime.time: ("time", lambda value: [value.isoformat()], datetime.time.fromisoformat),
     datetime.datetime: ("timestamp", lambda value: [value.isoformat()], datetime.datetime.fromisoformat),
-    Interval: ("interval", tuple,
-               lambda *parts: Interval(*(cast("int", _unpack(part, 1)) for part in parts))),
+    Interval: ("interval", tuple, lambda *parts: Interval(*(cast("int", _unpack(part, 1)) for part in parts))),
     int: ("int", lambda value: [format(value, "x")], lambda text: int(text, 16)),
 }
 
 
 def _read_uuid(data: Any) -> object:
     from uuid import UUID
+
     return UUID(bytes=data)
 
 
 def _read_infinite(has_clock: Any, has_zone: Any, sign: Any) -> object:
     from phantomdb.core.values.infinite import infinite
+
     return infinite(has_clock, has_zone, sign)
 
 
 _SCALAR_READERS: dict[str, Callable[..., object]] = {
-    "uuid": _read_uuid, "infinite": _read_infinite, **{tag: read for tag, _, read in _SCALARS.values()}}
+    "uuid": _read_uuid,
+    "infinite": _read_infinite,
+    **{tag: read for tag, _, read in _SCALARS.values()},
+}
 
 
 def encode(value: object) -> bytes:
@@ -99,7 +104,7 @@ def decode(data: bytes, kind: type[T]) -> T:
     """The object of class `kind` that `encode` turned into these bytes. CorruptionError: they do not hold one."""
     try:
         value = _unpack(_parsed(data), MAX_DEPTH)
-    except (ValueError, TypeError, InvalidOperation, OverflowError) as error:    # includes errors of msgspec and UTF-8
+    except (ValueError, TypeError, InvalidOperation, OverflowError) as error:  # includes errors of msgspec and UTF-8
         raise CorruptionError(f"a row of the catalog cannot be read: {error}") from error
     if not isinstance(value, kind):
         raise CorruptionError(f"a row of the catalog is a {type(value).__name__}, not a {kind.__name__}")
@@ -107,6 +112,7 @@ def decode(data: bytes, kind: type[T]) -> T:
 
 
 # -------------------------------------------------------------------- writing
+
 
 def _tagged(value: object, depth: int) -> object:
     """`value` in the types that MessagePack has."""
@@ -147,7 +153,7 @@ def _encoded_type(value: Type, _alias: str) -> Raw:
 
 def _tagged_items(tag: str, items: Collection[object], depth: int) -> list[object]:
     tagged: list[object] = [tag]
-    for item in items:                                       # not a comprehension: it would add a call to each level
+    for item in items:  # not a comprehension: it would add a call to each level
         tagged.append(_tagged(item, depth))
     return tagged
 
@@ -161,11 +167,12 @@ def _tagged_fields(value: object, shape: _Shape, depth: int) -> list[object]:
         if not check(item):
             raise InvalidArgument(f"{shape.tag}.{name} cannot be a {type(item).__name__}, or contains an invalid value")
         if type(item) is not type(default) or item != default:
-            stored[name] = item if type(item) in _PLAIN else _tagged(item, depth)        # most are plain
+            stored[name] = item if type(item) in _PLAIN else _tagged(item, depth)  # most are plain
     return [shape.tag, stored]
 
 
 # -------------------------------------------------------------------- reading
+
 
 def _parsed(data: bytes) -> object:
     try:
@@ -212,14 +219,15 @@ def _reader(tag: object) -> Callable[[list[Any], int], object]:
 
 def _unpack_items(kind: type[tuple[object, ...] | list[object]], packed: list[Any], depth: int) -> object:
     items: list[object] = []
-    for value in packed:                                     # not a comprehension: it would add a call to each level
+    for value in packed:  # not a comprehension: it would add a call to each level
         items.append(value if type(value) in _WHOLE else _unpack(value, depth))
     del items[0]
     return items if kind is list else tuple(items)
 
 
-def _unpack_member(kind: Callable[[object], object], known: dict[object, object], packed: list[Any], _depth: int
-                   ) -> object:
+def _unpack_member(
+    kind: Callable[[object], object], known: dict[object, object], packed: list[Any], _depth: int
+) -> object:
     _, value = packed
     member = known.get(value)
     if member is None:
@@ -247,11 +255,16 @@ def _unpack_fields(shape: _Shape, packed: list[Any], depth: int) -> object:
 
 # -------------------------------------------------------------------- the classes
 
+
 @cache
 def _classes() -> dict[str, type[Struct]]:
     """By tag."""
-    return {prefix + kind.__name__: kind for module, prefix in _MODULES for kind in vars(module).values()
-            if isinstance(kind, type) and kind.__module__ == module.__name__ and issubclass(kind, Struct)}
+    return {
+        prefix + kind.__name__: kind
+        for module, prefix in _MODULES
+        for kind in vars(module).values()
+        if isinstance(kind, type) and kind.__module__ == module.__name__ and issubclass(kind, Struct)
+    }
 
 
 @cache
@@ -265,14 +278,23 @@ def _shape(tag: str) -> _Shape:
     declared = fields(kind)
     checks = {field.name: _check_of(field.type) for field in declared}
     defaults = {field.name: _default_of(field) for field in declared}
-    return _Shape(tag, kind, tuple((name, checks[name], defaults[name]) for name in checks), checks,
-                  frozenset(name for name, default in defaults.items() if default is _REQUIRED))
+    return _Shape(
+        tag,
+        kind,
+        tuple((name, checks[name], defaults[name]) for name in checks),
+        checks,
+        frozenset(name for name, default in defaults.items() if default is _REQUIRED),
+    )
 
 
 @cache
 def _enums() -> dict[str, Callable[[object], object]]:
-    return {kind.__name__: kind for module, _ in _MODULES for kind in vars(module).values()
-            if isinstance(kind, type) and issubclass(kind, Enum) and kind.__module__ == module.__name__}
+    return {
+        kind.__name__: kind
+        for module, _ in _MODULES
+        for kind in vars(module).values()
+        if isinstance(kind, type) and issubclass(kind, Enum) and kind.__module__ == module.__name__
+    }
 
 
 def _default_of(field: FieldInfo) -> object:
@@ -289,16 +311,22 @@ def _check_of(hint: Any) -> Check:
     if origin is types.UnionType or origin is typing.Union:
         leaves = frozenset(part for part in arguments if part in _PLAIN or part in _SCALARS)
         others = tuple(_check_of(part) for part in arguments if part not in leaves)
-        takes_uuids = hint is values.Value                   # an annotation that does not name their class
-        return lambda value: type(value) in leaves or any(check(value) for check in others) or (
-            takes_uuids and (is_uuid(value) or isinstance(value, datetime.date)))
+        takes_uuids = hint is values.Value  # an annotation that does not name their class
+        return lambda value: (
+            type(value) in leaves
+            or any(check(value) for check in others)
+            or (takes_uuids and (is_uuid(value) or isinstance(value, datetime.date)))
+        )
     if origin is tuple and arguments[-1] is ...:
         each = _check_of(arguments[0])
         return lambda value: type(value) is tuple and all(map(each, value))
     if origin is tuple:
         every = tuple(map(_check_of, arguments))
-        return lambda value: (type(value) is tuple and len(value) == len(every)
-                              and all(check(part) for check, part in zip(every, value, strict=True)))
+        return lambda value: (
+            type(value) is tuple
+            and len(value) == len(every)
+            and all(check(part) for check, part in zip(every, value, strict=True))
+        )
     if origin is list:
         each = _check_of(arguments[0])
         return lambda value: type(value) is list and all(map(each, value))
@@ -306,7 +334,7 @@ def _check_of(hint: Any) -> Check:
         keys, items = map(_check_of, arguments)
         return lambda value: type(value) is dict and all(map(keys, value)) and all(map(items, value.values()))
     if hint is float:
-        return lambda value: type(value) in (float, int)         # 60 passes for 60.0
+        return lambda value: type(value) in (float, int)  # 60 passes for 60.0
     if hint in _PLAIN or hint in _SCALARS:
         return lambda value: type(value) is hint
     return lambda value: isinstance(value, hint)

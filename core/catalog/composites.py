@@ -2,6 +2,7 @@
 
 A row stores such a value as its text (core/values/records.py), so a change of the fields rewrites the rows.
 """
+
 from __future__ import annotations
 
 from msgspec.structs import replace
@@ -42,18 +43,26 @@ def columns_with(catalog: Catalog, composite: Composite) -> list[tuple[int, int]
         rest = item
         if isinstance(item, Table) and item.materialized is None:
             columns += [(item.id, column.id) for column in item.columns if _is_of(column, composite.id)]
-            rest = replace(item, columns=tuple([replace(column, type=TEXT) if _is_of(column, composite.id) else column
-                                                for column in item.columns]))
-        if item.id != composite.id and any(isinstance(part, Composite) and part.id == composite.id
-                                           for part in parts(rest)):
+            rest = replace(
+                item,
+                columns=tuple(
+                    [replace(column, type=TEXT) if _is_of(column, composite.id) else column for column in item.columns]
+                ),
+            )
+        if item.id != composite.id and any(
+            isinstance(part, Composite) and part.id == composite.id for part in parts(rest)
+        ):
             what = describe(item) if rest is item else f"an expression or another type in {describe(item)}"
-            raise FeatureNotSupported(f"cannot alter the fields of type {composite.name} because {what} uses it; drop "
-                                      "that first, and create it again")
+            raise FeatureNotSupported(
+                f"cannot alter the fields of type {composite.name} because {what} uses it; drop "
+                "that first, and create it again"
+            )
     return columns
 
 
 def convert_column(catalog: Catalog, table: int, column: int, composite: Composite) -> Change:
     """Gives a column the type's new fields. Those that have kept their names keep their values."""
+
     def changed(type_: Type) -> Type:
         return composed(composite) if type_.element is None else array(changed(type_.element))
 
@@ -61,5 +70,9 @@ def convert_column(catalog: Catalog, table: int, column: int, composite: Composi
     before = of.column_by_id(column)
     after = replace(before, type=changed(before.type))
     conversion = StoredExpression("", plan.Cast(after.type, plan.Column(before.type, before.id, before.name)))
-    return alteration.change_type(catalog, replace(of, columns=tuple([
-        after if other is before else other for other in of.columns])), before, conversion)
+    return alteration.change_type(
+        catalog,
+        replace(of, columns=tuple([after if other is before else other for other in of.columns])),
+        before,
+        conversion,
+    )

@@ -5,6 +5,7 @@
 Each function takes a catalog and returns a Change: the new catalog, and the work to do on existing rows. A UNIQUE
 constraint is a unique index that is marked as a constraint.
 """
+
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
@@ -52,15 +53,15 @@ from phantomdb.core.errors.statements import (
 from phantomdb.core.support.structs import PublicStruct
 from phantomdb.core.values import Kind, Type
 
-MAX_KEY_COLUMNS = 32                 # of an index, a key or a foreign key; PostgreSQL's limit
-SELF = 0                             # ForeignKeyDefinition.target: the table itself
+MAX_KEY_COLUMNS = 32  # of an index, a key or a foreign key; PostgreSQL's limit
+SELF = 0  # ForeignKeyDefinition.target: the table itself
 
 
 class KeyDefinition(PublicStruct, frozen=True):
     """PRIMARY KEY or UNIQUE (columns)."""
 
     columns: tuple[str, ...]
-    name: str = ""                                       # empty: one is generated
+    name: str = ""  # empty: one is generated
     is_primary: bool = False
     is_deferrable: bool = False
     is_deferred: bool = False
@@ -75,8 +76,8 @@ class CheckDefinition(PublicStruct, frozen=True):
 
 class ForeignKeyDefinition(PublicStruct, frozen=True):
     columns: tuple[str, ...]
-    target: int                                          # id of the table, or SELF
-    target_columns: tuple[str, ...] = ()                 # empty: the target's primary key
+    target: int  # id of the table, or SELF
+    target_columns: tuple[str, ...] = ()  # empty: the target's primary key
     name: str = ""
     on_delete: Action = Action.NO_ACTION
     on_update: Action = Action.NO_ACTION
@@ -88,8 +89,8 @@ class ReferenceDefinition(PublicStruct, frozen=True):
     """FOREIGN KEY ... NOT ENFORCED over columns, or over fields in documents, each given by its path."""
 
     paths: tuple[tuple[str, ...], ...]
-    target: int                                          # id of the table, or SELF
-    target_paths: tuple[tuple[str, ...], ...] = ()       # empty: the target's primary key
+    target: int  # id of the table, or SELF
+    target_paths: tuple[tuple[str, ...], ...] = ()  # empty: the target's primary key
     name: str = ""
 
 
@@ -112,13 +113,17 @@ class IndexDefinition(PublicStruct, frozen=True):
 
 # -------------------------------------------------------------------- adding
 
+
 def add_constraint(catalog: Catalog, table: int, definition: ConstraintDefinition) -> Change:
     """UndefinedColumn, DuplicateColumn, DuplicateObject, DuplicateTable, InvalidDefinition, InvalidForeignKey,
     DatatypeMismatch, ProgramLimitExceeded."""
     of = catalog.table(table)
     if definition.name and names.checked(definition.name) in names.constraint_names(of):
-        raise DuplicateObject(f'constraint "{definition.name}" for relation "{of.name}" already exists', table=of.name,
-                              constraint=definition.name)
+        raise DuplicateObject(
+            f'constraint "{definition.name}" for relation "{of.name}" already exists',
+            table=of.name,
+            constraint=definition.name,
+        )
     if isinstance(definition, CheckDefinition):
         return _add_check(catalog, of, definition)
     if isinstance(definition, ForeignKeyDefinition):
@@ -143,19 +148,32 @@ def with_primary_key(catalog: Catalog, table: Table, definition: KeyDefinition) 
     key = tuple(column.id for column in columns_named(table, definition.columns, "primary key constraint"))
     name = names.checked(definition.name) if definition.name else names.for_relation(catalog, table, (), "pkey")
     return replace(
-        table, primary_key=key, primary_key_name=name,
-        columns=tuple(replace(column, is_nullable=False) if column.id in key and column.is_nullable else column
-                      for column in table.columns),
-        record_columns=tuple(column.id for column in table.columns if column.id not in key))
+        table,
+        primary_key=key,
+        primary_key_name=name,
+        columns=tuple(
+            replace(column, is_nullable=False) if column.id in key and column.is_nullable else column
+            for column in table.columns
+        ),
+        record_columns=tuple(column.id for column in table.columns if column.id not in key),
+    )
 
 
 def _add_unique(catalog: Catalog, table: Table, definition: KeyDefinition) -> Change:
     columns = columns_named(table, definition.columns, "unique constraint")
     name = definition.name or names.for_relation(catalog, table, definition.columns + definition.included, "key")
-    index = Index(catalog.new_id(), name, tuple(IndexColumn(column.id) for column in columns), is_unique=True,
-                  is_constraint=True, is_deferrable=definition.is_deferrable, is_deferred=definition.is_deferred,
-                  nulls_distinct=definition.nulls_distinct, state=IndexState.WRITE_ONLY, included=tuple([
-                      column.id for name in definition.included for column in columns_named(table, [name], "key")]))
+    index = Index(
+        catalog.new_id(),
+        name,
+        tuple(IndexColumn(column.id) for column in columns),
+        is_unique=True,
+        is_constraint=True,
+        is_deferrable=definition.is_deferrable,
+        is_deferred=definition.is_deferred,
+        nulls_distinct=definition.nulls_distinct,
+        state=IndexState.WRITE_ONLY,
+        included=tuple([column.id for name in definition.included for column in columns_named(table, [name], "key")]),
+    )
     return Change(catalog.with_object(table.with_index(index)), (BuildIndex(table.id, index.id),), index.id)
 
 
@@ -167,10 +185,12 @@ def add_key_by_index(catalog: Catalog, table: int, index: str, definition: KeyDe
     if existing is None:
         raise UndefinedObject(f'index "{index}" does not exist', table=of.name)
     columns = tuple(of.column_by_id(part.column).name for part in existing.columns if part.column and not part.path)
-    for is_wrong, what in ((not existing.is_unique, "is not a unique index"),
-                           (existing.predicate, "is a partial index"),
-                           (len(columns) < len(existing.columns), "contains expressions"),
-                           (existing.is_constraint, "is already associated with a constraint")):
+    for is_wrong, what in (
+        (not existing.is_unique, "is not a unique index"),
+        (existing.predicate, "is a partial index"),
+        (len(columns) < len(existing.columns), "contains expressions"),
+        (existing.is_constraint, "is already associated with a constraint"),
+    ):
         if is_wrong:
             raise WrongObjectType(f'"{index}" {what}', table=of.name)
     definition = replace(definition, columns=columns, name=definition.name or index)
@@ -178,20 +198,32 @@ def add_key_by_index(catalog: Catalog, table: int, index: str, definition: KeyDe
         change = drop_index(catalog, table, index, cascade=True)
         added = add_constraint(change.catalog, table, definition)
         return added._replace(work=(*change.work, *added.work))
-    return Change(catalog.with_object(of.with_index(replace(
-        existing, name=names.checked(definition.name), is_constraint=True, is_deferrable=definition.is_deferrable,
-        is_deferred=definition.is_deferred))))
+    return Change(
+        catalog.with_object(
+            of.with_index(
+                replace(
+                    existing,
+                    name=names.checked(definition.name),
+                    is_constraint=True,
+                    is_deferrable=definition.is_deferrable,
+                    is_deferred=definition.is_deferred,
+                )
+            )
+        )
+    )
 
 
 def _add_check(catalog: Catalog, table: Table, definition: CheckDefinition) -> Change:
     condition = definition.condition
     if condition.bound.type.kind not in (Kind.BOOL, Kind.NULL):
-        raise DatatypeMismatch(f"argument of CHECK must be type boolean, not type {condition.bound.type}",
-                               table=table.name)
+        raise DatatypeMismatch(
+            f"argument of CHECK must be type boolean, not type {condition.bound.type}", table=table.name
+        )
     used = columns_of(condition)
     require_columns(table, used)
     name = definition.name or names.for_constraint(
-        table, [table.column_by_id(column).name for column in used] if len(used) == 1 else (), "check")
+        table, [table.column_by_id(column).name for column in used] if len(used) == 1 else (), "check"
+    )
     after = replace(table, checks=(*table.checks, Check(name, condition)))
     return Change(catalog.with_object(after), (ValidateCheck(table.id, name),))
 
@@ -222,15 +254,30 @@ def _add_foreign_key(catalog: Catalog, table: Table, definition: ForeignKeyDefin
             raise DatatypeMismatch(
                 f'foreign key constraint "{name}" cannot be implemented: key columns "{column.name}" and '
                 f'"{other.name}" are of incompatible types: {column.type} and {other.type}',
-                table=table.name, column=column.name, constraint=name)
+                table=table.name,
+                column=column.name,
+                constraint=name,
+            )
         for action in (definition.on_delete, definition.on_update):
-            if column.generated and (action in (Action.SET_NULL, Action.SET_DEFAULT)
-                                     or definition.on_update is Action.CASCADE):
-                raise InvalidDefinition(f'the action of foreign key "{name}" would write generated column '
-                                        f'"{column.name}"', table=table.name, column=column.name, constraint=name)
-    key = ForeignKey(name, tuple(column.id for column in columns), target.id,
-                     tuple(column.id for column in target_columns), definition.on_delete, definition.on_update,
-                     definition.is_deferrable, definition.is_deferred)
+            if column.generated and (
+                action in (Action.SET_NULL, Action.SET_DEFAULT) or definition.on_update is Action.CASCADE
+            ):
+                raise InvalidDefinition(
+                    f'the action of foreign key "{name}" would write generated column "{column.name}"',
+                    table=table.name,
+                    column=column.name,
+                    constraint=name,
+                )
+    key = ForeignKey(
+        name,
+        tuple(column.id for column in columns),
+        target.id,
+        tuple(column.id for column in target_columns),
+        definition.on_delete,
+        definition.on_update,
+        definition.is_deferrable,
+        definition.is_deferred,
+    )
     after = replace(table, foreign_keys=(*table.foreign_keys, key))
     return Change(catalog.with_object(after), (ValidateForeignKey(table.id, name),))
 
@@ -239,6 +286,7 @@ def _add_reference(catalog: Catalog, of: Table, definition: ReferenceDefinition)
     """Raises UndefinedColumn or UndefinedObject if something that it names is missing, and InvalidForeignKey if its
     columns do not fit a key of the other table."""
     from phantomdb.core.catalog.references import place_at
+
     target = of if definition.target == SELF else catalog.table(definition.target)
     require_same_life(catalog, of, target)
     target_paths = definition.target_paths
@@ -248,10 +296,15 @@ def _add_reference(catalog: Catalog, of: Table, definition: ReferenceDefinition)
         target_paths = tuple((target.column_by_id(number).name,) for number in target.primary_key)
     name = definition.name or names.for_constraint(of, ["_".join(path) for path in definition.paths], "fkey")
     if len(definition.paths) != len(target_paths):
-        raise InvalidForeignKey("number of referencing and referenced columns for foreign key disagree", table=of.name,
-                                constraint=name)
-    reference = Reference(name, tuple(place_at(of, path) for path in definition.paths), target.id,
-                          tuple(place_at(target, path) for path in target_paths))
+        raise InvalidForeignKey(
+            "number of referencing and referenced columns for foreign key disagree", table=of.name, constraint=name
+        )
+    reference = Reference(
+        name,
+        tuple(place_at(of, path) for path in definition.paths),
+        target.id,
+        tuple(place_at(target, path) for path in target_paths),
+    )
     return Change(catalog.with_object(replace(of, references=(*of.references, reference))))
 
 
@@ -278,12 +331,24 @@ def create_index(catalog: Catalog, table: int, definition: IndexDefinition) -> C
     if definition.predicate and definition.predicate.bound.type.kind is not Kind.BOOL:
         raise DatatypeMismatch("argument of WHERE must be type boolean", table=of.name)
     _check_expiry(of, definition.columns, definition.ttl_s)
-    name = names.checked(definition.name) if definition.name else names.for_relation(
-        catalog, of, names.index_columns(of, definition.columns, catalog), "idx")
-    index = Index(catalog.new_id(), name, definition.columns, is_unique=definition.is_unique,
-                  nulls_distinct=definition.nulls_distinct, predicate=definition.predicate,
-                  is_multi_key=definition.is_multi_key, ttl_s=definition.ttl_s, state=IndexState.WRITE_ONLY,
-                  included=definition.included, method=definition.method)
+    name = (
+        names.checked(definition.name)
+        if definition.name
+        else names.for_relation(catalog, of, names.index_columns(of, definition.columns, catalog), "idx")
+    )
+    index = Index(
+        catalog.new_id(),
+        name,
+        definition.columns,
+        is_unique=definition.is_unique,
+        nulls_distinct=definition.nulls_distinct,
+        predicate=definition.predicate,
+        is_multi_key=definition.is_multi_key,
+        ttl_s=definition.ttl_s,
+        state=IndexState.WRITE_ONLY,
+        included=definition.included,
+        method=definition.method,
+    )
     return Change(catalog.with_object(of.with_index(index)), (BuildIndex(of.id, index.id),), index.id)
 
 
@@ -292,7 +357,7 @@ def _check_expiry(table: Table, columns: Sequence[IndexColumn], ttl_s: float | N
         return
     part, *others = columns
     kind = part.expression.bound.type if part.expression else table.column_by_id(part.column or 0).type
-    may_be_moment = kind.is_moment or kind.kind is Kind.ANY or part.path     # the field's value tells its type
+    may_be_moment = kind.is_moment or kind.kind is Kind.ANY or part.path  # the field's value tells its type
     if others or not may_be_moment:
         raise InvalidDefinition("an index with a time to live has one column, a date or a timestamp", table=table.name)
     if not ttl_s >= 0:
@@ -303,8 +368,10 @@ def set_validity(catalog: Catalog, table: int, name: str, is_valid: bool) -> Cat
     """Notes whether all rows have been tested against a check or foreign key."""
     of = catalog.table(table)
     after = replace(
-        of, checks=tuple([replace(item, is_valid=is_valid) if item.name == name else item for item in of.checks]),
-        foreign_keys=tuple([replace(key, is_valid=is_valid) if key.name == name else key for key in of.foreign_keys]))
+        of,
+        checks=tuple([replace(item, is_valid=is_valid) if item.name == name else item for item in of.checks]),
+        foreign_keys=tuple([replace(key, is_valid=is_valid) if key.name == name else key for key in of.foreign_keys]),
+    )
     return catalog if after == of else catalog.with_object(after)
 
 
@@ -313,7 +380,7 @@ def set_expiry(catalog: Catalog, table: int, index: str, ttl_s: float | None) ->
     InvalidDefinition."""
     of = catalog.table(table)
     definition = of.index(index)
-    if definition is None:                                   # also for the primary key, whose index has no expiry
+    if definition is None:  # also for the primary key, whose index has no expiry
         raise InvalidDefinition(f'rows do not expire by the primary key "{index}"; make an index for it', table=of.name)
     _check_expiry(of, definition.columns, ttl_s)
     return catalog.with_object(of.with_index(replace(definition, ttl_s=ttl_s)))
@@ -330,13 +397,17 @@ def set_index_state(catalog: Catalog, table: int, index: int, state: IndexState)
 
 # -------------------------------------------------------------------- dropping and renaming
 
+
 def drop_index(catalog: Catalog, table: int, name: str, cascade: bool = False) -> Change:
     """UndefinedObject; DependentObjects: it is a constraint, or foreign keys need it."""
     of = catalog.table(table)
     index = of.index(name)
     if name == of.primary_key_name or (index and index.is_constraint):
-        raise DependentObjects(f"cannot drop index {name} because constraint {name} on table {of.name} requires it",
-                               table=of.name, constraint=name)
+        raise DependentObjects(
+            f"cannot drop index {name} because constraint {name} on table {of.name} requires it",
+            table=of.name,
+            constraint=name,
+        )
     if index is None:
         raise UndefinedObject(f'index "{name}" does not exist', table=of.name)
     return _drop_index(catalog, of, index, cascade, f"index {name}")
@@ -351,11 +422,13 @@ def drop_constraint(catalog: Catalog, table: int, name: str, cascade: bool = Fal
         return _drop_index(catalog, of, index, cascade, what)
     if name and name == of.primary_key_name:
         after = without_primary_key(of)
-        return Change(without_keys_to(catalog.with_object(after), after, cascade, what),
-                      (RewriteRows(of, after),))
-    after = replace(of, checks=tuple(check for check in of.checks if check.name != name),
-                    foreign_keys=tuple(key for key in of.foreign_keys if key.name != name),
-                    references=tuple(reference for reference in of.references if reference.name != name))
+        return Change(without_keys_to(catalog.with_object(after), after, cascade, what), (RewriteRows(of, after),))
+    after = replace(
+        of,
+        checks=tuple(check for check in of.checks if check.name != name),
+        foreign_keys=tuple(key for key in of.foreign_keys if key.name != name),
+        references=tuple(reference for reference in of.references if reference.name != name),
+    )
     if after == of:
         raise UndefinedObject(f'constraint "{name}" of relation "{of.name}" does not exist', table=of.name)
     return Change(catalog.with_object(after))
@@ -363,8 +436,9 @@ def drop_constraint(catalog: Catalog, table: int, name: str, cascade: bool = Fal
 
 def without_primary_key(table: Table) -> Table:
     """The table with hidden keys instead of its primary key."""
-    return replace(table, primary_key=(ROW_ID,), primary_key_name="",
-                   record_columns=tuple(column.id for column in table.columns))
+    return replace(
+        table, primary_key=(ROW_ID,), primary_key_name="", record_columns=tuple(column.id for column in table.columns)
+    )
 
 
 def _drop_index(catalog: Catalog, table: Table, index: Index, cascade: bool, what: str) -> Change:
@@ -379,13 +453,22 @@ def rename_constraint(catalog: Catalog, table: int, name: str, new_name: str) ->
     if name not in taken:
         raise UndefinedObject(f'constraint "{name}" of relation "{of.name}" does not exist', table=of.name)
     if names.checked(new_name) in taken:
-        raise DuplicateObject(f'constraint "{new_name}" for relation "{of.name}" already exists', table=of.name,
-                              constraint=new_name)
-    return catalog.with_object(_with_renamed_index(replace(
-        of, checks=tuple(replace(check, name=new_name) if check.name == name else check for check in of.checks),
-        foreign_keys=tuple(replace(key, name=new_name) if key.name == name else key for key in of.foreign_keys),
-        references=tuple(replace(item, name=new_name) if item.name == name else item for item in of.references)),
-        name, new_name, only_constraints=True))
+        raise DuplicateObject(
+            f'constraint "{new_name}" for relation "{of.name}" already exists', table=of.name, constraint=new_name
+        )
+    return catalog.with_object(
+        _with_renamed_index(
+            replace(
+                of,
+                checks=tuple(replace(check, name=new_name) if check.name == name else check for check in of.checks),
+                foreign_keys=tuple(replace(key, name=new_name) if key.name == name else key for key in of.foreign_keys),
+                references=tuple(replace(item, name=new_name) if item.name == name else item for item in of.references),
+            ),
+            name,
+            new_name,
+            only_constraints=True,
+        )
+    )
 
 
 def rename_index(catalog: Catalog, table: int, name: str, new_name: str) -> Catalog:
@@ -402,13 +485,19 @@ def rename_index(catalog: Catalog, table: int, name: str, new_name: str) -> Cata
 
 def _with_renamed_index(table: Table, name: str, new_name: str, only_constraints: bool = False) -> Table:
     return replace(
-        table, primary_key_name=new_name if table.primary_key_name == name else table.primary_key_name,
-        indexes=tuple(replace(index, name=new_name)
-                      if index.name == name and (index.is_constraint or not only_constraints) else index
-                      for index in table.indexes))
+        table,
+        primary_key_name=new_name if table.primary_key_name == name else table.primary_key_name,
+        indexes=tuple(
+            replace(index, name=new_name)
+            if index.name == name and (index.is_constraint or not only_constraints)
+            else index
+            for index in table.indexes
+        ),
+    )
 
 
 # -------------------------------------------------------------------- checks that several need
+
 
 def columns_named(table: Table, names: Sequence[str], what: str, *, may_repeat: bool = False) -> list[Column]:
     """The columns of a key. May raise UndefinedColumn, DuplicateColumn or ProgramLimitExceeded."""
@@ -428,8 +517,9 @@ def _check_count(columns: Sequence[object], what: str, table: Table) -> None:
     if not columns:
         raise InvalidDefinition(f"{what} needs a column", table=table.name)
     if len(columns) > MAX_KEY_COLUMNS:
-        raise ProgramLimitExceeded(f"{what} has at most {MAX_KEY_COLUMNS} columns, not {len(columns)}",
-                                   table=table.name)
+        raise ProgramLimitExceeded(
+            f"{what} has at most {MAX_KEY_COLUMNS} columns, not {len(columns)}", table=table.name
+        )
 
 
 def require_columns(table: Table, ids: Iterable[int]) -> None:

@@ -6,6 +6,7 @@ Each function checks the definition and returns the new catalog with the work on
 writes rows. Expressions arrive bound: a column of the table is plan.Column with the column's id; the columns of a new
 table get the ids 1, 2, 3, ... in their order.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
@@ -58,13 +59,13 @@ from phantomdb.core.plans import plan
 from phantomdb.core.support.structs import PublicStruct
 from phantomdb.core.values import ANY, BIGINT, JSON, Kind, Type
 
-MAX_TABLE_COLUMNS = 1600             # including dropped ones, whose fields stay in older records; PostgreSQL's limit
+MAX_TABLE_COLUMNS = 1600  # including dropped ones, whose fields stay in older records; PostgreSQL's limit
 
 
 class SequenceDefinition(PublicStruct, frozen=True):
     """None stands for PostgreSQL's default, which depends on the sign of the increment and on the type."""
 
-    name: str = ""                                       # empty for the sequence of a column: a name is generated
+    name: str = ""  # empty for the sequence of a column: a name is generated
     start: int | None = None
     increment: int = 1
     minimum: int | None = None
@@ -81,7 +82,7 @@ class ColumnDefinition(PublicStruct, frozen=True):
     is_nullable: bool = True
     default: StoredExpression | None = None
     generated: StoredExpression | None = None
-    identity: str = ""                                   # "always", "by default" or empty
+    identity: str = ""  # "always", "by default" or empty
     sequence: SequenceDefinition | None = None
     comment: str = ""
     domain: int | None = None
@@ -100,11 +101,16 @@ class TableDefinition(PublicStruct, frozen=True):
 def collection(name: str, validator: str = "") -> TableDefinition:
     """A flexible table: a key of any type, and one column that holds all other fields."""
     return TableDefinition(
-        name, (ColumnDefinition(FLEXIBLE_KEY, ANY, False), ColumnDefinition(FLEXIBLE_FIELDS, JSON, False)),
-        (KeyDefinition((FLEXIBLE_KEY,), is_primary=True),), is_flexible=True, validator=validator)
+        name,
+        (ColumnDefinition(FLEXIBLE_KEY, ANY, False), ColumnDefinition(FLEXIBLE_FIELDS, JSON, False)),
+        (KeyDefinition((FLEXIBLE_KEY,), is_primary=True),),
+        is_flexible=True,
+        validator=validator,
+    )
 
 
 # -------------------------------------------------------------------- databases and schemas
+
 
 def create_database(catalog: Catalog, name: str) -> Change:
     """Creates its schema "public", too. May raise DuplicateObject."""
@@ -142,20 +148,28 @@ def drop_schema(catalog: Catalog, schema: int, cascade: bool = False) -> Change:
     of = catalog.schema_by_id(schema)
     inside, types, domains = catalog.relations(schema), catalog.enumerations(schema), catalog.domains(schema)
     functions, composites = catalog.functions(schema), catalog.composites(schema)
-    require_cascade(cascade, f"schema {of.name}", [*map(describe, inside),
-                                                   *(f"type {item.name}" for item in types),
-                                                   *(f"type {item.name}" for item in composites),
-                                                   *(f"domain {item.name}" for item in domains),
-                                                   *(f"function {item.signature}" for item in functions)])
+    require_cascade(
+        cascade,
+        f"schema {of.name}",
+        [
+            *map(describe, inside),
+            *(f"type {item.name}" for item in types),
+            *(f"type {item.name}" for item in composites),
+            *(f"domain {item.name}" for item in domains),
+            *(f"function {item.signature}" for item in functions),
+        ],
+    )
     from phantomdb.core.catalog.domains import drop_domain
     from phantomdb.core.catalog.functions import drop_composite, drop_enumeration, drop_function, drop_with_rows
-    steps: list[Callable[[Catalog], Change]] = [             # each may take later objects along
+
+    steps: list[Callable[[Catalog], Change]] = [  # each may take later objects along
         partial(drop_relations, ids=[item.id for item in inside], cascade=True),
         *[partial(drop_function, function=item.id, cascade=True) for item in functions],
         partial(drop_with_rows, before=catalog),
         *[partial(drop_domain, domain=item, cascade=True) for item in domains],
         *[partial(drop_composite, composite=item, cascade=True) for item in composites],
-        *[partial(drop_enumeration, enumeration=item, cascade=True) for item in types]]
+        *[partial(drop_enumeration, enumeration=item, cascade=True) for item in types],
+    ]
     work: list[RowWork] = []
     for step in steps:
         change = step(catalog)
@@ -172,6 +186,7 @@ def _schema_name(name: str) -> str:
 
 # -------------------------------------------------------------------- tables
 
+
 def create_table(catalog: Catalog, schema: int, definition: TableDefinition) -> Change:
     """Creates the table with its sequences and constraints. There is no work, since the table has no rows. All errors
     of add_constraint, and DuplicateTable, DuplicateColumn, ProgramLimitExceeded, UndefinedSchema."""
@@ -181,9 +196,18 @@ def create_table(catalog: Catalog, schema: int, definition: TableDefinition) -> 
     columns: list[Column] = []
     for number, column in enumerate(definition.columns, 1):
         columns.append(new_column(definition.name, columns, number, column, definition.is_flexible))
-    table = Table(catalog.new_id(), schema, names.checked(definition.name), tuple(columns), (ROW_ID,),
-                  tuple(column.id for column in columns), len(columns) + 1, is_flexible=definition.is_flexible,
-                  validator=definition.validator, comment=definition.comment)
+    table = Table(
+        catalog.new_id(),
+        schema,
+        names.checked(definition.name),
+        tuple(columns),
+        (ROW_ID,),
+        tuple(column.id for column in columns),
+        len(columns) + 1,
+        is_flexible=definition.is_flexible,
+        validator=definition.validator,
+        comment=definition.comment,
+    )
     for new in columns:
         check_expressions(table, new)
     constraints = _in_order(definition.constraints)
@@ -197,6 +221,7 @@ def create_table(catalog: Catalog, schema: int, definition: TableDefinition) -> 
     for new in columns:
         if new.domain is not None:
             from phantomdb.core.catalog.domains import with_domain_checks
+
             catalog = with_domain_checks(catalog, table.id, new.id).catalog
     for constraint in constraints:
         change = add_constraint(catalog, table.id, constraint)
@@ -211,9 +236,16 @@ def _in_order(constraints: Iterable[ConstraintDefinition]) -> list[ConstraintDef
     it repeats an earlier one."""
     ordered: list[ConstraintDefinition] = []
     for item in sorted(constraints, key=_rank):
-        if not (isinstance(item, KeyDefinition) and not item.name and not item.is_primary and any(
+        if not (
+            isinstance(item, KeyDefinition)
+            and not item.name
+            and not item.is_primary
+            and any(
                 replace(item, name=key.name, is_primary=key.is_primary) == key
-                for key in ordered if isinstance(key, KeyDefinition))):
+                for key in ordered
+                if isinstance(key, KeyDefinition)
+            )
+        ):
             ordered.append(item)
     return ordered
 
@@ -224,8 +256,9 @@ def _rank(item: ConstraintDefinition) -> int:
     return 2 if isinstance(item, CheckDefinition) else 3
 
 
-def new_column(table: str, others: Iterable[Column], number: int, definition: ColumnDefinition,
-               is_flexible: bool = False) -> Column:
+def new_column(
+    table: str, others: Iterable[Column], number: int, definition: ColumnDefinition, is_flexible: bool = False
+) -> Column:
     """Raises DuplicateColumn if the name is taken, and InvalidDefinition, InvalidParameterValue or SyntaxFailure if
     the parts of the definition do not fit together."""
     name = names.checked(definition.name)
@@ -237,35 +270,56 @@ def new_column(table: str, others: Iterable[Column], number: int, definition: Co
     if definition.identity not in ("", "always", "by default") or (definition.identity and not has_sequence):
         raise InvalidDefinition(f'column "{name}": no identity {definition.identity!r}', table=table, column=name)
     if has_sequence and definition.type.kind is not Kind.INT:
-        raise InvalidParameterValue("identity column type must be smallint, integer, or bigint", table=table,
-                                    column=name)
+        raise InvalidParameterValue(
+            "identity column type must be smallint, integer, or bigint", table=table, column=name
+        )
     if [definition.default is not None, definition.generated is not None, has_sequence].count(True) > 1:
-        raise SyntaxFailure(f'multiple default values specified for column "{name}" of table "{table}"', table=table,
-                            column=name)
-    return Column(number, name, definition.type, definition.is_nullable and not has_sequence, definition.default,
-                  definition.generated, definition.identity, comment=definition.comment, domain=definition.domain,
-                  collation=definition.collation)
+        raise SyntaxFailure(
+            f'multiple default values specified for column "{name}" of table "{table}"', table=table, column=name
+        )
+    return Column(
+        number,
+        name,
+        definition.type,
+        definition.is_nullable and not has_sequence,
+        definition.default,
+        definition.generated,
+        definition.identity,
+        comment=definition.comment,
+        domain=definition.domain,
+        collation=definition.collation,
+    )
 
 
 def check_expressions(table: Table, column: Column) -> None:
     """Checks what the column's default or generating expression refers to. FeatureNotSupported, InvalidDefinition,
     UndefinedColumn."""
     if columns_of(column.default):
-        raise FeatureNotSupported("cannot use column reference in DEFAULT expression", table=table.name,
-                                  column=column.name)
+        raise FeatureNotSupported(
+            "cannot use column reference in DEFAULT expression", table=table.name, column=column.name
+        )
     used = columns_of(column.generated)
     require_columns(table, used)
     for number in used:
         if table.column_by_id(number).generated is not None:
             name = table.column_by_id(number).name
-            raise InvalidObjectDefinition(f'cannot use generated column "{name}" in column generation expression',
-                                          table=table.name, column=column.name)
+            raise InvalidObjectDefinition(
+                f'cannot use generated column "{name}" in column generation expression',
+                table=table.name,
+                column=column.name,
+            )
 
 
 # -------------------------------------------------------------------- sequences
 
-def create_sequence(catalog: Catalog, schema: int, definition: SequenceDefinition, kind: Type = BIGINT,
-                    owner: tuple[int, int] | None = None) -> Change:
+
+def create_sequence(
+    catalog: Catalog,
+    schema: int,
+    definition: SequenceDefinition,
+    kind: Type = BIGINT,
+    owner: tuple[int, int] | None = None,
+) -> Change:
     """Raises UndefinedSchema if the schema is missing, DuplicateTable if the name is taken, and InvalidParameterValue
     if the options contradict each other."""
     catalog.schema_by_id(schema)
@@ -274,8 +328,9 @@ def create_sequence(catalog: Catalog, schema: int, definition: SequenceDefinitio
     return Change(catalog.with_object(sequence), created=sequence.id)
 
 
-def alter_sequence(catalog: Catalog, sequence: int, definition: SequenceDefinition,
-                   kind: Type | None = None) -> Catalog:
+def alter_sequence(
+    catalog: Catalog, sequence: int, definition: SequenceDefinition, kind: Type | None = None
+) -> Catalog:
     """Changes everything but name and owner to the definition; the counter continues. May raise
     InvalidParameterValue."""
     old = catalog.sequence(sequence)
@@ -286,9 +341,20 @@ def with_sequence_type(catalog: Catalog, sequence: int, kind: Type) -> Catalog:
     """Limits that were those of the old type become those of the new one. May raise InvalidParameterValue."""
     old = catalog.sequence(sequence)
     limit = 1 << old.bits - 1
-    return alter_sequence(catalog, sequence, SequenceDefinition(
-        old.name, old.start, old.increment, None if old.minimum == -limit else old.minimum,
-        None if old.maximum == limit - 1 else old.maximum, old.is_cyclic, old.cache), kind)
+    return alter_sequence(
+        catalog,
+        sequence,
+        SequenceDefinition(
+            old.name,
+            old.start,
+            old.increment,
+            None if old.minimum == -limit else old.minimum,
+            None if old.maximum == limit - 1 else old.maximum,
+            old.is_cyclic,
+            old.cache,
+        ),
+        kind,
+    )
 
 
 def add_sequence(catalog: Catalog, table: int, column: int, definition: SequenceDefinition) -> Catalog:
@@ -298,8 +364,14 @@ def add_sequence(catalog: Catalog, table: int, column: int, definition: Sequence
     if not definition.name:
         definition = replace(definition, name=names.for_relation(catalog, of, (owner.name,), "seq"))
     change = create_sequence(catalog, of.schema, definition, owner.type, (table, column))
-    return change.catalog.with_object(replace(of, columns=tuple(
-        replace(other, sequence=change.created) if other.id == column else other for other in of.columns)))
+    return change.catalog.with_object(
+        replace(
+            of,
+            columns=tuple(
+                replace(other, sequence=change.created) if other.id == column else other for other in of.columns
+            ),
+        )
+    )
 
 
 def _sequence(sequence: Sequence, definition: SequenceDefinition, kind: Type) -> Sequence:
@@ -310,22 +382,32 @@ def _sequence(sequence: Sequence, definition: SequenceDefinition, kind: Type) ->
     maximum = definition.maximum if definition.maximum is not None else high if step > 0 else -1
     start = definition.start if definition.start is not None else minimum if step > 0 else maximum
     for is_wrong, reason in (
-            (step == 0, "INCREMENT must not be zero"),
-            (not low <= step <= high, f"INCREMENT ({step}) is out of range for type {kind}"),
-            (not low <= minimum <= high, f"MINVALUE ({minimum}) is out of range for type {kind}"),
-            (not low <= maximum <= high, f"MAXVALUE ({maximum}) is out of range for type {kind}"),
-            (minimum >= maximum, f"MINVALUE ({minimum}) must be less than MAXVALUE ({maximum})"),
-            (start < minimum, f"START value ({start}) cannot be less than MINVALUE ({minimum})"),
-            (start > maximum, f"START value ({start}) cannot be greater than MAXVALUE ({maximum})"),
-            (definition.cache < 1, f"CACHE ({definition.cache}) must be greater than zero")):
+        (step == 0, "INCREMENT must not be zero"),
+        (not low <= step <= high, f"INCREMENT ({step}) is out of range for type {kind}"),
+        (not low <= minimum <= high, f"MINVALUE ({minimum}) is out of range for type {kind}"),
+        (not low <= maximum <= high, f"MAXVALUE ({maximum}) is out of range for type {kind}"),
+        (minimum >= maximum, f"MINVALUE ({minimum}) must be less than MAXVALUE ({maximum})"),
+        (start < minimum, f"START value ({start}) cannot be less than MINVALUE ({minimum})"),
+        (start > maximum, f"START value ({start}) cannot be greater than MAXVALUE ({maximum})"),
+        (definition.cache < 1, f"CACHE ({definition.cache}) must be greater than zero"),
+    ):
         if is_wrong:
             raise InvalidParameterValue(reason)
-    sequence = replace(sequence, start=start, increment=step, minimum=minimum, maximum=maximum,
-                       is_cyclic=definition.is_cyclic, cache=definition.cache, declared_bits=0)
+    sequence = replace(
+        sequence,
+        start=start,
+        increment=step,
+        minimum=minimum,
+        maximum=maximum,
+        is_cyclic=definition.is_cyclic,
+        cache=definition.cache,
+        declared_bits=0,
+    )
     return sequence if sequence.bits == kind.bits else replace(sequence, declared_bits=kind.bits)
 
 
 # -------------------------------------------------------------------- views
+
 
 class ViewDefinition(PublicStruct, frozen=True):
     name: str
@@ -333,7 +415,7 @@ class ViewDefinition(PublicStruct, frozen=True):
     column_types: tuple[Type, ...]
     text: str
     query: plan.Query
-    views: tuple[int, ...] = ()                          # those named in the text; the query itself names the tables
+    views: tuple[int, ...] = ()  # those named in the text; the query itself names the tables
     check_option: str = ""
     is_invoker: bool = False
     is_barrier: bool = False
@@ -357,9 +439,21 @@ def create_view(catalog: Catalog, schema: int, definition: ViewDefinition, or_re
     old = catalog.find((schema,), definition.name) if or_replace else None
     if old is not None and (not isinstance(old, View) or old.partition is not None):
         raise WrongObjectType(f'"{old.name}" is not a view', table=old.name)
-    view = View(old.id if old else catalog.new_id(), schema, names.checked(definition.name), definition.column_names,
-                definition.column_types, definition.text, definition.query, depends_on, definition.check_option,
-                old.grants if old else None, definition.is_invoker, definition.is_barrier, definition.reads)
+    view = View(
+        old.id if old else catalog.new_id(),
+        schema,
+        names.checked(definition.name),
+        definition.column_names,
+        definition.column_types,
+        definition.text,
+        definition.query,
+        depends_on,
+        definition.check_option,
+        old.grants if old else None,
+        definition.is_invoker,
+        definition.is_barrier,
+        definition.reads,
+    )
     over: list[View] = []
     if old is not None:
         _check_replacement(old, view)
@@ -374,13 +468,15 @@ def _check_replacement(old: View, view: View) -> None:
     count = len(old.column_names)
     if len(view.column_names) < count:
         raise InvalidDefinition("cannot drop columns from view", table=view.name)
-    for name, new, kind, new_kind in zip(old.column_names, view.column_names, old.column_types, view.column_types,
-                                         strict=False):
+    for name, new, kind, new_kind in zip(
+        old.column_names, view.column_names, old.column_types, view.column_types, strict=False
+    ):
         if name != new:
             raise InvalidDefinition(f'cannot change name of view column "{name}" to "{new}"', table=view.name)
-        if kind != new_kind and not kind.kind is new_kind.kind is Kind.DECIMAL:      # digits of computed ones vary
-            raise InvalidDefinition(f'cannot change data type of view column "{name}" from {kind} to {new_kind}',
-                                    table=view.name)
+        if kind != new_kind and not kind.kind is new_kind.kind is Kind.DECIMAL:  # digits of computed ones vary
+            raise InvalidDefinition(
+                f'cannot change data type of view column "{name}" from {kind} to {new_kind}', table=view.name
+            )
 
 
 def views_over(catalog: Catalog, number: int) -> list[View]:
@@ -389,14 +485,15 @@ def views_over(catalog: Catalog, number: int) -> list[View]:
     waiting = [number]
     while waiting:
         for view in catalog.dependents(waiting.pop(0)):
-            views.pop(view.id, None)                             # move it behind the view that has led to it now
+            views.pop(view.id, None)  # move it behind the view that has led to it now
             views[view.id] = view
-            if isinstance(catalog.get(view.id), View):           # what is over a materialized one reads its table
+            if isinstance(catalog.get(view.id), View):  # what is over a materialized one reads its table
                 waiting.append(view.id)
     return list(views.values())
 
 
 # -------------------------------------------------------------------- all relations
+
 
 def rename_view_column(catalog: Catalog, view: int, name: str, new_name: str) -> Catalog:
     """Raises UndefinedColumn if it is missing, DuplicateColumn if the new name is taken, and ProgramLimitExceeded if
@@ -405,8 +502,9 @@ def rename_view_column(catalog: Catalog, view: int, name: str, new_name: str) ->
     if name not in of.column_names:
         raise UndefinedColumn(f'column "{name}" does not exist', table=of.name, column=name)
     if names.checked(new_name) in of.column_names:
-        raise DuplicateColumn(f'column "{new_name}" of relation "{of.name}" already exists', table=of.name,
-                              column=new_name)
+        raise DuplicateColumn(
+            f'column "{new_name}" of relation "{of.name}" already exists', table=of.name, column=new_name
+        )
     shown = tuple(new_name if column == name else column for column in of.column_names)
     return catalog.with_object(replace(of, column_names=shown, query=replace(of.query, names=shown)))
 

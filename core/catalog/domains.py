@@ -5,6 +5,7 @@
 A column of a domain has the domain's base type, and the domain's conditions are among the checks of its table. So they
 hold whichever language writes a row. A change of the domain changes these checks.
 """
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -35,26 +36,38 @@ def with_domain_checks(catalog: Catalog, table: int, column: int) -> Change:
     if number is None:
         return Change(catalog)
     checks = [_for_column(number, check, of.column_by_id(column)) for check in catalog.domain(number).checks]
-    return Change(catalog.with_object(replace(of, checks=(*of.checks, *checks))),
-                  tuple([ValidateCheck(table, check.name) for check in checks]))
+    return Change(
+        catalog.with_object(replace(of, checks=(*of.checks, *checks))),
+        tuple([ValidateCheck(table, check.name) for check in checks]),
+    )
 
 
 def without_domain_checks(table: Table, column: Column) -> Table:
-    return replace(table, checks=tuple([check for check in table.checks if check.domain is None
-                                        or column.id not in columns_of(check.condition)]))
+    return replace(
+        table,
+        checks=tuple(
+            [check for check in table.checks if check.domain is None or column.id not in columns_of(check.condition)]
+        ),
+    )
 
 
 def _for_column(domain: int, check: Check, column: Column) -> Check:
     """The check gets a name that no constraint of a table has."""
-    def of_column(part: object) -> object:
-        return plan.Column(part.type, column.id, column.name) if isinstance(part, plan.Column) and (
-            part.id == VALUE_ID) else part
 
-    return Check(f"{column.id} {check.name}", check.condition.changed(lambda bound: transform(bound, of_column)),
-                 domain)
+    def of_column(part: object) -> object:
+        return (
+            plan.Column(part.type, column.id, column.name)
+            if isinstance(part, plan.Column) and (part.id == VALUE_ID)
+            else part
+        )
+
+    return Check(
+        f"{column.id} {check.name}", check.condition.changed(lambda bound: transform(bound, of_column)), domain
+    )
 
 
 # -------------------------------------------------------------------- changes
+
 
 def users(catalog: Catalog, domain: int) -> Iterator[tuple[Table, Column]]:
     """The columns of a domain."""
@@ -81,12 +94,14 @@ def drop_check(catalog: Catalog, domain: Domain, name: str) -> Change:
     """Raises UndefinedObject if the domain has no such check."""
     if not any(check.name == name for check in domain.checks):
         raise UndefinedObject(f'constraint "{name}" of domain "{domain.name}" does not exist')
-    catalog = catalog.with_object(replace(domain, checks=tuple([
-        check for check in domain.checks if check.name != name])))
+    catalog = catalog.with_object(
+        replace(domain, checks=tuple([check for check in domain.checks if check.name != name]))
+    )
     for table, column in users(catalog, domain.id):
         now = catalog.table(table.id)
-        catalog = catalog.with_object(replace(now, checks=tuple([
-            check for check in now.checks if check.name != f"{column.id} {name}"])))
+        catalog = catalog.with_object(
+            replace(now, checks=tuple([check for check in now.checks if check.name != f"{column.id} {name}"]))
+        )
     return Change(catalog)
 
 
@@ -94,8 +109,9 @@ def validate(catalog: Catalog, domain: Domain, name: str) -> Change:
     """Checks the rows that are older than the condition. May raise UndefinedObject."""
     if not any(check.name == name for check in domain.checks):
         raise UndefinedObject(f'constraint "{name}" of domain "{domain.name}" does not exist')
-    return Change(catalog, tuple([ValidateCheck(table.id, f"{column.id} {name}")
-                                  for table, column in users(catalog, domain.id)]))
+    return Change(
+        catalog, tuple([ValidateCheck(table.id, f"{column.id} {name}") for table, column in users(catalog, domain.id)])
+    )
 
 
 def set_default(catalog: Catalog, domain: Domain, default: StoredExpression | None) -> Change:
@@ -104,16 +120,23 @@ def set_default(catalog: Catalog, domain: Domain, default: StoredExpression | No
     for table, column in users(catalog, domain.id):
         if column.default == domain.default:
             now = catalog.table(table.id)
-            catalog = catalog.with_object(replace(now, columns=tuple([
-                replace(other, default=default) if other.id == column.id else other for other in now.columns])))
+            catalog = catalog.with_object(
+                replace(
+                    now,
+                    columns=tuple(
+                        [replace(other, default=default) if other.id == column.id else other for other in now.columns]
+                    ),
+                )
+            )
     return Change(catalog)
 
 
 def drop_domain(catalog: Catalog, domain: Domain, cascade: bool) -> Change:
     """CASCADE drops the columns of the domain, too. May raise DependentObjects."""
     columns = list(users(catalog, domain.id))
-    require_cascade(cascade, f"type {domain.name}", [f"column {column.name} of table {table.name}"
-                                                     for table, column in columns])
+    require_cascade(
+        cascade, f"type {domain.name}", [f"column {column.name} of table {table.name}" for table, column in columns]
+    )
     work: list[RowWork] = []
     for table, column in columns:
         change = drop_column(catalog, table.id, column.name, cascade=True)

@@ -3,6 +3,7 @@
 Every Type that is an enumeration contains the Enumeration itself: in tables, expressions and views. So a change is
 applied to all of them. Rows hold the texts of labels and are rewritten only when a label is renamed.
 """
+
 from __future__ import annotations
 
 from typing import Any
@@ -52,8 +53,10 @@ def rename_label(catalog: Catalog, enumeration: Enumeration, old: str, new: str)
     for item in catalog.objects.values():
         for column in item.columns if isinstance(item, Table) else ():
             if _enumeration_of(column.type) is None and _uses(column.type, enumeration):
-                raise FeatureNotSupported(f'cannot rename a label of {enumeration.name}: column "{column.name}" of '
-                                          f"{describe(item)} stores it inside a composite type")
+                raise FeatureNotSupported(
+                    f'cannot rename a label of {enumeration.name}: column "{column.name}" of '
+                    f"{describe(item)} stores it inside a composite type"
+                )
     before = catalog
     renamed = replace(enumeration, labels=tuple([new if label == old else label for label in labels]))
     catalog = replace_type(catalog, renamed).catalog
@@ -67,7 +70,7 @@ def rename_label(catalog: Catalog, enumeration: Enumeration, old: str, new: str)
             stored = replace(table, columns=tuple([replace(column, missing=None) for column in table.columns]))
             catalog = catalog.with_object(stored)
             was = before.table(table.id)
-            for column in columns:                           # each step reads the rows as the previous one left them
+            for column in columns:  # each step reads the rows as the previous one left them
                 work.append(ConvertColumn(was, stored, column.id, _renamed(column, old, new)))
                 was = stored
     return Change(catalog, tuple(work))
@@ -96,10 +99,14 @@ def _with_label(value: Any, enumeration: int, old: str, new: str) -> Any:
         return value
     if isinstance(value, plan.Literal):
         type_ = _enumeration_of(value.type)
-        return replace(value, value=new) if type_ is not None and type_.id == enumeration and value.value == old else \
-            value
-    changed = {name: after for name in value.__struct_fields__
-               if (after := _with_label(before := getattr(value, name), enumeration, old, new)) is not before}
+        return (
+            replace(value, value=new) if type_ is not None and type_.id == enumeration and value.value == old else value
+        )
+    changed = {
+        name: after
+        for name in value.__struct_fields__
+        if (after := _with_label(before := getattr(value, name), enumeration, old, new)) is not before
+    }
     if changed and isinstance(text := getattr(value, "text", None), str):
         changed["text"] = text.replace(_quoted(old), _quoted(new))
     return replace(value, **changed) if changed else value
@@ -125,8 +132,11 @@ def _with(value: Any, named: Enumeration | Composite) -> Any:
         return value if all(a is b for a, b in zip(items, value, strict=True)) else tuple(items)
     if not isinstance(value, Struct):
         return value
-    changed = {name: after for name in value.__struct_fields__
-               if (after := _with(before := getattr(value, name), named)) is not before}
+    changed = {
+        name: after
+        for name in value.__struct_fields__
+        if (after := _with(before := getattr(value, name), named)) is not before
+    }
     return replace(value, **changed) if changed else value
 
 

@@ -1,4 +1,5 @@
 """What depends on functions, composite types and enumerations, and how these are dropped."""
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
@@ -18,7 +19,7 @@ from phantomdb.core.plans import plan
 from phantomdb.core.values import Composite, Enumeration
 
 _Uses = Callable[[object], bool]
-_Dependent = tuple[str, Callable[[Catalog], Change]]         # its description, and how it is dropped
+_Dependent = tuple[str, Callable[[Catalog], Change]]  # its description, and how it is dropped
 
 
 def calls(value: object, function: int) -> bool:
@@ -29,13 +30,14 @@ def calls(value: object, function: int) -> bool:
 def drop_function(catalog: Catalog, function: int, cascade: bool) -> Change:
     """CASCADE drops the triggers, views, defaults, checks and indexes that call it, too. May raise DependentObjects."""
     named = catalog.get(function)
-    if not isinstance(named, Function):                      # named twice, or dropped with another one
+    if not isinstance(named, Function):  # named twice, or dropped with another one
         return Change(catalog)
     return _drop(catalog, function, describe(named), partial(calls, function=function), cascade)
 
 
 def drop_composite(catalog: Catalog, composite: Composite, cascade: bool) -> Change:
     """CASCADE drops the columns, functions, views and types that use it, too. May raise DependentObjects."""
+
     def uses(value: object) -> bool:
         return any(isinstance(part, Composite) and part.id == composite.id for part in parts(value))
 
@@ -44,6 +46,7 @@ def drop_composite(catalog: Catalog, composite: Composite, cascade: bool) -> Cha
 
 def drop_enumeration(catalog: Catalog, enumeration: Enumeration, cascade: bool) -> Change:
     """CASCADE drops the columns, functions, views and types that use it, too. May raise DependentObjects."""
+
     def uses(value: object) -> bool:
         return any(isinstance(part, Enumeration) and part.id == enumeration.id for part in parts(value))
 
@@ -52,8 +55,13 @@ def drop_enumeration(catalog: Catalog, enumeration: Enumeration, cascade: bool) 
 
 def drop_with_rows(catalog: Catalog, before: Catalog, cascade: bool = True) -> Change:
     """After DROP of tables or views: drops the functions that take or return their rows. May raise DependentObjects."""
-    gone = {part.id: part for item in catalog.objects.values() if isinstance(item, Function | Composite)
-            for part in parts(item) if isinstance(part, Composite) and before.get(part.id) and not catalog.get(part.id)}
+    gone = {
+        part.id: part
+        for item in catalog.objects.values()
+        if isinstance(item, Function | Composite)
+        for part in parts(item)
+        if isinstance(part, Composite) and before.get(part.id) and not catalog.get(part.id)
+    }
     work: list[RowWork] = []
     for composite in gone.values():
         change = drop_composite(catalog, composite, cascade)
@@ -74,8 +82,9 @@ def user_of_temporary(catalog: Catalog, schema: int) -> str | None:
     functions = {function.id for function in catalog.functions(schema)}
     for item in catalog.objects.values() if functions else ():
         if getattr(item, "schema", schema) != schema and any(
-                (part.function if isinstance(part, Trigger) else plan.called_routine(part)) in functions
-                for part in parts(item)):
+            (part.function if isinstance(part, Trigger) else plan.called_routine(part)) in functions
+            for part in parts(item)
+        ):
             return describe(item)
     return None
 
@@ -84,7 +93,7 @@ def _drop(catalog: Catalog, number: int, what: str, uses: _Uses, cascade: bool) 
     catalog = catalog if catalog.get(number) is None else catalog.without(number)
     require_cascade(cascade, what, [name for name, _ in _dependents(catalog, number, uses)])
     work: list[RowWork] = []
-    while (dependent := next(_dependents(catalog, number, uses), None)) is not None:     # one may take others along
+    while (dependent := next(_dependents(catalog, number, uses), None)) is not None:  # one may take others along
         change = dependent[1](catalog)
         catalog = change.catalog
         work += change.work
@@ -110,33 +119,45 @@ def _of_domain(domain: Domain, uses: _Uses) -> Iterator[_Dependent]:
     if uses(domain.type):
         yield f"type {domain.name}", partial(domains.drop_domain, domain=domain, cascade=True)
     if uses(domain.default):
-        yield f"default value for domain {domain.name}", lambda catalog: Change(
-            catalog.with_object(replace(domain, default=None)))
+        yield (
+            f"default value for domain {domain.name}",
+            lambda catalog: Change(catalog.with_object(replace(domain, default=None))),
+        )
     for check in domain.checks:
         if uses(check):
-            yield f"constraint {check.name} on domain {domain.name}", partial(
-                domains.drop_check, domain=domain, name=check.name)
+            yield (
+                f"constraint {check.name} on domain {domain.name}",
+                partial(domains.drop_check, domain=domain, name=check.name),
+            )
 
 
 def _of_table(table: Table, number: int, uses: _Uses) -> Iterator[_Dependent]:
     for trigger in table.triggers:
         if trigger.function == number or uses(trigger.condition):
-            yield f"trigger {trigger.name} on table {table.name}", partial(drop_trigger, table=table.id,
-                                                                           name=trigger.name)
+            yield (
+                f"trigger {trigger.name} on table {table.name}",
+                partial(drop_trigger, table=table.id, name=trigger.name),
+            )
     for policy in table.policies:
         if uses(policy):
             yield describe_policy(table, policy), partial(_drop_policy, policy=(table, policy))
     for column in table.columns:
         if uses((column.type, column.generated)):
-            yield f"column {column.name} of table {table.name}", partial(drop_column, table=table.id, name=column.name,
-                                                                         cascade=True)
+            yield (
+                f"column {column.name} of table {table.name}",
+                partial(drop_column, table=table.id, name=column.name, cascade=True),
+            )
         elif uses(column.default):
-            yield f"default value for column {column.name} of table {table.name}", partial(
-                _drop_default, table=table.id, name=column.name)
+            yield (
+                f"default value for column {column.name} of table {table.name}",
+                partial(_drop_default, table=table.id, name=column.name),
+            )
     for check in table.own_checks:
         if uses(check):
-            yield f"constraint {check.name} on table {table.name}", partial(constraints.drop_constraint, table=table.id,
-                                                                            name=check.name)
+            yield (
+                f"constraint {check.name} on table {table.name}",
+                partial(constraints.drop_constraint, table=table.id, name=check.name),
+            )
     for index in table.indexes:
         if uses(index):
             yield f"index {index.name}", partial(constraints.drop_index, table=table.id, name=index.name, cascade=True)
@@ -148,5 +169,16 @@ def _drop_policy(catalog: Catalog, policy: PolicyOn) -> Change:
 
 def _drop_default(catalog: Catalog, table: int, name: str) -> Change:
     of = catalog.table(table)
-    return Change(catalog.with_object(replace(of, columns=tuple([
-        replace(column, default=None, sequence=None) if column.name == name else column for column in of.columns]))))
+    return Change(
+        catalog.with_object(
+            replace(
+                of,
+                columns=tuple(
+                    [
+                        replace(column, default=None, sequence=None) if column.name == name else column
+                        for column in of.columns
+                    ]
+                ),
+            )
+        )
+    )

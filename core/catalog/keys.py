@@ -9,12 +9,13 @@ ids.
 
 Rows of tables and entries of indexes have another prefix, followed by the id (core/tables/layout.py).
 """
+
 from __future__ import annotations
 
 from typing import Final
 
-CATALOG_PREFIX: Final = 0x63         # b"c"
-ROWS_PREFIX: Final = 0x74            # b"t"
+CATALOG_PREFIX: Final = 0x63  # b"c"
+ROWS_PREFIX: Final = 0x74  # b"t"
 
 VERSION_KEY: Final = b"v"
 OBJECTS: Final = b"o"

@@ -5,6 +5,7 @@
 So changing a catalog with ten thousand tables takes microseconds, and the differences between two maps are found by
 looking only into the dicts that they do not share.
 """
+
 from __future__ import annotations
 
 from collections.abc import Hashable, Iterable, Iterator, Mapping
@@ -16,7 +17,7 @@ K = TypeVar("K", bound=Hashable)
 V = TypeVar("V")
 D = TypeVar("D")
 
-BUCKET_COUNT = 256                   # a power of two
+BUCKET_COUNT = 256  # a power of two
 _BUCKETS = tuple(range(BUCKET_COUNT))
 
 

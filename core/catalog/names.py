@@ -1,7 +1,8 @@
 """Names of objects: their length limit, and the names generated for objects without one, following PostgreSQL.
 
-    item_pkey   item_grp_name_key   item_grp_idx   item_price_check   item_order_id_fkey   item_id_seq
+item_pkey   item_grp_name_key   item_grp_idx   item_price_check   item_order_id_fkey   item_id_seq
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
@@ -11,7 +12,7 @@ from phantomdb.core.catalog.objects import IndexColumn, Table
 from phantomdb.core.errors.statements import InvalidDefinition, ProgramLimitExceeded
 from phantomdb.core.plans import plan
 
-MAX_NAME_BYTES = 63                  # of UTF-8; as in PostgreSQL, whose parser truncates longer names
+MAX_NAME_BYTES = 63  # of UTF-8; as in PostgreSQL, whose parser truncates longer names
 
 
 def checked(name: str) -> str:
@@ -33,8 +34,9 @@ def constraint_names(table: Table) -> set[str]:
 def for_relation(catalog: Catalog, table: Table, columns: Sequence[str], label: str, others: Iterable[str] = ()) -> str:
     """A name for an index or a sequence of the table that is free in its schema, and none of `others`."""
     taken = constraint_names(table) | {table.name, *others}
-    return _free(table.name, "_".join(columns), label,
-                 lambda name: name in taken or catalog.is_taken(table.schema, name))
+    return _free(
+        table.name, "_".join(columns), label, lambda name: name in taken or catalog.is_taken(table.schema, name)
+    )
 
 
 def for_constraint(table: Table, columns: Sequence[str], label: str) -> str:

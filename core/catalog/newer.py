@@ -1,4 +1,5 @@
 """What only format 3 of a folder may have in its catalog, since release 799e944 takes it for corruption."""
+
 from __future__ import annotations
 
 from functools import cache
@@ -8,36 +9,61 @@ from msgspec import Struct, msgpack
 from msgspec.structs import fields, replace
 
 T = TypeVar("T")
-_CLASSES = frozenset({"RoleDefinition", "Grant", "DefaultGrant", "Policy", "Partitioning", "Bound", "Partition",
-                      "Composite", "plan.ViewScan", "plan.PolicyCheck"})
-_FIELDS = {tag: frozenset(names.split()) for tag, names in {
-    "StoredExpression": "with_calls",
-    "Database": "grants default_grants extensions comment",
-    "Schema": "grants comment",
-    "Column": "collation",
-    "IndexColumn": "operator_class",
-    "Index": "method partition is_primary comment",
-    "Check": "is_valid partition comment",
-    "ForeignKey": "is_valid partition condition comment",
-    "Trigger": "on_truncate is_enabled partition comment",
-    "Table": "is_populated grants has_row_security forces_row_security policies spread_by partitioning",
-    "View": "grants is_invoker is_barrier reads partition comment column_comments",
-    "Sequence": "grants declared_bits comment",
-    "Domain": "comment",
-    "FunctionParameter": "domain",
-    "Function": "language modes domains settings grants is_definer comment",
-    "Enumeration": "comment",
-    "Type": "composite alias",
-    "plan.Scan": "is_invokers",
-    "plan.Limit": "is_barrier",
-    "plan.Insert": "policies view",
-    "plan.Update": "policies view",
-    "plan.Delete": "view",
-    "plan.Merge": "policies"}.items()}
+_CLASSES = frozenset(
+    {
+        "RoleDefinition",
+        "Grant",
+        "DefaultGrant",
+        "Policy",
+        "Partitioning",
+        "Bound",
+        "Partition",
+        "Composite",
+        "plan.ViewScan",
+        "plan.PolicyCheck",
+    }
+)
+_FIELDS = {
+    tag: frozenset(names.split())
+    for tag, names in {
+        "StoredExpression": "with_calls",
+        "Database": "grants default_grants extensions comment",
+        "Schema": "grants comment",
+        "Column": "collation",
+        "IndexColumn": "operator_class",
+        "Index": "method partition is_primary comment",
+        "Check": "is_valid partition comment",
+        "ForeignKey": "is_valid partition condition comment",
+        "Trigger": "on_truncate is_enabled partition comment",
+        "Table": "is_populated grants has_row_security forces_row_security policies spread_by partitioning",
+        "View": "grants is_invoker is_barrier reads partition comment column_comments",
+        "Sequence": "grants declared_bits comment",
+        "Domain": "comment",
+        "FunctionParameter": "domain",
+        "Function": "language modes domains settings grants is_definer comment",
+        "Enumeration": "comment",
+        "Type": "composite alias",
+        "plan.Scan": "is_invokers",
+        "plan.Limit": "is_barrier",
+        "plan.Insert": "policies view",
+        "plan.Update": "policies view",
+        "plan.Delete": "view",
+        "plan.Merge": "policies",
+    }.items()
+}
 
 # Those that only tell clients what was declared. Statements of that release set them, so these must not be refused.
-_DESCRIBING = {"alias", "collation", "method", "operator_class", "declared_bits", "extensions", "is_valid", "comment",
-               "column_comments"}
+_DESCRIBING = {
+    "alias",
+    "collation",
+    "method",
+    "operator_class",
+    "declared_bits",
+    "extensions",
+    "is_valid",
+    "comment",
+    "column_comments",
+}
 
 
 @cache

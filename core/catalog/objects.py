@@ -8,6 +8,7 @@ The catalog stores an expression (default, check, generated column, index, predi
 it, for display, and `bound`, the plan's expression over column ids (core/plans/plan.py), for execution. So renaming a
 column changes no expression, and core needs no parser.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -23,7 +24,7 @@ from phantomdb.core.values import Composite, Enumeration, Type
 # Names that exist in every database.
 DEFAULT_DATABASE = "main"
 DEFAULT_SCHEMA = "public"
-TEMPORARY_SCHEMA = "pg_temp"         # each session has its own: core/tables/temporary.py
+TEMPORARY_SCHEMA = "pg_temp"  # each session has its own: core/tables/temporary.py
 
 # The two columns of a collection.
 FLEXIBLE_KEY = "_id"
@@ -49,10 +50,10 @@ class RoleDefinition(PublicStruct, frozen=True):
     id: int
     name: str
     member_of: tuple[str, ...] = ()
-    inherits: bool = True                                # it has the rights of these without SET ROLE
-    bypasses_policies: bool = False                      # BYPASSRLS
-    reads_past: bool = False                             # REPLICATION: AS OF, and feeds from an earlier commit
-    can_log_in: bool = False                             # only shown: keys and tokens decide who logs in
+    inherits: bool = True  # it has the rights of these without SET ROLE
+    bypasses_policies: bool = False  # BYPASSRLS
+    reads_past: bool = False  # REPLICATION: AS OF, and feeds from an earlier commit
+    can_log_in: bool = False  # only shown: keys and tokens decide who logs in
 
 
 class Grant(PublicStruct, frozen=True):
@@ -60,15 +61,15 @@ class Grant(PublicStruct, frozen=True):
 
     role: str
     privilege: str
-    column: int = 0                                      # id, or in a view the position from 1; 0: the whole object
+    column: int = 0  # id, or in a view the position from 1; 0: the whole object
 
 
 class DefaultGrant(PublicStruct, frozen=True):
     """ALTER DEFAULT PRIVILEGES: each new object of the kind gets the grant."""
 
-    kind: str                                            # "table" (views, too), "sequence", "function", "schema"
+    kind: str  # "table" (views, too), "sequence", "function", "schema"
     grant: Grant
-    schema: int = 0                                      # only in this one; 0: anywhere
+    schema: int = 0  # only in this one; 0: anywhere
 
 
 class Policy(PublicStruct, frozen=True):
@@ -76,12 +77,12 @@ class Policy(PublicStruct, frozen=True):
     table's, and views in them are plan.ViewScan."""
 
     name: str
-    command: str                                         # "all", "select", "insert", "update" or "delete"
+    command: str  # "all", "select", "insert", "update" or "delete"
     roles: tuple[str, ...]
-    using: StoredExpression | None = None                # for rows that exist
-    check: StoredExpression | None = None                # for new rows; None: `using`
+    using: StoredExpression | None = None  # for rows that exist
+    check: StoredExpression | None = None  # for new rows; None: `using`
     is_restrictive: bool = False
-    depends_on: tuple[int, ...] = ()                     # ids of the tables and views in its subqueries
+    depends_on: tuple[int, ...] = ()  # ids of the tables and views in its subqueries
 
 
 class Database(PublicStruct, frozen=True):
@@ -89,7 +90,7 @@ class Database(PublicStruct, frozen=True):
     name: str
     grants: tuple[Grant, ...] | None = None
     default_grants: tuple[DefaultGrant, ...] = ()
-    extensions: tuple[str, ...] = ()                     # CREATE EXTENSION; their functions are built in
+    extensions: tuple[str, ...] = ()  # CREATE EXTENSION; their functions are built in
     comment: str = ""
 
 
@@ -102,25 +103,25 @@ class Schema(PublicStruct, frozen=True):
 
 
 class Column(PublicStruct, frozen=True):
-    id: int                                              # within the table; ROW_ID is the hidden key
+    id: int  # within the table; ROW_ID is the hidden key
     name: str
     type: Type
     is_nullable: bool = True
     default: StoredExpression | None = None
-    generated: StoredExpression | None = None            # computed from other columns whenever the row is written
-    identity: str = ""                                   # "always", "by default" or empty
-    sequence: int | None = None                          # id of the sequence behind identity or serial
-    missing: object = None                               # the value in rows written before ADD COLUMN
+    generated: StoredExpression | None = None  # computed from other columns whenever the row is written
+    identity: str = ""  # "always", "by default" or empty
+    sequence: int | None = None  # id of the sequence behind identity or serial
+    missing: object = None  # the value in rows written before ADD COLUMN
     comment: str = ""
-    domain: int | None = None                            # id of its domain; `type` is then the domain's base type
-    collation: str = ""                                  # as declared; all that there are order by code point
+    domain: int | None = None  # id of its domain; `type` is then the domain's base type
+    collation: str = ""  # as declared; all that there are order by code point
 
 
-ROW_ID = 0                                               # column id of the hidden key; a user's columns begin at 1
+ROW_ID = 0  # column id of the hidden key; a user's columns begin at 1
 
 
 class IndexState(StrEnum):
-    WRITE_ONLY = "write_only"                            # maintained by writes, but not yet complete
+    WRITE_ONLY = "write_only"  # maintained by writes, but not yet complete
     PUBLIC = "public"
     DROPPING = "dropping"
 
@@ -133,7 +134,7 @@ class IndexColumn(PublicStruct, frozen=True):
     path: tuple[str | int, ...] = ()
     is_descending: bool = False
     nulls_first: bool = False
-    operator_class: str = ""                             # as declared; it has no effect
+    operator_class: str = ""  # as declared; it has no effect
 
 
 class Index(PublicStruct, frozen=True):
@@ -141,26 +142,26 @@ class Index(PublicStruct, frozen=True):
     name: str
     columns: tuple[IndexColumn, ...]
     is_unique: bool = False
-    is_constraint: bool = False                          # created by UNIQUE: dropped as a constraint
+    is_constraint: bool = False  # created by UNIQUE: dropped as a constraint
     is_deferrable: bool = False
-    is_deferred: bool = False                            # initially
+    is_deferred: bool = False  # initially
     nulls_distinct: bool = True
-    predicate: StoredExpression | None = None            # partial index: only rows for which it is true
-    is_multi_key: bool = False                           # an array has an entry for each of its elements
-    ttl_s: float | None = None                           # rows expire this long after the moment in the column
+    predicate: StoredExpression | None = None  # partial index: only rows for which it is true
+    is_multi_key: bool = False  # an array has an entry for each of its elements
+    ttl_s: float | None = None  # rows expire this long after the moment in the column
     state: IndexState = IndexState.PUBLIC
-    included: tuple[int, ...] = ()                           # INCLUDE: listed, but not stored in entries
-    method: str = "btree"                                # as declared; every index is an ordered one
+    included: tuple[int, ...] = ()  # INCLUDE: listed, but not stored in entries
+    method: str = "btree"  # as declared; every index is an ordered one
     comment: str = ""
-    partition: int | None = None                         # id of the partition that it belongs to: partitions/
-    is_primary: bool = False                             # ... as its primary key
+    partition: int | None = None  # id of the partition that it belongs to: partitions/
+    is_primary: bool = False  # ... as its primary key
 
 
 class Check(PublicStruct, frozen=True):
     name: str
     condition: StoredExpression
-    domain: int | None = None                            # id of the domain it comes from: core/catalog/domains.py
-    is_valid: bool = True                                # False: NOT VALID, older rows may violate it
+    domain: int | None = None  # id of the domain it comes from: core/catalog/domains.py
+    is_valid: bool = True  # False: NOT VALID, older rows may violate it
     comment: str = ""
     partition: int | None = None
 
@@ -185,10 +186,10 @@ class ForeignKey(PublicStruct, frozen=True):
     on_update: Action = Action.NO_ACTION
     is_deferrable: bool = False
     is_deferred: bool = False
-    is_valid: bool = True                                # False: NOT VALID, older rows may violate it
+    is_valid: bool = True  # False: NOT VALID, older rows may violate it
     comment: str = ""
     partition: int | None = None
-    condition: StoredExpression | None = None            # it holds only for these rows, those of the partition
+    condition: StoredExpression | None = None  # it holds only for these rows, those of the partition
 
 
 class Place(PublicStruct, frozen=True):
@@ -225,18 +226,18 @@ class Trigger(PublicStruct, frozen=True):
     instead for a function that only sets columns of the new row."""
 
     name: str
-    function: int                                        # id of the function with its body
+    function: int  # id of the function with its body
     on_insert: bool
     on_update: bool
     steps: tuple[TriggerStep, ...]
-    condition: StoredExpression | None = None            # WHEN
-    when: str = ""                                       # the text of WHEN
+    condition: StoredExpression | None = None  # WHEN
+    when: str = ""  # the text of WHEN
     on_delete: bool = False
     is_after: bool = False
     is_block: bool = False
-    for_statement: bool = False                          # once for all rows
-    columns: tuple[int, ...] = ()                        # UPDATE OF
-    arguments: tuple[str, ...] = ()                      # TG_ARGV
+    for_statement: bool = False  # once for all rows
+    columns: tuple[int, ...] = ()  # UPDATE OF
+    arguments: tuple[str, ...] = ()  # TG_ARGV
     on_truncate: bool = False
     is_enabled: bool = True
     comment: str = ""
@@ -267,7 +268,7 @@ class Partition(PublicStruct, frozen=True):
     parent: int
     bound: Bound
     partitioning: Partitioning | None = None
-    index_names: tuple[tuple[int, str], ...] = ()        # of its parts of the root's indexes, by their ids; 0: the key
+    index_names: tuple[tuple[int, str], ...] = ()  # of its parts of the root's indexes, by their ids; 0: the key
 
 
 class Table(PublicStruct, frozen=True):
@@ -284,20 +285,20 @@ class Table(PublicStruct, frozen=True):
     next_column_id: int
     primary_key_name: str = ""
     is_flexible: bool = False
-    validator: str = ""                                  # JSON Schema text, for flexible tables
+    validator: str = ""  # JSON Schema text, for flexible tables
     indexes: tuple[Index, ...] = ()
     checks: tuple[Check, ...] = ()
     foreign_keys: tuple[ForeignKey, ...] = ()
     comment: str = ""
     references: tuple[Reference, ...] = ()
-    materialized: View | None = None                     # the query that REFRESH runs to fill it; its id is the table's
+    materialized: View | None = None  # the query that REFRESH runs to fill it; its id is the table's
     triggers: tuple[Trigger, ...] = ()
-    is_populated: bool = True                            # False: a materialized view WITH NO DATA
+    is_populated: bool = True  # False: a materialized view WITH NO DATA
     grants: tuple[Grant, ...] | None = None
     has_row_security: bool = False
-    forces_row_security: bool = False                    # only shown: the owner is the admin, whom no rule concerns
+    forces_row_security: bool = False  # only shown: the owner is the admin, whom no rule concerns
     policies: tuple[Policy, ...] = ()
-    spread_by: tuple[int, ...] = ()                      # column ids of PARTITION BY HASH: spreading.py
+    spread_by: tuple[int, ...] = ()  # column ids of PARTITION BY HASH: spreading.py
     partitioning: Partitioning | None = None
 
     def column(self, name: str) -> Column | None:
@@ -337,14 +338,14 @@ class View(PublicStruct, frozen=True):
     column_types: tuple[Type, ...]
     text: str
     query: Query
-    depends_on: tuple[int, ...] = ()                     # ids of tables and views
-    check_option: str = ""                               # "local" or "cascaded": WITH CHECK OPTION
+    depends_on: tuple[int, ...] = ()  # ids of tables and views
+    check_option: str = ""  # "local" or "cascaded": WITH CHECK OPTION
     grants: tuple[Grant, ...] | None = None
-    is_invoker: bool = False                             # security_invoker: it reads with the rights of its user
-    is_barrier: bool = False                             # security_barrier, only shown: every view is one
+    is_invoker: bool = False  # security_invoker: it reads with the rights of its user
+    is_barrier: bool = False  # security_barrier, only shown: every view is one
     reads: tuple[tuple[int, tuple[int, ...]], ...] = ()  # if `is_invoker`: the views that it names, with their columns
     comment: str = ""
-    column_comments: tuple[tuple[int, str], ...] = ()    # (position from 1, text)
+    column_comments: tuple[tuple[int, str], ...] = ()  # (position from 1, text)
     partition: Partition | None = None
 
 
@@ -358,9 +359,9 @@ class Sequence(PublicStruct, frozen=True):
     maximum: int = (1 << 63) - 1
     is_cyclic: bool = False
     cache: int = 1
-    owner: tuple[int, int] | None = None                 # (table, column) with which the sequence is dropped
+    owner: tuple[int, int] | None = None  # (table, column) with which the sequence is dropped
     grants: tuple[Grant, ...] | None = None
-    declared_bits: int = 0                               # of its type, unless its limits tell them
+    declared_bits: int = 0  # of its type, unless its limits tell them
     comment: str = ""
 
     @property
@@ -404,19 +405,19 @@ class Function(PublicStruct, frozen=True):
     result: Type
     text: str
     columns: tuple[tuple[str, Type], ...] = ()
-    is_set: bool = False                                 # SETOF, TABLE: returns any number of rows
-    is_strict: bool = False                              # returns NULL if an argument is NULL
-    is_trigger: bool = False                             # RETURNS trigger
-    block: str = ""                                      # in PL/pgSQL
-    is_procedure: bool = False                           # for CALL
-    has_outputs: bool = False                            # `columns` are variables of the block: OUT, TABLE (...)
-    volatility: str = "volatile"                         # as declared: an index wants "immutable"
-    language: str = ""                                   # "sql" or "plpgsql"
-    modes: str = ""                                      # of all parameters in order, as in pg_proc.proargmodes
-    domains: tuple[int | None, ...] = ()                 # of `columns`, or else of the result
-    settings: tuple[tuple[str, str], ...] = ()           # SET: (name, value) for the time of a call
+    is_set: bool = False  # SETOF, TABLE: returns any number of rows
+    is_strict: bool = False  # returns NULL if an argument is NULL
+    is_trigger: bool = False  # RETURNS trigger
+    block: str = ""  # in PL/pgSQL
+    is_procedure: bool = False  # for CALL
+    has_outputs: bool = False  # `columns` are variables of the block: OUT, TABLE (...)
+    volatility: str = "volatile"  # as declared: an index wants "immutable"
+    language: str = ""  # "sql" or "plpgsql"
+    modes: str = ""  # of all parameters in order, as in pg_proc.proargmodes
+    domains: tuple[int | None, ...] = ()  # of `columns`, or else of the result
+    settings: tuple[tuple[str, str], ...] = ()  # SET: (name, value) for the time of a call
     grants: tuple[Grant, ...] | None = None
-    is_definer: bool = False                             # SECURITY DEFINER: it runs as the admin
+    is_definer: bool = False  # SECURITY DEFINER: it runs as the admin
     comment: str = ""
 
     @property
@@ -445,6 +446,6 @@ class TableStatistics(PublicStruct, frozen=True):
 class ColumnStatistics(PublicStruct, frozen=True):
     null_fraction: float
     distinct_count: float
-    most_common: tuple[tuple[object, float], ...] = ()   # (value, fraction of all rows)
-    histogram: tuple[object, ...] = ()                   # bounds of slices of equal size
+    most_common: tuple[tuple[object, float], ...] = ()  # (value, fraction of all rows)
+    histogram: tuple[object, ...] = ()  # bounds of slices of equal size
     average_bytes: float = 8.0

@@ -1,4 +1,5 @@
 """What policies depend on, and how they are dropped with it."""
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
@@ -23,15 +24,23 @@ def conditions_of(policy: Policy) -> list[StoredExpression]:
 
 def policies_using(catalog: Catalog, table: Table, column: int) -> list[PolicyOn]:
     """The policies that read a column: the table's own, and those that have it in a subquery."""
+
     def uses(owner: Table, condition: plan.Expression) -> bool:
         named = references(condition)
         return (owner.id == table.id and column in facts(condition).columns) or any(
-            item.source == column and item.column.id in named for part in walk(condition)
-            if isinstance(part, plan.Scan) and part.table == table.id for item in part.columns)
+            item.source == column and item.column.id in named
+            for part in walk(condition)
+            if isinstance(part, plan.Scan) and part.table == table.id
+            for item in part.columns
+        )
 
     owners = {table.id: table} | {owner.id: owner for owner, _ in catalog.policies_over(table.id)}
-    return [(owner, policy) for owner in owners.values() for policy in owner.policies
-            if any(uses(owner, stored.bound) for stored in conditions_of(policy))]
+    return [
+        (owner, policy)
+        for owner in owners.values()
+        for policy in owner.policies
+        if any(uses(owner, stored.bound) for stored in conditions_of(policy))
+    ]
 
 
 def describe_policy(owner: Table, policy: Policy) -> str:
@@ -41,8 +50,9 @@ def describe_policy(owner: Table, policy: Policy) -> str:
 def without_policies(catalog: Catalog, policies: Iterable[PolicyOn]) -> Catalog:
     for owner, policy in policies:
         table = catalog.table(owner.id)
-        catalog = catalog.with_object(replace(table, policies=tuple([
-            other for other in table.policies if other.name != policy.name])))
+        catalog = catalog.with_object(
+            replace(table, policies=tuple([other for other in table.policies if other.name != policy.name]))
+        )
     return catalog
 
 

@@ -5,6 +5,7 @@
 
 `relations` returns both kinds in both directions: all that a frontend needs to navigate from row to row.
 """
+
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
@@ -34,8 +35,10 @@ class Relation(Struct, frozen=True):
 
 def relations(catalog: Catalog, table: Table) -> list[Relation]:
     """The relations from the table, then those to it; a table's references to itself are in both groups."""
-    return [*relations_from(catalog, table), *(relation for relation in all_relations(catalog)
-                                               if relation.target.id == table.id)]
+    return [
+        *relations_from(catalog, table),
+        *(relation for relation in all_relations(catalog) if relation.target.id == table.id),
+    ]
 
 
 def all_relations(catalog: Catalog) -> list[Relation]:
@@ -51,8 +54,9 @@ def place_at(table: Table, path: Path) -> Place:
         assert fields is not None
         return Place(fields.id, path)
     if column is None or (len(path) > 1 and column.type.kind is not Kind.JSON):
-        raise UndefinedColumn(f'column "{".".join(path)}" of relation "{table.name}" does not exist', table=table.name,
-                              column=path[0])
+        raise UndefinedColumn(
+            f'column "{".".join(path)}" of relation "{table.name}" does not exist', table=table.name, column=path[0]
+        )
     return Place(column.id, path[1:])
 
 
@@ -70,15 +74,32 @@ def _all_tables(catalog: Catalog) -> Iterator[Table]:
 def relations_from(catalog: Catalog, table: Table) -> Iterator[Relation]:
     """The relations that the table itself declares."""
     for key in table.foreign_keys:
-        yield Relation(key.name, table, tuple(map(Place, key.columns)), catalog.table(key.target),
-                       tuple(map(Place, key.target_columns)), True, True)
+        yield Relation(
+            key.name,
+            table,
+            tuple(map(Place, key.columns)),
+            catalog.table(key.target),
+            tuple(map(Place, key.target_columns)),
+            True,
+            True,
+        )
     for reference in table.references:
         target = catalog.get(reference.target)
         # a reference whose table or column was dropped does not count
-        if isinstance(target, Table) and _are_there(table, reference.places) and _are_there(
-                target, reference.target_places):
-            yield Relation(reference.name, table, reference.places, target, reference.target_places, False,
-                           is_unique(target, reference.target_places))
+        if (
+            isinstance(target, Table)
+            and _are_there(table, reference.places)
+            and _are_there(target, reference.target_places)
+        ):
+            yield Relation(
+                reference.name,
+                table,
+                reference.places,
+                target,
+                reference.target_places,
+                False,
+                is_unique(target, reference.target_places),
+            )
 
 
 def _are_there(table: Table, places: Sequence[Place]) -> bool:
@@ -90,6 +111,10 @@ def is_unique(table: Table, places: Sequence[Place]) -> bool:
     wanted = set(places)
     if {Place(number) for number in table.primary_key} <= wanted:
         return True
-    return any(index.is_unique and index.state is IndexState.PUBLIC and index.predicate is None and all(
-        part.column is not None and Place(part.column, part.path) in wanted for part in index.columns)
-        for index in table.indexes)
+    return any(
+        index.is_unique
+        and index.state is IndexState.PUBLIC
+        and index.predicate is None
+        and all(part.column is not None and Place(part.column, part.path) in wanted for part in index.columns)
+        for index in table.indexes
+    )

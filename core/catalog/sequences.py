@@ -9,6 +9,7 @@ were reserved (storage/term.py), since another leader may move the counter.
 
 In a cluster each node reserves its own blocks. setval() changes the sequence's restart row, which voids them all.
 """
+
 from __future__ import annotations
 
 import os
@@ -31,18 +32,18 @@ from phantomdb.core.storage.transactions import KeyTransaction, run
 if TYPE_CHECKING:
     from phantomdb.core.storage.store import LocalStore
 
-BLOCK = 32                           # fewest values reserved at a time
+BLOCK = 32  # fewest values reserved at a time
 ROW_ID_BLOCK = 4096
-LARGEST_BLOCK = 8192                 # of a follower, whose blocks double while each lasts less than BLOCK_S
+LARGEST_BLOCK = 8192  # of a follower, whose blocks double while each lasts less than BLOCK_S
 BLOCK_S = 0.25
-BLOCKS_MIN = 1024                    # in a sequence of a cluster, so that one node cannot reserve all of a short one
+BLOCKS_MIN = 1024  # in a sequence of a cluster, so that one node cannot reserve all of a short one
 RESERVE_TIMEOUT_S = 30.0
 
 # Object ids are counted like the values of a sequence whose id no object has. Keys hold them in 32 bits.
 _OBJECT_IDS = Sequence(0, 0, "object ids", start=FIRST_ID, minimum=FIRST_ID, maximum=(1 << 32) - 1)
 
 T = TypeVar("T")
-_State = tuple[int, bool]              # content of a counter row
+_State = tuple[int, bool]  # content of a counter row
 
 
 class _Counter:
@@ -54,9 +55,9 @@ class _Counter:
         self.lock = threading.Lock()
         self.sequence = sequence
         self.next = self.left = 0
-        self.last: int | None = None                             # the last value given out
-        self.restart: bytes | None = None                        # the restart row when they were reserved
-        self.block, self.reserved_s = BLOCK, 0.0                 # size and time of the last reservation
+        self.last: int | None = None  # the last value given out
+        self.restart: bytes | None = None  # the restart row when they were reserved
+        self.block, self.reserved_s = BLOCK, 0.0  # size and time of the last reservation
 
 
 class _Counters(dict[int, _Counter]):
@@ -71,15 +72,15 @@ class SequenceStore:
 
     def __init__(self, store: LocalStore) -> None:
         self._store = store
-        self._counters = partial(_Counters)                      # makes this object's part of a term
-        self._taken = threading.local()                          # see note()
+        self._counters = partial(_Counters)  # makes this object's part of a term
+        self._taken = threading.local()  # see note()
 
     def next(self, sequence: Sequence) -> int:
         """The next value (nextval). SequenceLimit; UndefinedTable: the sequence was dropped."""
         if self._store.replica is None:
             return self._take(sequence, 1, BLOCK)
         counter = self._current_counter(sequence)
-        if not counter.left and self._store.term.is_remote:      # a reservation is a request to the leader
+        if not counter.left and self._store.term.is_remote:  # a reservation is a request to the leader
             before_s, counter.reserved_s = counter.reserved_s, time.monotonic()
             counter.block = min(2 * counter.block, LARGEST_BLOCK) if counter.reserved_s - before_s < BLOCK_S else BLOCK
         share = (sequence.maximum - sequence.minimum) // abs(sequence.increment) // BLOCKS_MIN
@@ -128,15 +129,17 @@ class SequenceStore:
             own_end = counter.next + (counter.left - 1) * counter.sequence.increment
             if counter.last is None or (self._store.replica is not None and stored[0] != own_end):
                 return stored
-            is_called = sequence.minimum <= counter.last <= sequence.maximum         # else all were returned
+            is_called = sequence.minimum <= counter.last <= sequence.maximum  # else all were returned
             return (counter.last, True) if is_called else (counter.next, False)
 
     def set(self, sequence: Sequence, value: int, is_called: bool = True) -> None:
         """The next value is the one after `value`, or `value` itself with is_called=False (setval). A rollback does not
         undo this. May raise NumericValueOutOfRange."""
         if not sequence.minimum <= value <= sequence.maximum:
-            raise NumericValueOutOfRange(f'setval: value {value} is out of bounds for sequence "{sequence.name}" '
-                                         f"({sequence.minimum}..{sequence.maximum})")
+            raise NumericValueOutOfRange(
+                f'setval: value {value} is out of bounds for sequence "{sequence.name}" '
+                f"({sequence.minimum}..{sequence.maximum})"
+            )
         counter = self._counter(sequence)
 
         def write(transaction: KeyTransaction) -> None:
@@ -151,6 +154,7 @@ class SequenceStore:
     def forget(self, ids: Collection[int]) -> None:
         """Deletes the counters of dropped objects that only one session has seen. The transaction that drops them
         cannot: it would conflict with the reservations that it has caused itself, however often it were retried."""
+
         def delete(transaction: KeyTransaction) -> None:
             for key in [key_of(number) for number in ids for key_of in (counter_key, restart_key)]:
                 if transaction.kv.get(key) is not None:
@@ -193,7 +197,7 @@ class SequenceStore:
         counter = counter or self._store.term.part(self._counters).get(sequence.id) or self._counter(sequence)
         with counter.lock:
             if counter.sequence is not sequence and counter.sequence != sequence:
-                if counter.left:                             # altered: the reserved values may be invalid now
+                if counter.left:  # altered: the reserved values may be invalid now
                     self._run(partial(_return, counter))
                 counter.sequence, counter.left = sequence, 0
             if counter.left < count:
@@ -209,17 +213,21 @@ class SequenceStore:
         sequence = counter.sequence
         first, size = self._run(lambda transaction: _advance(transaction, sequence, wanted, counter.last is not None))
         if counter.left and counter.next + counter.left * sequence.increment == first:
-            first, size = counter.next, counter.left + size      # continues where the last block ends
+            first, size = counter.next, counter.left + size  # continues where the last block ends
         if size < count:
             first, size = self._run(lambda transaction: _advance(transaction, sequence, count, True))
         counter.next, counter.left = first, size
 
     def _run(self, function: Callable[[KeyTransaction], T]) -> T:
-        return run(lambda age: KeyTransaction(self._store, CATALOG_PREFIX, "serializable", age), function,
-                   timeout_s=RESERVE_TIMEOUT_S)
+        return run(
+            lambda age: KeyTransaction(self._store, CATALOG_PREFIX, "serializable", age),
+            function,
+            timeout_s=RESERVE_TIMEOUT_S,
+        )
 
 
 # -------------------------------------------------------------------- the counter row
+
 
 def _read(transaction: KeyTransaction, sequence: Sequence) -> _State | None:
     data = transaction.kv.get(counter_key(sequence.id))
@@ -245,8 +253,10 @@ def _advance(transaction: KeyTransaction, sequence: Sequence, wanted: int, must_
     first = last + step if is_called else last
     if not low <= first <= high:
         if not sequence.is_cyclic:
-            raise SequenceLimit(f'nextval: reached {"maximum" if step > 0 else "minimum"} value of sequence '
-                                f'"{sequence.name}" ({high if step > 0 else low})')
+            raise SequenceLimit(
+                f"nextval: reached {'maximum' if step > 0 else 'minimum'} value of sequence "
+                f'"{sequence.name}" ({high if step > 0 else low})'
+            )
         first = low if step > 0 else high
     size = min(wanted, ((high if step > 0 else low) - first) // step + 1)
     _write(transaction, sequence, (first + (size - 1) * step, True))
@@ -256,5 +266,5 @@ def _advance(transaction: KeyTransaction, sequence: Sequence, wanted: int, must_
 def _return(counter: _Counter, transaction: KeyTransaction) -> None:
     sequence = counter.sequence
     end = counter.next + (counter.left - 1) * sequence.increment
-    if _read(transaction, sequence) == (end, True):              # else the counter has moved on, or is gone
+    if _read(transaction, sequence) == (end, True):  # else the counter has moved on, or is gone
         _write(transaction, sequence, (counter.next - sequence.increment, True))

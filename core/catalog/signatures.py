@@ -1,4 +1,5 @@
 """A stored function as it is called: its parameters and its types in today's catalog."""
+
 from __future__ import annotations
 
 from typing import NamedTuple
@@ -52,17 +53,24 @@ def current_type(type_: Type, catalog: Catalog) -> Type:
 
 def signature_of(function: Function, catalog: Catalog) -> Signature:
     """UndefinedObject: a table whose rows it takes or returns is gone."""
-    passed = [Parameter(item.name, current_type(item.type, catalog), item.domain, position, False)
-              for position, item in enumerate(function.parameters)]
+    passed = [
+        Parameter(item.name, current_type(item.type, catalog), item.domain, position, False)
+        for position, item in enumerate(function.parameters)
+    ]
     domains = function.domains or (None,) * max(1, len(function.columns))
-    outputs = [Parameter(name, current_type(type_, catalog), domain, None, True)
-               for (name, type_), domain in zip(function.columns, domains, strict=False)]
+    outputs = [
+        Parameter(name, current_type(type_, catalog), domain, None, True)
+        for (name, type_), domain in zip(function.columns, domains, strict=False)
+    ]
     if len(outputs) > 1 or (outputs and (function.is_procedure or not function.has_outputs)):
         result = record([item.name for item in outputs], [item.type for item in outputs])
     else:
         result = VOID if function.is_procedure else current_type(function.result, catalog)
-    parameters = _in_order(function.modes.replace("t", "o"), passed, outputs) if function.language else \
-        _by_names(passed, outputs if function.has_outputs else [])
+    parameters = (
+        _in_order(function.modes.replace("t", "o"), passed, outputs)
+        if function.language
+        else _by_names(passed, outputs if function.has_outputs else [])
+    )
     return Signature(tuple(parameters), tuple([item.type for item in passed]), result, None if outputs else domains[0])
 
 
@@ -79,10 +87,14 @@ def _by_names(passed: list[Parameter], outputs: list[Parameter]) -> list[Paramet
     """Release 799e944 stored no modes: an input with the name of an output is INOUT."""
     returned, taken = {item.name for item in outputs}, {item.name for item in passed}
     return [item._replace(is_output=item.name in returned) for item in passed] + [
-        item for item in outputs if item.name not in taken]
+        item for item in outputs if item.name not in taken
+    ]
 
 
 def leading_arguments(function: Function, result: Type) -> tuple[plan.Expression, ...]:
     """The arguments of a call that come before the function's own."""
-    return (plan.Literal(BIGINT, function.id), plan.Literal(BOOL, function.volatility == "volatile"),
-            plan.Literal(result, None))
+    return (
+        plan.Literal(BIGINT, function.id),
+        plan.Literal(BOOL, function.volatility == "volatile"),
+        plan.Literal(result, None),
+    )

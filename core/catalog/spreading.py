@@ -1,4 +1,5 @@
 """PARTITION BY HASH: the columns by which a cluster spreads a table over its groups. core/tables/spreading.py does."""
+
 from __future__ import annotations
 
 from collections.abc import Sequence
@@ -34,18 +35,24 @@ def require_in_key(table: Table) -> None:
         if number not in table.primary_key:
             name = table.column_by_id(number).name
             raise FeatureNotSupported(
-                "the primary key of a partitioned table must include all partitioning columns", table=table.name,
-                column=name, detail=f'The primary key of table "{table.name}" lacks column "{name}". Add it to the '
-                                    "key, and keep the old key as UNIQUE; or partition by a column of the key.")
+                "the primary key of a partitioned table must include all partitioning columns",
+                table=table.name,
+                column=name,
+                detail=f'The primary key of table "{table.name}" lacks column "{name}". Add it to the '
+                "key, and keep the old key as UNIQUE; or partition by a column of the key.",
+            )
 
 
 def require_unused(table: Table, column: int) -> None:
     """InvalidDefinition: the column, which is to be dropped, is one of PARTITION BY HASH."""
     if column in table.spread_by:
         name = table.column_by_id(column).name
-        raise InvalidDefinition(f'cannot drop column "{name}" because it is part of the partition key of relation '
-                                f'"{table.name}"', table=table.name, column=name,
-                                detail=f"Run ALTER TABLE {table.name} REMOVE PARTITIONING first.")
+        raise InvalidDefinition(
+            f'cannot drop column "{name}" because it is part of the partition key of relation "{table.name}"',
+            table=table.name,
+            column=name,
+            detail=f"Run ALTER TABLE {table.name} REMOVE PARTITIONING first.",
+        )
 
 
 def clause_of(table: Table) -> list[str]:

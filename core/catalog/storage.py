@@ -11,6 +11,7 @@ since it would then conflict with every change of the catalog. Instead it reads 
 
 Database "main" and schema "public" have no rows until somebody changes them. If one was dropped, its row is empty.
 """
+
 from __future__ import annotations
 
 import threading
@@ -48,7 +49,7 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.transactions import KeyTransaction
 
 VERSION_BYTES = 16
-RECENT_COUNT = 16                    # catalogs kept by version: those not yet committed, and those of older snapshots
+RECENT_COUNT = 16  # catalogs kept by version: those not yet committed, and those of older snapshots
 
 fence_key: Callable[[int], bytes] = object_key
 
@@ -61,6 +62,7 @@ class Reader(Protocol):
 
 
 # -------------------------------------------------------------------- rows
+
 
 def load_version(reader: Reader) -> int:
     """Version of the catalog; 0 if it was never changed."""
@@ -81,19 +83,24 @@ def load(reader: Reader, new_id: Callable[[], int]) -> Catalog:
         objects[number] = item
     try:
         return Catalog(objects.values(), load_version(reader), new_id)
-    except QueryError as error:                                  # a name that occurs twice
+    except QueryError as error:  # a name that occurs twice
         raise CorruptionError(f"the catalog contradicts itself: {error}") from error
 
 
-def save(keys: TransactionKeySpace, before: Catalog, catalog: Catalog,
-         encode: Callable[[CatalogObject], bytes] = encode, private: Container[int] = ()) -> None:
+def save(
+    keys: TransactionKeySpace,
+    before: Catalog,
+    catalog: Catalog,
+    encode: Callable[[CatalogObject], bytes] = encode,
+    private: Container[int] = (),
+) -> None:
     """Writes the differences between `before` and `catalog`, which was derived from it. The counters of `private`
     objects stay: see SequenceStore.forget(). CorruptionError: `before` is not what is stored."""
-    if load_version(keys) != before.version:                     # this also counts the row as read: see the head
+    if load_version(keys) != before.version:  # this also counts the row as read: see the head
         raise CorruptionError("a catalog is saved over one that it was not derived from")
     if catalog.version == before.version:
         return
-    touched: set[int] = set()                                    # tables whose incoming foreign keys changed
+    touched: set[int] = set()  # tables whose incoming foreign keys changed
     for number in catalog.objects.differences(before.objects):
         old, item = before.objects.get(number), catalog.objects.get(number)
         touched |= {key.target for key in _keys_of(old) ^ _keys_of(item)}
@@ -147,8 +154,10 @@ def load_statistics(reader: Reader, table: int) -> TableStatistics | None:
 
 def all_statistics(reader: Reader) -> dict[int, TableStatistics]:
     """By table. May raise CorruptionError."""
-    return {int.from_bytes(key[1:], "big"): decode(data, TableStatistics)
-            for key, data in reader.scan(STATISTICS, after(STATISTICS))}
+    return {
+        int.from_bytes(key[1:], "big"): decode(data, TableStatistics)
+        for key, data in reader.scan(STATISTICS, after(STATISTICS))
+    }
 
 
 def _version_of(row: bytes | None) -> int:
@@ -165,10 +174,11 @@ def _keys_of(item: CatalogObject | None) -> set[ForeignKey]:
 
 # -------------------------------------------------------------------- in memory
 
+
 class _Newest(Struct, frozen=True):
-    row: bytes | None                # the version row
+    row: bytes | None  # the version row
     catalog: Catalog
-    since_ts: int                    # from this moment on the catalog is valid, as long as the row does not change
+    since_ts: int  # from this moment on the catalog is valid, as long as the row does not change
 
 
 class CatalogCache:
@@ -177,8 +187,8 @@ class CatalogCache:
     def __init__(self, store: LocalStore, new_id: Callable[[], int]) -> None:
         self._keys = KeySpace(store.engine, CATALOG_PREFIX)
         self._store, self._new_id = store, new_id
-        self._mutex = threading.Lock()                           # guards the fields below
-        self._recent: Bounded[int, Catalog] = Bounded(RECENT_COUNT)          # by version
+        self._mutex = threading.Lock()  # guards the fields below
+        self._recent: Bounded[int, Catalog] = Bounded(RECENT_COUNT)  # by version
         self._newest = _Newest(None, Catalog(new_id=new_id), 0)
 
     def at(self, transaction: KeyTransaction) -> Catalog:
@@ -214,7 +224,7 @@ class CatalogCache:
         keys = TransactionKeySpace(transaction.core, CATALOG_PREFIX)
         before = self.at(transaction)
         is_finalized = self._store.is_finalized()
-        known: dict[int, bytes] = {}                             # the check and save() want the same objects
+        known: dict[int, bytes] = {}  # the check and save() want the same objects
 
         def encoded(item: CatalogObject) -> bytes:
             if item.id not in known:
@@ -236,8 +246,10 @@ class CatalogCache:
             if (part := newer_part(encoded(item))) is None:
                 continue
             if not is_finalized:
-                raise FeatureNotSupported(f'the older version cannot read the definition of "{item.name}" ({part}): '
-                                          "upgrade all nodes, then run phantomdb cluster finalize")
+                raise FeatureNotSupported(
+                    f'the older version cannot read the definition of "{item.name}" ({part}): '
+                    "upgrade all nodes, then run phantomdb cluster finalize"
+                )
             store.raise_format(FORMAT_VERSION)
             return
 

@@ -1,4 +1,5 @@
 """CREATE, ALTER and DROP TRIGGER, as functions of the catalog."""
+
 from __future__ import annotations
 
 from msgspec.structs import replace
@@ -24,8 +25,9 @@ def drop_trigger(catalog: Catalog, table: int, name: str) -> Change:
     """Raises UndefinedObject if the table has no such trigger."""
     of = catalog.table(table)
     dropped = _named(of, name)
-    return Change(catalog.with_object(replace(of, triggers=tuple([
-        trigger for trigger in of.triggers if trigger is not dropped]))))
+    return Change(
+        catalog.with_object(replace(of, triggers=tuple([trigger for trigger in of.triggers if trigger is not dropped])))
+    )
 
 
 def uses_column(trigger: Trigger, column: int) -> bool:
@@ -38,16 +40,28 @@ def uses_column(trigger: Trigger, column: int) -> bool:
 def rename_trigger(catalog: Catalog, table: int, name: str, new_name: str) -> Change:
     """Raises UndefinedObject if it is missing, and DuplicateObject if the new name is taken."""
     trigger = _named(catalog.table(table), name)
-    return create_trigger(drop_trigger(catalog, table, name).catalog, table,
-                          replace(trigger, name=names.checked(new_name)), False)
+    return create_trigger(
+        drop_trigger(catalog, table, name).catalog, table, replace(trigger, name=names.checked(new_name)), False
+    )
 
 
 def enable_triggers(catalog: Catalog, table: int, name: str | None, is_enabled: bool) -> Change:
     """`name` None: all of the table. May raise UndefinedObject."""
     of = catalog.table(table)
     meant = of.triggers if name is None else (_named(of, name),)
-    return Change(catalog.with_object(replace(of, triggers=tuple([
-        replace(trigger, is_enabled=is_enabled) if trigger in meant else trigger for trigger in of.triggers]))))
+    return Change(
+        catalog.with_object(
+            replace(
+                of,
+                triggers=tuple(
+                    [
+                        replace(trigger, is_enabled=is_enabled) if trigger in meant else trigger
+                        for trigger in of.triggers
+                    ]
+                ),
+            )
+        )
+    )
 
 
 def _named(table: Table, name: str) -> Trigger:

@@ -1,4 +1,5 @@
 """Whether a database has tables that need work in the background, answered without loading what tables need."""
+
 from __future__ import annotations
 
 from typing import Any
@@ -8,8 +9,12 @@ from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.catalog.keys import CATALOG_PREFIX, UPKEEP, after
 
 # The figures that core/tables/upkeep.py reports, for databases where it does not run.
-NO_UPKEEP: dict[str, Any] = {"index_builds": [], "expired_rows_removed": 0, "expired_rows_kept": 0,
-                             "upkeep_error": None}
+NO_UPKEEP: dict[str, Any] = {
+    "index_builds": [],
+    "expired_rows_removed": 0,
+    "expired_rows_kept": 0,
+    "upkeep_error": None,
+}
 
 
 def needs_upkeep(engine: Engine) -> bool:

@@ -1,4 +1,5 @@
 """Updatable views: those that show the rows of one table."""
+
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
@@ -34,14 +35,18 @@ class ShownRows(NamedTuple):
     def over(self, scan: plan.Scan, expressions: T) -> T:
         """The expressions over the columns of another scan of the table."""
         columns = {item.source: item.column for item in scan.columns}
-        return _with(expressions, {item.column.id: columns[item.source] for item in self.scan.columns
-                                   if item.source in columns})
+        return _with(
+            expressions, {item.column.id: columns[item.source] for item in self.scan.columns if item.source in columns}
+        )
 
     def positions(self) -> dict[int, int]:
         """For the ids of the stored columns that the view shows as they are, their positions in it, from 1."""
         stored = {item.column.id: item.stored for item in self.scan.columns}
-        return {stored[value.id]: position for position, value in reversed(list(enumerate(self.columns, 1)))
-                if isinstance(value, plan.Column) and value.id in stored}
+        return {
+            stored[value.id]: position
+            for position, value in reversed(list(enumerate(self.columns, 1)))
+            if isinstance(value, plan.Column) and value.id in stored
+        }
 
 
 def shown_rows(view: View, position: int | None = None) -> ShownRows:
@@ -54,8 +59,11 @@ def shown_rows(view: View, position: int | None = None) -> ShownRows:
         elif isinstance(node, plan.Filter):
             conditions = (*conditions, node.condition)
         elif not isinstance(node, plan.Sort):
-            raise ViewNotUpdatable(f'cannot change view "{view.name}": it does not show the rows of one table',
-                                   position=position, table=view.name)
+            raise ViewNotUpdatable(
+                f'cannot change view "{view.name}": it does not show the rows of one table',
+                position=position,
+                table=view.name,
+            )
         node = node.input
     return ShownRows(node, columns, conditions)
 
@@ -63,9 +71,10 @@ def shown_rows(view: View, position: int | None = None) -> ShownRows:
 def view_below(catalog: Catalog, view: View) -> View | None:
     """The view whose rows an updatable one shows; None: it shows those of a table. Others that it names are in its
     subqueries."""
+
     def is_below(other: View) -> bool:
         own, its = _chain(view), _chain(other)
-        return is_updatable(other.query) and own[-len(its):] == its
+        return is_updatable(other.query) and own[-len(its) :] == its
 
     views = [item for number in view.depends_on if isinstance(item := catalog.get(number), View) and is_below(item)]
     return max(views, key=lambda item: len(_chain(item)), default=None)

@@ -3,6 +3,7 @@
 The work belongs to the same transaction as the change. The exception is BuildIndex for a WRITE_ONLY index: it may run
 later and in parts, and ends with set_index_state(..., PUBLIC).
 """
+
 from __future__ import annotations
 
 from typing import NamedTuple
@@ -111,8 +112,21 @@ class EndAtCommit(Struct, frozen=True):
     is_dropped: bool
 
 
-RowWork = (DropRange | BuildIndex | FillColumn | RewriteRows | ValidateNotNull | ValidateCheck | ValidateForeignKey
-           | ConvertColumn | MoveRows | RefuseRows | TransferRows | RebindView | EndAtCommit)
+RowWork = (
+    DropRange
+    | BuildIndex
+    | FillColumn
+    | RewriteRows
+    | ValidateNotNull
+    | ValidateCheck
+    | ValidateForeignKey
+    | ConvertColumn
+    | MoveRows
+    | RefuseRows
+    | TransferRows
+    | RebindView
+    | EndAtCommit
+)
 
 
 class Change(NamedTuple):

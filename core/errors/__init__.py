@@ -3,6 +3,7 @@
 `code` is the contract: stable across releases, safe to test and to log. The class is for `except`. The message is for
 people and says what to do next. `retry` tells whether the same call may succeed if it is repeated.
 """
+
 from __future__ import annotations
 
 import os
@@ -19,15 +20,21 @@ class PhantomError(Exception):
     retry: ClassVar[bool] = False
     advice: ClassVar[str] = "internal error"
 
-    def __init__(self, message: str | None = None, *, path: str | None = None,
-                 offset: int | None = None, errno: int | None = None) -> None:
+    def __init__(
+        self,
+        message: str | None = None,
+        *,
+        path: str | None = None,
+        offset: int | None = None,
+        errno: int | None = None,
+    ) -> None:
         parts = [message or self.advice]
         if path:
             parts.append(f"file {path}" + (f", offset {offset}" if offset is not None else ""))
         if errno:
             parts.append(f"{os.strerror(errno)} (errno {errno})")
         super().__init__("; ".join(parts))
-        self.path, self.offset, self.errno = path, offset, errno     # after OSError.__init__, which resets errno
+        self.path, self.offset, self.errno = path, offset, errno  # after OSError.__init__, which resets errno
 
     def __reduce__(self) -> tuple[Any, ...]:
         """A copy does not pass through __init__, whose parameters differ by class. OSError keeps `errno` outside of the
@@ -37,7 +44,7 @@ class PhantomError(Exception):
 
 def _blank(kind: type[PhantomError], arguments: tuple[object, ...]) -> PhantomError:
     base: Any = kind
-    while base.__module__ != "builtins":                     # kind.__new__ may be that of another base, which refuses
+    while base.__module__ != "builtins":  # kind.__new__ may be that of another base, which refuses
         base = base.__base__
     error: PhantomError = base.__new__(kind)
     error.args = arguments
@@ -82,7 +89,7 @@ class TransactionClosed(PhantomError):
 class RetryableConflict(PhantomError):
     code, retry = "conflict", True
     advice = "another transaction changed what this one read; run it again (db.run does)"
-    sqlstate: str                        # set for a deadlock and a lock timeout; otherwise 40001 applies
+    sqlstate: str  # set for a deadlock and a lock timeout; otherwise 40001 applies
 
     @property
     def holder(self) -> int:
@@ -123,8 +130,10 @@ class SnapshotTooOld(PhantomError):
 
 class ClockWasAhead(PhantomError):
     code = "clock_was_ahead"
-    advice = ("the machine's clock has been ahead of today's time since the database was opened, so what was there at"
-              " that moment is not known; ask by the timestamp of a commit")
+    advice = (
+        "the machine's clock has been ahead of today's time since the database was opened, so what was there at"
+        " that moment is not known; ask by the timestamp of a commit"
+    )
 
 
 class FeedLost(PhantomError):
@@ -137,14 +146,14 @@ class NotLeader(PhantomError):
 
     code, retry = "not_leader", True
     advice = "another node of the cluster takes the writes"
-    leader: str | None = None                                # its host:port, if it is known
-    url: str | None = None                                   # its HTTP address
+    leader: str | None = None  # its host:port, if it is known
+    url: str | None = None  # its HTTP address
 
 
 class CommitUnknown(PhantomError):
     code = "commit_unknown"
     advice = "no majority of the cluster has confirmed the commit in time; it may take effect yet, or not at all"
-    id: str                              # set by a client of connect(), for db.outcome()
+    id: str  # set by a client of connect(), for db.outcome()
 
 
 class GroupUnavailable(PhantomError):
@@ -156,8 +165,10 @@ class GroupUnavailable(PhantomError):
 
 class NodeFolder(StorageError):
     code = "node_folder"
-    advice = ("the folder belongs to a node of a cluster: ask its server, or look with read_only=True. Remove this "
-              "file to take the folder out of the cluster, for good")
+    advice = (
+        "the folder belongs to a node of a cluster: ask its server, or look with read_only=True. Remove this "
+        "file to take the folder out of the cluster, for good"
+    )
 
 
 class FileMissing(StorageError):
@@ -188,12 +199,25 @@ def database_closed(*arguments: Any, **more: Any) -> BaseException:
 
 
 for _number, _class in {
-    _status.NO_MEMORY: OutOfMemory, _status.IO_ERROR: StorageError, _status.NO_SPACE: DiskFull,
-    _status.CORRUPTION: CorruptionError, _status.CLOSED: database_closed, _status.SNAPSHOT_CLOSED: SnapshotClosed,
-    _status.FORKED: ForkedProcess, _status.CONFLICT: RetryableConflict, _status.TOO_LARGE: LimitExceeded,
-    _status.NOT_FOUND: FileMissing, _status.FAILED: WritesStopped, _status.INVALID: InvalidArgument,
-    _status.NEWER_FORMAT: NewerFormat, _status.LOCKED: DatabaseLocked, _status.EXISTS: FileAlreadyExists,
-    _status.SNAPSHOT_TOO_OLD: SnapshotTooOld, _status.FEED_LOST: FeedLost, _status.NOT_LEADER: NotLeader,
-    _status.COMMIT_UNKNOWN: CommitUnknown, _status.READ_ONLY: ReadOnlyDatabase,
+    _status.NO_MEMORY: OutOfMemory,
+    _status.IO_ERROR: StorageError,
+    _status.NO_SPACE: DiskFull,
+    _status.CORRUPTION: CorruptionError,
+    _status.CLOSED: database_closed,
+    _status.SNAPSHOT_CLOSED: SnapshotClosed,
+    _status.FORKED: ForkedProcess,
+    _status.CONFLICT: RetryableConflict,
+    _status.TOO_LARGE: LimitExceeded,
+    _status.NOT_FOUND: FileMissing,
+    _status.FAILED: WritesStopped,
+    _status.INVALID: InvalidArgument,
+    _status.NEWER_FORMAT: NewerFormat,
+    _status.LOCKED: DatabaseLocked,
+    _status.EXISTS: FileAlreadyExists,
+    _status.SNAPSHOT_TOO_OLD: SnapshotTooOld,
+    _status.FEED_LOST: FeedLost,
+    _status.NOT_LEADER: NotLeader,
+    _status.COMMIT_UNKNOWN: CommitUnknown,
+    _status.READ_ONLY: ReadOnlyDatabase,
 }.items():
     _status.register_exception(_number, _class)

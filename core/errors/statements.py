@@ -3,6 +3,7 @@
 `position` counts characters of the statement from 1, and is None if unknown. `table`, `column` and `constraint` name
 what the error is about; `detail` is a second sentence with the offending values.
 """
+
 from __future__ import annotations
 
 from typing import ClassVar
@@ -19,14 +20,22 @@ class QueryError(PhantomError):
     sqlstate: ClassVar[str] = "42000"
     advice = "the statement cannot be run"
 
-    def __init__(self, message: str | None = None, *, position: int | None = None, table: str | None = None,
-                 column: str | None = None, constraint: str | None = None, detail: str | None = None) -> None:
+    def __init__(
+        self,
+        message: str | None = None,
+        *,
+        position: int | None = None,
+        table: str | None = None,
+        column: str | None = None,
+        constraint: str | None = None,
+        detail: str | None = None,
+    ) -> None:
         if message is not None and len(message) > MESSAGE_CHARACTERS_MAX:
-            message = message[:MESSAGE_CHARACTERS_MAX] + "..."           # it may quote a value or a name of any length
+            message = message[:MESSAGE_CHARACTERS_MAX] + "..."  # it may quote a value or a name of any length
         super().__init__(message)
         self.position, self.table, self.column, self.constraint = position, table, column, constraint
         self.detail = detail
-        self.is_placed = False                               # whether `position` refers to the whole text
+        self.is_placed = False  # whether `position` refers to the whole text
 
 
 class FeatureNotSupported(QueryError):
@@ -34,6 +43,7 @@ class FeatureNotSupported(QueryError):
 
 
 # ---- the text
+
 
 class SyntaxFailure(QueryError):
     code, sqlstate, advice = "syntax_error", "42601", "syntax error"
@@ -270,6 +280,7 @@ class ProgramLimitExceeded(QueryError):
 
 # ---- the values
 
+
 class NumericValueOutOfRange(QueryError):
     code, sqlstate = "numeric_value_out_of_range", "22003"
 
@@ -435,6 +446,7 @@ class TriggeredDataChange(QueryError):
 
 # ---- the constraints
 
+
 class IntegrityViolation(QueryError):
     code, sqlstate = "integrity_violation", "23000"
 
@@ -456,6 +468,7 @@ class CheckViolation(IntegrityViolation):
 
 
 # ---- the session
+
 
 class StatementCancelled(QueryError):
     code, sqlstate, advice = "statement_cancelled", "57014", "the statement was cancelled"
@@ -479,8 +492,10 @@ class OutOfQueryMemory(QueryError):
 
 class TransactionAborted(QueryError):
     code, sqlstate = "transaction_aborted", "25P02"
-    advice = ("current transaction is aborted, commands ignored until end of transaction block; ROLLBACK, or "
-              "ROLLBACK TO a savepoint")
+    advice = (
+        "current transaction is aborted, commands ignored until end of transaction block; ROLLBACK, or "
+        "ROLLBACK TO a savepoint"
+    )
 
 
 class InsufficientPrivilege(QueryError):

@@ -1,4 +1,5 @@
 """The options of load() for a file as keyword arguments, for type checkers. detection/source.py declares them."""
+
 from __future__ import annotations
 
 from typing import TypedDict

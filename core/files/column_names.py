@@ -1,4 +1,5 @@
 """Turns a file's field names into column names: non-empty, unique, and within the length limit."""
+
 from __future__ import annotations
 
 import unicodedata
@@ -23,12 +24,16 @@ def unique_names(names: Sequence[str]) -> list[str]:
 
 def names_of_columns(fields: Sequence[str]) -> list[str]:
     """For a new table: in lower case, as SQL reads names without quotes."""
-    names = [unicodedata.normalize("NFC", " ".join(field.split())).lower() or f"column{position}"
-             for position, field in enumerate(fields, 1)]
+    names = [
+        unicodedata.normalize("NFC", " ".join(field.split())).lower() or f"column{position}"
+        for position, field in enumerate(fields, 1)
+    ]
     shorter = [_cut(name, MAX_NAME_BYTES) for name in names]
     unique = unique_names(shorter)
-    return [name if len(name.encode()) <= MAX_NAME_BYTES else _cut(before, MAX_NAME_BYTES - 4) + name[len(before):]
-            for name, before in zip(unique, shorter, strict=True)]
+    return [
+        name if len(name.encode()) <= MAX_NAME_BYTES else _cut(before, MAX_NAME_BYTES - 4) + name[len(before) :]
+        for name, before in zip(unique, shorter, strict=True)
+    ]
 
 
 def _cut(name: str, size: int) -> str:

@@ -1,4 +1,5 @@
 """Collections and files: a document a line in Extended JSON, as mongoexport writes them; other formats as rows."""
+
 from __future__ import annotations
 
 import datetime
@@ -18,12 +19,13 @@ if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
 
 BATCH_ROWS = 1000
-WHOLE = "_doc"                           # the column that has the whole document, in an export as a table
+WHOLE = "_doc"  # the column that has the whole document, in an export as a table
 Document = dict[str, Any]
 
 
 def export_documents(session: Session, name: str, file: IO[bytes], report: Callable[[int], None] | None = None) -> int:
     from bson import json_util
+
     count = 0
     for count, document in enumerate(service("collections")(session, name).find(), 1):
         file.write(json_util.dumps(document, json_options=json_util.RELAXED_JSON_OPTIONS).encode() + b"\n")
@@ -32,8 +34,15 @@ def export_documents(session: Session, name: str, file: IO[bytes], report: Calla
     return count
 
 
-def import_documents(session: Session, name: str, documents: Iterator[Document], *, replaces: bool,
-                     batch_rows: int | None, report: Callable[[int], None]) -> int:
+def import_documents(
+    session: Session,
+    name: str,
+    documents: Iterator[Document],
+    *,
+    replaces: bool,
+    batch_rows: int | None,
+    report: Callable[[int], None],
+) -> int:
     """In the session's transaction, or else in one of its own; with `batch_rows` in several. Raises the errors of
     insert_many()."""
     collection, is_own = service("collections")(session, name), not session.in_transaction
@@ -81,5 +90,6 @@ def _field(value: Any) -> Any:
         return datetime.datetime.combine(value, datetime.time())
     if isinstance(value, Decimal):
         from bson import Decimal128
+
         return Decimal128(value)
     return None if value is JSON_NULL else value

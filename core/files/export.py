@@ -3,6 +3,7 @@
 The file appears atomically: it is written under another name in the same folder, and then renamed. Rows are fetched in
 batches, so the result may be larger than memory.
 """
+
 from __future__ import annotations
 
 import codecs
@@ -28,8 +29,8 @@ if TYPE_CHECKING:
     import pyarrow as pa
 
 BATCH_ROWS = 1000
-PACKED = {".gz": "gzip", ".bz2": "bz2", ".xz": "lzma"}       # the compression module for each suffix
-Report = Callable[[int], None]       # rows so far
+PACKED = {".gz": "gzip", ".bz2": "bz2", ".xz": "lzma"}  # the compression module for each suffix
+Report = Callable[[int], None]  # rows so far
 
 
 def export(result: RowStream, path: str, form: FileFormat, report: Report | None = None) -> int:
@@ -43,7 +44,7 @@ def export(result: RowStream, path: str, form: FileFormat, report: Report | None
 def appearing(path: str) -> Iterator[IO[bytes]]:
     """A file to write to. An existing file is replaced only when the new one is complete. May raise StorageError."""
     if os.path.exists(path) and (not os.path.isfile(path) or os.path.abspath(path).startswith("/dev/")):
-        with opened(path, "wb") as file:                         # a pipe, a device, standard output
+        with opened(path, "wb") as file:  # a pipe, a device, standard output
             yield file
         return
     target = os.path.realpath(path)
@@ -83,8 +84,10 @@ def write(result: RowStream, file: IO[bytes], form: FileFormat, report: Report |
 def write_named(sql: Any, what: str, file: IO[bytes], form: FileFormat, report: Report | None = None) -> int:
     """As write(), of a table, a collection or a query as the command line names it. `sql`: a SQL session."""
     from phantomdb.core.files.names import Name, find, selection
+
     if form.kind == "jsonl" and (match := find(sql, Name.parse(what))) is not None and match[1].is_flexible:
         from phantomdb.core.files.documents import export_documents
+
         return export_documents(sql.session, match[0].name, file, report)
     count: int = sql.stream(selection(sql, what), lambda rows: write(rows, file, form, report))
     return count
@@ -115,21 +118,28 @@ _TEXT_ESCAPES = {"\\": "\\\\", "\b": "\\b", "\f": "\\f", "\n": "\\n", "\r": "\\r
 
 def _write_text(result: RowStream, file: IO[bytes], form: FileFormat, report: Report) -> int:
     escapes = str.maketrans({form.delimiter: "\\" + form.delimiter, **_TEXT_ESCAPES})
-    encode = codecs.getincrementalencoder(form.encoding)().encode        # it writes a byte order mark once
+    encode = codecs.getincrementalencoder(form.encoding)().encode  # it writes a byte order mark once
     writers = _texts(result.types)
     count = 0
     if form.has_header:
         file.write(encode(form.delimiter.join(name.translate(escapes) for name in result.names) + "\n"))
     for rows in _batches(result, report):
-        lines = [form.delimiter.join([form.null if value is None else write(value).translate(escapes)
-                                      for value, write in zip(row, writers, strict=True)]) for row in rows]
+        lines = [
+            form.delimiter.join(
+                [
+                    form.null if value is None else write(value).translate(escapes)
+                    for value, write in zip(row, writers, strict=True)
+                ]
+            )
+            for row in rows
+        ]
         _put_lines(file, lines, encode)
         count += len(rows)
     return count
 
 
 def _put_lines(file: IO[bytes], lines: list[str], encode: Callable[[str], bytes]) -> None:
-    if hasattr(file, "write_rows"):                          # a protocol, which has a message for each
+    if hasattr(file, "write_rows"):  # a protocol, which has a message for each
         file.write_rows([encode(line + "\n") for line in lines])
     else:
         file.write(encode("\n".join(lines) + "\n"))
@@ -137,8 +147,9 @@ def _put_lines(file: IO[bytes], lines: list[str], encode: Callable[[str], bytes]
 
 def _write_binary(result: RowStream, file: IO[bytes], form: FileFormat, report: Report) -> int:
     from phantomdb.core.files.formats.binary import HEADER, TRAILER, row_writer
+
     write, put = row_writer(result.types, form.encoding), getattr(file, "write_rows", file.writelines)
-    count, header = 0, HEADER                                # clients expect it together with the first row
+    count, header = 0, HEADER  # clients expect it together with the first row
     for rows in _batches(result, report):
         put([header + write(rows[0]), *map(write, rows[1:])])
         count, header = count + len(rows), b""
@@ -153,7 +164,7 @@ _FORMULA = re.compile(r"[=+@\t\r]|-(?!\d+(\.\d+)?(e[+-]?\d+)?$)", re.ASCII | re.
 
 def _write_csv(result: RowStream, file: IO[bytes], form: FileFormat, report: Report) -> int:
     quote, special = form.quote, {form.delimiter, form.quote, "\n", "\r"}
-    encode = codecs.getincrementalencoder(form.encoding)().encode        # it writes a byte order mark once
+    encode = codecs.getincrementalencoder(form.encoding)().encode  # it writes a byte order mark once
 
     escape = form.escape if form.has_escapes else quote
     escapes = str.maketrans({quote: escape + quote, escape: escape + escape})
@@ -173,9 +184,15 @@ def _write_csv(result: RowStream, file: IO[bytes], form: FileFormat, report: Rep
     if form.has_header:
         file.write(encode(form.delimiter.join(map(field, result.names)) + "\n"))
     for rows in _batches(result, report):
-        lines = [form.delimiter.join([form.null if value is None else field(write(value), is_forced)
-                                      for value, write, is_forced in zip(row, writers, forced, strict=True)])
-                 for row in rows]
+        lines = [
+            form.delimiter.join(
+                [
+                    form.null if value is None else field(write(value), is_forced)
+                    for value, write, is_forced in zip(row, writers, forced, strict=True)
+                ]
+            )
+            for row in rows
+        ]
         _put_lines(file, lines, encode)
         count += len(rows)
     return count
@@ -184,11 +201,16 @@ def _write_csv(result: RowStream, file: IO[bytes], form: FileFormat, report: Rep
 def _write_json_lines(result: RowStream, file: IO[bytes], _form: FileFormat, report: Report) -> int:
     plain = {Kind.BOOL, Kind.INT, Kind.FLOAT, Kind.DECIMAL, Kind.JSON, Kind.ANY, Kind.TEXT, Kind.ARRAY}
     writers = [write_json if type_.kind in plain else partial(_json_text, type_) for type_ in result.types]
-    names = [write_json(name) for name in unique_names(result.names)]      # most readers keep only the last duplicate
+    names = [write_json(name) for name in unique_names(result.names)]  # most readers keep only the last duplicate
     count = 0
     for rows in _batches(result, report):
-        fields = ([f"{name}:{'null' if value is None else write(value)}"
-                   for name, value, write in zip(names, row, writers, strict=True)] for row in rows)
+        fields = (
+            [
+                f"{name}:{'null' if value is None else write(value)}"
+                for name, value, write in zip(names, row, writers, strict=True)
+            ]
+            for row in rows
+        )
         file.write("".join("{" + ",".join(row) + "}\n" for row in fields).encode())
         count += len(rows)
     return count
@@ -200,26 +222,34 @@ def _json_text(type_: Type, value: Any) -> str:
 
 def _write_parquet(result: RowStream, file: IO[bytes], _form: FileFormat, report: Report) -> int:
     from pyarrow import parquet
+
     return _write_arrow_data(result, "Parquet", lambda schema: parquet.ParquetWriter(file, schema), report)
 
 
 def _write_arrow(result: RowStream, file: IO[bytes], _form: FileFormat, report: Report) -> int:
     import pyarrow as pa
+
     return _write_arrow_data(result, "Arrow", lambda schema: pa.ipc.new_file(file, schema), report)
 
 
 def _write_arrow_stream(result: RowStream, file: IO[bytes], _form: FileFormat, report: Report) -> int:
     import pyarrow as pa
+
     return _write_arrow_data(result, "Arrow", lambda schema: pa.ipc.new_stream(file, schema), report)
 
 
 def _write_arrow_data(result: RowStream, kind: str, opened_for: Callable[[pa.Schema], Any], report: Report) -> int:
     import pyarrow as pa
+
     reader = pa.RecordBatchReader.from_stream(result)
     names, count = unique_names(reader.schema.names), 0
     try:
-        with opened_for(pa.schema([field.with_name(name) for field, name in zip(reader.schema, names, strict=True)],
-                                  reader.schema.metadata)) as target:
+        with opened_for(
+            pa.schema(
+                [field.with_name(name) for field, name in zip(reader.schema, names, strict=True)],
+                reader.schema.metadata,
+            )
+        ) as target:
             for batch in reader:
                 target.write_batch(batch.rename_columns(names))
                 count += batch.num_rows
@@ -231,9 +261,17 @@ def _write_arrow_data(result: RowStream, kind: str, opened_for: Callable[[pa.Sch
 
 def _write_excel(result: RowStream, file: IO[bytes], _form: FileFormat, report: Report) -> int:
     from phantomdb.core.files.formats.workbooks import write_sheet
+
     return write_sheet(result.names, result.types, _batches(result, report), file)
 
 
 _WRITERS: dict[str, Callable[[RowStream, IO[bytes], FileFormat, Report], int]] = {
-    "text": _write_text, "csv": _write_csv, "jsonl": _write_json_lines, "parquet": _write_parquet,
-    "arrow": _write_arrow, "arrow stream": _write_arrow_stream, "excel": _write_excel, "binary": _write_binary}
+    "text": _write_text,
+    "csv": _write_csv,
+    "jsonl": _write_json_lines,
+    "parquet": _write_parquet,
+    "arrow": _write_arrow,
+    "arrow stream": _write_arrow_stream,
+    "excel": _write_excel,
+    "binary": _write_binary,
+}

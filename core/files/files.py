@@ -1,4 +1,5 @@
 """What all file formats share: the description of a format, and helpers to open files and check rows."""
+
 from __future__ import annotations
 
 import codecs
@@ -17,29 +18,29 @@ from phantomdb.core.support import system
 
 BLOCK_BYTES = 4 << 20
 BATCH_ROWS = 65_536
-Report = Callable[[int], None]       # bytes so far
+Report = Callable[[int], None]  # bytes so far
 
 
 class FileFormat(Struct, frozen=True):
     """How a file is written; the defaults of `delimiter` and `null` depend on the kind."""
 
-    kind: str = "text"                   # text, csv, jsonl, parquet, arrow; for writing also: arrow stream
+    kind: str = "text"  # text, csv, jsonl, parquet, arrow; for writing also: arrow stream
     delimiter: str = "\t"
     null: str = "\\N"
     quote: str = '"'
     has_header: bool = False
-    matches_header: bool = False         # the names of the header must be those of the columns
+    matches_header: bool = False  # the names of the header must be those of the columns
     encoding: str = "utf-8"
-    has_escapes: bool = False            # csv: quotes inside a cell have `escape` before them
+    has_escapes: bool = False  # csv: quotes inside a cell have `escape` before them
     escape: str = "\\"
-    is_padded: bool = False              # blanks around cells are padding
-    first_line: int = 1                  # the lines above it are skipped
-    end: int | None = None               # the bytes to read, if notes follow the table
-    other_null: str = ""                 # another word for NULL
-    quotes_all: bool = False             # every cell is quoted, NULLs too
-    drops_empty: bool = False            # rows without any value are skipped
-    is_for_people: bool = False          # csv, for writing: keeps spreadsheets from evaluating texts
-    force_quote: Sequence[str] = ()      # csv: the columns of these options of COPY; * is all
+    is_padded: bool = False  # blanks around cells are padding
+    first_line: int = 1  # the lines above it are skipped
+    end: int | None = None  # the bytes to read, if notes follow the table
+    other_null: str = ""  # another word for NULL
+    quotes_all: bool = False  # every cell is quoted, NULLs too
+    drops_empty: bool = False  # rows without any value are skipped
+    is_for_people: bool = False  # csv, for writing: keeps spreadsheets from evaluating texts
+    force_quote: Sequence[str] = ()  # csv: the columns of these options of COPY; * is all
     force_null: Sequence[str] = ()
     force_not_null: Sequence[str] = ()
 

@@ -7,6 +7,7 @@
 Without `batch` the import is atomic. source.py detects the file's format. Field names match column names exactly or in
 lower case, as SQL reads names without quotes.
 """
+
 from __future__ import annotations
 
 import time
@@ -50,9 +51,18 @@ from phantomdb.core.values import JSON, TEXT, Type
 if TYPE_CHECKING:
     from phantomdb.core.catalog.objects import Table
 
-SHOWN_ROWS = 10                          # of a dry run
-_NO_ROW_AT_FAULT = (DatatypeMismatch, DuplicateColumn, FeatureNotSupported, GeneratedColumn, InvalidDefinition,
-                    SyntaxFailure, UndefinedColumn, UndefinedObject, UndefinedTable)
+SHOWN_ROWS = 10  # of a dry run
+_NO_ROW_AT_FAULT = (
+    DatatypeMismatch,
+    DuplicateColumn,
+    FeatureNotSupported,
+    GeneratedColumn,
+    InvalidDefinition,
+    SyntaxFailure,
+    UndefinedColumn,
+    UndefinedObject,
+    UndefinedTable,
+)
 
 
 class Progress(Protocol):
@@ -90,18 +100,18 @@ def rows_text(count: int) -> str:
 class Import(Struct):
     """One import, as the command line specifies it."""
 
-    path: str                            # of the file
+    path: str  # of the file
     form: Form
     name: Name
-    mode: str | None = None              # create, append, replace; None: create, unless the table exists
-    columns: Sequence[str] = ()          # of the table, in the order of the file's fields
-    types: Sequence[str] = ()            # NAME=TYPE
+    mode: str | None = None  # create, append, replace; None: create, unless the table exists
+    columns: Sequence[str] = ()  # of the table, in the order of the file's fields
+    types: Sequence[str] = ()  # NAME=TYPE
     primary_key: Sequence[str] = ()
     batch_rows: int | None = None
-    file_name: str = ""                  # its suffix may tell the format
-    is_dry_run: bool = False             # nothing is changed; Done has the first rows
-    caller: str = "command"              # or copy, load, request: messages spell options as this caller does
-    tables: Sequence[str] = ()           # of a SQLite database: all that are imported, in this order
+    file_name: str = ""  # its suffix may tell the format
+    is_dry_run: bool = False  # nothing is changed; Done has the first rows
+    caller: str = "command"  # or copy, load, request: messages spell options as this caller does
+    tables: Sequence[str] = ()  # of a SQLite database: all that are imported, in this order
 
     @property
     def columns_option(self) -> str:
@@ -115,9 +125,9 @@ class Done(Struct):
     rows: int
     bytes: int
     seconds: float
-    refused: list[str]                   # the location of each rejected row, and why
-    created: str                         # the CREATE TABLE statement, if there was one
-    notes: Sequence[str] = ()            # what was guessed
+    refused: list[str]  # the location of each rejected row, and why
+    created: str  # the CREATE TABLE statement, if there was one
+    notes: Sequence[str] = ()  # what was guessed
     shown: Sequence[Sequence[Any]] = ()  # of a dry run: names of columns, then the first rows
 
 
@@ -125,14 +135,22 @@ class FileGuess(UserWarning):
     """A guess about how to read a file, with the option that overrides it."""
 
 
-def load_path(run: Callable[[Import], Done], table: str, path: str, columns: Sequence[str] | None, schema: str,
-              create: bool, form: Mapping[str, Any]) -> int:
+def load_path(
+    run: Callable[[Import], Done],
+    table: str,
+    path: str,
+    columns: Sequence[str] | None,
+    schema: str,
+    create: bool,
+    form: Mapping[str, Any],
+) -> int:
     """load() of a file."""
     return loaded_rows(run(load_job(table, path, columns, schema, create, form)))
 
 
-def load_job(table: str, path: str, columns: Sequence[str] | None, schema: str, create: bool, form: Mapping[str, Any]
-             ) -> Import:
+def load_job(
+    table: str, path: str, columns: Sequence[str] | None, schema: str, create: bool, form: Mapping[str, Any]
+) -> Import:
     """What load() asks of an import. May raise InvalidArgument."""
     unknown = form.keys() - set(Form.__struct_fields__)
     if unknown:
@@ -158,9 +176,9 @@ class Importer:
         self.created, self.is_created = "", False
         self.notes: list[str] = []
         self.source: SourceFile
-        self.fields: list[int] = []                          # the positions of the file's fields that are read
-        self.targets: list[str] = []                         # the columns that they go to
-        self.types: dict[str, Type] = {}                     # of a new table
+        self.fields: list[int] = []  # the positions of the file's fields that are read
+        self.targets: list[str] = []  # the columns that they go to
+        self.types: dict[str, Type] = {}  # of a new table
         self.key: Sequence[str] = ()
 
     def run(self) -> Done:
@@ -180,24 +198,28 @@ class Importer:
             mode = "create" if table is None else "append"
         is_collection = table.is_flexible if table is not None else source.is_extended
         if not job.is_dry_run and (not mode or (mode == "create" and table is not None)):
-            raise DuplicateTable(f"{'collection' if is_collection else 'table'} {job.name} already exists: use "
-                                 "--append to add to it, or --replace")
+            raise DuplicateTable(
+                f"{'collection' if is_collection else 'table'} {job.name} already exists: use "
+                "--append to add to it, or --replace"
+            )
         if mode != "create" and (job.types or job.primary_key):
             raise InvalidArgument("--type and --primary-key go with a new table")
         if mode != "create" and table is None and not is_collection:
             raise UndefinedTable(f"there is no table {job.name}: use --create to create it with the file's columns")
         with self.progress("importing", size) as progress:
             try:
-                rows, preview = self.into_collection(mode, progress) if is_collection else self.into_table(
-                    table, mode, progress)
+                rows, preview = (
+                    self.into_collection(mode, progress) if is_collection else self.into_table(table, mode, progress)
+                )
             except BaseException as error:
                 if self.is_created and not progress.rows:
                     self.sql.execute(f"DROP TABLE {job.name}")
                 if isinstance(error, PhantomError):
                     error.args = (self.explained(error, mode, progress.rows), *error.args[1:])
                 raise
-        return Done(rows, size, time.perf_counter() - started, self.refused, self.created,
-                    [*source.notes, *self.notes], preview)
+        return Done(
+            rows, size, time.perf_counter() - started, self.refused, self.created, [*source.notes, *self.notes], preview
+        )
 
     def into_table(self, table: Table | None, mode: str, progress: Progress) -> tuple[int, list[Sequence[Any]]]:
         """(the number of rows, the first rows of a dry run)"""
@@ -212,6 +234,7 @@ class Importer:
 
     def into_collection(self, mode: str, progress: Progress) -> tuple[int, list[Sequence[Any]]]:
         from phantomdb.core.files.documents import WHOLE, documents_of, import_documents
+
         job, source = self.job, self.source
         if job.columns and job.caller != "command":
             raise InvalidArgument(f"{job.columns_option} goes with tables, and this is a collection")
@@ -225,14 +248,27 @@ class Importer:
             documents = documents_of(source.batches(progress.set_bytes), names, types)
         if job.is_dry_run:
             return 0, [["document"], *([str(document)] for document in islice(documents, SHOWN_ROWS))]
-        return import_documents(self.session, job.name.name, documents, replaces=mode == "replace",
-                                batch_rows=job.batch_rows, report=progress.set_rows), []
+        return import_documents(
+            self.session,
+            job.name.name,
+            documents,
+            replaces=mode == "replace",
+            batch_rows=job.batch_rows,
+            report=progress.set_rows,
+        ), []
 
     def keep_schema(self) -> None:
         """Gives the new table what the SQLite database declares for it."""
         from phantomdb.core.files.sqlite.schema import Keeper
-        keeper = Keeper(self.sql, self.source.path, self.source.table, self.job.name, self.job.tables,
-                        is_dry_run=self.job.is_dry_run)
+
+        keeper = Keeper(
+            self.sql,
+            self.source.path,
+            self.source.table,
+            self.job.name,
+            self.job.tables,
+            is_dry_run=self.job.is_dry_run,
+        )
         keeper.run(self.types, self.key)
         self.created = ";\n".join([self.created, *keeper.statements])
         self.notes += keeper.notes
@@ -282,8 +318,9 @@ class Importer:
             parts.append(f"PRIMARY KEY ({', '.join(map(quote_ident, self.key))})")
         self.created = f"CREATE TABLE {job.name} ({', '.join(parts)})"
         if any(len(name.encode()) > MAX_NAME_BYTES for name in source.names) and not job.columns:
-            self.notes.append(f"names of more than {MAX_NAME_BYTES} bytes are cut ({self.job.columns_option} says "
-                              "others)")
+            self.notes.append(
+                f"names of more than {MAX_NAME_BYTES} bytes are cut ({self.job.columns_option} says others)"
+            )
         if job.is_dry_run:
             return None
         self.sql.execute(self.created)
@@ -301,8 +338,10 @@ class Importer:
             self.fields = [source.names.index(name) if name in source.names else fields.index(name) for name in names]
             self.targets = names
         elif len(names) != len(fields):
-            raise UndefinedColumn(f"the file has {len(fields)} columns ({', '.join(fields)}), and "
-                                  f"{self.job.columns_option} names {len(names)}")
+            raise UndefinedColumn(
+                f"the file has {len(fields)} columns ({', '.join(fields)}), and "
+                f"{self.job.columns_option} names {len(names)}"
+            )
         else:
             self.fields, self.targets = list(range(len(fields))), names
 
@@ -315,17 +354,24 @@ class Importer:
         elif len(fields) == len(writable):
             self.fields, self.targets = list(range(len(fields))), writable
         else:
-            raise UndefinedColumn(f"the file has {len(fields)} columns without names, and table {self.job.name} has "
-                                  f"{', '.join(writable)}: {self.job.columns_option} says which ones they are")
+            raise UndefinedColumn(
+                f"the file has {len(fields)} columns without names, and table {self.job.name} has "
+                f"{', '.join(writable)}: {self.job.columns_option} says which ones they are"
+            )
         if not self.job.columns and source.is_named:
-            nameless = [position for position in self.fields
-                        if not source.names[position] and fields[position] not in writable]
+            nameless = [
+                position for position in self.fields if not source.names[position] and fields[position] not in writable
+            ]
             if nameless:
-                self.notes.append(f"column {nameless[0] + 1} of the file has no name, and is not read "
-                                  f"({self.job.columns_option} says which one it is)")
+                self.notes.append(
+                    f"column {nameless[0] + 1} of the file has no name, and is not read "
+                    f"({self.job.columns_option} says which one it is)"
+                )
             self.fields = [position for position in self.fields if position not in nameless]
-            self.targets = [source.names[position] if source.names[position] in writable else fields[position]
-                            for position in self.fields]
+            self.targets = [
+                source.names[position] if source.names[position] in writable else fields[position]
+                for position in self.fields
+            ]
         self.targets = [self.column(name, writable) for name in self.targets]
         types = {column.name: column.type for column in table.columns}
         self.look([types[name] for name in self.targets])
@@ -334,8 +380,10 @@ class Importer:
         for name in (field, field.lower()):
             if name in writable:
                 return name
-        raise UndefinedColumn(f'table {self.job.name} has no column "{field}" to put data into; it has '
-                              f'{", ".join(writable)}. {self.job.columns_option} says which ones the file has')
+        raise UndefinedColumn(
+            f'table {self.job.name} has no column "{field}" to put data into; it has '
+            f"{', '.join(writable)}. {self.job.columns_option} says which ones the file has"
+        )
 
     def type_named(self, text: str | None) -> Type | None:
         """None if it is not a type of values (serial), or is invalid: CREATE TABLE will report that."""
@@ -367,12 +415,14 @@ class Importer:
     def first_rows(self) -> list[Sequence[Any]]:
         preview: list[Sequence[Any]] = [self.targets]
         for batch in self.chosen(self.source.batches()):
-            columns = [column[:SHOWN_ROWS] if isinstance(column, list) else column.slice(0, SHOWN_ROWS).to_pylist()
-                       for column in batch.columns]
+            columns = [
+                column[:SHOWN_ROWS] if isinstance(column, list) else column.slice(0, SHOWN_ROWS).to_pylist()
+                for column in batch.columns
+            ]
             preview += [[None if value is None else str(value) for value in row] for row in zip(*columns, strict=True)]
             if len(preview) > SHOWN_ROWS:
                 break
-        return preview[:SHOWN_ROWS + 1]
+        return preview[: SHOWN_ROWS + 1]
 
     def load(self, table: Table, mode: str, progress: Progress) -> int:
         targets, batches = self.targets, self.chosen(self.source.batches(progress.set_bytes))

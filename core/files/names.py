@@ -1,4 +1,5 @@
 """Tables as the command line names them: exactly, or in lower case, as SQL reads names without quotes."""
+
 from __future__ import annotations
 
 import re

@@ -1,4 +1,5 @@
 """Opens a script of SQL, however it is compressed and encoded."""
+
 from __future__ import annotations
 
 import os
@@ -14,7 +15,7 @@ from phantomdb.core.files.files import opened, spooled
 def opened_script(path: str, encoding: str | None = None) -> Iterator[tuple[TextIO, list[str]]]:
     """(its text, what was guessed). May raise BadFileFormat, CharacterNotInRepertoire or FileMissing."""
     with ExitStack() as stack:
-        if not os.path.isfile(path):                         # a pipe can be read only once
+        if not os.path.isfile(path):  # a pipe can be read only once
             path = stack.enter_context(spooled(stack.enter_context(opened(path))))
         source = stack.enter_context(recognized(path, "", "sql", encoding, _option))
         yield stack.enter_context(open(source.path, encoding="utf-8-sig", newline="")), source.notes

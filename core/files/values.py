@@ -6,6 +6,7 @@
 
 The errors are those of our casts, prefixed with the location of the row.
 """
+
 from __future__ import annotations
 
 import datetime
@@ -51,14 +52,14 @@ if TYPE_CHECKING:
     import pyarrow as pa
 
 _EXTENSIONS = {"arrow.uuid": UUID_TYPE, "arrow.json": JSON}
-SAMPLE_ROWS = 512                        # examined to see whether a column has few distinct values
+SAMPLE_ROWS = 512  # examined to see whether a column has few distinct values
 FEW_VALUES = 128
-SHORT_DECIMAL_DIGITS = 18                # fit 64 bits
+SHORT_DECIMAL_DIGITS = 18  # fit 64 bits
 
 
 _TEXT_OR_NULL = {str, type(None)}
 _READ_BY_ARROW = {Kind.INT, Kind.FLOAT, Kind.DECIMAL, Kind.DATE, Kind.TIMESTAMP, Kind.TIMESTAMPTZ}
-_OWN_CLASSES = {Kind.TEXT, Kind.JSON, Kind.ANY, Kind.ARRAY}          # Arrow does not parse texts for these
+_OWN_CLASSES = {Kind.TEXT, Kind.JSON, Kind.ANY, Kind.ARRAY}  # Arrow does not parse texts for these
 
 
 class Batch(Struct):
@@ -67,8 +68,8 @@ class Batch(Struct):
     names: Sequence[str]
     columns: Sequence[Any]
     row_count: int
-    locate: Callable[[int], str]         # a row's location, for messages: "line 7"
-    is_converted: bool = False           # its columns are lists of values of the stored types
+    locate: Callable[[int], str]  # a row's location, for messages: "line 7"
+    is_converted: bool = False  # its columns are lists of values of the stored types
 
     def values(self, types: Sequence[Type]) -> list[list[Any]]:
         """Its columns as values of these types. Raises as values_of()."""
@@ -82,8 +83,10 @@ class Batch(Struct):
     def part(self, start: int, count: int) -> Batch:
         """At most `count` rows, from `start` on."""
         stop = min(start + count, self.row_count)
-        columns = [column[start:stop] if isinstance(column, list) else column.slice(start, stop - start)
-                   for column in self.columns]
+        columns = [
+            column[start:stop] if isinstance(column, list) else column.slice(start, stop - start)
+            for column in self.columns
+        ]
         return Batch(self.names, columns, stop - start, lambda row: self.locate(start + row), self.is_converted)
 
 
@@ -108,7 +111,8 @@ def values_of(column: Any, target: Type, locate: Callable[[int], str]) -> list[A
         if target.kind in _OWN_CLASSES or not _TEXT_OR_NULL.issuperset(map(type, column)):
             return _converted(column, _of_any_class(target), locate)
         import pyarrow as pa
-        column = pa.array(column, pa.string())               # texts are read faster there
+
+        column = pa.array(column, pa.string())  # texts are read faster there
     if target.kind is Kind.UUID and _has_16_bytes(column):
         column = _uuid_texts(column)
     column = plain_array(column)
@@ -136,8 +140,9 @@ def typed_by_arrow(column: pa.Array, target: Type) -> tuple[pa.Array, Type]:
     return (column, source) if read is None else (read, target)
 
 
-def values_or_errors(column: Any, target: Type, locate: Callable[[int], str]
-                     ) -> tuple[list[Any], dict[int, QueryError]]:
+def values_or_errors(
+    column: Any, target: Type, locate: Callable[[int], str]
+) -> tuple[list[Any], dict[int, QueryError]]:
     """As values_of(), but returns the errors by row; those rows get None."""
     try:
         return values_of(column, target, locate), {}
@@ -145,7 +150,7 @@ def values_or_errors(column: Any, target: Type, locate: Callable[[int], str]
         pass
     values = column if isinstance(column, list) else plain_array(column).to_pylist()
     convert = _of_any_class(target)
-    cache: dict[Any, Any] = {}                               # most columns have few distinct texts
+    cache: dict[Any, Any] = {}  # most columns have few distinct texts
     converted: list[Any] = []
     errors: dict[int, QueryError] = {}
     for row, value in enumerate(values):
@@ -192,21 +197,27 @@ def _as_document(value: Any) -> Any:
 
 def _is_nested(kind: pa.DataType) -> bool:
     import pyarrow as pa
+
     return bool(pa.types.is_struct(kind) or pa.types.is_map(kind) or _is_list(kind))
 
 
 def _is_list(kind: pa.DataType) -> bool:
     import pyarrow as pa
-    return isinstance(kind, pa.ListType | pa.LargeListType | pa.FixedSizeListType | pa.ListViewType
-                      | pa.LargeListViewType) and not pa.types.is_map(kind)
+
+    return isinstance(
+        kind, pa.ListType | pa.LargeListType | pa.FixedSizeListType | pa.ListViewType | pa.LargeListViewType
+    ) and not pa.types.is_map(kind)
 
 
 def _documents(column: pa.Array) -> list[Any]:
     """Nested data as JSON."""
+
     def plain(value: Any) -> Any:
         if isinstance(value, dict):
-            return {key if isinstance(key, str) else write_json(plain(key)).strip('"'): plain(item)
-                    for key, item in value.items()}
+            return {
+                key if isinstance(key, str) else write_json(plain(key)).strip('"'): plain(item)
+                for key, item in value.items()
+            }
         return [plain(item) for item in value] if isinstance(value, list) else own_value(value)
 
     try:
@@ -219,8 +230,13 @@ def _documents(column: pa.Array) -> list[Any]:
 def fits(column: pa.Array, source: Type, target: Type) -> bool:
     """Whether it is text that needs no cast, because no value is too long."""
     import pyarrow.compute as pc
-    if source.kind is not Kind.TEXT or target.kind is not Kind.TEXT or target.is_padded or (
-            target.enumeration or target.form):
+
+    if (
+        source.kind is not Kind.TEXT
+        or target.kind is not Kind.TEXT
+        or target.is_padded
+        or (target.enumeration or target.form)
+    ):
         return False
     return target.length is None or (pc.max(pc.utf8_length(column)).as_py() or 0) <= target.length
 
@@ -228,6 +244,7 @@ def fits(column: pa.Array, source: Type, target: Type) -> bool:
 def _has_few_values(column: pa.Array, source: Type) -> bool:
     """Counting distinct values is cheap for fixed-width types; for others a sample decides."""
     import pyarrow.compute as pc
+
     if source.kind in (Kind.INT, Kind.FLOAT, Kind.BOOL, Kind.ARRAY, Kind.JSON) or len(column) < SAMPLE_ROWS:
         return False
     if source.kind in (Kind.DATE, Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.DECIMAL):
@@ -251,13 +268,14 @@ def _converted(values: Sequence[Any], convert: Callable[[Any], Any], locate: Cal
         raise
 
 
-def _by_dictionary(column: pa.Array, source: Type, convert: Callable[[Any], Any], locate: Callable[[int], str]
-                   ) -> list[Any]:
+def _by_dictionary(
+    column: pa.Array, source: Type, convert: Callable[[Any], Any], locate: Callable[[int], str]
+) -> list[Any]:
     encoded = column.dictionary_encode()
     try:
         distinct = [convert(value) for value in _python(encoded.dictionary, source)]
     except QueryError:
-        return _converted(_python(column, source), convert, locate)      # names the row
+        return _converted(_python(column, source), convert, locate)  # names the row
     distinct.append(None)
     indices = encoded.indices.fill_null(len(distinct) - 1).to_numpy().tolist()
     return [distinct[at] for at in indices]
@@ -272,7 +290,8 @@ def _python(column: pa.Array, type_: Type) -> list[Any]:
 def _short_decimals(column: pa.Array, type_: Type) -> list[Any]:
     """Three times as fast as through pyarrow's objects."""
     import numpy
-    low = numpy.frombuffer(column.buffers()[1], dtype=numpy.int64)[::2][column.offset:column.offset + len(column)]
+
+    low = numpy.frombuffer(column.buffers()[1], dtype=numpy.int64)[::2][column.offset : column.offset + len(column)]
     unit = Decimal((0, (1,), -(type_.scale or 0)))
     values: list[Any] = [value * unit for value in map(Decimal, low.tolist())]
     if column.null_count:
@@ -285,6 +304,7 @@ def plain_array(column: Any) -> pa.Array:
     """One array, without dictionaries and views; uuids and JSON are text."""
     import pyarrow as pa
     import pyarrow.compute as pc
+
     if isinstance(column, pa.ChunkedArray):
         column = column.combine_chunks()
         if isinstance(column, pa.ChunkedArray):
@@ -305,7 +325,7 @@ def plain_array(column: Any) -> pa.Array:
     # nanoseconds are cut, as from the moment's text
     if pa.types.is_timestamp(kind) and kind.unit == "ns":
         counts = column.cast(pa.int64())
-        is_early = pc.less(counts, 0).cast(pa.int64())       # Arrow divides towards zero
+        is_early = pc.less(counts, 0).cast(pa.int64())  # Arrow divides towards zero
         return pc.subtract(pc.divide(pc.add(counts, is_early), 1000), is_early).cast(pa.timestamp("us", kind.tz))
     if pa.types.is_timestamp(kind) and kind.unit != "us":
         return column.cast(pa.timestamp("us", kind.tz))
@@ -327,42 +347,61 @@ def plain_array(column: Any) -> pa.Array:
         return plain_array(pc.run_end_decode(column))
     if _is_list(kind) and not _is_nested(kind.value_type):
         ends = pc.cumulative_sum(pc.list_value_length(column).fill_null(0).cast(pa.int32()))
-        return pa.ListArray.from_arrays(pa.concat_arrays([pa.array([0], pa.int32()), ends]),
-                                        plain_array(column.flatten()), mask=column.is_null())
+        return pa.ListArray.from_arrays(
+            pa.concat_arrays([pa.array([0], pa.int32()), ends]), plain_array(column.flatten()), mask=column.is_null()
+        )
     return column
 
 
 def _has_16_bytes(column: Any) -> bool:
     """Writers of Parquet often give uuids no other type."""
     import pyarrow as pa
+
     return bool(column.type == pa.binary(16))
 
 
 def _uuid_texts(column: Any) -> pa.Array:
     import pyarrow as pa
+
     return pa.array([None if value is None else str(UUID(bytes=value)) for value in column.to_pylist()], pa.string())
 
 
 def _intervals(column: pa.Array) -> pa.Array:
     """Spans of time as days and the rest, both with the sign of the whole."""
     import pyarrow as pa
+
     unit = {"s": 10**9, "ms": 10**6, "us": 10**3, "ns": 1}[column.type.unit]
 
     def parts(count: int) -> tuple[int, int, int]:
         days, rest = divmod(abs(count) * unit // 1000, 86_400_000_000)
         return (0, days, rest * 1000) if count >= 0 else (0, -days, -rest * 1000)
 
-    return pa.array([None if count is None else parts(count) for count in column.cast(pa.int64()).to_pylist()],
-                    pa.month_day_nano_interval())
+    return pa.array(
+        [None if count is None else parts(count) for count in column.cast(pa.int64()).to_pylist()],
+        pa.month_day_nano_interval(),
+    )
 
 
 def source_type(kind: pa.DataType) -> Type:
     """Our type of Arrow data, after plain_array. May raise FeatureNotSupported."""
     import pyarrow as pa
+
     types = pa.types
-    simple = {pa.bool_(): BOOL, pa.int16(): SMALLINT, pa.int32(): INT, pa.int64(): BIGINT, pa.float32(): REAL,
-              pa.float64(): DOUBLE, pa.string(): TEXT, pa.binary(): BYTES, pa.date32(): DATE, pa.time64("us"): TIME,
-              pa.null(): NULL, pa.month_day_nano_interval(): INTERVAL, pa.timestamp("us"): TIMESTAMP}
+    simple = {
+        pa.bool_(): BOOL,
+        pa.int16(): SMALLINT,
+        pa.int32(): INT,
+        pa.int64(): BIGINT,
+        pa.float32(): REAL,
+        pa.float64(): DOUBLE,
+        pa.string(): TEXT,
+        pa.binary(): BYTES,
+        pa.date32(): DATE,
+        pa.time64("us"): TIME,
+        pa.null(): NULL,
+        pa.month_day_nano_interval(): INTERVAL,
+        pa.timestamp("us"): TIMESTAMP,
+    }
     if kind in simple:
         return simple[kind]
     if types.is_timestamp(kind):
@@ -378,6 +417,7 @@ def _number_by_arrow(column: pa.Array, target: Type) -> pa.Array | None:
     """Converts integers to another numeric type; None if one does not fit."""
     import pyarrow as pa
     import pyarrow.compute as pc
+
     try:
         return pc.cast(column, arrow_type(target))
     except pa.ArrowInvalid:
@@ -387,13 +427,13 @@ def _number_by_arrow(column: pa.Array, target: Type) -> pa.Array | None:
 def column_type(kind: pa.DataType) -> Type:
     """The type of a column for Arrow data of any type. May raise FeatureNotSupported."""
     import pyarrow as pa
+
     if isinstance(kind, pa.BaseExtensionType) and kind.extension_name in _EXTENSIONS:
         return _EXTENSIONS[kind.extension_name]
     plain = plain_array(pa.nulls(0, kind)).type
     if plain == pa.null():
         return TEXT
-    if pa.types.is_struct(plain) or pa.types.is_map(plain) or (
-            _is_list(plain) and _is_nested(plain.value_type)):
+    if pa.types.is_struct(plain) or pa.types.is_map(plain) or (_is_list(plain) and _is_nested(plain.value_type)):
         return JSON
     if pa.types.is_decimal(kind) and plain == pa.string():
         return NUMERIC
@@ -406,21 +446,24 @@ def _read_by_arrow(column: pa.Array, target: Type) -> pa.Array | None:
     """Parses text with Arrow, for types where it accepts a subset of our syntax with the same meaning."""
     import pyarrow as pa
     import pyarrow.compute as pc
-    if target.kind not in _READ_BY_ARROW or (
-            target.kind is Kind.DECIMAL and (target.precision is None or target.precision > 38)) or (
-            target.is_moment and target.precision is not None):
+
+    if (
+        target.kind not in _READ_BY_ARROW
+        or (target.kind is Kind.DECIMAL and (target.precision is None or target.precision > 38))
+        or (target.is_moment and target.precision is not None)
+    ):
         return None
     try:
         read = pc.cast(column, arrow_type(target))
     except pa.ArrowInvalid:
         return None
-    if target.kind is Kind.INT:                              # Arrow accepts hexadecimal, and we do not
+    if target.kind is Kind.INT:  # Arrow accepts hexadecimal, and we do not
         data = column.buffers()[2]
         texts = b"" if data is None else data.to_pybytes()
         return None if b"x" in texts or b"X" in texts else read
-    if target.kind is Kind.FLOAT:                            # it takes numbers out of range for infinity or zero
+    if target.kind is Kind.FLOAT:  # it takes numbers out of range for infinity or zero
         doubtful = column.filter(pc.or_(pc.equal(read, 0), pc.invert(pc.is_finite(read))))
         return None if pc.any(pc.match_substring_regex(doubtful, "[^-+.0]")).as_py() else read
-    if target.kind is Kind.TIMESTAMPTZ:                      # it accepts offsets that no place has
+    if target.kind is Kind.TIMESTAMPTZ:  # it accepts offsets that no place has
         return None if pc.any(pc.match_substring_regex(column, r"[-+](1[6-9]|2\d)(:?\d\d)?$")).as_py() else read
     return read

@@ -5,6 +5,7 @@
 A frontend is a class with a `name` and the interfaces it offers: `session` for programs, `routes` for the HTTP server,
 `connect` for its own protocol on its own port. Installing a package with such an entry point adds a frontend.
 """
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -24,6 +25,7 @@ GROUP = "phantomdb.frontends"
 def installed() -> list[str]:
     """The names of all installed frontends."""
     from importlib import metadata  # it takes as long to load as a frontend
+
     return sorted({entry.name for entry in metadata.entry_points(group=GROUP)})
 
 
@@ -34,8 +36,10 @@ def loading(entry: EntryPoint) -> Iterator[None]:
         yield
     except Exception as error:
         package = entry.value if entry.dist is None else entry.dist.name
-        raise FeatureNotSupported(f'the plug-in "{entry.name}" of the package {package} cannot be loaded '
-                                  f"({type(error).__name__}: {error}); repair or uninstall that package") from error
+        raise FeatureNotSupported(
+            f'the plug-in "{entry.name}" of the package {package} cannot be loaded '
+            f"({type(error).__name__}: {error}); repair or uninstall that package"
+        ) from error
 
 
 @cache
@@ -52,6 +56,7 @@ def frontend(name: str) -> Any:
     else:
         return getattr(module, f"{name.capitalize()}Frontend")()
     from importlib import metadata
+
     for entry in metadata.entry_points(group=GROUP, name=name):
         with loading(entry):
             return entry.load()()

@@ -2,6 +2,7 @@
 
 frontends/document/collection.py has the docstrings; tests/test_public_types.py holds that the two agree.
 """
+
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -14,8 +15,8 @@ Document = dict[str, Any]
 Filter = Mapping[str, Any]
 Pipeline = Sequence[Mapping[str, Any]]
 Projection = Mapping[str, Any] | Sequence[str] | None
-Sort = Any                               # a field, pairs or a mapping, as in PyMongo
-InTransaction = Any                      # None, or a transaction of the same open() or connect()
+Sort = Any  # a field, pairs or a mapping, as in PyMongo
+InTransaction = Any  # None, or a transaction of the same open() or connect()
 
 
 class FindOneOptions(TypedDict, total=False):
@@ -113,71 +114,197 @@ class Collection(Protocol):
     def database(self) -> Any: ...
     @property
     def full_name(self) -> str: ...
-    def insert_one(self, document: Mapping[str, Any], bypass_document_validation: bool | None = None,
-                   session: InTransaction = None, comment: Any = None) -> InsertOneResult: ...
-    def insert_many(self, documents: Iterable[Mapping[str, Any]], ordered: bool = True,
-                    bypass_document_validation: bool | None = None, session: InTransaction = None,
-                    comment: Any = None) -> InsertManyResult: ...
+    def insert_one(
+        self,
+        document: Mapping[str, Any],
+        bypass_document_validation: bool | None = None,
+        session: InTransaction = None,
+        comment: Any = None,
+    ) -> InsertOneResult: ...
+    def insert_many(
+        self,
+        documents: Iterable[Mapping[str, Any]],
+        ordered: bool = True,
+        bypass_document_validation: bool | None = None,
+        session: InTransaction = None,
+        comment: Any = None,
+    ) -> InsertManyResult: ...
     def find(self, *arguments: Any, **named: Unpack[FindOptions]) -> Cursor: ...
     def find_one(self, filter: Any = None, *arguments: Any, **named: Unpack[FindOneOptions]) -> Document | None: ...
-    def count_documents(self, filter: Filter, session: InTransaction = None, comment: Any = None, *, skip: int = 0,
-                        limit: int = 0, hint: Any = None, collation: Any = None,
-                        maxTimeMS: int | None = None) -> int: ...
+    def count_documents(
+        self,
+        filter: Filter,
+        session: InTransaction = None,
+        comment: Any = None,
+        *,
+        skip: int = 0,
+        limit: int = 0,
+        hint: Any = None,
+        collation: Any = None,
+        maxTimeMS: int | None = None,
+    ) -> int: ...
     def estimated_document_count(self, comment: Any = None, *, maxTimeMS: int | None = None) -> int: ...
-    def distinct(self, key: str, filter: Filter | None = None, session: InTransaction = None, comment: Any = None,
-                 hint: Any = None, collation: Any = None) -> list[Any]: ...
-    def aggregate(self, /, pipeline: Pipeline, session: InTransaction = None, let: Mapping[str, Any] | None = None,
-                  comment: Any = None, *, hint: Any = None, collation: Any = None, maxTimeMS: int | None = None,
-                  **others: Unpack[AggregateOptions]) -> CommandCursor: ...
-    def watch(self, pipeline: Pipeline | None = None, full_document: str | None = None,
-              resume_after: Mapping[str, Any] | None = None, max_await_time_ms: int | None = None,
-              batch_size: int | None = None, collation: Any = None, start_at_operation_time: Any = None,
-              session: InTransaction = None, start_after: Mapping[str, Any] | None = None, comment: Any = None,
-              full_document_before_change: str | None = None,
-              show_expanded_events: bool | None = None) -> ChangeStream: ...
-    def update_one(self, filter: Filter, update: Any, upsert: bool = False,
-                   bypass_document_validation: bool | None = None, collation: Any = None,
-                   array_filters: Sequence[Mapping[str, Any]] | None = None, hint: Any = None,
-                   session: InTransaction = None, let: Mapping[str, Any] | None = None, sort: Sort = None,
-                   comment: Any = None) -> UpdateResult: ...
-    def update_many(self, filter: Filter, update: Any, upsert: bool = False,
-                    array_filters: Sequence[Mapping[str, Any]] | None = None,
-                    bypass_document_validation: bool | None = None, collation: Any = None, hint: Any = None,
-                    session: InTransaction = None, let: Mapping[str, Any] | None = None,
-                    comment: Any = None) -> UpdateResult: ...
-    def replace_one(self, filter: Filter, replacement: Mapping[str, Any], upsert: bool = False,
-                    bypass_document_validation: bool | None = None, collation: Any = None, hint: Any = None,
-                    session: InTransaction = None, let: Mapping[str, Any] | None = None, sort: Sort = None,
-                    comment: Any = None) -> UpdateResult: ...
-    def find_one_and_update(self, filter: Filter, update: Any, projection: Projection = None, sort: Sort = None,
-                            upsert: bool = False, return_document: bool = False,
-                            array_filters: Sequence[Mapping[str, Any]] | None = None, hint: Any = None,
-                            session: InTransaction = None, let: Mapping[str, Any] | None = None, comment: Any = None, *,
-                            collation: Any = None) -> Document | None: ...
-    def find_one_and_replace(self, filter: Filter, replacement: Mapping[str, Any], projection: Projection = None,
-                             sort: Sort = None, upsert: bool = False, return_document: bool = False, hint: Any = None,
-                             session: InTransaction = None, let: Mapping[str, Any] | None = None, comment: Any = None,
-                             *, collation: Any = None) -> Document | None: ...
-    def find_one_and_delete(self, filter: Filter, projection: Projection = None, sort: Sort = None, hint: Any = None,
-                            session: InTransaction = None, let: Mapping[str, Any] | None = None, comment: Any = None, *,
-                            collation: Any = None) -> Document | None: ...
-    def bulk_write(self, requests: Sequence[Any], ordered: bool = True, bypass_document_validation: bool | None = None,
-                   session: InTransaction = None, comment: Any = None,
-                   let: Mapping[str, Any] | None = None) -> BulkWriteResult: ...
-    def delete_one(self, filter: Filter, collation: Any = None, hint: Any = None, session: InTransaction = None,
-                   let: Mapping[str, Any] | None = None, comment: Any = None) -> DeleteResult: ...
-    def delete_many(self, filter: Filter, collation: Any = None, hint: Any = None, session: InTransaction = None,
-                    let: Mapping[str, Any] | None = None, comment: Any = None) -> DeleteResult: ...
-    def create_index(self, keys: Any, session: InTransaction = None, comment: Any = None,
-                     **options: Unpack[IndexOptions]) -> str: ...
-    def create_indexes(self, /, indexes: Sequence[IndexModel], session: InTransaction = None, comment: Any = None,
-                       **others: Any) -> list[str]: ...
-    def drop_index(self, /, index_or_name: Any, session: InTransaction = None, comment: Any = None,
-                   **others: Any) -> None: ...
+    def distinct(
+        self,
+        key: str,
+        filter: Filter | None = None,
+        session: InTransaction = None,
+        comment: Any = None,
+        hint: Any = None,
+        collation: Any = None,
+    ) -> list[Any]: ...
+    def aggregate(
+        self,
+        /,
+        pipeline: Pipeline,
+        session: InTransaction = None,
+        let: Mapping[str, Any] | None = None,
+        comment: Any = None,
+        *,
+        hint: Any = None,
+        collation: Any = None,
+        maxTimeMS: int | None = None,
+        **others: Unpack[AggregateOptions],
+    ) -> CommandCursor: ...
+    def watch(
+        self,
+        pipeline: Pipeline | None = None,
+        full_document: str | None = None,
+        resume_after: Mapping[str, Any] | None = None,
+        max_await_time_ms: int | None = None,
+        batch_size: int | None = None,
+        collation: Any = None,
+        start_at_operation_time: Any = None,
+        session: InTransaction = None,
+        start_after: Mapping[str, Any] | None = None,
+        comment: Any = None,
+        full_document_before_change: str | None = None,
+        show_expanded_events: bool | None = None,
+    ) -> ChangeStream: ...
+    def update_one(
+        self,
+        filter: Filter,
+        update: Any,
+        upsert: bool = False,
+        bypass_document_validation: bool | None = None,
+        collation: Any = None,
+        array_filters: Sequence[Mapping[str, Any]] | None = None,
+        hint: Any = None,
+        session: InTransaction = None,
+        let: Mapping[str, Any] | None = None,
+        sort: Sort = None,
+        comment: Any = None,
+    ) -> UpdateResult: ...
+    def update_many(
+        self,
+        filter: Filter,
+        update: Any,
+        upsert: bool = False,
+        array_filters: Sequence[Mapping[str, Any]] | None = None,
+        bypass_document_validation: bool | None = None,
+        collation: Any = None,
+        hint: Any = None,
+        session: InTransaction = None,
+        let: Mapping[str, Any] | None = None,
+        comment: Any = None,
+    ) -> UpdateResult: ...
+    def replace_one(
+        self,
+        filter: Filter,
+        replacement: Mapping[str, Any],
+        upsert: bool = False,
+        bypass_document_validation: bool | None = None,
+        collation: Any = None,
+        hint: Any = None,
+        session: InTransaction = None,
+        let: Mapping[str, Any] | None = None,
+        sort: Sort = None,
+        comment: Any = None,
+    ) -> UpdateResult: ...
+    def find_one_and_update(
+        self,
+        filter: Filter,
+        update: Any,
+        projection: Projection = None,
+        sort: Sort = None,
+        upsert: bool = False,
+        return_document: bool = False,
+        array_filters: Sequence[Mapping[str, Any]] | None = None,
+        hint: Any = None,
+        session: InTransaction = None,
+        let: Mapping[str, Any] | None = None,
+        comment: Any = None,
+        *,
+        collation: Any = None,
+    ) -> Document | None: ...
+    def find_one_and_replace(
+        self,
+        filter: Filter,
+        replacement: Mapping[str, Any],
+        projection: Projection = None,
+        sort: Sort = None,
+        upsert: bool = False,
+        return_document: bool = False,
+        hint: Any = None,
+        session: InTransaction = None,
+        let: Mapping[str, Any] | None = None,
+        comment: Any = None,
+        *,
+        collation: Any = None,
+    ) -> Document | None: ...
+    def find_one_and_delete(
+        self,
+        filter: Filter,
+        projection: Projection = None,
+        sort: Sort = None,
+        hint: Any = None,
+        session: InTransaction = None,
+        let: Mapping[str, Any] | None = None,
+        comment: Any = None,
+        *,
+        collation: Any = None,
+    ) -> Document | None: ...
+    def bulk_write(
+        self,
+        requests: Sequence[Any],
+        ordered: bool = True,
+        bypass_document_validation: bool | None = None,
+        session: InTransaction = None,
+        comment: Any = None,
+        let: Mapping[str, Any] | None = None,
+    ) -> BulkWriteResult: ...
+    def delete_one(
+        self,
+        filter: Filter,
+        collation: Any = None,
+        hint: Any = None,
+        session: InTransaction = None,
+        let: Mapping[str, Any] | None = None,
+        comment: Any = None,
+    ) -> DeleteResult: ...
+    def delete_many(
+        self,
+        filter: Filter,
+        collation: Any = None,
+        hint: Any = None,
+        session: InTransaction = None,
+        let: Mapping[str, Any] | None = None,
+        comment: Any = None,
+    ) -> DeleteResult: ...
+    def create_index(
+        self, keys: Any, session: InTransaction = None, comment: Any = None, **options: Unpack[IndexOptions]
+    ) -> str: ...
+    def create_indexes(
+        self, /, indexes: Sequence[IndexModel], session: InTransaction = None, comment: Any = None, **others: Any
+    ) -> list[str]: ...
+    def drop_index(
+        self, /, index_or_name: Any, session: InTransaction = None, comment: Any = None, **others: Any
+    ) -> None: ...
     def drop_indexes(self, /, session: InTransaction = None, comment: Any = None, **others: Any) -> None: ...
     def list_indexes(self, session: InTransaction = None, comment: Any = None) -> CommandCursor: ...
     def index_information(self, session: InTransaction = None, comment: Any = None) -> dict[str, Any]: ...
     def options(self, session: InTransaction = None, comment: Any = None) -> dict[str, Any]: ...
-    def rename(self, new_name: str, session: InTransaction = None, comment: Any = None, *,
-               dropTarget: bool = False) -> dict[str, Any]: ...
+    def rename(
+        self, new_name: str, session: InTransaction = None, comment: Any = None, *, dropTarget: bool = False
+    ) -> dict[str, Any]: ...
     def drop(self, session: InTransaction = None, comment: Any = None, encrypted_fields: Any = None) -> None: ...

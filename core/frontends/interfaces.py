@@ -1,4 +1,5 @@
 """The interfaces of a frontend, which is a language over the rows of the core (see frontends.py)."""
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -11,7 +12,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 # A statement waits for its turn and has the time limit of requests, a transfer that of files. "control" has neither.
 RequestKind = Literal["statement", "transfer", "control"]
-FIRST_BYTES = 8                          # of a connection, which tell its protocol
+FIRST_BYTES = 8  # of a connection, which tell its protocol
 
 
 class Frontend(Protocol):
@@ -26,7 +27,7 @@ class Frontend(Protocol):
 class Connection(Protocol):
     """One client of a protocol: bytes in, bytes out. The caller owns the socket, and makes one call at a time."""
 
-    is_open: bool                        # False: the caller stops reading and closes the socket
+    is_open: bool  # False: the caller stops reading and closes the socket
 
     def receive(self, data: bytes) -> bytes:
         """The bytes to send in reply to `data`. Requests may arrive in pieces, or several at once."""
@@ -36,7 +37,7 @@ class Connection(Protocol):
 class WireFrontend(Frontend, Protocol):
     """A frontend with its own wire protocol."""
 
-    port: int                            # its default port
+    port: int  # its default port
 
     def connect(self, login: Callable[[str | None], Session]) -> Connection:
         """A connection for a new client. `login(key)` returns a session for a key of the server, and login(None) one
@@ -46,7 +47,7 @@ class WireFrontend(Frontend, Protocol):
 class Scram(Protocol):
     """The server's side of one login by SCRAM-SHA-256. Its methods refuse with the code "unauthorized"."""
 
-    signature: bytes                     # the server's last message, after Host.log_in()
+    signature: bytes  # the server's last message, after Host.log_in()
 
     def challenge(self, first: bytes) -> bytes:
         """The answer to the client's first message."""
@@ -58,8 +59,8 @@ class Scram(Protocol):
 class Host(Protocol):
     """The server as one Conversation sees it. A conversation has one session."""
 
-    is_exposed: bool                     # the client is on another machine and has no TLS: it must not send a key
-    file_bytes_max: int                  # of a file that the client sends
+    is_exposed: bool  # the client is on another machine and has no TLS: it must not send a key
+    file_bytes_max: int  # of a file that the client sends
 
     @property
     def needs_key(self) -> bool: ...
@@ -102,7 +103,7 @@ class Host(Protocol):
 class Conversation(Protocol):
     """One client of a protocol that knows where its messages end. The server makes one call at a time."""
 
-    is_open: bool                        # False: the connection ends when the answers have been sent
+    is_open: bool  # False: the connection ends when the answers have been sent
 
     @property
     def has_more(self) -> bool:
@@ -136,7 +137,7 @@ class Greeting(NamedTuple):
 class HostedFrontend(Frontend, Protocol):
     """A frontend with a wire protocol that needs more of the server than a WireFrontend gets."""
 
-    port: int                            # its default port
+    port: int  # its default port
 
     def recognizes(self, first: bytes) -> bool:
         """Whether a connection to the node port that begins so may be one of this protocol. It is asked again until

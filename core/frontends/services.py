@@ -3,6 +3,7 @@
 A frontend registers a service as an entry point of the group phantomdb.services. Those that come with PhantomDB list
 theirs in the same form, as SERVICES of their package, because that is faster to read.
 """
+
 from __future__ import annotations
 
 import os
@@ -30,8 +31,9 @@ GROUP = "phantomdb.services"
 class Interpreter(Protocol):
     """Runs the bodies of users' functions in one session. `attempt`: the fast statement that calls, if it is one."""
 
-    def call(self, function: Function, arguments: Sequence[Any], columns: Sequence[Type] | None,
-             attempt: Any = None) -> Any:
+    def call(
+        self, function: Function, arguments: Sequence[Any], columns: Sequence[Type] | None, attempt: Any = None
+    ) -> Any:
         """The function's value; with `columns`, the list of its rows."""
 
     def fire(self, table: Table, trigger: Trigger, operation: str, new: Any, old: Any, attempt: Any = None) -> Any:
@@ -41,8 +43,15 @@ class Interpreter(Protocol):
 class Inliner(Protocol):
     """Puts the bodies of users' functions in place of their calls, where that keeps the meaning of a plan."""
 
-    def __call__(self, node: plan.Node, builder: Builder, catalog: Catalog, database: str,
-                 search_path: Sequence[str], rights: Rights) -> tuple[plan.Node, set[int]]:
+    def __call__(
+        self,
+        node: plan.Node,
+        builder: Builder,
+        catalog: Catalog,
+        database: str,
+        search_path: Sequence[str],
+        rights: Rights,
+    ) -> tuple[plan.Node, set[int]]:
         """The new plan, and the ids of the objects that the bodies use."""
 
 
@@ -77,6 +86,7 @@ def _find(name: str) -> Any:
         module, _, attribute = bundled[name].partition(":")
         return getattr(import_module(module), attribute)
     from importlib import metadata  # it takes as long to load as a frontend
+
     for entry in metadata.entry_points(group=GROUP, name=name):
         with loading(entry):
             return entry.load()

@@ -8,6 +8,7 @@
 The caller chooses the rows (DISTINCT, FILTER) and their order (ORDER BY, WITHIN GROUP). Ordered-set aggregates get the
 sorted value as the last argument; the others are the same in each row.
 """
+
 from __future__ import annotations
 
 import math
@@ -50,13 +51,33 @@ from phantomdb.core.values.numbers import EXACT, WITH_NAN, int_in_range, numeric
 from phantomdb.core.values.ordering import sort_key
 
 
-def aggregate(name: str, arguments: tuple[Pattern, ...], result: Any, python: Callable[..., Any],
-              duckdb: DuckForm | None = None, summary: str = "", *, takes_types: bool = False) -> None:
-    register(Overload(name, FunctionKind.AGGREGATE, arguments, result, python, duckdb, is_strict=False,
-                      takes_types=takes_types, summary=summary))
+def aggregate(
+    name: str,
+    arguments: tuple[Pattern, ...],
+    result: Any,
+    python: Callable[..., Any],
+    duckdb: DuckForm | None = None,
+    summary: str = "",
+    *,
+    takes_types: bool = False,
+) -> None:
+    register(
+        Overload(
+            name,
+            FunctionKind.AGGREGATE,
+            arguments,
+            result,
+            python,
+            duckdb,
+            is_strict=False,
+            takes_types=takes_types,
+            summary=summary,
+        )
+    )
 
 
 # -------------------------------------------------------------------- counting, sums
+
 
 class Count:
     """Counts rows without an argument, else values that are not NULL."""
@@ -123,7 +144,7 @@ class _FloatSum:
             return math.fsum(self.values)
         except OverflowError:
             raise NumericValueOutOfRange("value out of range: overflow") from None
-        except ValueError:                                   # both infinities
+        except ValueError:  # both infinities
             return math.nan
 
 
@@ -178,6 +199,7 @@ class IntervalAverage(_IntervalSum):
         if not self.count:
             return None
         from phantomdb.core.functions.moments.arithmetic import divide
+
         return divide(Interval(self.months, self.days, self.microseconds), self.count)
 
 
@@ -194,13 +216,17 @@ def _numeric_sum_form(arguments: Sequence[str], types: Sequence[Type], result: T
 
 def _finite_form(name: str, type_name: str) -> DuckForm:
     """DuckDB's form, which raises where a sum of finite floats became infinite."""
+
     def form(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
         total = f"{name}({DISTINCT}{arguments[0]}{ORDER}){TAIL}"
-        was_infinite = f"(TRUE/*for FALSE*/ AND bool_or(isinf({arguments[0]})){TAIL})"       # vector/narrowing.py
+        was_infinite = f"(TRUE/*for FALSE*/ AND bool_or(isinf({arguments[0]})){TAIL})"  # vector/narrowing.py
         # DuckDB computes equal aggregates once. once() would add half a millisecond to its planning.
-        return (f"CASE WHEN isinf(CAST({total} AS {type_name})) AND NOT {was_infinite} THEN "
-                "error('phantomdb[numeric_value_out_of_range] value out of range: overflow') "
-                f"ELSE CAST({total} AS {type_name}) END")
+        return (
+            f"CASE WHEN isinf(CAST({total} AS {type_name})) AND NOT {was_infinite} THEN "
+            "error('phantomdb[numeric_value_out_of_range] value out of range: overflow') "
+            f"ELSE CAST({total} AS {type_name}) END"
+        )
+
     return form
 
 
@@ -208,16 +234,24 @@ def _interval_sum_form(arguments: Sequence[str], _types: Sequence[Type], _result
     """DuckDB's form, which sums each part of the intervals; so it does not hold for DISTINCT."""
     span = arguments[0]
     minutes = f"date_part('hour', {span}) * 60 + date_part('minute', {span})"
-    parts = [f"sum({part}){TAIL}" for part in (
-        f"date_part('year', {span}) * 12 + date_part('month', {span})", f"date_part('day', {span})",
-        f"({minutes}) * 60000000 + date_part('microseconds', {span})")]
+    parts = [
+        f"sum({part}){TAIL}"
+        for part in (
+            f"date_part('year', {span}) * 12 + date_part('month', {span})",
+            f"date_part('day', {span})",
+            f"({minutes}) * 60000000 + date_part('microseconds', {span})",
+        )
+    ]
 
     def check(names: Sequence[str]) -> str:
         months, days, clock = names
-        return (f"CASE WHEN greatest(abs({months}), abs({days})) >= {2**31} OR abs({clock}) >= {2**63} THEN "
-                "error('phantomdb[datetime_out_of_range] interval out of range') "
-                f"ELSE to_months(CAST({months} AS INTEGER)) + to_days(CAST({days} AS INTEGER)) "
-                f"+ to_microseconds(CAST({clock} AS BIGINT)) END")
+        return (
+            f"CASE WHEN greatest(abs({months}), abs({days})) >= {2**31} OR abs({clock}) >= {2**63} THEN "
+            "error('phantomdb[datetime_out_of_range] interval out of range') "
+            f"ELSE to_months(CAST({months} AS INTEGER)) + to_days(CAST({days} AS INTEGER)) "
+            f"+ to_microseconds(CAST({clock} AS BIGINT)) END"
+        )
+
     return EACH + once(parts, check)
 
 
@@ -239,14 +273,21 @@ aggregate("sum", (DOUBLE,), DOUBLE, DoubleSum, _finite_form("sum", "DOUBLE"), "s
 aggregate("sum", (INTERVAL,), INTERVAL, IntervalSum, _interval_sum_form, "sum")
 for _type in INTEGERS:
     aggregate("avg", (_type,), NUMERIC, NumericAverage, _average_form, "sum divided by count, as numerics are divided")
-aggregate("avg", (NUMERIC,), lambda types: quotient_type((types[0], decimal(19))), NumericAverage, _average_form,
-          "sum divided by count, as numerics are divided")
+aggregate(
+    "avg",
+    (NUMERIC,),
+    lambda types: quotient_type((types[0], decimal(19))),
+    NumericAverage,
+    _average_form,
+    "sum divided by count, as numerics are divided",
+)
 aggregate("avg", (REAL,), DOUBLE, FloatAverage, _finite_form("avg", "DOUBLE"), "average")
 aggregate("avg", (DOUBLE,), DOUBLE, FloatAverage, _finite_form("avg", "DOUBLE"), "average")
 aggregate("avg", (INTERVAL,), INTERVAL, IntervalAverage, None, "average")
 
 
 # -------------------------------------------------------------------- least, greatest, any
+
 
 class Extreme:
     def __init__(self, is_better: Callable[[Any, Any], bool], types: Sequence[Type]) -> None:
@@ -295,6 +336,7 @@ def _extreme_form(name: str) -> DuckForm:
         if types[0].kind in (Kind.JSON, Kind.ANY, Kind.ARRAY) or types[0].is_padded:
             return None
         return f"{name}({arguments[0]}){TAIL}"
+
     return form
 
 
@@ -315,11 +357,18 @@ def _extreme_type(types: Sequence[Type]) -> Type:
 aggregate("min", (Like.ELEMENT,), _extreme_type, minimum, _extreme_form("min"), "the least", takes_types=True)
 aggregate("max", (Like.ELEMENT,), _extreme_type, maximum, _extreme_form("max"), "the greatest", takes_types=True)
 aggregate("any_value", (Like.ELEMENT,), Like.ELEMENT, AnyValue, "any_value({0}){tail}", "some value that is not NULL")
-aggregate("first value", (Like.ELEMENT,), Like.ELEMENT, FirstValue, "first({0}{order}){tail}",
-          "the first row's value, for documents")
+aggregate(
+    "first value",
+    (Like.ELEMENT,),
+    Like.ELEMENT,
+    FirstValue,
+    "first({0}{order}){tail}",
+    "the first row's value, for documents",
+)
 
 
 # -------------------------------------------------------------------- folding
+
 
 class Fold:
     """Combines the values that are not NULL one by one; NULL if there are none."""
@@ -345,15 +394,23 @@ for _name in ("bool_and", "every"):
 aggregate("bool_or", (BOOL,), BOOL, _folding(lambda a, b: a or b), "bool_or({0}){tail}", "one is true")
 for _type in INTEGERS:
     aggregate("bit_and", (_type,), _type, _folding(lambda a, b: a & b), "bit_and({0}){tail}", "bits set in all values")
-    aggregate("bit_or", (_type,), _type, _folding(lambda a, b: a | b), "bit_or({0}){tail}",
-              "bits set in at least one value")
-    aggregate("bit_xor", (_type,), _type, _folding(lambda a, b: a ^ b), "bit_xor({distinct}{0}){tail}",
-              "bits set in an odd number of values")
+    aggregate(
+        "bit_or", (_type,), _type, _folding(lambda a, b: a | b), "bit_or({0}){tail}", "bits set in at least one value"
+    )
+    aggregate(
+        "bit_xor",
+        (_type,),
+        _type,
+        _folding(lambda a, b: a ^ b),
+        "bit_xor({distinct}{0}){tail}",
+        "bits set in an odd number of values",
+    )
 for _name in ("and", "or", "xor"):
     aggregate(f"bit_{_name}", (BIT,), BIT, _folding(combined_bits(_name)), None, "... of bit strings")
 
 
 # -------------------------------------------------------------------- collecting
+
 
 class StringAggregate:
     """Joins texts or bytes; each value but the first follows its own delimiter."""
@@ -401,6 +458,7 @@ class JsonObject:
         if key is None:
             raise InvalidParameterValue("field name must not be null")
         from phantomdb.core.values.casts import to_text
+
         self.count += 1
         self.pairs[to_text(key, self.types[0])] = document_of(value, self.types[1])
 
@@ -410,15 +468,22 @@ class JsonObject:
 
 def _string_form(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str | None:
     if not (arguments[1].startswith("'") and arguments[1].endswith("'")):
-        return None                                          # DuckDB wants one delimiter
+        return None  # DuckDB wants one delimiter
     return f"string_agg({DISTINCT}{arguments[0]}, {arguments[1]}{ORDER}){TAIL}"
 
 
-aggregate("string_agg", (TEXT, TEXT), TEXT, lambda: StringAggregate(""), _string_form,
-          "the values joined by a delimiter")
+aggregate(
+    "string_agg", (TEXT, TEXT), TEXT, lambda: StringAggregate(""), _string_form, "the values joined by a delimiter"
+)
 aggregate("string_agg", (BYTES, BYTES), BYTES, lambda: StringAggregate(b""), None, "the values joined by a delimiter")
-aggregate("array_agg", (Like.ELEMENT,), lambda types: array(coercion.without_length(types[0])), ArrayAggregate,
-          "list({distinct}{0}{order}){tail}", "the values as an array, NULLs included")
+aggregate(
+    "array_agg",
+    (Like.ELEMENT,),
+    lambda types: array(coercion.without_length(types[0])),
+    ArrayAggregate,
+    "list({distinct}{0}{order}){tail}",
+    "the values as an array, NULLs included",
+)
 for _name in ("json_agg", "jsonb_agg"):
     aggregate(_name, (Like.ANY,), JSON, JsonArray, None, "the values as a JSON array, NULLs included", takes_types=True)
 for _name in ("json_object_agg", "jsonb_object_agg"):

@@ -6,6 +6,7 @@ An array of arrays is a list of lists. The functions that speak of dimensions tr
 dimensions; the constructor and concatenation check that all lists of one level have equal lengths. Unlike PostgreSQL's,
 a two-dimensional array with one subscript gives the inner array. `x = ANY (array)` is the operator "= any".
 """
+
 from __future__ import annotations
 
 from bisect import bisect_left
@@ -24,10 +25,11 @@ from phantomdb.core.values.lengths import joined
 from phantomdb.core.values.ordering import sort_key
 
 TEXTS = array(TEXT)
-MAX_ITEMS = 134_217_727                  # as PostgreSQL
+MAX_ITEMS = 134_217_727  # as PostgreSQL
 
 
 # ---- shape
+
 
 def base_type(type_: Type) -> Type:
     """The type of an array's elements, below all dimensions."""
@@ -95,16 +97,25 @@ def _count_form(arguments: Sequence[str], types: Sequence[Type], _result: Type) 
 
 
 scalar("array_length", (Like.ARRAY, INT), INT, _length, _length_form, "the length of a dimension", takes_types=True)
-scalar("array_upper", (Like.ARRAY, INT), INT, _length, _length_form, "the last subscript of a dimension",
-       takes_types=True)
-scalar("array_lower", (Like.ARRAY, INT), INT, _lower, None, "the first subscript of a dimension, which is 1",
-       takes_types=True)
+scalar(
+    "array_upper", (Like.ARRAY, INT), INT, _length, _length_form, "the last subscript of a dimension", takes_types=True
+)
+scalar(
+    "array_lower",
+    (Like.ARRAY, INT),
+    INT,
+    _lower,
+    None,
+    "the first subscript of a dimension, which is 1",
+    takes_types=True,
+)
 scalar("array_dims", (Like.ARRAY,), TEXT, _dimensions, None, "the dimensions as text", takes_types=True)
 scalar("array_ndims", (Like.ARRAY,), INT, _dimension_count, None, "the number of dimensions", takes_types=True)
 scalar("cardinality", (Like.ARRAY,), INT, _item_count, _count_form, "the number of elements", takes_types=True)
 
 
 # ---- made and joined
+
 
 def _construct(types: Sequence[Type], *items: Any) -> list[Any]:
     if types and types[0].kind is Kind.ARRAY and len({tuple(lengths(item or [], types[0])) for item in items}) > 1:
@@ -137,10 +148,12 @@ def _concatenate(types: Sequence[Type], a: list[Any] | None, b: list[Any] | None
 
 def _flat_form(text: str) -> DuckForm:
     """DuckDB's form for arrays of one dimension; DuckDB has no dimensions to check."""
+
     def form(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
         if any(_is_nested(type_) for type_ in types):
             return None
         return text.format(*arguments)
+
     return form
 
 
@@ -161,32 +174,82 @@ def _filled(value: Any, sizes: list[int | None], lower_bounds: list[int] | None 
     return [value] * size
 
 
-def _fill(types: Sequence[Type], value: Any, sizes: list[int | None] | None,
-          lower_bounds: list[int] | None = None) -> list[Any]:
+def _fill(
+    types: Sequence[Type], value: Any, sizes: list[int | None] | None, lower_bounds: list[int] | None = None
+) -> list[Any]:
     if sizes is None or (len(types) > 2 and lower_bounds is None):
         raise NullValueNotAllowed("dimension array or low bound array cannot be null")
     return _filled(value, sizes, lower_bounds)
 
 
-scalar("array", (Like.ELEMENT,), Like.ARRAY, _construct, _construct_form, "ARRAY[...]", is_strict=False,
-       takes_types=True, is_variadic=True)
+scalar(
+    "array",
+    (Like.ELEMENT,),
+    Like.ARRAY,
+    _construct,
+    _construct_form,
+    "ARRAY[...]",
+    is_strict=False,
+    takes_types=True,
+    is_variadic=True,
+)
 for _name in ("array_cat", "||"):
-    scalar(_name, (Like.ARRAY, Like.ARRAY), Like.ARRAY, _concatenate,
-           _flat_form("CASE WHEN {0} IS NOT NULL OR {1} IS NOT NULL THEN list_concat({0}, {1}) END"),
-           "the two arrays joined", is_strict=False, takes_types=True)
+    scalar(
+        _name,
+        (Like.ARRAY, Like.ARRAY),
+        Like.ARRAY,
+        _concatenate,
+        _flat_form("CASE WHEN {0} IS NOT NULL OR {1} IS NOT NULL THEN list_concat({0}, {1}) END"),
+        "the two arrays joined",
+        is_strict=False,
+        takes_types=True,
+    )
 for _name in ("array_append", "||"):
-    scalar(_name, (Like.ARRAY, Like.ELEMENT), Like.ARRAY, _append, _flat_form("list_append(coalesce({0}, []), {1})"),
-           "the array with an element added at the end", is_strict=False, takes_types=True)
+    scalar(
+        _name,
+        (Like.ARRAY, Like.ELEMENT),
+        Like.ARRAY,
+        _append,
+        _flat_form("list_append(coalesce({0}, []), {1})"),
+        "the array with an element added at the end",
+        is_strict=False,
+        takes_types=True,
+    )
 for _name in ("array_prepend", "||"):
-    scalar(_name, (Like.ELEMENT, Like.ARRAY), Like.ARRAY, _prepend, _flat_form("list_prepend({0}, coalesce({1}, []))"),
-           "the array with an element added at the start", is_strict=False, takes_types=True)
-scalar("array_fill", (Like.ELEMENT, array(INT)), lambda types: array(types[0]), _fill, None,
-       "an array that repeats one value", is_strict=False, takes_types=True)
-scalar("array_fill", (Like.ELEMENT, array(INT), array(INT)), lambda types: array(types[0]), _fill, None,
-       "... with subscripts from 1", is_strict=False, takes_types=True)
+    scalar(
+        _name,
+        (Like.ELEMENT, Like.ARRAY),
+        Like.ARRAY,
+        _prepend,
+        _flat_form("list_prepend({0}, coalesce({1}, []))"),
+        "the array with an element added at the start",
+        is_strict=False,
+        takes_types=True,
+    )
+scalar(
+    "array_fill",
+    (Like.ELEMENT, array(INT)),
+    lambda types: array(types[0]),
+    _fill,
+    None,
+    "an array that repeats one value",
+    is_strict=False,
+    takes_types=True,
+)
+scalar(
+    "array_fill",
+    (Like.ELEMENT, array(INT), array(INT)),
+    lambda types: array(types[0]),
+    _fill,
+    None,
+    "... with subscripts from 1",
+    is_strict=False,
+    takes_types=True,
+)
 
 
 # ---- elements
+
 
 def _subscript(items: list[Any], index: int) -> Any:
     return items[index - 1] if 1 <= index <= len(items) else None
@@ -207,7 +270,7 @@ def _slice(items: list[Any] | None, has_bounds: int, low: int | None, high: int 
         return None
     first = max(low, 1) if has_bounds & 1 and low is not None else 1
     last = high if has_bounds & 2 and high is not None else len(items)
-    return items[first - 1:max(last, 0)]
+    return items[first - 1 : max(last, 0)]
 
 
 def _slices(items: list[Any] | None, bounds: list[int | None]) -> list[Any] | None:
@@ -221,11 +284,24 @@ def _slices(items: list[Any] | None, bounds: list[int | None]) -> list[Any] | No
 
 
 scalar("slices", (Like.ARRAY, array(INT)), Like.ARRAY, _slices, None, "array[m:n][m:n]")
-scalar("all elements", (Like.ARRAY,), lambda types: array(base_type(types[0])),
-       lambda types, items: list(flat(items, types[0])), None, "the array with one dimension", takes_types=True)
+scalar(
+    "all elements",
+    (Like.ARRAY,),
+    lambda types: array(base_type(types[0])),
+    lambda types, items: list(flat(items, types[0])),
+    None,
+    "the array with one dimension",
+    takes_types=True,
+)
 scalar("subscript", (Like.ARRAY, INT), _element_type, _subscript, _subscript_form, "array[n]")
-scalar("slice", (Like.ARRAY, INT, INT), Like.ARRAY, lambda items, low, high: _slice(items, 3, low, high), None,
-       "array[m:n]")
+scalar(
+    "slice",
+    (Like.ARRAY, INT, INT),
+    Like.ARRAY,
+    lambda items, low, high: _slice(items, 3, low, high),
+    None,
+    "array[m:n]",
+)
 scalar("slice from", (Like.ARRAY, INT), Like.ARRAY, lambda items, low: _slice(items, 1, low, None), None, "array[m:]")
 scalar("slice to", (Like.ARRAY, INT), Like.ARRAY, lambda items, high: _slice(items, 2, None, high), None, "array[:n]")
 
@@ -254,9 +330,9 @@ def _position(types: Sequence[Type], items: list[Any] | None, wanted: Any, start
         raise NullValueNotAllowed("initial position must not be null")
     first = max(start, 1)
     if (positions := long_arrays.positions_of(items, wanted, sort_key(element))) is not None:
-        return next(iter(positions[bisect_left(positions, first):]), None)
+        return next(iter(positions[bisect_left(positions, first) :]), None)
     is_wanted = _equal_to(element, wanted)
-    return next((index for index, item in enumerate(items[first - 1:], first) if is_wanted(item)), None)
+    return next((index for index, item in enumerate(items[first - 1 :], first) if is_wanted(item)), None)
 
 
 def _positions(types: Sequence[Type], items: list[Any] | None, wanted: Any) -> list[int] | None:
@@ -290,21 +366,55 @@ def _replace(types: Sequence[Type], items: list[Any] | None, old: Any, new: Any)
 def _trim(items: list[Any], count: int) -> list[Any]:
     if not 0 <= count <= len(items):
         raise ArraySubscriptError(f"number of elements to trim must be between 0 and {len(items)}")
-    return items[:len(items) - count]
+    return items[: len(items) - count]
 
 
-scalar("array_position", (Like.ARRAY, Like.ELEMENT, INT), INT, _position, None, "the first position of an element",
-       optional=1, is_strict=False, takes_types=True)
-scalar("array_positions", (Like.ARRAY, Like.ELEMENT), array(INT), _positions, None, "all positions of an element",
-       is_strict=False, takes_types=True)
-scalar("array_remove", (Like.ARRAY, Like.ELEMENT), Like.ARRAY, _remove, None, "the array without elements equal to one",
-       is_strict=False, takes_types=True)
-scalar("array_replace", (Like.ARRAY, Like.ELEMENT, Like.ELEMENT), Like.ARRAY, _replace, None,
-       "the array with all elements equal to one replaced", is_strict=False, takes_types=True)
+scalar(
+    "array_position",
+    (Like.ARRAY, Like.ELEMENT, INT),
+    INT,
+    _position,
+    None,
+    "the first position of an element",
+    optional=1,
+    is_strict=False,
+    takes_types=True,
+)
+scalar(
+    "array_positions",
+    (Like.ARRAY, Like.ELEMENT),
+    array(INT),
+    _positions,
+    None,
+    "all positions of an element",
+    is_strict=False,
+    takes_types=True,
+)
+scalar(
+    "array_remove",
+    (Like.ARRAY, Like.ELEMENT),
+    Like.ARRAY,
+    _remove,
+    None,
+    "the array without elements equal to one",
+    is_strict=False,
+    takes_types=True,
+)
+scalar(
+    "array_replace",
+    (Like.ARRAY, Like.ELEMENT, Like.ELEMENT),
+    Like.ARRAY,
+    _replace,
+    None,
+    "the array with all elements equal to one replaced",
+    is_strict=False,
+    takes_types=True,
+)
 scalar("trim_array", (Like.ARRAY, INT), Like.ARRAY, _trim, None, "the array without its last n elements")
 
 
 # ---- sets
+
 
 def _sides(types: Sequence[Type], a: list[Any], b: list[Any]) -> tuple[list[Any], list[Any], Callable[[Any], Any]]:
     """The elements of both arrays, and their sort key."""
@@ -325,15 +435,37 @@ def _overlap(types: Sequence[Type], a: list[Any], b: list[Any]) -> bool:
     return long_arrays.has_any(*_sides(types, a, b))
 
 
-scalar("@>", (Like.ARRAY, Like.ARRAY), BOOL, _contains, None, "whether the first array has all elements of the second",
-       takes_types=True)
-scalar("<@", (Like.ARRAY, Like.ARRAY), BOOL, _contained, None, "whether the second array has all elements of the first",
-       takes_types=True)
-scalar("&&", (Like.ARRAY, Like.ARRAY), BOOL, _overlap, None, "whether the arrays have an element in common",
-       takes_types=True)
+scalar(
+    "@>",
+    (Like.ARRAY, Like.ARRAY),
+    BOOL,
+    _contains,
+    None,
+    "whether the first array has all elements of the second",
+    takes_types=True,
+)
+scalar(
+    "<@",
+    (Like.ARRAY, Like.ARRAY),
+    BOOL,
+    _contained,
+    None,
+    "whether the second array has all elements of the first",
+    takes_types=True,
+)
+scalar(
+    "&&",
+    (Like.ARRAY, Like.ARRAY),
+    BOOL,
+    _overlap,
+    None,
+    "whether the arrays have an element in common",
+    takes_types=True,
+)
 
 
 # ---- ANY and ALL
+
 
 @lru_cache(maxsize=1024)
 def _comparison(operator: str, left: Type, right: Type) -> Callable[[Any, Any], Any]:
@@ -342,6 +474,7 @@ def _comparison(operator: str, left: Type, right: Type) -> Callable[[Any, Any], 
 
 def _quantified(operator: str, *, is_any: bool) -> Callable[..., bool | None]:
     """ANY or ALL in three-valued logic: a NULL element makes the result NULL unless another element decides it."""
+
     def python(types: Sequence[Type], value: Any, items: list[Any] | None) -> bool | None:
         if items is None:
             return None
@@ -354,17 +487,22 @@ def _quantified(operator: str, *, is_any: bool) -> Callable[..., bool | None]:
             if bool(compare(value, item)) == is_any:
                 return is_any
         return None if is_open else not is_any
+
     return python
 
 
 def _equal_any_form(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
     if _is_nested(types[1]) or types[0].kind in (Kind.JSON, Kind.ANY) or types[0].is_padded:
         return None
-    return once(arguments, lambda names: (
-        f"CASE WHEN {names[1]} IS NULL THEN NULL WHEN len({names[1]}) = 0 THEN FALSE WHEN {names[0]} IS NULL THEN NULL "
-        f"WHEN list_contains({names[1]}, {names[0]}) THEN TRUE "
-        f"WHEN len({names[1]}) <> list_count({names[1]}) THEN NULL "
-        f"ELSE FALSE END"))
+    return once(
+        arguments,
+        lambda names: (
+            f"CASE WHEN {names[1]} IS NULL THEN NULL WHEN len({names[1]}) = 0 THEN FALSE WHEN {names[0]} IS NULL THEN NULL "
+            f"WHEN list_contains({names[1]}, {names[0]}) THEN TRUE "
+            f"WHEN len({names[1]}) <> list_count({names[1]}) THEN NULL "
+            f"ELSE FALSE END"
+        ),
+    )
 
 
 def _different_all_form(arguments: Sequence[str], types: Sequence[Type], result: Type) -> str | None:
@@ -373,28 +511,50 @@ def _different_all_form(arguments: Sequence[str], types: Sequence[Type], result:
 
 
 for _operator in ("=", "<>", "<", "<=", ">", ">="):
-    scalar(f"{_operator} any", (Like.ELEMENT, Like.ARRAY), BOOL, _quantified(_operator, is_any=True),
-           _equal_any_form if _operator == "=" else None, "true for at least one element", is_strict=False,
-           takes_types=True)
-    scalar(f"{_operator} all", (Like.ELEMENT, Like.ARRAY), BOOL, _quantified(_operator, is_any=False),
-           _different_all_form if _operator == "<>" else None, "true for all elements", is_strict=False,
-           takes_types=True)
+    scalar(
+        f"{_operator} any",
+        (Like.ELEMENT, Like.ARRAY),
+        BOOL,
+        _quantified(_operator, is_any=True),
+        _equal_any_form if _operator == "=" else None,
+        "true for at least one element",
+        is_strict=False,
+        takes_types=True,
+    )
+    scalar(
+        f"{_operator} all",
+        (Like.ELEMENT, Like.ARRAY),
+        BOOL,
+        _quantified(_operator, is_any=False),
+        _different_all_form if _operator == "<>" else None,
+        "true for all elements",
+        is_strict=False,
+        takes_types=True,
+    )
 for _operator in ("like", "not like", "ilike", "not ilike", "~", "!~", "~*", "!~*"):
     for _is_any in (True, False):
-        scalar(f"{_operator} {'any' if _is_any else 'all'}", (TEXT, TEXTS), BOOL,
-               _quantified(_operator, is_any=_is_any), None,
-               "true for at least one element" if _is_any else "true for all elements", is_strict=False,
-               takes_types=True)
+        scalar(
+            f"{_operator} {'any' if _is_any else 'all'}",
+            (TEXT, TEXTS),
+            BOOL,
+            _quantified(_operator, is_any=_is_any),
+            None,
+            "true for at least one element" if _is_any else "true for all elements",
+            is_strict=False,
+            takes_types=True,
+        )
 
 
 # ---- and text
+
 
 def _write_bool(value: bool) -> str:
     return "t" if value else "f"
 
 
-def _to_text(types: Sequence[Type], items: list[Any] | None, separator: str | None,
-             null_text: str | None = None) -> str | None:
+def _to_text(
+    types: Sequence[Type], items: list[Any] | None, separator: str | None, null_text: str | None = None
+) -> str | None:
     if items is None or separator is None:
         return None
     element = base_type(types[0])
@@ -413,7 +573,24 @@ def split(text: str | None, separator: str | None, null_text: str | None = None)
     return [None if piece == null_text else piece for piece in pieces]
 
 
-scalar("array_to_string", (Like.ARRAY, TEXT, TEXT), TEXT, _to_text, None, "the elements joined by a separator",
-       optional=1, is_strict=False, takes_types=True)
-scalar("string_to_array", (TEXT, TEXT, TEXT), TEXTS, split, None, "the parts of a text between separators", optional=1,
-       is_strict=False)
+scalar(
+    "array_to_string",
+    (Like.ARRAY, TEXT, TEXT),
+    TEXT,
+    _to_text,
+    None,
+    "the elements joined by a separator",
+    optional=1,
+    is_strict=False,
+    takes_types=True,
+)
+scalar(
+    "string_to_array",
+    (TEXT, TEXT, TEXT),
+    TEXTS,
+    split,
+    None,
+    "the parts of a text between separators",
+    optional=1,
+    is_strict=False,
+)

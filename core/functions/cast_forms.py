@@ -8,6 +8,7 @@ sorts like its bytes. A JSON value, or a field of a flexible table, is a documen
 The text may contain marks of functions/forms.py: for the session's time zone, and for the Python cast, which handles
 the values that DuckDB converts differently.
 """
+
 from __future__ import annotations
 
 from collections.abc import Sequence
@@ -17,12 +18,24 @@ from phantomdb.core.functions.forms import IS_UTC, LOCAL, PYTHON, local, moment,
 from phantomdb.core.values import TEXT, Kind, Type
 
 DECIMAL_DIGITS_MAX = 38
-FREE_SCALE = 16                          # digits after the point of a numeric without a declared scale
-PRODUCT_SCALE = 20                       # ... of a product whose scale is not known
+FREE_SCALE = 16  # digits after the point of a numeric without a declared scale
+PRODUCT_SCALE = 20  # ... of a product whose scale is not known
 
-_NAMES = {Kind.NULL: "VARCHAR", Kind.BOOL: "BOOLEAN", Kind.TEXT: "VARCHAR", Kind.BYTES: "BLOB", Kind.DATE: "DATE",
-          Kind.TIME: "TIME", Kind.TIMESTAMP: "TIMESTAMP", Kind.TIMESTAMPTZ: "TIMESTAMPTZ", Kind.INTERVAL: "INTERVAL",
-          Kind.UUID: "VARCHAR", Kind.JSON: "BLOB", Kind.ANY: "BLOB", Kind.OBJECT_ID: "BLOB"}
+_NAMES = {
+    Kind.NULL: "VARCHAR",
+    Kind.BOOL: "BOOLEAN",
+    Kind.TEXT: "VARCHAR",
+    Kind.BYTES: "BLOB",
+    Kind.DATE: "DATE",
+    Kind.TIME: "TIME",
+    Kind.TIMESTAMP: "TIMESTAMP",
+    Kind.TIMESTAMPTZ: "TIMESTAMPTZ",
+    Kind.INTERVAL: "INTERVAL",
+    Kind.UUID: "VARCHAR",
+    Kind.JSON: "BLOB",
+    Kind.ANY: "BLOB",
+    Kind.OBJECT_ID: "BLOB",
+}
 
 
 def duckdb_type(type_: Type) -> str:
@@ -46,9 +59,17 @@ def duckdb_type(type_: Type) -> str:
 
 _EXACT = (Kind.INT, Kind.DECIMAL)
 # Casts that DuckDB does as we do, whatever the parameters of the types.
-_NATIVE = {(Kind.BOOL, Kind.INT), (Kind.INT, Kind.BOOL), (Kind.INT, Kind.INT), (Kind.INT, Kind.FLOAT),
-           (Kind.FLOAT, Kind.INT), (Kind.DECIMAL, Kind.INT), (Kind.DATE, Kind.TIMESTAMP), (Kind.TIMESTAMP, Kind.DATE),
-           (Kind.TIMESTAMP, Kind.TIME)}
+_NATIVE = {
+    (Kind.BOOL, Kind.INT),
+    (Kind.INT, Kind.BOOL),
+    (Kind.INT, Kind.INT),
+    (Kind.INT, Kind.FLOAT),
+    (Kind.FLOAT, Kind.INT),
+    (Kind.DECIMAL, Kind.INT),
+    (Kind.DATE, Kind.TIMESTAMP),
+    (Kind.TIMESTAMP, Kind.DATE),
+    (Kind.TIMESTAMP, Kind.TIME),
+}
 _TEXT_ALIKE = (Kind.BOOL, Kind.INT, Kind.UUID, Kind.DATE, Kind.TIME, Kind.TIMESTAMP)
 # Texts that DuckDB parses as we do, unless it returns NULL. All others, such as the year 0, go to Python.
 _DATE = r"(?:[1-9]\d{3}|0[1-9]\d\d|00[1-9]\d|000[1-9])-\d\d-\d\d"
@@ -66,7 +87,7 @@ def native_cast(sql: str, source: Type, target: Type, is_explicit: bool) -> str 
     if source.kind is Kind.JSON and target.kind is Kind.ANY:
         return sql
     if target.precision is not None and target.kind is not Kind.DECIMAL:
-        return None                                          # fractional seconds must be rounded
+        return None  # fractional seconds must be rounded
     if source.kind in (Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ) and source.kind is target.kind:
         return sql
     if source.kind is Kind.TEXT and target.kind is Kind.TEXT:
@@ -105,20 +126,30 @@ def _zone_cast(sql: str, source: Type, target: Type) -> str | None:
         case Kind.DATE, Kind.TIMESTAMPTZ:
             return moment(f"CAST({sql} AS TIMESTAMP)")
         case Kind.TIMESTAMPTZ, Kind.TEXT:
-            return once([sql], lambda names: (f"CASE WHEN {IS_UTC} THEN CAST({local(names[0])} AS VARCHAR) || '+00' "
-                                              f"ELSE {_with_offset(names[0])} END"))
+            return once(
+                [sql],
+                lambda names: (
+                    f"CASE WHEN {IS_UTC} THEN CAST({local(names[0])} AS VARCHAR) || '+00' "
+                    f"ELSE {_with_offset(names[0])} END"
+                ),
+            )
     return None
 
 
 def _with_offset(sql: str) -> str:
     def body(names: Sequence[str]) -> str:
         clock, offset = names
-        parts = (f"lpad(CAST(abs({offset}) // 3600 AS VARCHAR), 2, '0')",
-                 *(f"CASE WHEN abs({offset}) % {unit} = 0 THEN '' "
-                   f"ELSE ':' || lpad(CAST(abs({offset}) // {part} % 60 AS VARCHAR), 2, '0') END"
-                   for unit, part in ((3600, 60), (60, 1))))
+        parts = (
+            f"lpad(CAST(abs({offset}) // 3600 AS VARCHAR), 2, '0')",
+            *(
+                f"CASE WHEN abs({offset}) % {unit} = 0 THEN '' "
+                f"ELSE ':' || lpad(CAST(abs({offset}) // {part} % 60 AS VARCHAR), 2, '0') END"
+                for unit, part in ((3600, 60), (60, 1))
+            ),
+        )
         sign = f"CASE WHEN {offset} < 0 THEN '-' ELSE '+' END"
         return " || ".join((f"CAST({clock} AS VARCHAR)", f"({sign})", *(f"({part})" for part in parts)))
+
     return once([local(sql), f"({LOCAL}{sql}) - epoch_us({sql})) // 1000000"], body)
 
 
@@ -127,9 +158,12 @@ def _read(sql: str, target: Type) -> str:
 
     def body(names: Sequence[str]) -> str:
         name = duckdb_type(target)
-        return (f"CASE WHEN {names[0]} IS NULL THEN NULL WHEN regexp_full_match({names[0]}, '{plain}') AND "
-                f"TRY_CAST({names[0]} AS {name}) IS NOT NULL THEN TRY_CAST({names[0]} AS {name}) "
-                f"ELSE {PYTHON}({names[0]}) END")
+        return (
+            f"CASE WHEN {names[0]} IS NULL THEN NULL WHEN regexp_full_match({names[0]}, '{plain}') AND "
+            f"TRY_CAST({names[0]} AS {name}) IS NOT NULL THEN TRY_CAST({names[0]} AS {name}) "
+            f"ELSE {PYTHON}({names[0]}) END"
+        )
+
     return once([sql], body)
 
 

@@ -1,4 +1,5 @@
 """Functions that choose one of their arguments, as coalesce, nullif, greatest and least do, and counts of NULLs."""
+
 from __future__ import annotations
 
 from collections.abc import Sequence
@@ -22,8 +23,10 @@ def _nullif(types: Sequence[Type], value: Any, other: Any) -> Any:
 
 
 def _first_equal(types: Sequence[Type], value: Any, *others: Any) -> int:
-    return next((place for place, other in enumerate(others)
-                 if value is not None and _nullif(types, value, other) is None), len(others))
+    return next(
+        (place for place, other in enumerate(others) if value is not None and _nullif(types, value, other) is None),
+        len(others),
+    )
 
 
 def _greatest(types: Sequence[Type], *values: Any) -> Any:
@@ -43,13 +46,15 @@ def _under_condition(value: Any, holds: bool | None, message: str) -> Any:
 
 
 def _is_ordered_alike(types: Sequence[Type]) -> bool:
-    return all(type_.kind not in (Kind.JSON, Kind.ANY, Kind.ARRAY, Kind.INTERVAL) and not type_.is_padded
-               for type_ in types)
+    return all(
+        type_.kind not in (Kind.JSON, Kind.ANY, Kind.ARRAY, Kind.INTERVAL) and not type_.is_padded for type_ in types
+    )
 
 
 def _call(name: str) -> Any:
     def form(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
         return f"{name}({', '.join(arguments)})" if _is_ordered_alike(types) else None
+
     return form
 
 
@@ -60,30 +65,102 @@ def _coalesce_form(arguments: Sequence[str], _types: Sequence[Type], _result: Ty
 def _count_form(test: str) -> Any:
     def form(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
         return "(" + " + ".join(f"CAST(({argument}) {test} AS INTEGER)" for argument in arguments) + ")"
+
     return form
 
 
 for _name, _python, _form, _summary, _takes_types in (
-        ("coalesce", _coalesce, _coalesce_form, "the first argument that is not NULL", False),
-        ("greatest", _greatest, _call("greatest"), "the greatest argument, ignoring NULLs", True),
-        ("least", _least, _call("least"), "the least argument, ignoring NULLs", True)):
-    register(Overload(_name, FunctionKind.SCALAR, (Like.ELEMENT, Like.ELEMENT), Like.ELEMENT, _python, _form,
-                      is_variadic=True, is_strict=False, takes_types=_takes_types, summary=_summary))
-register(Overload("nullif", FunctionKind.SCALAR, (Like.ELEMENT, Like.ELEMENT), lambda types: types[0], _nullif,
-                  _call("nullif"), is_strict=False, takes_types=True,
-                  summary="NULL if the two are equal, else the first"))
+    ("coalesce", _coalesce, _coalesce_form, "the first argument that is not NULL", False),
+    ("greatest", _greatest, _call("greatest"), "the greatest argument, ignoring NULLs", True),
+    ("least", _least, _call("least"), "the least argument, ignoring NULLs", True),
+):
+    register(
+        Overload(
+            _name,
+            FunctionKind.SCALAR,
+            (Like.ELEMENT, Like.ELEMENT),
+            Like.ELEMENT,
+            _python,
+            _form,
+            is_variadic=True,
+            is_strict=False,
+            takes_types=_takes_types,
+            summary=_summary,
+        )
+    )
+register(
+    Overload(
+        "nullif",
+        FunctionKind.SCALAR,
+        (Like.ELEMENT, Like.ELEMENT),
+        lambda types: types[0],
+        _nullif,
+        _call("nullif"),
+        is_strict=False,
+        takes_types=True,
+        summary="NULL if the two are equal, else the first",
+    )
+)
 # CASE x WHEN ... with a volatile x is choice(first equal(x, ...), ...), so that x is computed once.
-register(Overload("first equal", FunctionKind.SCALAR, (Like.ELEMENT, Like.ELEMENT), INT, _first_equal, is_variadic=True,
-                  is_strict=False, takes_types=True,
-                  summary="how many further arguments come before one that equals the first"))
-register(Overload("choice", FunctionKind.SCALAR, (INT, Like.ELEMENT), Like.ELEMENT,
-                  lambda place, *values: values[place], is_variadic=True, is_strict=False,
-                  summary="the further argument at a place, counted from 0"))
-register(Overload("num_nulls", FunctionKind.SCALAR, (Like.ANY, Like.ANY), INT,
-                  lambda *values: sum(value is None for value in values), _count_form("IS NULL"), is_variadic=True,
-                  is_strict=False, summary="the number of arguments that are NULL"))
-register(Overload("num_nonnulls", FunctionKind.SCALAR, (Like.ANY, Like.ANY), INT,
-                  lambda *values: sum(value is not None for value in values), _count_form("IS NOT NULL"),
-                  is_variadic=True, is_strict=False, summary="the number of arguments that are not NULL"))
-register(Overload("under condition", FunctionKind.SCALAR, (Like.ELEMENT, BOOL, TEXT), Like.ELEMENT, _under_condition,
-                  is_strict=False, summary="the value, or an error where the condition is false"))
+register(
+    Overload(
+        "first equal",
+        FunctionKind.SCALAR,
+        (Like.ELEMENT, Like.ELEMENT),
+        INT,
+        _first_equal,
+        is_variadic=True,
+        is_strict=False,
+        takes_types=True,
+        summary="how many further arguments come before one that equals the first",
+    )
+)
+register(
+    Overload(
+        "choice",
+        FunctionKind.SCALAR,
+        (INT, Like.ELEMENT),
+        Like.ELEMENT,
+        lambda place, *values: values[place],
+        is_variadic=True,
+        is_strict=False,
+        summary="the further argument at a place, counted from 0",
+    )
+)
+register(
+    Overload(
+        "num_nulls",
+        FunctionKind.SCALAR,
+        (Like.ANY, Like.ANY),
+        INT,
+        lambda *values: sum(value is None for value in values),
+        _count_form("IS NULL"),
+        is_variadic=True,
+        is_strict=False,
+        summary="the number of arguments that are NULL",
+    )
+)
+register(
+    Overload(
+        "num_nonnulls",
+        FunctionKind.SCALAR,
+        (Like.ANY, Like.ANY),
+        INT,
+        lambda *values: sum(value is not None for value in values),
+        _count_form("IS NOT NULL"),
+        is_variadic=True,
+        is_strict=False,
+        summary="the number of arguments that are not NULL",
+    )
+)
+register(
+    Overload(
+        "under condition",
+        FunctionKind.SCALAR,
+        (Like.ELEMENT, BOOL, TEXT),
+        Like.ELEMENT,
+        _under_condition,
+        is_strict=False,
+        summary="the value, or an error where the condition is false",
+    )
+)

@@ -3,6 +3,7 @@
 A value is stored and compared for equality as text. Where order counts, the plan builder wraps it in "enum rank". All
 functions here read the labels from the type, so stored expressions stay right after ALTER TYPE adds one.
 """
+
 from __future__ import annotations
 
 from collections.abc import Sequence
@@ -51,9 +52,34 @@ def _range_form(arguments: Sequence[str], types: Sequence[Type], _result: Type) 
 
 
 scalar("enum rank", (Like.ANY,), INT, _rank, _rank_form, "the position of a label in its type", takes_types=True)
-scalar("enum_range", (Like.ELEMENT, Like.ELEMENT), Like.ARRAY, _range, _range_form,
-       "all labels of the argument's type, or those between two", is_strict=False, takes_types=True, optional=1)
-scalar("enum_first", (Like.ELEMENT,), Like.ELEMENT, lambda types, _value: next(iter(_labels(types)), None), None,
-       "the first label of the argument's type", is_strict=False, takes_types=True)
-scalar("enum_last", (Like.ELEMENT,), Like.ELEMENT, lambda types, _value: next(reversed(_labels(types)), None), None,
-       "the last label of the argument's type", is_strict=False, takes_types=True)
+scalar(
+    "enum_range",
+    (Like.ELEMENT, Like.ELEMENT),
+    Like.ARRAY,
+    _range,
+    _range_form,
+    "all labels of the argument's type, or those between two",
+    is_strict=False,
+    takes_types=True,
+    optional=1,
+)
+scalar(
+    "enum_first",
+    (Like.ELEMENT,),
+    Like.ELEMENT,
+    lambda types, _value: next(iter(_labels(types)), None),
+    None,
+    "the first label of the argument's type",
+    is_strict=False,
+    takes_types=True,
+)
+scalar(
+    "enum_last",
+    (Like.ELEMENT,),
+    Like.ELEMENT,
+    lambda types, _value: next(reversed(_labels(types)), None),
+    None,
+    "the last label of the argument's type",
+    is_strict=False,
+    takes_types=True,
+)

@@ -5,6 +5,7 @@
 A part is a pattern with its modifiers, or one character of other text. A backslash escapes any character inside double
 quotes, and only a double quote outside of them.
 """
+
 from __future__ import annotations
 
 from collections.abc import Sequence
@@ -17,9 +18,9 @@ class Part(Struct, frozen=True):
 
     text: str
     is_pattern: bool
-    fills: bool = False                  # FM: without padding blanks and zeros
-    translates: bool = False             # TM: names in the local language, which is always English here
-    ordinal: str = ""                    # th, TH: 1st, 2nd
+    fills: bool = False  # FM: without padding blanks and zeros
+    translates: bool = False  # TM: names in the local language, which is always English here
+    ordinal: str = ""  # th, TH: 1st, 2nd
     is_quoted: bool = False
 
     @property
@@ -29,7 +30,7 @@ class Part(Struct, frozen=True):
     @property
     def is_separator(self) -> bool:
         """Whether the part is an ASCII character other than a letter, digit or blank."""
-        return (not self.is_pattern and not self.is_quoted and "!" <= self.text <= "~" and not self.text.isalnum())
+        return not self.is_pattern and not self.is_quoted and "!" <= self.text <= "~" and not self.text.isalnum()
 
 
 def parse(text: str, patterns: Sequence[str], *, has_modifiers: bool) -> tuple[Part, ...]:
@@ -39,16 +40,16 @@ def parse(text: str, patterns: Sequence[str], *, has_modifiers: bool) -> tuple[P
     while at < len(text):
         fills = translates = False
         if has_modifiers:
-            modifier = text[at:at + 2]
+            modifier = text[at : at + 2]
             if modifier in ("FM", "fm", "TM", "tm"):
                 fills, translates, at = modifier in ("FM", "fm"), modifier in ("TM", "tm"), at + 2
         pattern = next((pattern for pattern in patterns if text.startswith(pattern, at)), None)
         if pattern is not None:
             at += len(pattern)
             ordinal = ""
-            if has_modifiers and text[at:at + 2] in ("TH", "th"):
-                ordinal, at = text[at:at + 2], at + 2
-            elif has_modifiers and text[at:at + 2] == "SP":  # spelled out: accepted, without effect
+            if has_modifiers and text[at : at + 2] in ("TH", "th"):
+                ordinal, at = text[at : at + 2], at + 2
+            elif has_modifiers and text[at : at + 2] == "SP":  # spelled out: accepted, without effect
                 at += 2
             parts.append(Part(pattern, True, fills, translates, ordinal))
         elif text.startswith('"', at):

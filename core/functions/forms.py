@@ -18,6 +18,7 @@ Forms that depend on the session's time zone use local() and moment(), which con
 and back; IS_UTC is TRUE where both are the same. These marks are filled in for each statement. An aggregate's form with
 the mark EACH does not hold for DISTINCT.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
@@ -26,12 +27,14 @@ from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values import Type
 
 # SQL text never contains NUL, so the marks cannot collide with a user's text.
-PYTHON, DIVIDE, VARIANCE, DISTINCT, ORDER, NULLS, TAIL, EACH = (f"\0{name}\0" for name in (
-    "python", "divide", "variance", "distinct", "order", "nulls", "tail", "each"))
+PYTHON, DIVIDE, VARIANCE, DISTINCT, ORDER, NULLS, TAIL, EACH = (
+    f"\0{name}\0" for name in ("python", "divide", "variance", "distinct", "order", "nulls", "tail", "each")
+)
 # LOCAL and MOMENT begin a call and need its closing parenthesis. LOCAL gives the microseconds since 1970 that the local
 # clock shows at a moment, MOMENT those of the moment at which it shows a local time.
-LOCAL, MOMENT, IS_UTC, LOCAL_IN, MOMENT_IN = (f"\0{name}\0" for name in (
-    "local", "moment", "is utc", "local in", "moment in"))
+LOCAL, MOMENT, IS_UTC, LOCAL_IN, MOMENT_IN = (
+    f"\0{name}\0" for name in ("local", "moment", "is utc", "local in", "moment in")
+)
 # An argument of this length, or with a call in it, is bound to a name instead of written twice.
 _REPEATABLE_CHARACTERS = 60
 _CALL = pattern(r"(?i)\b(?!(?:cast|as|decimal|in|and|or)\b)[a-z_]\w*\"?\s*\(|\b(?:lambda|select|case)\b|\0")
@@ -49,12 +52,15 @@ def once(arguments: Sequence[str], body: Callable[[Sequence[str]], str]) -> str:
 def fast(condition: str, value: str) -> Callable[[Sequence[str], Sequence[Type], Type], str]:
     """A form that gives `value` where `condition` is true or NULL, and calls the definition elsewhere. Both name the
     arguments {0}, {1}, ...; the condition names the value {value}."""
+
     def form(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
         def body(names: Sequence[str]) -> str:
             computed = value.format(*names)
             test = condition.format(*names, value=computed)
             return f"CASE WHEN ({test}) IS NOT FALSE THEN {computed} ELSE {PYTHON}({', '.join(names)}) END"
+
         return once(arguments, body)
+
     return form
 
 
@@ -95,5 +101,15 @@ FINITE = "isfinite({value})"
 
 def template(text: str, arguments: Sequence[str]) -> str:
     """Fills arguments and marks into a template."""
-    return text.format(*arguments, python=PYTHON, divide=DIVIDE, distinct=DISTINCT, order=ORDER, nulls=NULLS, tail=TAIL,
-                       each=EACH, local_in=LOCAL_IN, moment_in=MOMENT_IN)
+    return text.format(
+        *arguments,
+        python=PYTHON,
+        divide=DIVIDE,
+        distinct=DISTINCT,
+        order=ORDER,
+        nulls=NULLS,
+        tail=TAIL,
+        each=EACH,
+        local_in=LOCAL_IN,
+        moment_in=MOMENT_IN,
+    )

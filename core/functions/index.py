@@ -4,6 +4,7 @@ Modules are named from phantomdb.core; those of query.functions stand above the 
 The order of the modules decides between overloads of one name that fit equally well. Add every new function here;
 tests/docs/test_functions_page.py checks it.
 """
+
 from __future__ import annotations
 
 

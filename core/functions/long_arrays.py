@@ -3,6 +3,7 @@
 A statement asks about the same array for each row, so each thread caches the indexes of its last arrays. Elements are
 indexed by their sort key (`key`, see values/ordering.py), NULL by None.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
@@ -11,8 +12,8 @@ from typing import Any
 
 from phantomdb.core.support.bounded import Bounded
 
-LONG_ARRAY = 20                          # arrays of this length or more get an index
-_CACHED_MAX = 4                          # arrays per thread
+LONG_ARRAY = 20  # arrays of this length or more get an index
+_CACHED_MAX = 4  # arrays per thread
 
 Key = Callable[[Any], Any]
 
@@ -41,7 +42,7 @@ def _elements(items: list[Any], key: Key) -> Collection[Any]:
     keys = [None if item is None else key(item) for item in items]
     try:
         return frozenset(keys)
-    except TypeError:                                        # keys of objects cannot be hashed
+    except TypeError:  # keys of objects cannot be hashed
         return keys
 
 

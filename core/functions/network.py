@@ -1,4 +1,5 @@
 """Functions on network addresses (core/values/addresses.py)."""
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -15,7 +16,7 @@ def _is_inside(a: str, b: str, *, may_be_equal: bool) -> bool:
     inner, outer = interface_of(a).network, interface_of(b).network
     if inner.version != outer.version or (not may_be_equal and inner.prefixlen == outer.prefixlen):
         return False
-    return inner.subnet_of(outer)                            # type: ignore[arg-type]
+    return inner.subnet_of(outer)  # type: ignore[arg-type]
 
 
 def _touch(a: str, b: str) -> bool:
@@ -50,7 +51,7 @@ def _distance(a: str, b: str) -> int:
 def _abbreviated(text: str) -> str:
     address, slash, length = text.partition("/")
     if slash and ":" not in address:
-        address = ".".join(address.split(".")[:max(1, -(-int(length) // 8))])
+        address = ".".join(address.split(".")[: max(1, -(-int(length) // 8))])
     return address + slash + length
 
 
@@ -66,13 +67,12 @@ def _broadcast(text: str) -> str:
 scalar("address rank", (INET,), TEXT, addresses.address_key, None, "the sort key of an address")
 scalar("ranked address", (TEXT,), INET, addresses.address_of_key, None, "the address of a sort key")
 for _symbol, _python, _summary in (
-        ("<<", lambda a, b: _is_inside(a, b, may_be_equal=False), "whether the first is inside the second"),
-        ("<<=", lambda a, b: _is_inside(a, b, may_be_equal=True),
-         "whether the first is inside the second or equals it"),
-        (">>", lambda a, b: _is_inside(b, a, may_be_equal=False), "whether the second is inside the first"),
-        (">>=", lambda a, b: _is_inside(b, a, may_be_equal=True),
-         "whether the second is inside the first or equals it"),
-        ("&&", _touch, "whether one contains the other")):
+    ("<<", lambda a, b: _is_inside(a, b, may_be_equal=False), "whether the first is inside the second"),
+    ("<<=", lambda a, b: _is_inside(a, b, may_be_equal=True), "whether the first is inside the second or equals it"),
+    (">>", lambda a, b: _is_inside(b, a, may_be_equal=False), "whether the second is inside the first"),
+    (">>=", lambda a, b: _is_inside(b, a, may_be_equal=True), "whether the second is inside the first or equals it"),
+    ("&&", _touch, "whether one contains the other"),
+):
     _checked: Any = _python
     scalar(_symbol, (INET, INET), BOOL, _checked, None, _summary)
 scalar("+", (INET, BIGINT), INET, _moved, None, "the address n after this one")
@@ -84,10 +84,17 @@ scalar("abbrev", (CIDR,), TEXT, _abbreviated, None, "the shortest form")
 scalar("family", (INET,), INT, lambda text: interface_of(text).version, None, "4 or 6")
 scalar("masklen", (INET,), INT, lambda text: interface_of(text).network.prefixlen, None, "the length of the mask")
 scalar("set_masklen", (INET, INT), INET, _with_length, None, "the address with another mask length")
-scalar("network", (INET,), CIDR, lambda text: network_text(interface_of(text)), None,
-       "the network that the address is in")
+scalar(
+    "network", (INET,), CIDR, lambda text: network_text(interface_of(text)), None, "the network that the address is in"
+)
 scalar("netmask", (INET,), INET, _of_network("netmask"), None, "the mask of its network")
 scalar("hostmask", (INET,), INET, _of_network("hostmask"), None, "the inverse of the network's mask")
 scalar("broadcast", (INET,), INET, _broadcast, None, "the last address of its network")
-scalar("inet_same_family", (INET, INET), BOOL, lambda a, b: ip_address(a.partition("/")[0]).version == ip_address(
-    b.partition("/")[0]).version, None, "whether both are of the same IP version")
+scalar(
+    "inet_same_family",
+    (INET, INET),
+    BOOL,
+    lambda a, b: ip_address(a.partition("/")[0]).version == ip_address(b.partition("/")[0]).version,
+    None,
+    "whether both are of the same IP version",
+)

@@ -4,6 +4,7 @@ Comparisons take any two values of one type; values/ordering.py defines their or
 "or", "in" and others, which skip operands that cannot matter; here they are ordinary functions. numbers/ and
 moments/ have arithmetic.
 """
+
 from __future__ import annotations
 
 import operator
@@ -14,10 +15,22 @@ from phantomdb.core.functions.registry import FunctionKind, Like, Overload, regi
 from phantomdb.core.values import BOOL, Kind, Type
 from phantomdb.core.values.ordering import is_plain, sort_key
 
-_COMPARISONS = {"=": operator.eq, "<>": operator.ne, "<": operator.lt, "<=": operator.le, ">": operator.gt,
-                ">=": operator.ge}
-_SUMMARIES = {"=": "equal", "<>": "not equal", "<": "less", "<=": "less or equal", ">": "greater",
-              ">=": "greater or equal"}
+_COMPARISONS = {
+    "=": operator.eq,
+    "<>": operator.ne,
+    "<": operator.lt,
+    "<=": operator.le,
+    ">": operator.gt,
+    ">=": operator.ge,
+}
+_SUMMARIES = {
+    "=": "equal",
+    "<>": "not equal",
+    "<": "less",
+    "<=": "less or equal",
+    ">": "greater",
+    ">=": "greater or equal",
+}
 
 
 def _compare(compare: Callable[[Any, Any], bool]) -> Callable[[Sequence[Type]], Callable[[Any, Any], bool]]:
@@ -26,6 +39,7 @@ def _compare(compare: Callable[[Any, Any], bool]) -> Callable[[Sequence[Type]], 
             return compare
         key = sort_key(types[0])
         return lambda left, right: compare(key(left), key(right))
+
     return for_types
 
 
@@ -45,28 +59,65 @@ def _in_duckdb(symbol: str) -> Callable[[Sequence[str], Sequence[Type], Type], s
     def form(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
         if not all(_is_known_to_duckdb(type_) for type_ in types):
             return None
-        left, right = (f"rtrim({argument}, ' ')" if type_.is_padded else argument
-                       for argument, type_ in zip(arguments, types, strict=True))
+        left, right = (
+            f"rtrim({argument}, ' ')" if type_.is_padded else argument
+            for argument, type_ in zip(arguments, types, strict=True)
+        )
         if types[0].element is not None and symbol in _LIST_ORDER:
             # DuckDB merges two bounds of a list into BETWEEN, which it then refuses
-            return (f"(CASE WHEN {left} {symbol} {right} THEN TRUE "
-                    f"WHEN {left} {_LIST_ORDER[symbol]} {right} THEN FALSE END)")
+            return (
+                f"(CASE WHEN {left} {symbol} {right} THEN TRUE "
+                f"WHEN {left} {_LIST_ORDER[symbol]} {right} THEN FALSE END)"
+            )
         return f"({left} {symbol} {right})"
+
     return form
 
 
-def _scalar(name: str, arguments: tuple[Type | Like, ...], python: Callable[..., Any], duckdb: Any = None, *,
-            is_strict: bool = True, is_variadic: bool = False, takes_types: bool = False, summary: str = "") -> None:
-    register(Overload(name, FunctionKind.SCALAR, arguments, BOOL, python, duckdb, is_strict=is_strict,
-                      is_variadic=is_variadic, takes_types=takes_types, summary=summary))
+def _scalar(
+    name: str,
+    arguments: tuple[Type | Like, ...],
+    python: Callable[..., Any],
+    duckdb: Any = None,
+    *,
+    is_strict: bool = True,
+    is_variadic: bool = False,
+    takes_types: bool = False,
+    summary: str = "",
+) -> None:
+    register(
+        Overload(
+            name,
+            FunctionKind.SCALAR,
+            arguments,
+            BOOL,
+            python,
+            duckdb,
+            is_strict=is_strict,
+            is_variadic=is_variadic,
+            takes_types=takes_types,
+            summary=summary,
+        )
+    )
 
 
 for _symbol, _function in _COMPARISONS.items():
-    register(Overload(_symbol, FunctionKind.SCALAR, (Like.ELEMENT, Like.ELEMENT), BOOL, _compare(_function),
-                      _in_duckdb(_symbol), is_made_for_types=True, summary=_SUMMARIES[_symbol]))
+    register(
+        Overload(
+            _symbol,
+            FunctionKind.SCALAR,
+            (Like.ELEMENT, Like.ELEMENT),
+            BOOL,
+            _compare(_function),
+            _in_duckdb(_symbol),
+            is_made_for_types=True,
+            summary=_SUMMARIES[_symbol],
+        )
+    )
 
 
 # ---- three values of truth
+
 
 def _and(*values: bool | None) -> bool | None:
     return False if False in values else None if None in values else True
@@ -76,22 +127,38 @@ def _or(*values: bool | None) -> bool | None:
     return True if True in values else None if None in values else False
 
 
-_scalar("and", (BOOL, BOOL), _and, lambda a, _t, _r: f"({' AND '.join(a)})", is_strict=False, is_variadic=True,
-        summary="all are true")
-_scalar("or", (BOOL, BOOL), _or, lambda a, _t, _r: f"({' OR '.join(a)})", is_strict=False, is_variadic=True,
-        summary="one is true")
+_scalar(
+    "and",
+    (BOOL, BOOL),
+    _and,
+    lambda a, _t, _r: f"({' AND '.join(a)})",
+    is_strict=False,
+    is_variadic=True,
+    summary="all are true",
+)
+_scalar(
+    "or",
+    (BOOL, BOOL),
+    _or,
+    lambda a, _t, _r: f"({' OR '.join(a)})",
+    is_strict=False,
+    is_variadic=True,
+    summary="one is true",
+)
 _scalar("not", (BOOL,), operator.not_, "(NOT {0})", summary="the opposite")
 for _name, _test, _form, _summary in (
-        ("is null", lambda value: value is None, "({0} IS NULL)", "whether the value is NULL"),
-        ("is not null", lambda value: value is not None, "({0} IS NOT NULL)", "whether the value is not NULL")):
+    ("is null", lambda value: value is None, "({0} IS NULL)", "whether the value is NULL"),
+    ("is not null", lambda value: value is not None, "({0} IS NOT NULL)", "whether the value is not NULL"),
+):
     _scalar(_name, (Like.ANY,), _test, _form, is_strict=False, summary=_summary)
 for _name, _test, _form in (
-        ("is true", lambda value: value is True, "({0} IS NOT DISTINCT FROM TRUE)"),
-        ("is not true", lambda value: value is not True, "({0} IS DISTINCT FROM TRUE)"),
-        ("is false", lambda value: value is False, "({0} IS NOT DISTINCT FROM FALSE)"),
-        ("is not false", lambda value: value is not False, "({0} IS DISTINCT FROM FALSE)"),
-        ("is unknown", lambda value: value is None, "({0} IS NULL)"),
-        ("is not unknown", lambda value: value is not None, "({0} IS NOT NULL)")):
+    ("is true", lambda value: value is True, "({0} IS NOT DISTINCT FROM TRUE)"),
+    ("is not true", lambda value: value is not True, "({0} IS DISTINCT FROM TRUE)"),
+    ("is false", lambda value: value is False, "({0} IS NOT DISTINCT FROM FALSE)"),
+    ("is not false", lambda value: value is not False, "({0} IS DISTINCT FROM FALSE)"),
+    ("is unknown", lambda value: value is None, "({0} IS NULL)"),
+    ("is not unknown", lambda value: value is not None, "({0} IS NOT NULL)"),
+):
     _scalar(_name, (BOOL,), _test, _form, is_strict=False, summary="a test whose result is never NULL")
 
 
@@ -106,13 +173,28 @@ def _agree(types: Sequence[Type], left: Any, right: Any) -> bool:
     return not _differ(types, left, right)
 
 
-_scalar("is distinct from", (Like.ELEMENT, Like.ELEMENT), _differ, _in_duckdb("IS DISTINCT FROM"), is_strict=False,
-        takes_types=True, summary="whether the two differ; NULL equals NULL")
-_scalar("is not distinct from", (Like.ELEMENT, Like.ELEMENT), _agree, _in_duckdb("IS NOT DISTINCT FROM"),
-        is_strict=False, takes_types=True, summary="whether the two are equal; NULL equals NULL")
+_scalar(
+    "is distinct from",
+    (Like.ELEMENT, Like.ELEMENT),
+    _differ,
+    _in_duckdb("IS DISTINCT FROM"),
+    is_strict=False,
+    takes_types=True,
+    summary="whether the two differ; NULL equals NULL",
+)
+_scalar(
+    "is not distinct from",
+    (Like.ELEMENT, Like.ELEMENT),
+    _agree,
+    _in_duckdb("IS NOT DISTINCT FROM"),
+    is_strict=False,
+    takes_types=True,
+    summary="whether the two are equal; NULL equals NULL",
+)
 
 
 # ---- in, between
+
 
 def _in(types: Sequence[Type], value: Any, *others: Any) -> bool | None:
     if value is None:
@@ -159,10 +241,31 @@ def _symmetric_form(arguments: Sequence[str], types: Sequence[Type], result: Typ
     return f"({there} OR {_between_form((value, high, low), types, result)})"
 
 
-_scalar("in", (Like.ELEMENT, Like.ELEMENT), _in, _in_form, is_strict=False, is_variadic=True, takes_types=True,
-        summary="whether the first argument equals one of the others")
-_scalar("between", (Like.ELEMENT, Like.ELEMENT, Like.ELEMENT), _between, _between_form, is_strict=False,
-        takes_types=True, summary="whether the first argument is between the other two")
-_scalar("between symmetric", (Like.ELEMENT, Like.ELEMENT, Like.ELEMENT), _between_symmetric, _symmetric_form,
-        is_strict=False, takes_types=True,
-        summary="whether the first argument is between the other two, in either order")
+_scalar(
+    "in",
+    (Like.ELEMENT, Like.ELEMENT),
+    _in,
+    _in_form,
+    is_strict=False,
+    is_variadic=True,
+    takes_types=True,
+    summary="whether the first argument equals one of the others",
+)
+_scalar(
+    "between",
+    (Like.ELEMENT, Like.ELEMENT, Like.ELEMENT),
+    _between,
+    _between_form,
+    is_strict=False,
+    takes_types=True,
+    summary="whether the first argument is between the other two",
+)
+_scalar(
+    "between symmetric",
+    (Like.ELEMENT, Like.ELEMENT, Like.ELEMENT),
+    _between_symmetric,
+    _symmetric_form,
+    is_strict=False,
+    takes_types=True,
+    summary="whether the first argument is between the other two, in either order",
+)

@@ -1,4 +1,5 @@
 """The functions by which plans compare rows, and arrays of values that have an order of their own: values/ranks.py."""
+
 from __future__ import annotations
 
 from collections.abc import Sequence
@@ -32,7 +33,7 @@ def _ranked_value(types: Sequence[Type], data: bytes | None, _null: None) -> Any
     if data is None:
         return None
     size = int.from_bytes(data[-_SIZE_BYTES:], "big")
-    return cast(data[-_SIZE_BYTES - size:-_SIZE_BYTES].decode(), TEXT, types[1])
+    return cast(data[-_SIZE_BYTES - size : -_SIZE_BYTES].decode(), TEXT, types[1])
 
 
 def _sorted(types: Sequence[Type], items: list[Any], is_descending: bool, nulls_first: bool) -> list[Any]:
@@ -42,12 +43,35 @@ def _sorted(types: Sequence[Type], items: list[Any], is_descending: bool, nulls_
     return nulls + values if nulls_first else values + nulls
 
 
-scalar("sorted by rank", (Like.ARRAY, BOOL, BOOL), Like.ARRAY, _sorted, None,
-       "the array in order: descending or not, with NULL first or not", takes_types=True)
+scalar(
+    "sorted by rank",
+    (Like.ARRAY, BOOL, BOOL),
+    Like.ARRAY,
+    _sorted,
+    None,
+    "the array in order: descending or not, with NULL first or not",
+    takes_types=True,
+)
 scalar("value rank", (Like.ANY,), BYTES, _rank, None, "the sort key of a row or an array", takes_types=True)
-scalar("element ranks", (Like.ANY,), array(BYTES), _ranks, None, "the sort keys of an array's elements",
-       takes_types=True)
-scalar("rank and text", (Like.ANY,), BYTES, _rank_and_text, None, "a sort key from which the value can be read back",
-       takes_types=True)
-scalar("ranked value", (BYTES, Like.ELEMENT), Like.ELEMENT, _ranked_value, None,
-       "the value in such a sort key, of the second argument's type", is_strict=False, takes_types=True)
+scalar(
+    "element ranks", (Like.ANY,), array(BYTES), _ranks, None, "the sort keys of an array's elements", takes_types=True
+)
+scalar(
+    "rank and text",
+    (Like.ANY,),
+    BYTES,
+    _rank_and_text,
+    None,
+    "a sort key from which the value can be read back",
+    takes_types=True,
+)
+scalar(
+    "ranked value",
+    (BYTES, Like.ELEMENT),
+    Like.ELEMENT,
+    _ranked_value,
+    None,
+    "the value in such a sort key, of the second argument's type",
+    is_strict=False,
+    takes_types=True,
+)

@@ -9,6 +9,7 @@ the two.
 Resolution follows PostgreSQL 15, chapter 10. It takes the overload that most arguments fit unchanged, then the one with
 the most preferred types. An untyped literal has the type of the other argument, else text, else a preferred type.
 """
+
 from __future__ import annotations
 
 import sys
@@ -31,14 +32,14 @@ from phantomdb.core.values import BOOL, Kind, Type, coercion
 class FunctionKind(StrEnum):
     SCALAR = "scalar"
     AGGREGATE = "aggregate"
-    WINDOW = "window"                    # only with OVER
-    TABLE = "table"                      # yields rows
+    WINDOW = "window"  # only with OVER
+    TABLE = "table"  # yields rows
 
 
 class Volatility(StrEnum):
-    IMMUTABLE = "immutable"              # the value depends on the arguments alone, so planning may compute it
-    STABLE = "stable"                    # ... and is constant within a statement: now()
-    VOLATILE = "volatile"                # random(), nextval()
+    IMMUTABLE = "immutable"  # the value depends on the arguments alone, so planning may compute it
+    STABLE = "stable"  # ... and is constant within a statement: now()
+    VOLATILE = "volatile"  # random(), nextval()
 
 
 class Typed(Protocol):
@@ -51,10 +52,10 @@ class Typed(Protocol):
 class Like(StrEnum):
     """Argument and result types that depend on each other."""
 
-    ANY = "any"                          # any type, each on its own
-    SINGLE = "anynonarray"               # ... but no array
-    ELEMENT = "anyelement"               # the common type of all such arguments
-    ARRAY = "anyarray"                   # array of ELEMENT
+    ANY = "any"  # any type, each on its own
+    SINGLE = "anynonarray"  # ... but no array
+    ELEMENT = "anyelement"  # the common type of all such arguments
+    ARRAY = "anyarray"  # array of ELEMENT
 
 
 Pattern = Type | Like
@@ -68,17 +69,17 @@ class Overload(PublicStruct, frozen=True):
     name: str
     kind: FunctionKind
     arguments: tuple[Pattern, ...]
-    result: Pattern | Callable[[Sequence[Type]], Type]       # the type of a table function's one column
-    python: Callable[..., Any]           # scalar: values -> value; aggregate: see functions/aggregates.py
+    result: Pattern | Callable[[Sequence[Type]], Type]  # the type of a table function's one column
+    python: Callable[..., Any]  # scalar: values -> value; aggregate: see functions/aggregates.py
     duckdb: DuckForm | None = None
-    is_variadic: bool = False            # the last argument may repeat, or be absent
-    optional: int = 0                    # how many arguments at the end may be left out
-    is_strict: bool = True               # NULL in, NULL out: `python` never sees None
-    takes_types: bool = False            # `python` gets the tuple of argument types before the arguments
-    is_made_for_types: bool = False      # `python` gets the tuple of argument types and gives the function
+    is_variadic: bool = False  # the last argument may repeat, or be absent
+    optional: int = 0  # how many arguments at the end may be left out
+    is_strict: bool = True  # NULL in, NULL out: `python` never sees None
+    takes_types: bool = False  # `python` gets the tuple of argument types before the arguments
+    is_made_for_types: bool = False  # `python` gets the tuple of argument types and gives the function
     volatility: Volatility = Volatility.IMMUTABLE
-    is_long: bool = False                # a call may take seconds, so it gets the statement's cancellation
-    summary: str = ""                    # one line for docs/functions.md
+    is_long: bool = False  # a call may take seconds, so it gets the statement's cancellation
+    summary: str = ""  # one line for docs/functions.md
     # table functions with more than one column: their names and types
     columns: tuple[tuple[str, Type], ...] = ()
     # ... that depend on the argument types; resolve() puts them into `columns`; None: the types do not fit
@@ -106,7 +107,7 @@ class Resolved(PublicStruct, frozen=True):
 _OVERLOADS: dict[str, list[Overload]] = {}
 _RANKS = {module: rank for rank, module in enumerate(NAMES)}
 _RANKS_OF_OVERLOADS: dict[str, list[int]] = {}
-_VOLATILITIES: dict[str, Volatility | None] = {}            # by name; None: its overloads differ
+_VOLATILITIES: dict[str, Volatility | None] = {}  # by name; None: its overloads differ
 CACHED_RESOLUTIONS = 4096
 _Key = tuple[str, tuple[Type, ...], tuple[bool, ...], tuple[str, ...]]
 _RESOLUTIONS: Bounded[_Key, tuple[Sequence[Overload] | None, int, Resolved | None]] = Bounded(CACHED_RESOLUTIONS)
@@ -158,6 +159,7 @@ def all_overloads() -> list[Overload]:
 
 # -------------------------------------------------------------------- the modules that register functions
 
+
 @cache
 def _waiting() -> set[str]:
     """Names whose modules may not be loaded yet."""
@@ -171,8 +173,9 @@ def _load(name: str) -> None:
     _waiting().discard(name)
 
 
-def resolve(name: str, types: Sequence[Type], *, untyped: Sequence[bool] | None = None,
-            position: int | None = None) -> Resolved:
+def resolve(
+    name: str, types: Sequence[Type], *, untyped: Sequence[bool] | None = None, position: int | None = None
+) -> Resolved:
     """The overload of `name` for arguments of `types`. `untyped[i]`: the argument is a quoted literal or a
     text parameter, which takes the type that the overload needs. UndefinedFunction: no overload fits."""
     free = tuple(untyped) if untyped is not None else tuple(type_.kind is Kind.NULL for type_ in types)
@@ -182,16 +185,20 @@ def resolve(name: str, types: Sequence[Type], *, untyped: Sequence[bool] | None 
     cached_candidates, count, resolved = _RESOLUTIONS.get(key, (None, 0, None))
     if cached_candidates is candidates and count == len(candidates) and resolved is not None:
         return resolved
-    fits = [fit for overload in candidates if overload.accepts_count(len(types))
-            and (fit := _fit(overload, types, free)) is not None]
+    fits = [
+        fit
+        for overload in candidates
+        if overload.accepts_count(len(types)) and (fit := _fit(overload, types, free)) is not None
+    ]
     if fits:
-        best = min(fits, key=lambda fit: fit[0])[1]          # min() takes the first registered of equal costs
+        best = min(fits, key=lambda fit: fit[0])[1]  # min() takes the first registered of equal costs
         _RESOLUTIONS.put(key, (candidates, len(candidates), best))
         return best
     shown = ["unknown" if u else str(coercion.without_parameters(t)) for t, u in zip(types, free, strict=True)]
-    if name in _FORMS:                                       # these parts of the language take values of one type
-        raise DatatypeMismatch(f"{name.upper()} types {' and '.join(dict.fromkeys(shown))} cannot be matched",
-                               position=position)
+    if name in _FORMS:  # these parts of the language take values of one type
+        raise DatatypeMismatch(
+            f"{name.upper()} types {' and '.join(dict.fromkeys(shown))} cannot be matched", position=position
+        )
     if not candidates and name in _OF_SEARCH:
         raise FeatureNotSupported(f"{name}: text search and vectors are not supported", position=position)
     hint = "; convert the arguments with CAST" if candidates else _hint(name)
@@ -202,38 +209,67 @@ def resolve(name: str, types: Sequence[Type], *, untyped: Sequence[bool] | None 
     raise UndefinedFunction(f"operator does not exist: {written}{hint}", position=position)
 
 
-_OF_SEARCH = frozenset("""
+_OF_SEARCH = frozenset(
+    """
     to_tsvector to_tsquery plainto_tsquery phraseto_tsquery websearch_to_tsquery setweight ts_rank ts_rank_cd
     ts_headline
     similarity word_similarity show_trgm unaccent l2_distance cosine_distance inner_product
-    <-> <=> <#> <% %>""".split())
+    <-> <=> <#> <% %>""".split()
+)
 _FORMS = {"coalesce", "greatest", "least"}
 # PostgreSQL's operator for each word of the language, as its messages name it.
 _SYMBOLS = {
-    "negate": "-", "in": "=", "between": ">=", "between symmetric": ">=", "is distinct from": "=",
-    "is not distinct from": "=", "like": "~~", "ilike": "~~*", "not like": "!~~", "not ilike": "!~~*",
-    "at time zone": "timezone", "similar to": "~", "not similar to": "!~"}
+    "negate": "-",
+    "in": "=",
+    "between": ">=",
+    "between symmetric": ">=",
+    "is distinct from": "=",
+    "is not distinct from": "=",
+    "like": "~~",
+    "ilike": "~~*",
+    "not like": "!~~",
+    "not ilike": "!~~*",
+    "at time zone": "timezone",
+    "similar to": "~",
+    "not similar to": "!~",
+}
 
 
 # Names that other databases use.
 _ELSEWHERE = {
-    name: here for here, names in {
-        "coalesce()": "ifnull isnull nvl", "CASE WHEN ... END": "iif decode if", "string_agg()": "group_concat listagg",
-        "now()": "getdate sysdate", "current_date": "curdate", "to_char()": "strftime date_format",
-        "strpos()": "instr charindex locate", "RETURNING": "last_insert_rowid last_insert_id",
-        "random()": "rand", "=": "==", "extract(epoch FROM ...)": "unixepoch unix_timestamp",
-        "->": "json_extract json_value", "to_timestamp()": "from_unixtime", "length()": "len datalength",
-        "gen_random_uuid()": "newid uuid", "date + INTERVAL '1 day'": "dateadd date_add adddate date_sub",
-        "date - date": "datediff", "extract(year FROM ...)": "year month day hour minute second",
-        "CAST": "convert"}.items() for name in names.split()}
+    name: here
+    for here, names in {
+        "coalesce()": "ifnull isnull nvl",
+        "CASE WHEN ... END": "iif decode if",
+        "string_agg()": "group_concat listagg",
+        "now()": "getdate sysdate",
+        "current_date": "curdate",
+        "to_char()": "strftime date_format",
+        "strpos()": "instr charindex locate",
+        "RETURNING": "last_insert_rowid last_insert_id",
+        "random()": "rand",
+        "=": "==",
+        "extract(epoch FROM ...)": "unixepoch unix_timestamp",
+        "->": "json_extract json_value",
+        "to_timestamp()": "from_unixtime",
+        "length()": "len datalength",
+        "gen_random_uuid()": "newid uuid",
+        "date + INTERVAL '1 day'": "dateadd date_add adddate date_sub",
+        "date - date": "datediff",
+        "extract(year FROM ...)": "year month day hour minute second",
+        "CAST": "convert",
+    }.items()
+    for name in names.split()
+}
 
 
 def _hint(name: str) -> str:
     if name in _ELSEWHERE:
         return f"; PostgreSQL's SQL has {_ELSEWHERE[name]}"
-    if not name.isidentifier():                              # an operator
+    if not name.isidentifier():  # an operator
         return ""
     import difflib
+
     known = sorted({*_OVERLOADS, *_waiting()})
     near = difflib.get_close_matches(name, filter(str.isidentifier, known), 1, 0.8)
     return f"; did you mean {near[0]}()?" if near else ""
@@ -274,7 +310,7 @@ def _fit(overload: Overload, types: Sequence[Type], free: Sequence[bool]) -> tup
             exact += isinstance(pattern, Type)
         elif coercion.can_cast(type_, target, coercion.Context.IMPLICIT):
             preferred += coercion.is_preferred(target)
-            distance += coercion.distance(type_, target)     # int4 -> int8 before int4 -> numeric before int4 -> float8
+            distance += coercion.distance(type_, target)  # int4 -> int8 before int4 -> numeric before int4 -> float8
         else:
             return None
         # A declared precision or length does not matter to most functions. Only where an argument may be the result

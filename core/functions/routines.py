@@ -6,6 +6,7 @@
 Views and other definitions store these calls. A call that may not write is planned like one of a STABLE function
 (plans/facts.py).
 """
+
 from __future__ import annotations
 
 from collections.abc import Sequence
@@ -34,14 +35,41 @@ def _rows(types: Sequence[Type], function: int, may_write: bool, _type: None, *a
 
 
 _ARGUMENTS = BIGINT, BOOL, Like.ANY, Like.ANY
-register(Overload("call routine", FunctionKind.SCALAR, _ARGUMENTS, lambda types: types[2], _call, is_variadic=True,
-                  is_strict=False, volatility=Volatility.VOLATILE,
-                  summary="the value of a function that a user has defined"))
+register(
+    Overload(
+        "call routine",
+        FunctionKind.SCALAR,
+        _ARGUMENTS,
+        lambda types: types[2],
+        _call,
+        is_variadic=True,
+        is_strict=False,
+        volatility=Volatility.VOLATILE,
+        summary="the value of a function that a user has defined",
+    )
+)
 # not VOLATILE: it is evaluated in place, once for each outer row
-register(Overload("routine rows", FunctionKind.TABLE, _ARGUMENTS, lambda types: types[2].parts[0], _rows,
-                  is_variadic=True, is_strict=False, takes_types=True, volatility=Volatility.STABLE,
-                  columns_of=lambda types: tuple([(f"column{number}", part)
-                                                  for number, part in enumerate(types[2].parts, 1)]),
-                  summary="the rows of a function that a user has defined"))
-scalar("pg_trigger_depth", (), INT, lambda: _routines().trigger_depth, None,
-       "the number of triggers that are running, one inside another", volatility=Volatility.STABLE)
+register(
+    Overload(
+        "routine rows",
+        FunctionKind.TABLE,
+        _ARGUMENTS,
+        lambda types: types[2].parts[0],
+        _rows,
+        is_variadic=True,
+        is_strict=False,
+        takes_types=True,
+        volatility=Volatility.STABLE,
+        columns_of=lambda types: tuple([(f"column{number}", part) for number, part in enumerate(types[2].parts, 1)]),
+        summary="the rows of a function that a user has defined",
+    )
+)
+scalar(
+    "pg_trigger_depth",
+    (),
+    INT,
+    lambda: _routines().trigger_depth,
+    None,
+    "the number of triggers that are running, one inside another",
+    volatility=Volatility.STABLE,
+)

@@ -3,6 +3,7 @@
 Variances of integers and numerics are exact and rounded like quotients. Variances of floats use Youngs and Cramer's
 recurrence, which keeps the digits that a difference of squares would lose.
 """
+
 from __future__ import annotations
 
 import math
@@ -21,7 +22,7 @@ from phantomdb.core.values import BIGINT, DOUBLE, INTERVAL, NUMERIC, Interval, K
 from phantomdb.core.values.numbers import EXACT, NAN, WITH_NAN
 from phantomdb.core.values.ordering import sort_key
 
-SQUARED_DIGITS = 15                      # of a numeric whose squares DuckDB can sum in 128 bits
+SQUARED_DIGITS = 15  # of a numeric whose squares DuckDB can sum in 128 bits
 
 # -------------------------------------------------------------------- variance
 
@@ -56,8 +57,9 @@ class NumericVariance:
         return numeric_root(variance, scale_of(variance))
 
 
-def variance_of_sums(count: int, total: Decimal, squares: Decimal, is_sample: bool, is_deviation: bool
-                     ) -> Decimal | None:
+def variance_of_sums(
+    count: int, total: Decimal, squares: Decimal, is_sample: bool, is_deviation: bool
+) -> Decimal | None:
     state = NumericVariance(is_sample, is_deviation)
     state.count, state.total, state.squares = count, total, squares
     return state.result()
@@ -65,14 +67,18 @@ def variance_of_sums(count: int, total: Decimal, squares: Decimal, is_sample: bo
 
 def _exact_form(is_sample: bool, is_deviation: bool) -> DuckForm:
     """DuckDB sums the values and their squares, where the type tells that these fit."""
+
     def form(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
         (value,), (type_,) = arguments, types
         digits, scale = len(str(1 << type_.bits - 1)) if type_.kind is Kind.INT else type_.precision, type_.scale or 0
         if digits is None or not 0 <= scale <= digits <= SQUARED_DIGITS:
             return None
         wide = f"CAST({value} AS DECIMAL(19,{scale}))"
-        return (f"{EACH}{VARIANCE}(count({value}){TAIL}, CAST(sum({value}){TAIL} AS VARCHAR), "
-                f"CAST(sum({wide} * {wide}){TAIL} AS VARCHAR), {is_sample}, {is_deviation})")
+        return (
+            f"{EACH}{VARIANCE}(count({value}){TAIL}, CAST(sum({value}){TAIL} AS VARCHAR), "
+            f"CAST(sum({wide} * {wide}){TAIL} AS VARCHAR), {is_sample}, {is_deviation})"
+        )
+
     return form
 
 
@@ -108,6 +114,7 @@ def _variance(is_sample: bool, is_deviation: bool) -> Callable[[Moments], float 
         if divisor <= 0:
             return None
         return math.sqrt(moments.yy / divisor) if is_deviation else moments.yy / divisor
+
     return finish
 
 
@@ -117,20 +124,34 @@ def _finite_form(name: str) -> DuckForm:
 
 
 for _name, _duckdb, _is_sample, _is_deviation, _summary in (
-        ("stddev", "stddev_samp", True, True, "the standard deviation of a sample"),
-        ("stddev_samp", "stddev_samp", True, True, "the standard deviation of a sample"),
-        ("stddev_pop", "stddev_pop", False, True, "the standard deviation of the population"),
-        ("variance", "var_samp", True, False, "the variance of a sample"),
-        ("var_samp", "var_samp", True, False, "the variance of a sample"),
-        ("var_pop", "var_pop", False, False, "the variance of the population")):
+    ("stddev", "stddev_samp", True, True, "the standard deviation of a sample"),
+    ("stddev_samp", "stddev_samp", True, True, "the standard deviation of a sample"),
+    ("stddev_pop", "stddev_pop", False, True, "the standard deviation of the population"),
+    ("variance", "var_samp", True, False, "the variance of a sample"),
+    ("var_samp", "var_samp", True, False, "the variance of a sample"),
+    ("var_pop", "var_pop", False, False, "the variance of the population"),
+):
     for _type in (*INTEGERS, NUMERIC):
-        aggregate(_name, (_type,), NUMERIC, lambda _s=_is_sample, _d=_is_deviation: NumericVariance(_s, _d),
-                  None if _type == BIGINT else _exact_form(_is_sample, _is_deviation), _summary)
-    aggregate(_name, (DOUBLE,), DOUBLE,
-              lambda _s=_is_sample, _d=_is_deviation: Moments(_variance(_s, _d)), _finite_form(_duckdb), _summary)
+        aggregate(
+            _name,
+            (_type,),
+            NUMERIC,
+            lambda _s=_is_sample, _d=_is_deviation: NumericVariance(_s, _d),
+            None if _type == BIGINT else _exact_form(_is_sample, _is_deviation),
+            _summary,
+        )
+    aggregate(
+        _name,
+        (DOUBLE,),
+        DOUBLE,
+        lambda _s=_is_sample, _d=_is_deviation: Moments(_variance(_s, _d)),
+        _finite_form(_duckdb),
+        _summary,
+    )
 
 
 # -------------------------------------------------------------------- regression
+
 
 def _if_any(compute: Callable[[Moments], float | None], least: int = 1) -> Callable[[Moments], float | None]:
     return lambda moments: compute(moments) if moments.count >= least else None
@@ -154,8 +175,11 @@ _REGRESSION: list[tuple[str, Callable[[Moments], float | None], str]] = [
     ("covar_samp", _if_any(lambda m: m.xy / (m.count - 1), 2), "the covariance of a sample"),
     ("regr_avgx", _if_any(lambda m: m.mean_x), "average of x"),
     ("regr_avgy", _if_any(lambda m: m.mean_y), "average of y"),
-    ("regr_intercept", _if_any(lambda m: m.mean_y - m.mean_x * m.xy / m.xx if m.xx else None),
-     "the y-intercept of the least-squares line"),
+    (
+        "regr_intercept",
+        _if_any(lambda m: m.mean_y - m.mean_x * m.xy / m.xx if m.xx else None),
+        "the y-intercept of the least-squares line",
+    ),
     ("regr_r2", _if_any(_determination), "the square of the correlation"),
     ("regr_slope", _if_any(lambda m: m.xy / m.xx if m.xx else None), "the slope of the least-squares line"),
     ("regr_sxx", _if_any(lambda m: m.xx), "the sum of squares of x"),
@@ -164,11 +188,18 @@ _REGRESSION: list[tuple[str, Callable[[Moments], float | None], str]] = [
 ]
 for _name, _finish, _summary in _REGRESSION:
     aggregate(_name, (DOUBLE, DOUBLE), DOUBLE, lambda _finish=_finish: Moments(_finish), None, _summary)
-aggregate("regr_count", (DOUBLE, DOUBLE), BIGINT, lambda: Moments(lambda m: m.count), "regr_count({0}, {1}){tail}",
-          "the number of rows in which neither is NULL")
+aggregate(
+    "regr_count",
+    (DOUBLE, DOUBLE),
+    BIGINT,
+    lambda: Moments(lambda m: m.count),
+    "regr_count({0}, {1}){tail}",
+    "the number of rows in which neither is NULL",
+)
 
 
 # -------------------------------------------------------------------- ordered sets
+
 
 def _check(fraction: float) -> float:
     if not 0 <= fraction <= 1:
@@ -227,7 +258,7 @@ class Mode:
 
     def __init__(self, types: Sequence[Type]) -> None:
         self.key = sort_key(types[0])
-        self.runs: list[list[Any]] = []                      # [key, value, count]
+        self.runs: list[list[Any]] = []  # [key, value, count]
 
     def add(self, value: Any) -> None:
         if value is None:
@@ -249,23 +280,60 @@ def _percentile_form(name: str) -> DuckForm:
     def form(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
         if types[1].kind in (Kind.JSON, Kind.ANY, Kind.ARRAY, Kind.INTERVAL) or types[1].is_padded:
             return None
-        fraction = _FRACTION.fullmatch(arguments[0])         # DuckDB takes only a constant
+        fraction = _FRACTION.fullmatch(arguments[0])  # DuckDB takes only a constant
         if fraction is None or not 0 <= float(fraction.group(1)) <= 1:
             return None
         return f"{name}({arguments[0]}) WITHIN GROUP ({ORDER}){TAIL}"
+
     return form
 
 
-aggregate("percentile_cont", (DOUBLE, DOUBLE), DOUBLE, ContinuousPercentile, _percentile_form("percentile_cont"),
-          "the value at a fraction of the sorted values, interpolated between two")
-aggregate("percentile_cont", (DOUBLE, INTERVAL), INTERVAL, ContinuousPercentile, None,
-          "the value at a fraction of the sorted values, interpolated between two")
-aggregate("percentile_cont", (array(DOUBLE), DOUBLE), array(DOUBLE), ContinuousPercentile, None,
-          "the values at several fractions of the sorted values")
-aggregate("percentile_cont", (array(DOUBLE), INTERVAL), array(INTERVAL), ContinuousPercentile, None,
-          "the values at several fractions of the sorted values")
-aggregate("percentile_disc", (DOUBLE, Like.ELEMENT), lambda types: types[1], DiscretePercentile,
-          _percentile_form("percentile_disc"), "the first value at or after a fraction of the sorted values")
-aggregate("percentile_disc", (array(DOUBLE), Like.ELEMENT), lambda types: array(types[1]), DiscretePercentile, None,
-          "the values at several fractions of the sorted values")
+aggregate(
+    "percentile_cont",
+    (DOUBLE, DOUBLE),
+    DOUBLE,
+    ContinuousPercentile,
+    _percentile_form("percentile_cont"),
+    "the value at a fraction of the sorted values, interpolated between two",
+)
+aggregate(
+    "percentile_cont",
+    (DOUBLE, INTERVAL),
+    INTERVAL,
+    ContinuousPercentile,
+    None,
+    "the value at a fraction of the sorted values, interpolated between two",
+)
+aggregate(
+    "percentile_cont",
+    (array(DOUBLE), DOUBLE),
+    array(DOUBLE),
+    ContinuousPercentile,
+    None,
+    "the values at several fractions of the sorted values",
+)
+aggregate(
+    "percentile_cont",
+    (array(DOUBLE), INTERVAL),
+    array(INTERVAL),
+    ContinuousPercentile,
+    None,
+    "the values at several fractions of the sorted values",
+)
+aggregate(
+    "percentile_disc",
+    (DOUBLE, Like.ELEMENT),
+    lambda types: types[1],
+    DiscretePercentile,
+    _percentile_form("percentile_disc"),
+    "the first value at or after a fraction of the sorted values",
+)
+aggregate(
+    "percentile_disc",
+    (array(DOUBLE), Like.ELEMENT),
+    lambda types: array(types[1]),
+    DiscretePercentile,
+    None,
+    "the values at several fractions of the sorted values",
+)
 aggregate("mode", (Like.ELEMENT,), Like.ELEMENT, Mode, None, "the most frequent value", takes_types=True)

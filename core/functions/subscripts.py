@@ -1,9 +1,10 @@
 """Changes to parts of a value, for UPDATE ... SET tags[2] = 'x', doc['a']['b'] = '1'.
 
-    with element({a,b}, 4, x)             {a,b,NULL,x}           an array grows as needed
-    with slice({a,b,c}, 2, 3, {x,y})      {a,x,y}
-    with member({"a": 1}, {b,0}, 2)       {"a": 1, "b": [2]}     a number creates an array, any other key an object
+with element({a,b}, 4, x)             {a,b,NULL,x}           an array grows as needed
+with slice({a,b,c}, 2, 3, {x,y})      {a,x,y}
+with member({"a": 1}, {b,0}, 2)       {"a": 1, "b": [2]}     a number creates an array, any other key an object
 """
+
 from __future__ import annotations
 
 from typing import Any
@@ -29,7 +30,7 @@ def _with_slice(items: list[Any] | None, low: int | None, high: int | None, part
         raise ArraySubscriptError("source array too small")
     result = list(items or ())
     result += [None] * (high - len(result))
-    result[low - 1:high] = part[:high - low + 1]
+    result[low - 1 : high] = part[: high - low + 1]
     return result
 
 
@@ -60,8 +61,22 @@ def _set(document: Any, path: list[str], value: Any) -> Any:
     return items
 
 
-scalar("with element", (Like.ARRAY, INT, Like.ELEMENT), Like.ARRAY, _with_element, None, "array[n] = value",
-       is_strict=False)
-scalar("with slice", (Like.ARRAY, INT, INT, Like.ARRAY), Like.ARRAY, _with_slice, None, "array[m:n] = array",
-       is_strict=False)
+scalar(
+    "with element",
+    (Like.ARRAY, INT, Like.ELEMENT),
+    Like.ARRAY,
+    _with_element,
+    None,
+    "array[n] = value",
+    is_strict=False,
+)
+scalar(
+    "with slice",
+    (Like.ARRAY, INT, INT, Like.ARRAY),
+    Like.ARRAY,
+    _with_slice,
+    None,
+    "array[m:n] = array",
+    is_strict=False,
+)
 scalar("with member", (JSON, TEXTS, JSON), JSON, _with_member, None, "document[key][key] = value", is_strict=False)

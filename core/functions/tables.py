@@ -3,6 +3,7 @@
 `python` returns an iterable of values, or of tuples if the overload has columns. DuckDB's form is a list, which the
 vector executor unnests.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -34,12 +35,20 @@ from phantomdb.core.values.ordering import interval_key
 _NOT_ZERO = pattern(r"\(?-?[1-9]\d*\)?")
 
 
-def _table(name: str, arguments: tuple[Pattern, ...], result: Pattern | Callable[[Sequence[Type]], Type],
-           python: Callable[..., Iterable[Any]], duckdb: DuckForm | None, summary: str, **more: Any) -> None:
+def _table(
+    name: str,
+    arguments: tuple[Pattern, ...],
+    result: Pattern | Callable[[Sequence[Type]], Type],
+    python: Callable[..., Iterable[Any]],
+    duckdb: DuckForm | None,
+    summary: str,
+    **more: Any,
+) -> None:
     register(Overload(name, FunctionKind.TABLE, arguments, result, python, duckdb, summary=summary, **more))
 
 
 # ---- series
+
 
 def _zero_step() -> InvalidParameterValue:
     return InvalidParameterValue("step size cannot equal zero")
@@ -73,7 +82,7 @@ def _steps(start: Any, stop: Any, following: Callable[[Any], Any], *, is_up: boo
         yield value
         try:
             value = following(value)
-        except DatetimeOutOfRange:       # beyond the last possible moment, and so beyond `stop`
+        except DatetimeOutOfRange:  # beyond the last possible moment, and so beyond `stop`
             return
 
 
@@ -83,23 +92,50 @@ def _moments(add: Callable[[datetime, Interval], datetime]) -> Callable[..., Ite
         if length == 0:
             raise _zero_step()
         return _steps(start, stop, lambda moment: add(moment, step), is_up=length > 0)
+
     return python
 
 
 for _type in (INT, BIGINT):
-    _table("generate_series", (_type, _type, _type), _type, _integers, _integers_form,
-           "numbers from the first to the second, by steps of the third",
-           optional=1)
-_table("generate_series", (NUMERIC, NUMERIC, NUMERIC), NUMERIC, _numbers, None,
-       "numbers from the first to the second, by steps of the third", optional=1)
-_table("generate_series", (TIMESTAMP, TIMESTAMP, INTERVAL), TIMESTAMP, _moments(arithmetic.add), None,
-       "moments from the first to the second, by steps of an interval")
-_table("generate_series", (TIMESTAMPTZ, TIMESTAMPTZ, INTERVAL), TIMESTAMPTZ, _moments(arithmetic.add_moment), None,
-       "moments from the first to the second, by steps of an interval in the session's zone",
-       volatility=Volatility.STABLE)
+    _table(
+        "generate_series",
+        (_type, _type, _type),
+        _type,
+        _integers,
+        _integers_form,
+        "numbers from the first to the second, by steps of the third",
+        optional=1,
+    )
+_table(
+    "generate_series",
+    (NUMERIC, NUMERIC, NUMERIC),
+    NUMERIC,
+    _numbers,
+    None,
+    "numbers from the first to the second, by steps of the third",
+    optional=1,
+)
+_table(
+    "generate_series",
+    (TIMESTAMP, TIMESTAMP, INTERVAL),
+    TIMESTAMP,
+    _moments(arithmetic.add),
+    None,
+    "moments from the first to the second, by steps of an interval",
+)
+_table(
+    "generate_series",
+    (TIMESTAMPTZ, TIMESTAMPTZ, INTERVAL),
+    TIMESTAMPTZ,
+    _moments(arithmetic.add_moment),
+    None,
+    "moments from the first to the second, by steps of an interval in the session's zone",
+    volatility=Volatility.STABLE,
+)
 
 
 # ---- arrays
+
 
 def _unnest(types: Sequence[Type], items: list[Any]) -> Iterable[Any]:
     return flat(items, types[0])
@@ -128,23 +164,55 @@ def _subscripts(types: Sequence[Type], items: list[Any], dimension: int, is_back
     return reversed(numbers) if is_backward else numbers
 
 
-_table("unnest", (Like.ARRAY,), lambda types: base_type(types[0]), _unnest, _unnest_form, "a row for each element",
-       takes_types=True)
-_table("unnest", (Like.ANY, Like.ANY, Like.ANY), lambda types: base_type(types[0]), _unnest_all, None,
-       "several arrays as columns; shorter ones are filled up with NULL", is_variadic=True, is_strict=False,
-       takes_types=True, columns_of=_unnested_columns)
-_table("generate_subscripts", (Like.ARRAY, INT, BOOL), INT, _subscripts, None,
-       "a row for each subscript of a dimension", optional=1, takes_types=True)
+_table(
+    "unnest",
+    (Like.ARRAY,),
+    lambda types: base_type(types[0]),
+    _unnest,
+    _unnest_form,
+    "a row for each element",
+    takes_types=True,
+)
+_table(
+    "unnest",
+    (Like.ANY, Like.ANY, Like.ANY),
+    lambda types: base_type(types[0]),
+    _unnest_all,
+    None,
+    "several arrays as columns; shorter ones are filled up with NULL",
+    is_variadic=True,
+    is_strict=False,
+    takes_types=True,
+    columns_of=_unnested_columns,
+)
+_table(
+    "generate_subscripts",
+    (Like.ARRAY, INT, BOOL),
+    INT,
+    _subscripts,
+    None,
+    "a row for each subscript of a dimension",
+    optional=1,
+    takes_types=True,
+)
 
 
 # ---- sequences
 
-_table("sequence state", (BIGINT,), BIGINT, lambda number: [context.current().sequences.state(number)], None,
-       "the state of a sequence as a row", columns=(("last_value", BIGINT), ("log_cnt", BIGINT), ("is_called", BOOL)),
-       volatility=Volatility.VOLATILE)
+_table(
+    "sequence state",
+    (BIGINT,),
+    BIGINT,
+    lambda number: [context.current().sequences.state(number)],
+    None,
+    "the state of a sequence as a row",
+    columns=(("last_value", BIGINT), ("log_cnt", BIGINT), ("is_called", BOOL)),
+    volatility=Volatility.VOLATILE,
+)
 
 
 # ---- texts
+
 
 def _matches(text: str, pattern: str, flags: str = "") -> Iterable[list[str | None]]:
     for match in regular_expression(pattern, flags).matches(text, count=None if "g" in flags else 1):
@@ -161,10 +229,31 @@ def _string_rows(text: str | None, separator: str | None, null_text: str | None 
     return split(text, separator, null_text) or []
 
 
-_table("regexp_matches", (TEXT, TEXT, TEXT), TEXTS, _matches, None,
-       "the groups of the first match; with flag g, a row for each match", optional=1)
-_table("regexp_split_to_table", (TEXT, TEXT, TEXT), TEXT, _split_rows, None,
-       "a row for each part of a text between matches", optional=1)
-_table("string_to_table", (TEXT, TEXT, TEXT), TEXT, _string_rows, None,
-       "a row for each part of a text between separators", optional=1,
-       is_strict=False)
+_table(
+    "regexp_matches",
+    (TEXT, TEXT, TEXT),
+    TEXTS,
+    _matches,
+    None,
+    "the groups of the first match; with flag g, a row for each match",
+    optional=1,
+)
+_table(
+    "regexp_split_to_table",
+    (TEXT, TEXT, TEXT),
+    TEXT,
+    _split_rows,
+    None,
+    "a row for each part of a text between matches",
+    optional=1,
+)
+_table(
+    "string_to_table",
+    (TEXT, TEXT, TEXT),
+    TEXT,
+    _string_rows,
+    None,
+    "a row for each part of a text between separators",
+    optional=1,
+    is_strict=False,
+)

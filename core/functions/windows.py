@@ -6,6 +6,7 @@
 peers, from 0. `frames`: the positions (from 0) of the rows in each row's frame, in order; only first_value, last_value
 and nth_value use them. aggregates.py has the aggregates that windows use.
 """
+
 from __future__ import annotations
 
 from collections import Counter
@@ -21,10 +22,28 @@ Rows = Sequence[tuple[Any, ...]]
 Frames = Sequence[Sequence[int]]
 
 
-def _window(name: str, arguments: tuple[Pattern, ...], result: Any, python: Callable[..., list[Any]],
-            duckdb: DuckForm, summary: str, optional: int = 0) -> None:
-    register(Overload(name, FunctionKind.WINDOW, arguments, result, python, duckdb, optional=optional, is_strict=False,
-                      summary=summary))
+def _window(
+    name: str,
+    arguments: tuple[Pattern, ...],
+    result: Any,
+    python: Callable[..., list[Any]],
+    duckdb: DuckForm,
+    summary: str,
+    optional: int = 0,
+) -> None:
+    register(
+        Overload(
+            name,
+            FunctionKind.WINDOW,
+            arguments,
+            result,
+            python,
+            duckdb,
+            optional=optional,
+            is_strict=False,
+            summary=summary,
+        )
+    )
 
 
 def _row_number(rows: Rows, _groups: Sequence[int], _frames: Frames) -> list[int]:
@@ -80,6 +99,7 @@ def _shifted(sign: int) -> Callable[[Rows, Sequence[int], Frames], list[Any]]:
             else:
                 values.append(more[1] if len(more) > 1 else None)
         return values
+
     return compute
 
 
@@ -102,17 +122,20 @@ def _nth_value(rows: Rows, _groups: Sequence[int], frames: Frames) -> list[Any]:
 
 def _checked(form: str, code: str, message: str) -> DuckForm:
     """A form that raises `code` unless the count, which is the last argument, is above 0."""
+
     def checked(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
         count = arguments[-1]
         if not count.isdigit() or int(count) == 0:
             count = f"CASE WHEN {count} <= 0 THEN error('phantomdb[{code}] {message}') ELSE {count} END"
         return form.format(*arguments[:-1], count=count, nulls=NULLS, tail=TAIL)
+
     return checked
 
 
 def _shifted_form(name: str) -> DuckForm:
     def form(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
         return f"{name}({', '.join(arguments)}{NULLS}){TAIL}"
+
     return form
 
 
@@ -121,20 +144,57 @@ _window("rank", (), BIGINT, _rank, "rank(){tail}", "the row number of the first 
 _window("dense_rank", (), BIGINT, _dense_rank, "dense_rank(){tail}", "the number of the group of peers")
 _window("percent_rank", (), DOUBLE, _percent_rank, "percent_rank(){tail}", "the rank as a fraction from 0 to 1")
 _window("cume_dist", (), DOUBLE, _cume_dist, "cume_dist(){tail}", "the fraction of rows up to the last peer")
-_window("ntile", (INT,), INT, _ntile,
-        _checked("CAST(ntile({count}){tail} AS INTEGER)", InvalidArgumentForNtile.code, InvalidArgumentForNtile.advice),
-        "the number of the bucket, of n equal ones")
+_window(
+    "ntile",
+    (INT,),
+    INT,
+    _ntile,
+    _checked("CAST(ntile({count}){tail} AS INTEGER)", InvalidArgumentForNtile.code, InvalidArgumentForNtile.advice),
+    "the number of the bucket, of n equal ones",
+)
 for _name, _sign, _where in (("lag", -1, "before"), ("lead", 1, "after")):
-    _window(_name, (Like.ELEMENT,), Like.ELEMENT, _shifted(_sign), _shifted_form(_name),
-            f"the value of the row {_where}")
-    _window(_name, (Like.ELEMENT, INT), lambda types: types[0], _shifted(_sign), _shifted_form(_name),
-            f"the value n rows {_where}")
-    _window(_name, (Like.ELEMENT, INT, Like.ELEMENT), Like.ELEMENT, _shifted(_sign), _shifted_form(_name),
-            f"the value n rows {_where}, or the default")
-_window("first_value", (Like.ELEMENT,), Like.ELEMENT, _first_value, "first_value({0}{nulls}){tail}",
-        "the value of the frame's first row")
-_window("last_value", (Like.ELEMENT,), Like.ELEMENT, _last_value, "last_value({0}{nulls}){tail}",
-        "the value of the frame's last row")
-_window("nth_value", (Like.ELEMENT, INT), lambda types: types[0], _nth_value,
-        _checked("nth_value({0}, {count}{nulls}){tail}", InvalidArgumentForNthValue.code,
-                 InvalidArgumentForNthValue.advice), "the value of the frame's n-th row")
+    _window(
+        _name, (Like.ELEMENT,), Like.ELEMENT, _shifted(_sign), _shifted_form(_name), f"the value of the row {_where}"
+    )
+    _window(
+        _name,
+        (Like.ELEMENT, INT),
+        lambda types: types[0],
+        _shifted(_sign),
+        _shifted_form(_name),
+        f"the value n rows {_where}",
+    )
+    _window(
+        _name,
+        (Like.ELEMENT, INT, Like.ELEMENT),
+        Like.ELEMENT,
+        _shifted(_sign),
+        _shifted_form(_name),
+        f"the value n rows {_where}, or the default",
+    )
+_window(
+    "first_value",
+    (Like.ELEMENT,),
+    Like.ELEMENT,
+    _first_value,
+    "first_value({0}{nulls}){tail}",
+    "the value of the frame's first row",
+)
+_window(
+    "last_value",
+    (Like.ELEMENT,),
+    Like.ELEMENT,
+    _last_value,
+    "last_value({0}{nulls}){tail}",
+    "the value of the frame's last row",
+)
+_window(
+    "nth_value",
+    (Like.ELEMENT, INT),
+    lambda types: types[0],
+    _nth_value,
+    _checked(
+        "nth_value({0}, {count}{nulls}){tail}", InvalidArgumentForNthValue.code, InvalidArgumentForNthValue.advice
+    ),
+    "the value of the frame's n-th row",
+)

@@ -1,4 +1,5 @@
 """Listeners, and the one thread that reads the feed for them while there are any."""
+
 from __future__ import annotations
 
 import threading
@@ -18,10 +19,10 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.feed import Feed
     from phantomdb.core.storage.store import LocalStore
 
-QUEUED_BYTES_MAX = 256 << 20             # that a listener may leave untaken
-_ENTRY_BYTES = 200                       # of a notification in memory, beside its payload
+QUEUED_BYTES_MAX = 256 << 20  # that a listener may leave untaken
+_ENTRY_BYTES = 200  # of a notification in memory, beside its payload
 
-Commit = list[tuple[str, Notification]]                      # with the name of its database
+Commit = list[tuple[str, Notification]]  # with the name of its database
 
 
 def _commits(cursor: Feed) -> Iterator[Commit]:
@@ -38,8 +39,8 @@ class Hub:
         # Guards the fields below and those of the listeners. The garbage collector may close one at any point.
         self.mutex = threading.RLock()
         self._told = threading.Condition(self.mutex)
-        self._told_ts = 0                                    # listeners have all commits up to this timestamp
-        self._listeners: dict[tuple[str, str], set[Listener]] = {}       # by database and channel
+        self._told_ts = 0  # listeners have all commits up to this timestamp
+        self._listeners: dict[tuple[str, str], set[Listener]] = {}  # by database and channel
         self._runner: threading.Thread | None = None
 
     def add(self, listener: Listener, channel: str) -> None:
@@ -101,12 +102,18 @@ class Listener(Subscription[Notification]):
     commit after which they begin; None: now. Raises FeedLost if that is too long ago, and so does next() if too many
     have been left untaken."""
 
-    def __init__(self, engine: QueryEngine, database: str, channels: Collection[str] = (), since: int | None = None,
-                 timeout_s: float | None = None) -> None:
+    def __init__(
+        self,
+        engine: QueryEngine,
+        database: str,
+        channels: Collection[str] = (),
+        since: int | None = None,
+        timeout_s: float | None = None,
+    ) -> None:
         self._hub = hub = engine.shared(Hub, engine.store)
         super().__init__(hub.catch_up, timeout_s)
         self.database = database
-        self._after: dict[str, int] = {}                     # by channel: only commits after this timestamp count
+        self._after: dict[str, int] = {}  # by channel: only commits after this timestamp count
         self._queue: deque[Notification] = deque()
         self._queued_bytes = 0
         for channel in channels:
@@ -179,8 +186,9 @@ class Listener(Subscription[Notification]):
         taken: list[Notification] = []
         with self._hub.mutex:
             least = self._queued_bytes - bytes_max
-            while self._queue and (not taken or self._queued_bytes > least or (
-                    self._queue[0].timestamp == taken[-1].timestamp)):
+            while self._queue and (
+                not taken or self._queued_bytes > least or (self._queue[0].timestamp == taken[-1].timestamp)
+            ):
                 taken.append(self._queue.popleft())
                 self._queued_bytes -= _size(taken[-1])
         return taken

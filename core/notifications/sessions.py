@@ -1,4 +1,5 @@
 """LISTEN, UNLISTEN and NOTIFY in a session."""
+
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
@@ -16,10 +17,12 @@ def listen(session: SessionState, channel: str) -> None:
     and then makes the listener's channels those of the session. May raise FeatureNotSupported."""
     backend = session.backend
     if backend.wake is None:
-        raise FeatureNotSupported(f"LISTEN outside PostgreSQL's protocol; a program calls db.listen({channel!r})",
-                                  position=0)
+        raise FeatureNotSupported(
+            f"LISTEN outside PostgreSQL's protocol; a program calls db.listen({channel!r})", position=0
+        )
     if backend.listener is None:
         from phantomdb.core.notifications.hub import Listener
+
         backend.listener = Listener(session.engine, session.name)
         backend.listener.when_ready(backend.wake)
     backend.listener.listen_to(backend.listener.channels | {channel})
@@ -29,13 +32,17 @@ def listen(session: SessionState, channel: str) -> None:
 def unlisten(session: SessionState, channel: str | None) -> None:
     """UNLISTEN; None: of all channels."""
     if session.channels:
-        session.configure(lambda: setattr(session, "channels", session.channels - (
-            session.channels if channel is None else {channel})))
+        session.configure(
+            lambda: setattr(
+                session, "channels", session.channels - (session.channels if channel is None else {channel})
+            )
+        )
 
 
 def notify(session: SessionState, rows: RowTransaction, channel: str, payload: str) -> None:
     """NOTIFY. InvalidParameterValue, InsufficientPrivilege."""
     from phantomdb.core.notifications import messages
+
     if not session.may_write:
         session.require(Role.WRITER, "send notifications")
     messages.write(rows.transaction.core, session.name, channel, payload, session.backend.number)

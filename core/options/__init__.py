@@ -1,4 +1,5 @@
 """The options of phantomdb.open()."""
+
 from __future__ import annotations
 
 import os
@@ -40,86 +41,157 @@ class Options(Declared):
 
     create: bool = flag(True, "make a new database where there is none; otherwise that is an error")
     read_only: bool = flag(
-        False, "refuse all writes; several programs may read so at a time. A folder that may not be written is opened"
-        " so by itself")
+        False,
+        "refuse all writes; several programs may read so at a time. A folder that may not be written is opened"
+        " so by itself",
+    )
     durability: Durability = choice(
-        "commit", get_args(Durability),
+        "commit",
+        get_args(Durability),
         "when a commit is on disk: `commit` before it returns (concurrent commits share a sync), `interval` at most"
-        " `sync_interval_ms` later, `none` when the operating system likes (a crash of the process loses nothing)")
+        " `sync_interval_ms` later, `none` when the operating system likes (a crash of the process loses nothing)",
+    )
     sync_interval_ms: int = number(100, 1, 60_000, "milliseconds", "time between syncs with durability `interval`")
     partitions: int | None = number(
-        None, 1, limits.MAX_PARTITIONS, "",
+        None,
+        1,
+        limits.MAX_PARTITIONS,
+        "",
         "trees the keys are spread over by hash; fixed at creation. By default 1 in a new database, and what it was"
-        " made with in an old one")
-    memtable_bytes: int = _budget(number(
-        64 * _MIB, limits.MIN_MEMTABLE_BYTES, limits.MAX_MEMTABLE_BYTES, "bytes",
-        "write buffer of all partitions together: the memtables being filled take a quarter of it, so that at most"
-        " four of a partition are in memory (each has at least 256 KiB, whatever this says)"))
-    block_cache_bytes: int = _budget(number(
-        256 * _MIB, 0, 64 * _TIB, "bytes",
-        "memory for blocks of tables, their indexes and fingerprints included; what memtables leave unused of"
-        " memtable_bytes serves blocks too"))
-    max_open_tables: int = number(1000, 16, 1_000_000, "files",
-                                 "tables whose file and index are held open at most; never more than half of the files"
-                                 " that the process may open")
-    block_bytes: int = _stored(number(
-        4 * _KIB, limits.MIN_BLOCK_BYTES, limits.MAX_BLOCK_BYTES, "bytes",
-        "size of a block before compression: small favours point reads, large favours scans and space"))
+        " made with in an old one",
+    )
+    memtable_bytes: int = _budget(
+        number(
+            64 * _MIB,
+            limits.MIN_MEMTABLE_BYTES,
+            limits.MAX_MEMTABLE_BYTES,
+            "bytes",
+            "write buffer of all partitions together: the memtables being filled take a quarter of it, so that at most"
+            " four of a partition are in memory (each has at least 256 KiB, whatever this says)",
+        )
+    )
+    block_cache_bytes: int = _budget(
+        number(
+            256 * _MIB,
+            0,
+            64 * _TIB,
+            "bytes",
+            "memory for blocks of tables, their indexes and fingerprints included; what memtables leave unused of"
+            " memtable_bytes serves blocks too",
+        )
+    )
+    max_open_tables: int = number(
+        1000,
+        16,
+        1_000_000,
+        "files",
+        "tables whose file and index are held open at most; never more than half of the files"
+        " that the process may open",
+    )
+    block_bytes: int = _stored(
+        number(
+            4 * _KIB,
+            limits.MIN_BLOCK_BYTES,
+            limits.MAX_BLOCK_BYTES,
+            "bytes",
+            "size of a block before compression: small favours point reads, large favours scans and space",
+        )
+    )
     compression: Compression = _stored(choice("lz4", get_args(Compression), "how blocks are compressed"))
-    value_threshold_bytes: int = _stored(number(
-        4 * _KIB, 64, limits.MAX_INLINE_VALUE_BYTES, "bytes",
-        "larger values go to the value log, where compaction does not copy them"))
-    value_file_bytes: int = _stored(number(
-        256 * _MIB, 64 * _KIB, 64 << 30, "bytes", "size at which a value file is ended"))
+    value_threshold_bytes: int = _stored(
+        number(
+            4 * _KIB,
+            64,
+            limits.MAX_INLINE_VALUE_BYTES,
+            "bytes",
+            "larger values go to the value log, where compaction does not copy them",
+        )
+    )
+    value_file_bytes: int = _stored(
+        number(256 * _MIB, 64 * _KIB, 64 << 30, "bytes", "size at which a value file is ended")
+    )
     log_segment_bytes: int = number(16 * _MIB, 64 * _KIB, 1 << 30, "bytes", "size of a write-ahead log segment")
     replicated: bool = flag(
-        False, "the database is one node's of a cluster, which commits by majority; servers set it themselves")
+        False, "the database is one node's of a cluster, which commits by majority; servers set it themselves"
+    )
     log_kept_bytes: int = number(
-        256 * _MIB, 0, 64 * _TIB, "bytes",
-        "log that a replicated database keeps for nodes that are behind; those further behind get its tables")
+        256 * _MIB,
+        0,
+        64 * _TIB,
+        "bytes",
+        "log that a replicated database keeps for nodes that are behind; those further behind get its tables",
+    )
     table_bytes: int = _stored(number(16 * _MIB, 64 * _KIB, 4 << 30, "bytes", "size compaction aims at for a table"))
     level_ratio: int = _stored(number(10, 2, 100, "", "how many times larger each level is than the one above"))
-    level_count: int = _stored(number(
-        7, limits.MIN_LEVELS, limits.MAX_LEVELS, "", "levels of a tree, level 0 (fresh tables) included"))
+    level_count: int = _stored(
+        number(7, limits.MIN_LEVELS, limits.MAX_LEVELS, "", "levels of a tree, level 0 (fresh tables) included")
+    )
     level0_compaction_count: int = number(4, 1, 1000, "tables", "level-0 tables that start a compaction")
     level0_slowdown_count: int = number(12, 1, 10_000, "tables", "level-0 tables from which writers are slowed")
     level0_stop_count: int = number(24, 2, 10_000, "tables", "level-0 tables at which writers wait")
     compaction_threads: int = number(1, 1, 64, "threads", "compactions at a time; flushes have a thread of their own")
     compaction_bytes_per_second: int = number(
-        0, 0, 64 << 30, "bytes/second", "what compactions may write, and a node sends of its tables to one that is "
-        "far behind; 0 is no limit")
-    retention_s: float = _stored(number(
-        60.0, 0.0, 3.2e9, "seconds", "how far back AS OF may read; older versions go at compaction"))
-    sweep_interval_s: float = _stored(number(
-        60.0, 0.0, 3.2e9, "seconds",
-        "time between removals of expired rows (they are invisible at once); 0 is never"))
-    column_cache_bytes: int = _budget(number(
-        512 * _MIB, 0, 64 * _TIB, "bytes",
-        "the most memory for column copies of small tables (those of large ones are files), within an eighth of"
-        " `query_memory_bytes`; 0 forbids all copies"))
-    query_memory_bytes: int = _budget(number(
-        1024 * _MIB, 16 * _MIB, 64 * _TIB, "bytes",
-        "memory of all running queries for joins, sorts and groups together; beyond it they use temporary files"))
-    query_temporary_bytes: int = number(
-        16 << 30, 0, 64 * _TIB, "bytes", "what queries may use of temporary files")
+        0,
+        0,
+        64 << 30,
+        "bytes/second",
+        "what compactions may write, and a node sends of its tables to one that is far behind; 0 is no limit",
+    )
+    retention_s: float = _stored(
+        number(60.0, 0.0, 3.2e9, "seconds", "how far back AS OF may read; older versions go at compaction")
+    )
+    sweep_interval_s: float = _stored(
+        number(
+            60.0,
+            0.0,
+            3.2e9,
+            "seconds",
+            "time between removals of expired rows (they are invisible at once); 0 is never",
+        )
+    )
+    column_cache_bytes: int = _budget(
+        number(
+            512 * _MIB,
+            0,
+            64 * _TIB,
+            "bytes",
+            "the most memory for column copies of small tables (those of large ones are files), within an eighth of"
+            " `query_memory_bytes`; 0 forbids all copies",
+        )
+    )
+    query_memory_bytes: int = _budget(
+        number(
+            1024 * _MIB,
+            16 * _MIB,
+            64 * _TIB,
+            "bytes",
+            "memory of all running queries for joins, sorts and groups together; beyond it they use temporary files",
+        )
+    )
+    query_temporary_bytes: int = number(16 << 30, 0, 64 * _TIB, "bytes", "what queries may use of temporary files")
     temporary_folder: str | None = folder(
         "where temporary files of queries go; by default the system's folder for them, or the database's if that may"
-        " not be written")
+        " not be written"
+    )
     file_system: FileSystem | FileSystemLike | None = thing(
-        "object that does all file work, for tests and simulation; by default the disk")
+        "object that does all file work, for tests and simulation; by default the disk"
+    )
 
     def __post_init__(self) -> None:
         folder_given: object = self.temporary_folder
         if isinstance(folder_given, os.PathLike):
             object.__setattr__(self, "temporary_folder", os.fspath(folder_given))
-        Declared.__post_init__(self)                         # super() fails in a dataclass with slots
+        Declared.__post_init__(self)  # super() fails in a dataclass with slots
         if self.file_system is not None and not callable(getattr(self.file_system, "open", None)):
-            raise InvalidArgument(f"file_system must be an object like phantomdb.core.filesystems.MemoryFileSystem, "
-                                  f"not {self.file_system!r}")
+            raise InvalidArgument(
+                f"file_system must be an object like phantomdb.core.filesystems.MemoryFileSystem, "
+                f"not {self.file_system!r}"
+            )
         if not self.level0_compaction_count <= self.level0_slowdown_count < self.level0_stop_count:
             raise InvalidArgument(
                 "level0_compaction_count <= level0_slowdown_count < level0_stop_count must hold, not "
-                f"{self.level0_compaction_count}, {self.level0_slowdown_count}, {self.level0_stop_count}")
+                f"{self.level0_compaction_count}, {self.level0_slowdown_count}, {self.level0_stop_count}"
+            )
 
     @classmethod
     def named(cls, values: Mapping[str, Any]) -> Options:
@@ -127,9 +199,12 @@ class Options(Declared):
         for name in values:
             if name not in cls.__dataclass_fields__:
                 from difflib import get_close_matches
+
                 near = get_close_matches(name, cls.__dataclass_fields__, 1)
-                raise TypeError(f"open() got an unexpected keyword argument {name!r}; "
-                                + (f"did you mean {near[0]!r}?" if near else "docs/options.md lists the options"))
+                raise TypeError(
+                    f"open() got an unexpected keyword argument {name!r}; "
+                    + (f"did you mean {near[0]!r}?" if near else "docs/options.md lists the options")
+                )
         return cls(**values)
 
     def with_values(self, values: Mapping[str, Any]) -> Options:
@@ -144,8 +219,9 @@ class Options(Declared):
     def resolved(self, stored: Mapping[str, StoredValue], memory_bytes: int) -> Options:
         """With values for the options that were not named: those of `stored`, and budgets that together take at most
         half of `memory_bytes`. The write buffer shrinks last, since it also bounds the transactions of a cluster."""
-        values: dict[str, Any] = {item.name: item.metadata["kind"](item.default) for item in fields(self)
-                                  if "source" in item.metadata}
+        values: dict[str, Any] = {
+            item.name: item.metadata["kind"](item.default) for item in fields(self) if "source" in item.metadata
+        }
         values.update(stored)
         values["memtable_bytes"] = min(values["memtable_bytes"], memory_bytes // 8)
         others = ("block_cache_bytes", "column_cache_bytes", "query_memory_bytes")

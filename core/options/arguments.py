@@ -1,4 +1,5 @@
 """The options of phantomdb.open() as keyword arguments, for type checkers. options.py declares them."""
+
 from __future__ import annotations
 
 import os

@@ -7,6 +7,7 @@
 A frontend handles its syntax and its names. Function lookup, common types and conversions are decided here, in the same
 way for all frontends.
 """
+
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
@@ -52,13 +53,31 @@ from phantomdb.core.values.parameters import foreign
 
 COMPARISONS = {"=", "<>", "<", "<=", ">", ">="}
 _ORDERING = {"greatest", "least", *[sign + word for sign in ("<", "<=", ">", ">=") for word in ("", " any", " all")]}
-_EQUATING = {"is distinct from", "is not distinct from",
-             *[sign + word for sign in ("=", "<>") for word in ("", " any", " all")]}
+_EQUATING = {
+    "is distinct from",
+    "is not distinct from",
+    *[sign + word for sign in ("=", "<>") for word in ("", " any", " all")],
+}
 _SPELLED = frozenset({Kind.DECIMAL, Kind.FLOAT, Kind.INTERVAL, Kind.TIMESTAMPTZ, Kind.JSON, Kind.ANY})
-MOST_DIMENSIONS = 6                      # of an array, as in PostgreSQL
-_NUMBERS = (BIGINT, DOUBLE, NUMERIC)     # the types that numeric fields are read as
-_FIELD_KINDS = frozenset({Kind.BOOL, Kind.INT, Kind.FLOAT, Kind.DECIMAL, Kind.TEXT, Kind.BYTES, Kind.DATE, Kind.TIME,
-                          Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.INTERVAL, Kind.UUID, Kind.JSON})
+MOST_DIMENSIONS = 6  # of an array, as in PostgreSQL
+_NUMBERS = (BIGINT, DOUBLE, NUMERIC)  # the types that numeric fields are read as
+_FIELD_KINDS = frozenset(
+    {
+        Kind.BOOL,
+        Kind.INT,
+        Kind.FLOAT,
+        Kind.DECIMAL,
+        Kind.TEXT,
+        Kind.BYTES,
+        Kind.DATE,
+        Kind.TIME,
+        Kind.TIMESTAMP,
+        Kind.TIMESTAMPTZ,
+        Kind.INTERVAL,
+        Kind.UUID,
+        Kind.JSON,
+    }
+)
 
 
 # Forms of text with their own order: (type of the rank, function to the rank, function back from it).
@@ -73,8 +92,12 @@ def is_untyped(expression: plan.Expression) -> bool:
 
 def _has_rank(type_: Type) -> bool:
     """Whether the values, which are stored as texts, have an order of their own."""
-    return type_.enumeration is not None or type_.form in _RANKS or type_.composite is not None or (
-        type_.element is not None and _has_rank(type_.element))
+    return (
+        type_.enumeration is not None
+        or type_.form in _RANKS
+        or type_.composite is not None
+        or (type_.element is not None and _has_rank(type_.element))
+    )
 
 
 def _has_spellings(type_: Type, *, is_field: bool = False) -> bool:
@@ -118,12 +141,12 @@ class Builder:
 
     def __init__(self, parameter_types: Sequence[Type] = ()) -> None:
         self.parameter_types = list(parameter_types)
-        self.same_parameters: Mapping[int, int] = {}         # parameters that stand for another one
+        self.same_parameters: Mapping[int, int] = {}  # parameters that stand for another one
         self.mismatches: Mapping[tuple[str, ...], int] = {}  # how often a field had a value of another type, by path
-        self.asked_types: dict[int, Type] = {}               # to which each untyped parameter was first converted
-        self.is_kept = False                                 # the plan is cached for later statements
+        self.asked_types: dict[int, Type] = {}  # to which each untyped parameter was first converted
+        self.is_kept = False  # the plan is cached for later statements
         self._last_column = 0
-        self._rows: dict[plan.Expression, RowParts] = {}     # what row() has made them of
+        self._rows: dict[plan.Expression, RowParts] = {}  # what row() has made them of
 
     # ---------------------------------------------------------------- leaves
 
@@ -155,16 +178,19 @@ class Builder:
         """Parameter `index`, from 0."""
         index = self.same_parameters.get(index, index)
         if index >= len(self.parameter_types):
-            raise UndefinedParameter(f"there is no parameter ${index + 1}: {len(self.parameter_types)} were given",
-                                     position=position)
+            raise UndefinedParameter(
+                f"there is no parameter ${index + 1}: {len(self.parameter_types)} were given", position=position
+            )
         type_ = self.parameter_types[index]
-        return plan.Parameter(type_, index, is_untyped=type_.kind in (Kind.TEXT, Kind.NULL) and not (
-            type_.form or type_.enumeration))
+        return plan.Parameter(
+            type_, index, is_untyped=type_.kind in (Kind.TEXT, Kind.NULL) and not (type_.form or type_.enumeration)
+        )
 
     # ---------------------------------------------------------------- conversions
 
-    def cast(self, expression: plan.Expression, target: Type, *, is_explicit: bool = True,
-             position: int | None = None) -> plan.Expression:
+    def cast(
+        self, expression: plan.Expression, target: Type, *, is_explicit: bool = True, position: int | None = None
+    ) -> plan.Expression:
         """`expression` as `target`. CannotCoerce: there is no such conversion."""
         source = expression.type
         if (source.form or target.form) and (converted := _by_oid(expression, target)) is not None:
@@ -178,7 +204,7 @@ class Builder:
             return typed if source == target else plan.Cast(target, typed, is_explicit)
         if _is_list(expression, target):
             return plan.Cast(target, expression, is_explicit)
-        if is_explicit and target.element is not None:       # ARRAY[ARRAY[1]]::int[] keeps its dimensions
+        if is_explicit and target.element is not None:  # ARRAY[ARRAY[1]]::int[] keeps its dimensions
             target = _as_deep(target, "{" * _dimensions(source))
         if source == target or (coercion.same_shape(source, target) and coercion.without_parameters(target) == target):
             return expression
@@ -196,6 +222,7 @@ class Builder:
         from phantomdb.core.errors.statements import QueryError
         from phantomdb.core.values import casts
         from phantomdb.core.values.moments import is_relative
+
         if is_explicit and target.kind is Kind.ARRAY and isinstance(literal.value, str):
             target = _as_deep(target, literal.value)
         try:
@@ -211,19 +238,26 @@ class Builder:
         """Types an expression whose context asks for no type: a quoted literal becomes text."""
         if isinstance(expression, plan.Parameter) and expression.index not in self.asked_types:
             typed = self.cast(expression, TEXT) if is_untyped(expression) else expression
-            self.asked_types.pop(expression.index, None)     # INSERT ... SELECT $1 asks for its type later
+            self.asked_types.pop(expression.index, None)  # INSERT ... SELECT $1 asks for its type later
             return typed
         return self.cast(expression, TEXT) if is_untyped(expression) else expression
 
-    settle = resolve_type                                    # its name in 0.1.0
+    settle = resolve_type  # its name in 0.1.0
 
-    def assign(self, expression: plan.Expression, target: Type, name: str, position: int | None = None
-               ) -> plan.Expression:
+    def assign(
+        self, expression: plan.Expression, target: Type, name: str, position: int | None = None
+    ) -> plan.Expression:
         """`expression` as the new value of column `name`."""
-        if not (is_untyped(expression) or _is_list(expression, target)
-                or coercion.can_cast(expression.type, target, Context.ASSIGNMENT)):
-            raise DatatypeMismatch(f'column "{name}" is of type {target} but expression is of type {expression.type}',
-                                   position=position, column=name)
+        if not (
+            is_untyped(expression)
+            or _is_list(expression, target)
+            or coercion.can_cast(expression.type, target, Context.ASSIGNMENT)
+        ):
+            raise DatatypeMismatch(
+                f'column "{name}" is of type {target} but expression is of type {expression.type}',
+                position=position,
+                column=name,
+            )
         return self.cast(expression, target, is_explicit=False, position=position)
 
     def condition(self, expression: plan.Expression, where: str, position: int | None = None) -> plan.Expression:
@@ -231,12 +265,14 @@ class Builder:
         if is_untyped(expression):
             return self.cast(expression, BOOL, position=position)
         if expression.type.kind is not Kind.BOOL:
-            raise DatatypeMismatch(f"argument of {where} must be type boolean, not type {expression.type}",
-                                   position=position)
+            raise DatatypeMismatch(
+                f"argument of {where} must be type boolean, not type {expression.type}", position=position
+            )
         return expression
 
-    def unify(self, expressions: Sequence[plan.Expression], what: str, position: int | None = None
-              ) -> list[plan.Expression]:
+    def unify(
+        self, expressions: Sequence[plan.Expression], what: str, position: int | None = None
+    ) -> list[plan.Expression]:
         """The expressions, converted to their common type."""
         typed = [expression.type for expression in expressions if not is_untyped(expression)]
         meet = coercion.compared_type if what.upper() == "IN" else coercion.common_type
@@ -244,9 +280,13 @@ class Builder:
         if target is None:
             self._do_not_match(what, typed, position)
         if any(is_untyped(expression) and expression.type.kind is not Kind.NULL for expression in expressions):
-            target = coercion.without_parameters(target)     # 'abcd' is not a varchar(3), but may be beside one
-        return [self.cast(expression, target, is_explicit=False, position=position)
-                if is_untyped(expression) or expression.type != target else expression for expression in expressions]
+            target = coercion.without_parameters(target)  # 'abcd' is not a varchar(3), but may be beside one
+        return [
+            self.cast(expression, target, is_explicit=False, position=position)
+            if is_untyped(expression) or expression.type != target
+            else expression
+            for expression in expressions
+        ]
 
     @staticmethod
     def _do_not_match(what: str, types: Sequence[Type], position: int | None) -> NoReturn:
@@ -260,16 +300,24 @@ class Builder:
         """A scalar function or operator."""
         arguments, resolved = self._resolved(name, arguments, position)
         if (name in _ORDERING and _has_rank(arguments[0].type)) or (
-                name in _EQUATING and _has_spellings(arguments[0].type)):
-            if resolved.result.kind is not Kind.BOOL:        # greatest() and least()
+            name in _EQUATING and _has_spellings(arguments[0].type)
+        ):
+            if resolved.result.kind is not Kind.BOOL:  # greatest() and least()
                 ranks = tuple(map(self.reversible_rank, arguments))
                 return self.labelled(plan.Call(ranks[0].type, name, ranks), resolved.result)
-            arguments = [plan.Call(BYTES, "value rank", (arguments[0],)), plan.Call(array(BYTES), "element ranks", (
-                arguments[1],))] if name.endswith((" any", " all")) else list(map(self.rank, arguments))
+            arguments = (
+                [
+                    plan.Call(BYTES, "value rank", (arguments[0],)),
+                    plan.Call(array(BYTES), "element ranks", (arguments[1],)),
+                ]
+                if name.endswith((" any", " all"))
+                else list(map(self.rank, arguments))
+            )
         return plan.Call(resolved.result, name, tuple(arguments))
 
-    def operands(self, name: str, arguments: Sequence[plan.Expression], position: int | None = None
-                 ) -> list[plan.Expression]:
+    def operands(
+        self, name: str, arguments: Sequence[plan.Expression], position: int | None = None
+    ) -> list[plan.Expression]:
         """The arguments, converted to the types that the function takes."""
         return self._resolved(name, arguments, position)[0]
 
@@ -313,12 +361,17 @@ class Builder:
                 ordered.append(plan.SortKey(self.rank(value), is_descending, key.nulls_first))
                 continue
             fields, is_null = self.parts(value)
-            ordered += self.ordered([plan.SortKey(is_null, key.nulls_first, key.nulls_first), *[
-                plan.SortKey(self.resolve_type(field), is_descending, is_descending) for field in fields]])
+            ordered += self.ordered(
+                [
+                    plan.SortKey(is_null, key.nulls_first, key.nulls_first),
+                    *[plan.SortKey(self.resolve_type(field), is_descending, is_descending) for field in fields],
+                ]
+            )
         return tuple(ordered)
 
-    def row(self, type_: Type, fields: Sequence[plan.Expression], is_null: plan.Expression = plan.FALSE
-            ) -> plan.Expression:
+    def row(
+        self, type_: Type, fields: Sequence[plan.Expression], is_null: plan.Expression = plan.FALSE
+    ) -> plan.Expression:
         """The value of a composite type that has these fields."""
         texts = []
         for field in map(self.resolve_type, fields):
@@ -344,32 +397,58 @@ class Builder:
         if known is not None:
             return known
         assert value.type.composite is not None
-        return RowParts([self.cast(plan.Call(TEXT, "record field", (value, plan.Literal(INT, position))), type_)
-                         for position, type_ in enumerate(value.type.composite.types)],
-                        plan.Call(BOOL, "is null", (value,)))
+        return RowParts(
+            [
+                self.cast(plan.Call(TEXT, "record field", (value, plan.Literal(INT, position))), type_)
+                for position, type_ in enumerate(value.type.composite.types)
+            ],
+            plan.Call(BOOL, "is null", (value,)),
+        )
 
-    def _resolved(self, name: str, arguments: Sequence[plan.Expression], position: int | None
-                  ) -> tuple[list[plan.Expression], Resolved]:
+    def _resolved(
+        self, name: str, arguments: Sequence[plan.Expression], position: int | None
+    ) -> tuple[list[plan.Expression], Resolved]:
         try:
-            resolved = resolve(name, [argument.type for argument in arguments],
-                               untyped=[is_untyped(argument) for argument in arguments], position=position)
+            resolved = resolve(
+                name,
+                [argument.type for argument in arguments],
+                untyped=[is_untyped(argument) for argument in arguments],
+                position=position,
+            )
         except UndefinedFunction:
-            arguments = self._with_typed_fields(name, [self.cast(argument, TEXT) if argument.type.form in OBJECT_NAMES
-                                                       else argument for argument in arguments])
-            resolved = resolve(name, [argument.type for argument in arguments],
-                               untyped=[is_untyped(argument) for argument in arguments], position=position)
-        return [self.cast(argument, type_, is_explicit=False, position=position)
-                if is_untyped(argument) or argument.type != type_ else argument
-                for argument, type_ in zip(arguments, resolved.arguments, strict=True)], resolved
+            arguments = self._with_typed_fields(
+                name,
+                [
+                    self.cast(argument, TEXT) if argument.type.form in OBJECT_NAMES else argument
+                    for argument in arguments
+                ],
+            )
+            resolved = resolve(
+                name,
+                [argument.type for argument in arguments],
+                untyped=[is_untyped(argument) for argument in arguments],
+                position=position,
+            )
+        return [
+            self.cast(argument, type_, is_explicit=False, position=position)
+            if is_untyped(argument) or argument.type != type_
+            else argument
+            for argument, type_ in zip(arguments, resolved.arguments, strict=True)
+        ], resolved
 
     def _with_typed_fields(self, name: str, arguments: Sequence[plan.Expression]) -> list[plan.Expression]:
         """Gives fields of unknown type (no sampled document has them) the types that the function `name` expects."""
-        free = [is_untyped(argument) or (isinstance(argument, plan.Field) and argument.type.kind is Kind.ANY)
-                for argument in arguments]
+        free = [
+            is_untyped(argument) or (isinstance(argument, plan.Field) and argument.type.kind is Kind.ANY)
+            for argument in arguments
+        ]
         types = resolve(name, [argument.type for argument in arguments], untyped=free).arguments
-        return [plan.Field(self.field_type(argument.path, type_), argument.document, argument.path)
-                if isinstance(argument, plan.Field) and argument.type.kind is Kind.ANY else argument
-                for argument, type_ in zip(arguments, types, strict=True)]
+        return [
+            plan.Field(self.field_type(argument.path, type_), argument.document, argument.path)
+            if isinstance(argument, plan.Field) and argument.type.kind is Kind.ANY
+            else argument
+            for argument, type_ in zip(arguments, types, strict=True)
+        ]
 
     def field_type(self, path: tuple[str, ...], known: Type) -> Type:
         """The type in which to read a field whose values seemed to have the type `known`. Each mismatch widens it:
@@ -378,35 +457,54 @@ class Builder:
         count = self.mismatches.get(path, 0)
         if count == 0 and known.kind in _FIELD_KINDS:
             return number
-        wider = [*_NUMBERS[_NUMBERS.index(number) + 1:], ANY] if number in _NUMBERS else [ANY]
+        wider = [*_NUMBERS[_NUMBERS.index(number) + 1 :], ANY] if number in _NUMBERS else [ANY]
         return wider[min(count, len(wider)) - 1]
 
     def kind_of(self, name: str, count: int) -> FunctionKind | None:
         """The kind of the function `name`; None if there is no such function."""
         from phantomdb.core.functions.registry import overloads
+
         candidates = overloads(name)
         fitting = [overload for overload in candidates if overload.accepts_count(count)] or candidates
         return fitting[0].kind if fitting else None
 
-    def aggregate(self, name: str, arguments: Sequence[plan.Expression], *, is_distinct: bool = False,
-                  order_by: Sequence[plan.SortKey] = (), condition: plan.Expression | None = None,
-                  position: int | None = None) -> plan.AggregateCall:
+    def aggregate(
+        self,
+        name: str,
+        arguments: Sequence[plan.Expression],
+        *,
+        is_distinct: bool = False,
+        order_by: Sequence[plan.SortKey] = (),
+        condition: plan.Expression | None = None,
+        position: int | None = None,
+    ) -> plan.AggregateCall:
         """A call of an aggregate function, or of a window function that will be part of a WindowCall."""
         arguments, resolved = self._resolved(name, arguments, position)
         return plan.AggregateCall(resolved.result, name, tuple(arguments), is_distinct, tuple(order_by), condition)
 
-    def compare(self, operator: str, left: plan.Expression, right: plan.Expression, position: int | None = None
-                ) -> plan.Call:
+    def compare(
+        self, operator: str, left: plan.Expression, right: plan.Expression, position: int | None = None
+    ) -> plan.Call:
         """`left operator right`, for one of COMPARISONS, with both sides converted to a common type."""
         return self.call(operator, [left, right], position)
 
-    def case(self, branches: Sequence[tuple[plan.Expression, plan.Expression]], default: plan.Expression | None,
-             position: int | None = None) -> plan.Case:
+    def case(
+        self,
+        branches: Sequence[tuple[plan.Expression, plan.Expression]],
+        default: plan.Expression | None,
+        position: int | None = None,
+    ) -> plan.Case:
         # The default comes first, as in PostgreSQL: among types that convert to each other, its type wins.
-        last, *values = self.unify([default if default is not None else self.literal(None),
-                                    *[value for _, value in branches]], "CASE", position)
-        return plan.Case(type_of_all([*values, last]), tuple((condition, value) for (condition, _), value
-                                          in zip(branches, values, strict=True)), last)
+        last, *values = self.unify(
+            [default if default is not None else self.literal(None), *[value for _, value in branches]],
+            "CASE",
+            position,
+        )
+        return plan.Case(
+            type_of_all([*values, last]),
+            tuple((condition, value) for (condition, _), value in zip(branches, values, strict=True)),
+            last,
+        )
 
     def array(self, items: Sequence[plan.Expression], position: int | None = None) -> plan.Call:
         """ARRAY[...]."""
@@ -448,10 +546,14 @@ def _by_oid(expression: plan.Expression, target: Type) -> plan.Expression | None
 
 def _numeric_as_text(expression: plan.Expression, target: Type, is_explicit: bool) -> plan.Expression:
     """A numeric as text, with each value's own scale where that is known: coalesce(price, 0) is 1.50, or 0."""
+
     def own(part: plan.Expression) -> plan.Expression:
-        is_widened = isinstance(part, plan.Cast) and not part.is_explicit and (
-            part.argument.type.kind in (Kind.INT, Kind.DECIMAL))
-        inner = part.argument if is_widened else part        # type: ignore[attr-defined]
+        is_widened = (
+            isinstance(part, plan.Cast)
+            and not part.is_explicit
+            and (part.argument.type.kind in (Kind.INT, Kind.DECIMAL))
+        )
+        inner = part.argument if is_widened else part  # type: ignore[attr-defined]
         return _numeric_as_text(inner, target, is_explicit)
 
     match expression:
@@ -461,7 +563,8 @@ def _numeric_as_text(expression: plan.Expression, target: Type, is_explicit: boo
             branches = tuple([(condition, own(value)) for condition, value in expression.branches])
             return plan.Case(target, branches, own(expression.default))
         case plan.Call(name="round" | "trunc", arguments=(number, plan.Literal(value=int() as digits))) if (
-                number.type.precision is not None):
+            number.type.precision is not None
+        ):
             whole = number.type.precision - (number.type.scale or 0) + 1
             if whole + max(digits, 0) <= MAX_DECIMAL_PRECISION:
                 expression = plan.Cast(decimal(whole + max(digits, 0), max(digits, 0)), expression)
@@ -498,6 +601,7 @@ def type_of_value(value: object) -> Type:
     import datetime
 
     from phantomdb.core import values as v
+
     match value:
         case None:
             return NULL
@@ -530,10 +634,10 @@ def type_of_value(value: object) -> Type:
             classes = set(map(type, value))
             if classes == {int}:
                 types = [type_of_value(min(value)), type_of_value(max(value))]
-            else:                                            # one text tells the type of all
+            else:  # one text tells the type of all
                 types = [type_of_value(item) for item in (value[:1] if classes == {str} else value)]
             if all(type_ == NULL for type_ in types):
-                return array(NULL)                           # fits where an array or jsonb fits
+                return array(NULL)  # fits where an array or jsonb fits
             element = coercion.common_type(types)
             return _json_type(value) if element is None else array(element)
         case _ if v.is_uuid(value):
@@ -545,6 +649,7 @@ def _json_type(value: object) -> Type:
     """The type JSON, after checking that `value` can be encoded. May raise FeatureNotSupported or LimitExceeded."""
     from phantomdb.core import values as v
     from phantomdb.core._ext.values import document
+
     if value is not v.JSON_NULL:
         try:
             document.encode(value)

@@ -1,4 +1,5 @@
 """Conditions as lists of their parts, and back."""
+
 from __future__ import annotations
 
 from collections.abc import Iterable

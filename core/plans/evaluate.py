@@ -10,6 +10,7 @@ when it is reached, so a CASE protects its branches.
 NULL is None. Strict functions return it if an argument is NULL; "and", "or", "in" and comparisons with subqueries use
 three-valued logic. CASE, COALESCE, "and" and "or" evaluate their arguments from left to right, and only as needed.
 """
+
 from __future__ import annotations
 
 import operator
@@ -59,15 +60,16 @@ from phantomdb.core.plans.rewrite import chain
 from phantomdb.core.values import OBJECT_NAMES, TIMESTAMP, Kind, Type, Value, coercion
 from phantomdb.core.values.ordering import is_plain, sort_key
 
-MAX_NESTING = 200                    # levels of an expression; a level takes three Python frames while it is compiled
-MAX_CHAIN = 10_000                   # operators in a chain; each uses some of the C stack while it runs
+MAX_NESTING = 200  # levels of an expression; a level takes three Python frames while it is compiled
+MAX_CHAIN = 10_000  # operators in a chain; each uses some of the C stack while it runs
 
 Row = Sequence[Value]
 Evaluator = Callable[[Row], Any]
 
 
-def compile_expression(expression: Expression, columns: Mapping[int, int], context: EvaluationContext, *,
-                       has_runs: bool = False) -> RowExpression:
+def compile_expression(
+    expression: Expression, columns: Mapping[int, int], context: EvaluationContext, *, has_runs: bool = False
+) -> RowExpression:
     """A function that computes `expression` for a row. `columns`: the position of each column in the row, by id.
     `has_runs`: `context.end_run()` follows each statement, so now() and what follows from it can be kept till then.
 
@@ -76,7 +78,7 @@ def compile_expression(expression: Expression, columns: Mapping[int, int], conte
     """
     try:
         return _Compiler(columns, context, has_runs).compile(expression, 0)
-    except RecursionError:           # the caller was deeply nested already
+    except RecursionError:  # the caller was deeply nested already
         raise StatementTooComplex from None
 
 
@@ -97,7 +99,13 @@ def _is_fixed(expression: RowExpression) -> bool:
 
 
 _COMPARISONS: dict[str, Callable[[Any, Any], bool]] = {
-    "=": operator.eq, "<>": operator.ne, "<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge}
+    "=": operator.eq,
+    "<>": operator.ne,
+    "<": operator.lt,
+    "<=": operator.le,
+    ">": operator.gt,
+    ">=": operator.ge,
+}
 
 
 def comparison(name: str, left: Type, right: Type) -> Callable[[Any, Any], Any]:
@@ -134,6 +142,7 @@ class _Compiler:
                 return self.case(expression, depth + 1)
             case Field():
                 from phantomdb.core.values.field_values import field_reader
+
                 read = field_reader(expression.path, expression.type, expression.reading)
                 return FunctionValue(read, [self.compile(expression.document, depth + 1)], True)
             case Subquery():
@@ -148,8 +157,11 @@ class _Compiler:
     def calls(self, call: Call, depth: int) -> RowExpression:
         """Compiles a chain like a + b + c + ..., where each call is the first argument of the next, as one level."""
         chain = [call]
-        while (arguments := chain[-1].arguments) and isinstance(first := arguments[0], Call) and (
-                first.name not in _SPECIAL):
+        while (
+            (arguments := chain[-1].arguments)
+            and isinstance(first := arguments[0], Call)
+            and (first.name not in _SPECIAL)
+        ):
             chain.append(first)
         if len(chain) > MAX_CHAIN:
             raise StatementTooComplex(f"an expression has more than {MAX_CHAIN} operators in a row")
@@ -165,16 +177,20 @@ class _Compiler:
         overload, result = resolved.overload, resolved.result
         compiled: RowExpression = FunctionValue(overload.python, arguments, overload.is_strict)
         is_plain_number = result.kind is Kind.INT or (result.kind is Kind.FLOAT and result.bits == 64)
-        if call.name in ("+", "-", "*", "/", "%") and is_plain_number and (
-                {part.type.kind for part in call.arguments} == {result.kind}):
+        if (
+            call.name in ("+", "-", "*", "/", "%")
+            and is_plain_number
+            and ({part.type.kind for part in call.arguments} == {result.kind})
+        ):
             left, right = arguments
             compiled = Arithmetic(call.name, overload.python, left, right, result.bits)
         elif call.name in ("now", "transaction_timestamp", "current_timestamp") and not arguments:
             from phantomdb.core._ext.rows.row_times import TransactionTime
+
             compiled = TransactionTime(running, overload.python)
         if overload.volatility is Volatility.IMMUTABLE:
             return self.computed_once(compiled, arguments)
-        is_stable_routine = call.name == "call routine" and call.arguments[1] != TRUE       # it may not write
+        is_stable_routine = call.name == "call routine" and call.arguments[1] != TRUE  # it may not write
         return self.once_per_run(compiled, arguments) if is_stable_routine or call.name in _OF_THE_TIME else compiled
 
     def computed_once(self, expression: RowExpression, arguments: Sequence[RowExpression]) -> RowExpression:
@@ -206,6 +222,7 @@ class _Compiler:
 
     def cast(self, cast: Cast, depth: int) -> RowExpression:
         from phantomdb.core.values.casts import caster, keeps_values  # it loads the code of every type
+
         argument = self.compile(cast.argument, depth)
         function = caster(cast.argument.type, cast.type, cast.is_explicit)
         if keeps_values(function):
@@ -213,6 +230,7 @@ class _Compiler:
         compiled: RowExpression = FunctionValue(function, [argument], True)
         if cast.argument.type.kind is Kind.TIMESTAMPTZ and cast.type == TIMESTAMP:
             from phantomdb.core._ext.rows.row_times import LocalTime
+
             compiled = LocalTime(running, function, argument)
         if is_immutable_cast(cast.argument.type, cast.type):
             return self.computed_once(compiled, [argument])
@@ -221,8 +239,10 @@ class _Compiler:
     # ---- expressions that evaluate only the arguments they need
 
     def case(self, case: Case, depth: int) -> RowExpression:
-        return CaseValue([(self.compile(condition, depth), self.compile(value, depth))
-                          for condition, value in case.branches], self.compile(case.default, depth))
+        return CaseValue(
+            [(self.compile(condition, depth), self.compile(value, depth)) for condition, value in case.branches],
+            self.compile(case.default, depth),
+        )
 
     def coalesce(self, call: Call, depth: int) -> RowExpression:
         return Coalesce(self.all(call.arguments, depth))
@@ -253,12 +273,17 @@ class _Compiler:
         first, *others = call.arguments
         argument, *items = self.all(call.arguments, depth)
         constants = [item.constant for item in items if isinstance(item, Constant)]
-        kinds = {other.type.kind for other, item in zip(others, items, strict=True)
-                 if not isinstance(item, Constant) or item.constant is not None}
+        kinds = {
+            other.type.kind
+            for other, item in zip(others, items, strict=True)
+            if not isinstance(item, Constant) or item.constant is not None
+        }
         if len(constants) == len(items) and kinds <= {first.type.kind} and is_plain(first.type):
             return SetMembership(argument, constants) if items else Constant(False)
-        return Membership(argument, [(comparison("=", first.type, other.type), item)
-                                     for other, item in zip(others, items, strict=True)])
+        return Membership(
+            argument,
+            [(comparison("=", first.type, other.type), item) for other, item in zip(others, items, strict=True)],
+        )
 
     def array_membership(self, call: Call, depth: int) -> RowExpression:
         """= ANY and <> ALL with an array that is the same for all rows, whose elements are put into a set once."""
@@ -266,11 +291,16 @@ class _Compiler:
         element, inner = items.type.element, items
         while isinstance(inner, Cast):
             inner = inner.argument
-        if not isinstance(inner, Parameter | Literal) or element is None or value.type.kind is not element.kind or (
-                element.kind is Kind.ARRAY):
+        if (
+            not isinstance(inner, Parameter | Literal)
+            or element is None
+            or value.type.kind is not element.kind
+            or (element.kind is Kind.ARRAY)
+        ):
             return self.call(call, self.all(call.arguments, depth))
         argument, array = self.compile(value, depth), self.compile(items, depth)
         from phantomdb.core.values.order_bytes import order_bytes
+
         key, context, cache_key = order_bytes(element) or sort_key(element), self.context, object()
         if not is_plain(element):
             argument = FunctionValue(key, [argument], True)
@@ -285,14 +315,16 @@ class _Compiler:
             if membership is None:
                 membership = context.kept[cache_key] = members(array(row))
             return membership(row)
+
         compiled = members(array.constant) if isinstance(array, Constant) else RowFunction(test)
         return compiled if call.name == "= any" else Negation(compiled)
 
     def between(self, call: Call, depth: int) -> RowExpression:
         argument, low, high = self.all(call.arguments, depth)
         types = [expression.type for expression in call.arguments]
-        return BetweenTest(argument, low, high, comparison(">=", types[0], types[1]),
-                           comparison("<=", types[0], types[2]))
+        return BetweenTest(
+            argument, low, high, comparison(">=", types[0], types[1]), comparison("<=", types[0], types[2])
+        )
 
     # ---- subqueries
 
@@ -323,23 +355,31 @@ class _Compiler:
                 if value is None:
                     result = None
             return result
+
         return RowFunction(quantified)
 
 
 _SPECIAL: dict[str, Callable[[_Compiler, Call, int], RowExpression]] = {
     **dict.fromkeys(_COMPARISONS, _Compiler.compare),
-    "and": _Compiler.connective, "or": _Compiler.connective, "not": _Compiler.negation,
-    "is null": _Compiler.null_test, "is not null": _Compiler.null_test,
-    "is distinct from": _Compiler.distinct, "is not distinct from": _Compiler.distinct,
+    "and": _Compiler.connective,
+    "or": _Compiler.connective,
+    "not": _Compiler.negation,
+    "is null": _Compiler.null_test,
+    "is not null": _Compiler.null_test,
+    "is distinct from": _Compiler.distinct,
+    "is not distinct from": _Compiler.distinct,
     **dict.fromkeys(("= any", "<> all"), _Compiler.array_membership),
-    "in": _Compiler.membership, "between": _Compiler.between, "coalesce": _Compiler.coalesce,
+    "in": _Compiler.membership,
+    "between": _Compiler.between,
+    "coalesce": _Compiler.coalesce,
     "choice": _Compiler.choice,
 }
 
 
 _MOMENTS = frozenset({Kind.DATE, Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ})
-_OF_THE_TIME = frozenset({"now", "transaction_timestamp", "current_timestamp", "current_date", "localtimestamp", "+",
-                          "-", "date_trunc"})
+_OF_THE_TIME = frozenset(
+    {"now", "transaction_timestamp", "current_timestamp", "current_date", "localtimestamp", "+", "-", "date_trunc"}
+)
 
 
 def is_immutable_cast(source: Type, target: Type) -> bool:
@@ -376,6 +416,7 @@ def _row_comparison(subquery: Subquery) -> Callable[[Row, Row], bool | None]:
 
         def single(left: Row, right: Row) -> bool | None:
             return None if left[0] is None or right[0] is None else bool(compare(left[0], right[0]))
+
         return single
     equals = [comparison("=", *types) for types in pairs]
     if name in ("=", "<>"):
@@ -389,6 +430,7 @@ def _row_comparison(subquery: Subquery) -> Callable[[Row, Row], bool | None]:
                 elif not equal(first, second):
                     return not is_wanted
             return result
+
         return equality
     before = [comparison(name[0], *types) for types in pairs]
 
@@ -399,4 +441,5 @@ def _row_comparison(subquery: Subquery) -> Callable[[Row, Row], bool | None]:
             if not equal(first, second):
                 return bool(precedes(first, second))
         return len(name) == 2
+
     return order

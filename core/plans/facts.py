@@ -6,6 +6,7 @@
 
 Planning needs the facts of the same conditions many times. Plans never change, so their facts stay true.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -16,25 +17,25 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.evaluate import is_immutable_cast
 from phantomdb.core.plans.rewrite import created_columns, reading_names
 
-NULL = 1                                 # it has a constant that is NULL
+NULL = 1  # it has a constant that is NULL
 SUBQUERY = 2
-ROWS = 4                                 # a subquery that is not a single value: EXISTS, IN, ...
-VOLATILE = 8                             # its value changes with each call: random(), nextval()
-CONTEXT = 16                             # it depends on the time, a setting or the session's time zone
-FIELD = 32                               # a field of a document
+ROWS = 4  # a subquery that is not a single value: EXISTS, IN, ...
+VOLATILE = 8  # its value changes with each call: random(), nextval()
+CONTEXT = 16  # it depends on the time, a setting or the session's time zone
+FIELD = 32  # a field of a document
 PARAMETER = 64
 ELSEWHERE = 128  # it reads rows other than current ones of tables: generated, of the catalog, of the past
-RECORD = 256                             # it is for the row executor: stored records, users' functions, the catalog
-ROUTINE = 512                            # it calls a function that a user has defined
-WRITES = 1024                            # ... which may change rows
+RECORD = 256  # it is for the row executor: stored records, users' functions, the catalog
+ROUTINE = 512  # it calls a function that a user has defined
+WRITES = 1024  # ... which may change rows
 OR = 2048
-EFFECTS = 4096                           # a call must be made even if its value is not needed: nextval(), or WRITES
+EFFECTS = 4096  # a call must be made even if its value is not needed: nextval(), or WRITES
 
 # Volatile functions that leave no trace: a call may be left out, or made twice.
 TRACELESS = frozenset({"random", "gen_random_uuid", "uuid_generate_v4", "clock_timestamp", "timeofday"})
 _NONE: frozenset[int] = frozenset()
-_IN_TURN = ("choice", "nullif")          # the vector executor computes their arguments more often than it should
-_WRITING = ("pg_notify",)                # its threads cannot write in the transaction
+_IN_TURN = ("choice", "nullif")  # the vector executor computes their arguments more often than it should
+_WRITING = ("pg_notify",)  # its threads cannot write in the transaction
 
 
 class Facts:
@@ -47,7 +48,7 @@ class Facts:
 NOTHING = Facts(_NONE, 0)
 _OF_NULL = Facts(_NONE, NULL)
 _OF_PARAMETER = Facts(_NONE, PARAMETER)
-_keep: Callable[[Any, Facts], None] = vars(plan.Part)["facts"].__set__           # plans are frozen
+_keep: Callable[[Any, Facts], None] = vars(plan.Part)["facts"].__set__  # plans are frozen
 
 
 def facts(part: plan.Part) -> Facts:
@@ -61,7 +62,7 @@ def facts(part: plan.Part) -> Facts:
         result = _RULES.get(part.__class__, _of_parts)(part)
         _keep(part, result)
         return result
-    chain = [part]                       # a chain a + b + c + ... nests in its first argument
+    chain = [part]  # a chain a + b + c + ... nests in its first argument
     while chain[-1].arguments:
         first = chain[-1].arguments[0]
         if first.__class__ is not plan.Call or hasattr(first, "facts"):
@@ -88,9 +89,15 @@ def _of_column(column: Any) -> Facts:
 
 def _of_call(call: Any) -> Facts:
     volatility = volatility_of(call.name, call.arguments)
-    traits = 0 if volatility is Volatility.IMMUTABLE else CONTEXT if volatility is Volatility.STABLE else \
-        _of_routine(call) if call.name == "call routine" else CONTEXT | VOLATILE | (
-            0 if call.name in TRACELESS else EFFECTS)
+    traits = (
+        0
+        if volatility is Volatility.IMMUTABLE
+        else CONTEXT
+        if volatility is Volatility.STABLE
+        else _of_routine(call)
+        if call.name == "call routine"
+        else CONTEXT | VOLATILE | (0 if call.name in TRACELESS else EFFECTS)
+    )
     if call.name == "or":
         traits |= OR
     columns = _NONE
@@ -149,8 +156,9 @@ def _of_scan(scan: Any) -> Facts:
 
 def _of_filter(node: Any) -> Facts:
     below, condition_facts = facts(node.input), facts(node.condition)
-    return Facts((condition_facts.columns | below.columns) - below.created, condition_facts.traits | below.traits,
-                 below.created)
+    return Facts(
+        (condition_facts.columns | below.columns) - below.created, condition_facts.traits | below.traits, below.created
+    )
 
 
 def _of_project(node: Any) -> Facts:
@@ -161,8 +169,9 @@ def _of_project(node: Any) -> Facts:
         item_facts = facts(item.expression)
         traits |= item_facts.traits
         columns |= item_facts.columns
-    return Facts(frozenset(columns - below.created), traits,
-                 below.created.union([item.column.id for item in node.items]))
+    return Facts(
+        frozenset(columns - below.created), traits, below.created.union([item.column.id for item in node.items])
+    )
 
 
 def _of_sort(node: Any) -> Facts:
@@ -215,8 +224,16 @@ def _of_parts(part: Any) -> Facts:
 
 _TRAITS = {plan.VirtualTable: ELSEWHERE | RECORD, plan.TableFunction: ELSEWHERE}
 _RULES: dict[type, Callable[[Any], Facts]] = {
-    plan.Literal: _of_literal, plan.Column: _of_column, plan.Cast: _of_cast,
-    plan.Field: _of_field, plan.Parameter: lambda _: _OF_PARAMETER, plan.Subquery: _of_subquery,
-    plan.Scan: _of_scan, plan.Filter: _of_filter, plan.Project: _of_project, plan.Join: _of_join,
-    plan.Sort: _of_sort, plan.Limit: _of_limit,
+    plan.Literal: _of_literal,
+    plan.Column: _of_column,
+    plan.Cast: _of_cast,
+    plan.Field: _of_field,
+    plan.Parameter: lambda _: _OF_PARAMETER,
+    plan.Subquery: _of_subquery,
+    plan.Scan: _of_scan,
+    plan.Filter: _of_filter,
+    plan.Project: _of_project,
+    plan.Join: _of_join,
+    plan.Sort: _of_sort,
+    plan.Limit: _of_limit,
 }

@@ -15,6 +15,7 @@ or the query's syntax.
 
 Nodes are values: immutable, compared by content. `core/plans/builder.py` makes them.
 """
+
 from __future__ import annotations
 
 from enum import StrEnum
@@ -48,6 +49,7 @@ class Part:
 
 # -------------------------------------------------------------------- expressions
 
+
 class Expression(Part, PublicStruct, frozen=True):
     """Has a type; may be evaluated for a row."""
 
@@ -56,7 +58,7 @@ class Expression(Part, PublicStruct, frozen=True):
 
 class Literal(Expression, frozen=True):
     value: Value
-    is_untyped: bool = False             # a quoted string without a type, which its context decides
+    is_untyped: bool = False  # a quoted string without a type, which its context decides
 
     def __hash__(self) -> int:
         # Lists and dicts cannot be hashed, but equal ones have the same repr().
@@ -64,22 +66,22 @@ class Literal(Expression, frozen=True):
 
 
 class Parameter(Expression, frozen=True):
-    index: int                           # from 0
-    is_untyped: bool = False             # passed as str or None: its context decides the type
+    index: int  # from 0
+    is_untyped: bool = False  # passed as str or None: its context decides the type
 
 
 class Column(Expression, frozen=True):
     """An output of a node, by its number; in a correlated subquery, of a node outside of it."""
 
     id: int
-    name: str = ""                       # for EXPLAIN and messages only; not compared
+    name: str = ""  # for EXPLAIN and messages only; not compared
 
     def __eq__(self, other: object) -> bool:
         if not isinstance(other, Column):
             return NotImplemented
         return self.id == other.id and (self.type is other.type or self.type == other.type)
 
-    __ne__ = object.__ne__               # the negation of __eq__; Struct's own would compare all fields
+    __ne__ = object.__ne__  # the negation of __eq__; Struct's own would compare all fields
 
     def __hash__(self) -> int:
         return self.id
@@ -114,7 +116,7 @@ class Field(Expression, frozen=True):
     must be planned again with `any`. `reading` says which values count as having the type
     (core/_ext/values/field_path)."""
 
-    document: Expression                 # jsonb or any
+    document: Expression  # jsonb or any
     path: tuple[str, ...]
     reading: int = EQUAL
 
@@ -139,8 +141,8 @@ class AggregateCall(Expression, frozen=True):
     name: str
     arguments: tuple[Expression, ...]
     is_distinct: bool = False
-    order_by: tuple[SortKey, ...] = ()                       # of the values, or WITHIN GROUP
-    condition: Expression | None = None                      # FILTER (WHERE ...)
+    order_by: tuple[SortKey, ...] = ()  # of the values, or WITHIN GROUP
+    condition: Expression | None = None  # FILTER (WHERE ...)
 
 
 class FrameUnit(StrEnum):
@@ -163,13 +165,13 @@ class Frame(PublicStruct, frozen=True):
     start_offset: Expression | None
     stop: BoundKind
     stop_offset: Expression | None
-    exclude: str = ""                                        # "", "current row", "group", "ties"
+    exclude: str = ""  # "", "current row", "group", "ties"
 
 
 class WindowCall(Expression, frozen=True):
     """Only as an item of Window."""
 
-    call: AggregateCall                                      # or a pure window function by its name
+    call: AggregateCall  # or a pure window function by its name
     partition_by: tuple[Expression, ...] = ()
     order_by: tuple[SortKey, ...] = ()
     frame: Frame | None = None
@@ -177,23 +179,24 @@ class WindowCall(Expression, frozen=True):
 
 
 class SubqueryKind(StrEnum):
-    SCALAR = "scalar"                    # one column, at most one row; NULL for none
+    SCALAR = "scalar"  # one column, at most one row; NULL for none
     EXISTS = "exists"
-    ANY = "any"                          # left OPERATOR ANY (rows); IN is = ANY
+    ANY = "any"  # left OPERATOR ANY (rows); IN is = ANY
     ALL = "all"
-    ARRAY = "array"                      # all rows of one column as an array
-    ROWS = "rows"                        # all rows, in their order, as an array of rows
+    ARRAY = "array"  # all rows of one column as an array
+    ROWS = "rows"  # all rows, in their order, as an array of rows
 
 
 class Subquery(Expression, frozen=True):
     kind: SubqueryKind
     plan: Node
-    outputs: tuple[Column, ...]          # the columns of the plan that count, in order
-    operator: str = ""                   # ANY, ALL: =, <>, <, <=, >, >=
-    left: tuple[Expression, ...] = ()    # ANY, ALL: as many as outputs
+    outputs: tuple[Column, ...]  # the columns of the plan that count, in order
+    operator: str = ""  # ANY, ALL: =, <>, <, <=, >, >=
+    left: tuple[Expression, ...] = ()  # ANY, ALL: as many as outputs
 
 
 # -------------------------------------------------------------------- nodes
+
 
 class Node(Part, PublicStruct, frozen=True):
     """Yields rows. Its outputs are the columns it lists and, unless stated otherwise, those of its input."""
@@ -208,7 +211,7 @@ class FieldSource(PublicStruct, frozen=True):
     reading: int = EQUAL
 
 
-Source = int | FieldSource               # id of a stored column in the catalog, ROW_KEY, or a field
+Source = int | FieldSource  # id of a stored column in the catalog, ROW_KEY, or a field
 
 
 class ScanColumn(PublicStruct, frozen=True):
@@ -227,8 +230,8 @@ class Scan(Node, frozen=True):
 
     table: int
     columns: tuple[ScanColumn, ...]
-    as_of: Expression | None = None      # a timestamp, or a moment; None: the transaction's snapshot
-    is_invokers: bool = False            # in the query of a view: it is read with the rights of the view's user
+    as_of: Expression | None = None  # a timestamp, or a moment; None: the transaction's snapshot
+    is_invokers: bool = False  # in the query of a view: it is read with the rights of the view's user
 
 
 class ViewScan(Node, frozen=True):
@@ -269,7 +272,7 @@ class VirtualTable(Node, frozen=True):
     """Rows made from the catalog by name: information_schema and pg_catalog."""
 
     name: str
-    columns: tuple[ScanColumn, ...]      # source: position of the column
+    columns: tuple[ScanColumn, ...]  # source: position of the column
 
 
 class Filter(Node, frozen=True):
@@ -313,7 +316,7 @@ class Aggregate(Node, frozen=True):
 
     input: Node
     keys: tuple[Item, ...]
-    aggregates: tuple[Item, ...]                             # expressions are AggregateCalls
+    aggregates: tuple[Item, ...]  # expressions are AggregateCalls
     sets: tuple[tuple[int, ...], ...] | None = None
     grouping: tuple[tuple[Column, tuple[int, ...]], ...] = ()
 
@@ -379,7 +382,7 @@ class CommonTable(PublicStruct, frozen=True):
     recursive: Node | None = None
     recursive_outputs: tuple[Column, ...] = ()
     is_union_all: bool = True
-    is_materialized: bool | None = None                      # None: the executor decides
+    is_materialized: bool | None = None  # None: the executor decides
 
 
 class With(Node, frozen=True):
@@ -425,6 +428,7 @@ class Query(PublicStruct, frozen=True):
 
 
 # -------------------------------------------------------------------- changes of rows
+
 
 class Default(Expression, frozen=True):
     """DEFAULT in a list of values: the column's default. It cannot be part of a larger expression."""
@@ -560,7 +564,7 @@ class Steps(PublicStruct, frozen=True):
 
 
 Statement = Query | Change | Steps
-ROUTINE_CALLS = ("call routine", "routine rows")             # of users' functions: functions/routines.py
+ROUTINE_CALLS = ("call routine", "routine rows")  # of users' functions: functions/routines.py
 
 
 def called_routine(part: object) -> int | None:

@@ -3,6 +3,7 @@
 `transform(tree, function)` rebuilds a tree from the leaves up: the function gets each expression or node after its
 parts, and returns its replacement. Unchanged parts are shared, so a pass that changes nothing returns the tree itself.
 """
+
 from __future__ import annotations
 
 import re
@@ -20,8 +21,11 @@ from phantomdb.core.values import Type
 T = TypeVar("T")
 U = TypeVar("U")
 
-_CLASSES = {name: known for name, known in vars(plan).items()
-            if isinstance(known, type) and known.__module__ == plan.__name__ and issubclass(known, Struct)}
+_CLASSES = {
+    name: known
+    for name, known in vars(plan).items()
+    if isinstance(known, type) and known.__module__ == plan.__name__ and issubclass(known, Struct)
+}
 # Most parts are of these. A look-up is quicker than isinstance(), which has to ask the metaclass of structs.
 _LEAVES: frozenset[type] = frozenset({plan.Column, plan.Literal, plan.Parameter})
 
@@ -31,8 +35,11 @@ class _PartNames(dict[type, tuple[str, ...]]):
 
     def __missing__(self, cls: type) -> tuple[str, ...]:
         written = {name: text for base in reversed(cls.__mro__) for name, text in get_annotations(base).items()}
-        names = self[cls] = tuple(name for name in getattr(cls, "__struct_fields__", ())
-                                  if _CLASSES.keys() & re.findall(r"\w+", str(written[name])))
+        names = self[cls] = tuple(
+            name
+            for name in getattr(cls, "__struct_fields__", ())
+            if _CLASSES.keys() & re.findall(r"\w+", str(written[name]))
+        )
         return names
 
 
@@ -41,6 +48,7 @@ _PART_NAMES = _PartNames()
 
 def transform(tree: T, function: Callable[[Any], Any]) -> T:
     """`tree` with `function` applied to every expression and node in it, from the leaves up."""
+
     def changed(part: Any) -> Any:
         if part.__class__ in _LEAVES:
             return function(part)
@@ -53,14 +61,18 @@ def transform(tree: T, function: Callable[[Any], Any]) -> T:
     return result
 
 
-def along(call: plan.Call, step: Callable[[plan.Call, U | None], U],
-          is_part: Callable[[plan.Call], bool] | None = None) -> U:
+def along(
+    call: plan.Call, step: Callable[[plan.Call, U | None], U], is_part: Callable[[plan.Call], bool] | None = None
+) -> U:
     """Folds a chain of calls like a + b + c + ..., where each is the first argument of the next, without a Python frame
     for each: `step(call, result of the step before)`, from the innermost call, which gets None. `is_part` decides
     whether a first argument belongs to the chain."""
     chain = [call]
-    while (arguments := chain[-1].arguments) and isinstance(first := arguments[0], plan.Call) and (
-            is_part is None or is_part(first)):
+    while (
+        (arguments := chain[-1].arguments)
+        and isinstance(first := arguments[0], plan.Call)
+        and (is_part is None or is_part(first))
+    ):
         chain.append(first)
     value = step(chain.pop(), None)
     while chain:
@@ -133,8 +145,14 @@ def columns_of(tree: Any) -> set[int]:
 
 # Fields that hold the columns that a part creates, not those that it reads.
 _CREATED: dict[type, set[str]] = {
-    plan.ScanColumn: {"column"}, plan.Item: {"column"}, plan.Values: {"columns"}, plan.CommonScan: {"columns"},
-    plan.TableFunction: {"columns", "ordinality"}, plan.SetOperation: {"columns"}, plan.Aggregate: {"grouping"}}
+    plan.ScanColumn: {"column"},
+    plan.Item: {"column"},
+    plan.Values: {"columns"},
+    plan.CommonScan: {"columns"},
+    plan.TableFunction: {"columns", "ordinality"},
+    plan.SetOperation: {"columns"},
+    plan.Aggregate: {"grouping"},
+}
 _reading: dict[type, tuple[str, ...]] = {}
 
 
@@ -176,8 +194,11 @@ def outputs(node: plan.Node) -> tuple[plan.Column, ...]:
         case plan.Project():
             return tuple(item.column for item in node.items)
         case plan.Aggregate():
-            return (*(item.column for item in node.keys), *(item.column for item in node.aggregates),
-                    *(column for column, _ in node.grouping))
+            return (
+                *(item.column for item in node.keys),
+                *(item.column for item in node.aggregates),
+                *(column for column, _ in node.grouping),
+            )
         case plan.Window():
             return (*outputs(node.input), *(item.column for item in node.items))
         case plan.Join():
@@ -212,7 +233,7 @@ def _substitute(function: Callable[[Any, bool], Any], inside: bool, tree: Any) -
     if not isinstance(tree, plan.Expression):
         return with_parts(tree, partial(_substitute, function, inside or isinstance(tree, plan.Node)))
     of_part = partial(_substitute, function, inside)
-    chain = []                           # a + b + c + ..., see along()
+    chain = []  # a + b + c + ..., see along()
     while (replacement := function(tree, inside)) is None and tree.__class__ is plan.Call and tree.arguments:
         chain.append(tree)
         tree = tree.arguments[0]
@@ -223,8 +244,9 @@ def _substitute(function: Callable[[Any, bool], Any], inside: bool, tree: Any) -
     return replacement
 
 
-def renumbered(query: plan.Query, new_column: Callable[[Type, str], plan.Column], new_table: Callable[[], int]
-               ) -> plan.Query:
+def renumbered(
+    query: plan.Query, new_column: Callable[[Type, str], plan.Column], new_table: Callable[[], int]
+) -> plan.Query:
     """A copy of a stored query with new numbers for its columns and common tables."""
     columns: dict[int, plan.Column] = {}
     tables: dict[int, int] = {}
@@ -240,8 +262,9 @@ def renumbered(query: plan.Query, new_column: Callable[[Type, str], plan.Column]
             return plan.With(tuple(_with_number(table, tables, new_table) for table in part.tables), part.input)
         return part
 
-    return plan.Query(transform(query.plan, fresh), query.names,
-                      tuple(columns.get(column.id, column) for column in query.columns))
+    return plan.Query(
+        transform(query.plan, fresh), query.names, tuple(columns.get(column.id, column) for column in query.columns)
+    )
 
 
 def _with_number(table: plan.CommonTable, tables: dict[int, int], new_table: Callable[[], int]) -> plan.CommonTable:

@@ -3,6 +3,7 @@ subscriptions, column copies, DuckDB.
 
     Database --- QueryEngine --< Session (session.py) --- at most one transaction at a time
 """
+
 from __future__ import annotations
 
 import contextlib
@@ -56,8 +57,9 @@ class _Part(Generic[T]):
 class QueryEngine:
     """Created on first use; all threads may share it."""
 
-    def __init__(self, store: LocalStore, shortcuts: Shortcuts,
-                 open_session: Callable[[str], CallingSession] | None = None) -> None:
+    def __init__(
+        self, store: LocalStore, shortcuts: Shortcuts, open_session: Callable[[str], CallingSession] | None = None
+    ) -> None:
         """`open_session`: a method of the database, which the engine does not keep open."""
         self._open_session = None if open_session is None else WeakMethod(open_session)
         self.store, self.shortcuts, self.transaction_bytes = store, shortcuts, store.transaction_bytes
@@ -66,7 +68,7 @@ class QueryEngine:
         self._mutex = threading.Lock()
         self._shared: dict[Any, Any] = {}
         self._vector: VectorExecutor | None = None
-        self._temporary: TemporaryFolder | None = None      # where statements spill
+        self._temporary: TemporaryFolder | None = None  # where statements spill
         if needs_upkeep(store.engine):
             _ = self.upkeep
         if store.has_column_copies:
@@ -76,32 +78,38 @@ class QueryEngine:
     def copies(self) -> ColumnCopies:
         """Starts with the first scan of the vector executor, or at once if there are copies to keep valid."""
         from phantomdb.core.query.copies.keeper import ColumnCopies
+
         return ColumnCopies(self)
 
     @_Part
     def figures(self) -> FiguresCache:
         from phantomdb.core.query.planning.figures import FiguresCache
+
         return FiguresCache(self.tables)
 
     @_Part
     def fields(self) -> FieldsCache:
         from phantomdb.core.query.planning.known_fields import FieldsCache
+
         return FieldsCache(self.tables, lambda: self.figures)
 
     @_Part
     def live(self) -> ChangeHub:
         from phantomdb.core.query.live.hub import ChangeHub
+
         return ChangeHub(self.tables)
 
     @_Part
     def upkeep(self) -> Upkeep:
         """Starts with this process's first definition, or at once if the database has work pending."""
         from phantomdb.core.tables.upkeep import Upkeep
+
         return Upkeep(self.tables, self.detached_routines)
 
     def detached_routines(self, caller: object = None) -> DetachedRoutines:
         """Runs users' functions for work that has no session, with the role and settings of the session `caller`."""
         from phantomdb.core.query.sessions.routines import DetachedRoutines
+
         return DetachedRoutines(self._new_session, lambda: self.tables.catalogs.as_of(0), caller)
 
     def _new_session(self, database: str) -> CallingSession:
@@ -128,6 +136,7 @@ class QueryEngine:
     def workspace(self) -> Workspace:
         """The budget of one sort or grouping in a frontend: an eighth of the memory for queries."""
         from phantomdb.core.query.workspace import Workspace
+
         options = self.store.options
         return Workspace(options.query_memory_bytes // 8, options.query_temporary_bytes, options.temporary_folder)
 
@@ -143,13 +152,17 @@ class QueryEngine:
             if self._vector is None:
                 from phantomdb.core.query.vector.executor import VectorExecutor
                 from phantomdb.core.support.temporary import TemporaryFolder
+
                 options = self.store.options
-                with contextlib.suppress(OSError):           # then only statements that must spill fail
+                with contextlib.suppress(OSError):  # then only statements that must spill fail
                     self._temporary = TemporaryFolder(options.temporary_folder)
                 self._vector = VectorExecutor(
-                    memory_limit_bytes=options.query_memory_bytes, temporary_bytes=options.query_temporary_bytes,
+                    memory_limit_bytes=options.query_memory_bytes,
+                    temporary_bytes=options.query_temporary_bytes,
                     temporary_folder=None if self._temporary is None else self._temporary.name,
-                    thread_count=machine.processor_count(), copy_folder=os.path.join(self.store.home, COLUMN_COPIES))
+                    thread_count=machine.processor_count(),
+                    copy_folder=os.path.join(self.store.home, COLUMN_COPIES),
+                )
             return self._vector
 
     @property
@@ -179,7 +192,7 @@ class QueryEngine:
             self.copies.stop()
         if self._vector is not None:
             self._vector.stop()
-        self.tables.sequences.give_back()                    # first, so that the copies stand at the last commit
+        self.tables.sequences.give_back()  # first, so that the copies stand at the last commit
         if self.existing("copies") is not None:
             self.copies.close()
         with self._mutex:

@@ -1,10 +1,11 @@
 """Runs a bound statement of any kind.
 
-    SELECT                        query_executor.py
-    ... FOR UPDATE                changes/locking.py
-    INSERT, UPDATE, DELETE, MERGE changes/programs.py
-    several steps                 changes/steps.py
+SELECT                        query_executor.py
+... FOR UPDATE                changes/locking.py
+INSERT, UPDATE, DELETE, MERGE changes/programs.py
+several steps                 changes/steps.py
 """
+
 from __future__ import annotations
 
 from collections.abc import Sequence
@@ -30,6 +31,7 @@ class Executor(QueryExecutor):
                 return self._steps(statement, rows, parameters, tag)
             case plan.Query(locks=plan.RowLocks()):
                 from phantomdb.core.query.changes import locking
+
                 return locking.run(self, statement, rows, parameters, tag)
             case plan.Query():
                 return self.query(statement, rows, parameters, tag)
@@ -39,6 +41,7 @@ class Executor(QueryExecutor):
         """The changes of all steps end together: foreign keys, their actions and triggers AFTER wait for the last."""
         from phantomdb.core.query.changes import steps
         from phantomdb.core.tables.statement import RowStatement
+
         whole = RowStatement(rows)
 
         def execute(step: plan.Statement, values: Sequence[Any], tag: str) -> Result:
@@ -51,8 +54,9 @@ class Executor(QueryExecutor):
         whole.finish()
         return result
 
-    def execute_many(self, statement: plan.Change | plan.Steps, rows: RowTransaction,
-                     parameters: Sequence[Sequence[Any]]) -> int:
+    def execute_many(
+        self, statement: plan.Change | plan.Steps, rows: RowTransaction, parameters: Sequence[Sequence[Any]]
+    ) -> int:
         """Runs the change for each row of parameters; returns the total number of changed rows."""
         if isinstance(statement, plan.Steps) or not (program := self.program(statement, rows.catalog)).takes_many:
             return sum(max(0, self.execute(statement, rows, row, "").row_count) for row in parameters)
@@ -67,8 +71,14 @@ class Executor(QueryExecutor):
     def program(self, statement: plan.Change, catalog: Catalog) -> ChangeProgram:
         return self.prepared.change(statement, catalog, is_for_vector=self.session.only_executor == "vector")
 
-    def change(self, program: ChangeProgram, rows: RowTransaction, parameters: Sequence[Any],
-               source: list[Row] | None = None, unfinished: Unfinished | None = None) -> Result:
+    def change(
+        self,
+        program: ChangeProgram,
+        rows: RowTransaction,
+        parameters: Sequence[Any],
+        source: list[Row] | None = None,
+        unfinished: Unfinished | None = None,
+    ) -> Result:
         """Runs a change. For `source` and `unfinished` see ChangeProgram.run()."""
         rows.fence_all(program.reach.fences, writes=True)
         try:

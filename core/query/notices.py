@@ -1,4 +1,5 @@
 """What a statement says beside its result."""
+
 from __future__ import annotations
 
 from typing import Self
@@ -16,8 +17,14 @@ class Notice(str):
     detail: str | None
     hint: str | None
 
-    def __new__(cls, text: str, severity: str = "NOTICE", sqlstate: str = "00000", detail: str | None = None,
-                hint: str | None = None) -> Self:
+    def __new__(
+        cls,
+        text: str,
+        severity: str = "NOTICE",
+        sqlstate: str = "00000",
+        detail: str | None = None,
+        hint: str | None = None,
+    ) -> Self:
         notice = super().__new__(cls, text)
         notice.severity, notice.sqlstate, notice.detail, notice.hint = severity, sqlstate, detail, hint
         return notice

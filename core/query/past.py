@@ -1,4 +1,5 @@
 """AS OF SYSTEM TIME: which moment a value names, and a transaction that reads it."""
+
 from __future__ import annotations
 
 import datetime
@@ -40,8 +41,10 @@ def moment_of(value: Any, now: datetime.datetime) -> int:
             except QueryError:
                 continue
     if isinstance(value, Interval):
-        return timestamp_of(now - datetime.timedelta(days=abs(value.months) * 30 + abs(value.days),
-                                                     microseconds=abs(value.microseconds)))
+        return timestamp_of(
+            now
+            - datetime.timedelta(days=abs(value.months) * 30 + abs(value.days), microseconds=abs(value.microseconds))
+        )
     if isinstance(value, (int, datetime.datetime)) and not isinstance(value, bool):
         return timestamp_of(value)
     raise InvalidParameterValue("AS OF SYSTEM TIME takes a timestamp, a moment, or a time ago such as '-10s'")

@@ -5,6 +5,7 @@
 
 The row executor also takes large queries that depend on the digits of numerics (planning/digits.py).
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
@@ -41,7 +42,7 @@ class Profile(Struct, frozen=True):
     row_count: int
     summary: NodeSummary | None
     vector: dict[str, Any] | None
-    ways: Sequence[Way] = ()                                 # of the vector executor's scans
+    ways: Sequence[Way] = ()  # of the vector executor's scans
 
     @property
     def vector_rows(self) -> int:
@@ -60,35 +61,41 @@ class QueryExecutor:
 
     def __init__(self, session: SessionState, prepared: PreparedQueries) -> None:
         self.session, self.prepared = session, prepared
-        self.profiles: list[Profile] | None = None           # collects profiles, unless it is None
+        self.profiles: list[Profile] | None = None  # collects profiles, unless it is None
 
     def query(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any], tag: str = "SELECT") -> Result:
         """Runs a query. Pass the same `query` object each time: plans are cached by identity. The source of a
         change has the `tag` TO_STORE."""
         prepared = self.prepared.of(query, rows.catalog)
         result = self._run(prepared, rows, parameters, tag)
-        return result_of(query.names, [column.type for column in query.columns], result, tag) \
-            if isinstance(result, list) else result
+        return (
+            result_of(query.names, [column.type for column in query.columns], result, tag)
+            if isinstance(result, list)
+            else result
+        )
 
     def rows_of(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any]) -> list[Row]:
         """All rows of a query, read before the first change is made."""
         result = self._run(self.prepared.of(query, rows.catalog), rows, parameters, TO_STORE)
         return result if isinstance(result, list) else result.fetchall()
 
-    def consumed(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any],
-                 consume: Callable[[Iterable[Row]], T]) -> T:
+    def consumed(
+        self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any], consume: Callable[[Iterable[Row]], T]
+    ) -> T:
         """consume(rows_of()), if possible without a list of the rows. It is for a query of stored records, from which
         the row executor never retreats. `consume` may change rows, and must not return None."""
         if self.session.only_executor is None and self.profiles is None:
             check = None if self.session.cancellation is None else self.session.cancellation.check
-            result: T | None = self.prepared.of(query, rows.catalog).rows(rows.transaction.core, parameters, rows, None,
-                                                                          check, consume)
+            result: T | None = self.prepared.of(query, rows.catalog).rows(
+                rows.transaction.core, parameters, rows, None, check, consume
+            )
             if result is not None:
                 return result
         return consume(self.rows_of(query, rows, parameters))
 
-    def _run(self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[Any], tag: str
-             ) -> list[Row] | Result:
+    def _run(
+        self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[Any], tag: str
+    ) -> list[Row] | Result:
         result = self._by_rows(prepared, rows, parameters, is_stored=tag == TO_STORE)
         if result is None:
             try:
@@ -99,8 +106,9 @@ class QueryExecutor:
                     raise
         return result
 
-    def _by_rows(self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[Any], *,
-                 is_stored: bool = False) -> list[Row] | None:
+    def _by_rows(
+        self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[Any], *, is_stored: bool = False
+    ) -> list[Row] | None:
         """Runs the query in the row executor; None: use the vector executor. FeatureNotSupported: the session allows
         only the row executor, which cannot run it."""
         cancellation, only = self.session.cancellation, self.session.only_executor
@@ -109,8 +117,9 @@ class QueryExecutor:
 
         def run(row_plan: RowPlan, *, may_give_up: bool) -> list[Row] | None:
             try:
-                found: list[Row] = row_plan.run(core, parameters, rows=rows, check=check, is_profiled=is_own,
-                                                may_give_up=may_give_up)
+                found: list[Row] = row_plan.run(
+                    core, parameters, rows=rows, check=check, is_profiled=is_own, may_give_up=may_give_up
+                )
             except TooManyRows:
                 return None
             if self.profiles is not None:
@@ -148,8 +157,9 @@ class QueryExecutor:
             return len(result)
         source = self._tables(rows, parameters)
         with self._for_threads(prepared.query, rows):
-            profile = self.session.engine.vector.profile(prepared.query, parameters, source,
-                                                         cancel=self.session.cancellation)
+            profile = self.session.engine.vector.profile(
+                prepared.query, parameters, source, cancel=self.session.cancellation
+            )
         assert self.profiles is not None
         measured = Profile(query, 0, None, profile, source.ways)
         self.profiles.append(measured)
@@ -183,10 +193,12 @@ class QueryExecutor:
     def _tables(self, rows: RowTransaction, parameters: Sequence[Any]) -> TransactionSource:
         """The tables that the vector executor may scan."""
         from phantomdb.core.query.vector.sources import TransactionSource
+
         return TransactionSource(self.prepared, rows, self.session.name, parameters)
 
-    def stream(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any], use: Callable[[RowStream], T]
-               ) -> T:
+    def stream(
+        self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any], use: Callable[[RowStream], T]
+    ) -> T:
         """Calls `use` with the rows, which the vector executor computes as `use` asks for them."""
         prepared = self.prepared.of(query, rows.catalog)
         result = self._by_rows(prepared, rows, parameters)
@@ -196,7 +208,8 @@ class QueryExecutor:
         try:
             with self._for_threads(prepared.query, rows):
                 batches = self.session.engine.vector.run(
-                    prepared.query, parameters, source, cancel=self.session.cancellation, is_streamed=True)
+                    prepared.query, parameters, source, cancel=self.session.cancellation, is_streamed=True
+                )
         except NumericTooWide:
             result = self._exactly(prepared, rows, parameters)
             if result is None:

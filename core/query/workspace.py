@@ -7,6 +7,7 @@
 
 The file has no name, so it disappears when it is closed or its process dies.
 """
+
 from __future__ import annotations
 
 import heapq
@@ -23,9 +24,9 @@ from msgspec import Struct
 from phantomdb.core.errors.statements import OutOfQueryMemory
 
 T = TypeVar("T")
-ROW_BYTES = 300                          # overhead of a row in memory (objects, key), beyond twice its bytes
+ROW_BYTES = 300  # overhead of a row in memory (objects, key), beyond twice its bytes
 READ_BYTES = 64 << 10
-FEW_ROWS = 10_000                        # up to this limit, a sort keeps only the first rows in a heap
+FEW_ROWS = 10_000  # up to this limit, a sort keeps only the first rows in a heap
 PARTS = 16
 
 
@@ -36,16 +37,23 @@ class Workspace(Struct, frozen=True):
     file_bytes: int = 16 << 30
     folder: str | None = None
 
-    def sort(self, items: Iterable[T], key: Callable[[T], Any], pack: Callable[[T], bytes],
-             unpack: Callable[[bytes], T], limit: int = 0) -> Iterator[T]:
+    def sort(
+        self,
+        items: Iterable[T],
+        key: Callable[[T], Any],
+        pack: Callable[[T], bytes],
+        unpack: Callable[[bytes], T],
+        limit: int = 0,
+    ) -> Iterator[T]:
         """A stable sort of the items by `key`; with a `limit`, only the first ones. The results have been packed and
         unpacked, which must not change their keys. OutOfQueryMemory: `file_bytes` is too small."""
         if 0 < limit <= FEW_ROWS:
             return map(unpack, map(pack, heapq.nsmallest(limit, items, key)))
         return itertools.islice(self._sorted(items, key, pack, unpack), limit or None)
 
-    def _sorted(self, items: Iterable[T], key: Callable[[T], Any], pack: Callable[[T], bytes],
-                unpack: Callable[[bytes], T]) -> Iterator[T]:
+    def _sorted(
+        self, items: Iterable[T], key: Callable[[T], Any], pack: Callable[[T], bytes], unpack: Callable[[bytes], T]
+    ) -> Iterator[T]:
         rows: list[tuple[Any, bytes]] = []
         runs: list[Iterator[T]] = []
         file: TemporaryRows | None = None
@@ -74,7 +82,7 @@ class TemporaryRows:
     """A file of pieces."""
 
     def __init__(self, workspace: Workspace) -> None:
-        self._file = tempfile.TemporaryFile(prefix="phantomdb-", dir=workspace.folder)     # noqa: SIM115
+        self._file = tempfile.TemporaryFile(prefix="phantomdb-", dir=workspace.folder)  # noqa: SIM115
         weakref.finalize(self, self._file.close)
         self._most, self._size = workspace.file_bytes, 0
 
@@ -94,13 +102,13 @@ class TemporaryRows:
         position, stop = piece
         data, at = b"", 0
         while at < len(data) or position < stop:
-            needed = 4 if len(data) - at < 4 else 4 + int.from_bytes(data[at:at + 4], "little")
+            needed = 4 if len(data) - at < 4 else 4 + int.from_bytes(data[at : at + 4], "little")
             if len(data) - at < needed:
                 more = os.pread(self._file.fileno(), min(max(READ_BYTES, needed), stop - position), position)
                 position += len(more)
                 data, at = data[at:] + more, 0
                 continue
-            yield data[at + 4:at + needed]
+            yield data[at + 4 : at + needed]
             at += needed
 
 

@@ -10,6 +10,7 @@ An error here does not stop the process. It is recorded, and writers receive it 
 the failing work, so a full disk causes an error and not a hang. The work is retried, so writing resumes by itself once
 there is space.
 """
+
 from __future__ import annotations
 
 import contextlib
@@ -37,14 +38,14 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.shared_threads import SharedThreads
     from phantomdb.core.storage.store_files import StoreFiles
 
-RETRY_S = 0.25                       # between attempts of failed work
-TURN_S = 0.02                        # how long the flush thread waits for another thread's flush
-SEEN_PARTS = 16                      # parts of the retention window: how precisely the age of old versions is known
-IDLE_CHECK_S = 5.0                   # interval for compactions that only time makes useful (expired versions)
-FOLDER_CHECK_MS = 1000               # between checks that the folder is still there
-LOG_SEGMENTS_KEPT_FACTOR = 4         # the log may grow to this many write buffers before old memtables are flushed
-WHOLE_TABLE_BYTES = 1 << 40          # a flush makes one table
-MAJORITY_WAIT_MS = 30_000            # how long a replicated copy waits for the commits before it
+RETRY_S = 0.25  # between attempts of failed work
+TURN_S = 0.02  # how long the flush thread waits for another thread's flush
+SEEN_PARTS = 16  # parts of the retention window: how precisely the age of old versions is known
+IDLE_CHECK_S = 5.0  # interval for compactions that only time makes useful (expired versions)
+FOLDER_CHECK_MS = 1000  # between checks that the folder is still there
+LOG_SEGMENTS_KEPT_FACTOR = 4  # the log may grow to this many write buffers before old memtables are flushed
+WHOLE_TABLE_BYTES = 1 << 40  # a flush makes one table
+MAJORITY_WAIT_MS = 30_000  # how long a replicated copy waits for the commits before it
 
 
 def _status_of(error: BaseException) -> int:
@@ -59,8 +60,8 @@ class Background:
 
     def __init__(self, store: StoreFiles, shared: SharedThreads | None = None) -> None:
         self.store, self.engine, self.control = store, store.engine, store.control
-        self._is_stopped = False                                 # writers wait for compactions
-        self._errors: dict[str, Exception] = {}                  # of failed work that will be retried, by kind
+        self._is_stopped = False  # writers wait for compactions
+        self._errors: dict[str, Exception] = {}  # of failed work that will be retried, by kind
         self.flushed_bytes = self.compacted_bytes = self.flush_count = self.compaction_count = 0
         self.compaction_seconds = 0.0
         self._cancel = Cancel()
@@ -68,15 +69,23 @@ class Background:
         self._limiter = shared.limiter if shared else RateLimiter(self.options.compaction_bytes_per_second)
         self._values = self.control.value_log()
         self._flush_mutex = threading.Lock()
-        self._seen: deque[tuple[float, int]] = deque()           # (time, newest commit at that time); store.mutex
-        self._busy: set[int] = set()                             # numbers of tables being compacted; store.mutex
+        self._seen: deque[tuple[float, int]] = deque()  # (time, newest commit at that time); store.mutex
+        self._busy: set[int] = set()  # numbers of tables being compacted; store.mutex
         self._pointers: list[dict[int, bytes]] = [{} for _ in store.tree.partitions]
-        self._idle = threading.Condition(store.mutex)            # notified when a compaction ends
+        self._idle = threading.Condition(store.mutex)  # notified when a compaction ends
         log_ms = self.options.sync_interval_ms if self.options.durability == "interval" else FOLDER_CHECK_MS
-        self._threads = [] if shared else [
-            self._thread("flush", FLUSH, 60_000), self._thread("log", LOG, log_ms),
-            *(self._thread(f"compact-{i}", COMPACT, round(IDLE_CHECK_S * 1000))
-              for i in range(self.options.compaction_threads))]
+        self._threads = (
+            []
+            if shared
+            else [
+                self._thread("flush", FLUSH, 60_000),
+                self._thread("log", LOG, log_ms),
+                *(
+                    self._thread(f"compact-{i}", COMPACT, round(IDLE_CHECK_S * 1000))
+                    for i in range(self.options.compaction_threads)
+                ),
+            ]
+        )
         for thread in self._threads:
             thread.start()
         if shared:
@@ -145,7 +154,7 @@ class Background:
     def _flush_some(self) -> bool:
         did = is_held_up = False
         for partition in range(self.store.manifest.partitions):
-            if not self._flush_mutex.acquire(timeout=TURN_S):    # cut() may wait long, and other stores must not
+            if not self._flush_mutex.acquire(timeout=TURN_S):  # cut() may wait long, and other stores must not
                 is_held_up = True
                 break
             try:
@@ -185,8 +194,14 @@ class Background:
             self.control.sync_values()
         snapshots, horizon = self._collectable()
         levels = self.store.tree.partitions[partition]
-        result = self._write(partition, list(reversed(memtables)), WHOLE_TABLE_BYTES, snapshots, horizon,
-                             deeper=_ranges(table for level in levels for table in level))
+        result = self._write(
+            partition,
+            list(reversed(memtables)),
+            WHOLE_TABLE_BYTES,
+            snapshots,
+            horizon,
+            deeper=_ranges(table for level in levels for table in level),
+        )
         added = [table_meta(properties, partition, 0) for properties in result.tables]
         # An empty memtable has no timestamps; one exists if it was replaced for a transaction that needs a larger one.
         written = [memtable.timestamps[1] for memtable in memtables if memtable.timestamps]
@@ -229,7 +244,7 @@ class Background:
             self.control.rotate_memtable(partition)
             self._flush_partition(partition)
         self.store.drop_unused()
-        return self.store.replica is None                        # other nodes may need the log
+        return self.store.replica is None  # other nodes may need the log
 
     # ---------------------------------------------------------------- compaction
 
@@ -249,10 +264,17 @@ class Background:
         snapshots, horizon = self._collectable()
         best: Compaction | None = None
         for partition, levels in enumerate(tree.partitions):
-            if not any(levels):                                  # as most trees of a group
+            if not any(levels):  # as most trees of a group
                 continue
-            choice = picker.pick(partition, levels, self.options, busy=self._busy, pointers=self._pointers[partition],
-                                 collect=collect, horizon_ts=min([horizon, *snapshots]))
+            choice = picker.pick(
+                partition,
+                levels,
+                self.options,
+                busy=self._busy,
+                pointers=self._pointers[partition],
+                collect=collect,
+                horizon_ts=min([horizon, *snapshots]),
+            )
             if choice is not None and (best is None or choice.score > best.score):
                 best = choice
         return best
@@ -279,7 +301,7 @@ class Background:
 
     def _merge(self, job: Compaction) -> None:
         with self.store.mutex:
-            self.store.value_file_holds += 1                     # keeps the value files it may write to until then
+            self.store.value_file_holds += 1  # keeps the value files it may write to until then
         try:
             self._merge_tables(job)
         finally:
@@ -292,9 +314,20 @@ class Background:
         sources = [self.store.handles_of(run) for run in job.inputs]
         added: list[TableMeta] = []
         for start, stop in job.subranges:
-            result = self._write(job.partition, sources, self.options.table_bytes, snapshots, horizon,
-                                 deeper=job.deeper, start=start, stop=stop, cancel=self._cancel,
-                                 limiter=self._limiter, relocate=collect, values=self._values)
+            result = self._write(
+                job.partition,
+                sources,
+                self.options.table_bytes,
+                snapshots,
+                horizon,
+                deeper=job.deeper,
+                start=start,
+                stop=stop,
+                cancel=self._cancel,
+                limiter=self._limiter,
+                relocate=collect,
+                values=self._values,
+            )
             added += [table_meta(properties, job.partition, job.output_level) for properties in result.tables]
             self.compacted_bytes += result.bytes_written
         if collect:
@@ -303,22 +336,32 @@ class Background:
         with self.store.mutex:
             handles = [self.store.handles[meta.number] for meta in added if meta.number in self.store.handles]
         for replaced in (handle for run in sources for handle in run):
-            if self._cancel.is_set() or len(handles) < len(added):   # another one has replaced some
+            if self._cancel.is_set() or len(handles) < len(added):  # another one has replaced some
                 break
             hand_over(replaced, handles)
 
-    def _write(self, partition: int, sources: list[Any], target_bytes: int, snapshots: list[int], horizon: int,
-               **more: Any) -> CompactionResult:
+    def _write(
+        self, partition: int, sources: list[Any], target_bytes: int, snapshots: list[int], horizon: int, **more: Any
+    ) -> CompactionResult:
         # Every partition stores each range delete, and readers apply those of all partitions. So timestamps must be
         # kept while another partition has any: they tell newer entries from deleted ones. Check the memtables first,
         # because they become tables.
         elsewhere = self.control.has_range_tombstones(partition) or any(
-            table.tombstone_count for table in self.store.tree.tables() if table.partition != partition)
+            table.tombstone_count for table in self.store.tree.tables() if table.partition != partition
+        )
         return write_tables(
-            self.store.file_system, self.store.directory, sources,
-            next_number=self.control.allocate_file_number, block_bytes=self.options.block_bytes,
-            compress=self.options.compression == "lz4", target_bytes=target_bytes, snapshots=snapshots,
-            horizon=horizon, forget_ts=not elsewhere, **more)
+            self.store.file_system,
+            self.store.directory,
+            sources,
+            next_number=self.control.allocate_file_number,
+            block_bytes=self.options.block_bytes,
+            compress=self.options.compression == "lz4",
+            target_bytes=target_bytes,
+            snapshots=snapshots,
+            horizon=horizon,
+            forget_ts=not elsewhere,
+            **more,
+        )
 
     def compact_all(self) -> None:
         """Moves all data that is in tables now to the bottom level; runs in the calling thread, beside the other
@@ -330,8 +373,9 @@ class Background:
                 self.store.check_usable()
                 with self.store.mutex:
                     levels = self.store.tree.partitions[partition]
-                    job = picker.pick_full(partition, levels, self.options, before=before, until_ts=until_ts,
-                                           busy=self._busy)
+                    job = picker.pick_full(
+                        partition, levels, self.options, before=before, until_ts=until_ts, busy=self._busy
+                    )
                     if job is None and self._busy:
                         self._idle.wait(1.0)
                         continue
@@ -356,10 +400,14 @@ class Background:
 
     def is_free(self, partition: int, smallest: bytes, largest: bytes) -> bool:
         """Whether no running compaction creates tables that may overlap the range; requires store.mutex."""
-        busy = [table for levels in self.store.tree.partitions[partition] for table in levels
-                if table.number in self._busy]
-        return not busy or largest < min(table.smallest for table in busy) or smallest > max(
-            table.largest for table in busy)
+        busy = [
+            table for levels in self.store.tree.partitions[partition] for table in levels if table.number in self._busy
+        ]
+        return (
+            not busy
+            or largest < min(table.smallest for table in busy)
+            or smallest > max(table.largest for table in busy)
+        )
 
     def set_pressure(self) -> None:
         """Slows writers down while compaction lags behind."""
@@ -378,7 +426,7 @@ class Background:
     # ---------------------------------------------------------------- log
 
     def _keep_log(self) -> bool:
-        if self.store.is_lost:                                   # nobody would ever find further commits
+        if self.store.is_lost:  # nobody would ever find further commits
             self.control.refuse_writes()
             return False
         if self.options.durability == "interval":
@@ -392,7 +440,7 @@ class Background:
             limit += self.options.log_kept_bytes
         if self.control.live_log_bytes() > limit:
             _, partition = self.control.oldest_log_segment()
-            if partition is not None:                            # a rarely written partition retains the log
+            if partition is not None:  # a rarely written partition retains the log
                 self.control.rotate_memtable(partition)
         return False
 
@@ -404,10 +452,14 @@ class Background:
         self.control.remove_unused_log()
 
     def figures(self) -> dict[str, Any]:
-        return {"flushes": self.flush_count, "flushed_bytes": self.flushed_bytes,
-                "compactions": self.compaction_count, "compacted_bytes": self.compacted_bytes,
-                "compaction_seconds": self.compaction_seconds,
-                "background_error": next((str(error) for error in list(self._errors.values())), None)}
+        return {
+            "flushes": self.flush_count,
+            "flushed_bytes": self.flushed_bytes,
+            "compactions": self.compaction_count,
+            "compacted_bytes": self.compacted_bytes,
+            "compaction_seconds": self.compaction_seconds,
+            "background_error": next((str(error) for error in list(self._errors.values())), None),
+        }
 
 
 def _ranges(tables: Any) -> list[tuple[bytes, bytes]]:

@@ -7,6 +7,7 @@ the same file, which then gets a second name.
 
 CURRENT is written last. After a crash before that, the copy cannot be opened.
 """
+
 from __future__ import annotations
 
 import contextlib
@@ -28,13 +29,17 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.store import LocalStore
     from phantomdb.core.storage.tree import Tree
 
-COPY_BYTES = 1 << 20                 # copied at a time
+COPY_BYTES = 1 << 20  # copied at a time
 # The file system cannot link to another device, cannot link at all, or allows no more links to this file.
 NO_LINK = {errno.EXDEV, errno.EPERM, errno.EOPNOTSUPP, errno.EMLINK}
 
 
-def checkpoint(store: LocalStore, path: str | os.PathLike[str], since: str | os.PathLike[str] | None = None,
-               part: Callable[[Tree], Tree] | None = None) -> None:
+def checkpoint(
+    store: LocalStore,
+    path: str | os.PathLike[str],
+    since: str | os.PathLike[str] | None = None,
+    part: Callable[[Tree], Tree] | None = None,
+) -> None:
     """Creates a database at `path`, which must not exist or must be an empty folder, with everything committed before
     the call. Commits continue meanwhile. `since`: an earlier copy, with which this one shares files. `part` makes
     the copy's tree from the whole, and says where its log begins."""
@@ -47,18 +52,21 @@ def checkpoint(store: LocalStore, path: str | os.PathLike[str], since: str | os.
         try:
             with store.pinned(flushed=True) as whole:
                 tree = whole if part is None else part(whole)
-                store.control.roll_value_file()                  # later values go to files that the copy does not share
+                store.control.roll_value_file()  # later values go to files that the copy does not share
                 alive = tuple(file for file in tree.value_files if file.garbage_bytes < file.total_bytes)
-                for name in [*(table_name(table.number) for table in tree.tables()),
-                             *(values_name(file.number) for file in alive)]:
+                for name in [
+                    *(table_name(table.number) for table in tree.tables()),
+                    *(values_name(file.number) for file in alive),
+                ]:
                     store.check_usable()
                     earlier = None if since is None else os.path.join(os.path.abspath(os.fspath(since)), name)
                     source = store.path(name)
-                    if _is_real(files) and os.path.islink(source):   # as the files of a read-only store are
+                    if _is_real(files) and os.path.islink(source):  # as the files of a read-only store are
                         source = os.path.realpath(source)
                     link_or_copy(files, source, os.path.join(target, name), earlier)
                 if store.replica is not None and part is None:
                     from phantomdb.core.storage.replication import copied
+
                     tree = copied(store, tree)
                     store.follow_options()
             if store.stored.version:
@@ -68,7 +76,7 @@ def checkpoint(store: LocalStore, path: str | os.PathLike[str], since: str | os.
         except BaseException:
             with contextlib.suppress(StorageError):
                 names = filter(is_ours, files.list_dir(target))
-                for name in sorted(names, key=CURRENT.__ne__):   # CURRENT last
+                for name in sorted(names, key=CURRENT.__ne__):  # CURRENT last
                     files.unlink(os.path.join(target, name))
             raise
 
@@ -86,9 +94,9 @@ def link_or_copy(files: FileSystem, source: str, target: str, earlier: str | Non
                 files.link(earlier, target)
                 return
             except StorageError:
-                pass                                             # on yet another device
+                pass  # on yet another device
         copy_file(files, source, target)
-        if _is_real(files):                                      # identifies the file to later copies
+        if _is_real(files):  # identifies the file to later copies
             status = os.stat(source)
             os.utime(target, ns=(status.st_atime_ns, status.st_mtime_ns))
 

@@ -1,4 +1,5 @@
 """watch(): the change feed for programs."""
+
 from __future__ import annotations
 
 import time
@@ -11,9 +12,9 @@ from phantomdb.core._ext.storage.feed import FeedCursor
 if TYPE_CHECKING:
     from phantomdb.core.storage.store import LocalStore
 
-MOST_BATCH_BYTES = 2 << 30           # of one commit, in memory: five million small rows
-ROWS_PREFIX = 0x74                   # the only keyspace with a feed whose keys may lie in groups
-WAIT_MS = 200                        # longest wait without the GIL, so that Ctrl-C takes effect
+MOST_BATCH_BYTES = 2 << 30  # of one commit, in memory: five million small rows
+ROWS_PREFIX = 0x74  # the only keyspace with a feed whose keys may lie in groups
+WAIT_MS = 200  # longest wait without the GIL, so that Ctrl-C takes effect
 
 # Called with a timestamp, it names the tables whose changes the reader needs up to there; None: all.
 Wanted = Callable[[int], Collection[int] | None]
@@ -59,8 +60,14 @@ def watch(store: LocalStore, prefix: int, from_ts: int | None, timeout_s: float 
     return batches_of(open_feed(store, prefix, from_ts), timeout_s)
 
 
-def open_feed(store: LocalStore, prefix: int, from_ts: int | None, most_batch_bytes: int | None = None, *,
-              wanted: Wanted = lambda _until: None) -> Feed:
+def open_feed(
+    store: LocalStore,
+    prefix: int,
+    from_ts: int | None,
+    most_batch_bytes: int | None = None,
+    *,
+    wanted: Wanted = lambda _until: None,
+) -> Feed:
     """A cursor before the first batch after `from_ts`, with the same meaning as in watch(). It may leave out the
     changes of tables that are not `wanted`."""
     store.check_usable()
@@ -69,6 +76,7 @@ def open_feed(store: LocalStore, prefix: int, from_ts: int | None, most_batch_by
     if prefix != ROWS_PREFIX or (store.replica is None and store.engine.routing is None):
         return open_own()
     from phantomdb.core.storage.spread.feed import SpreadFeed
+
     return SpreadFeed(store, from_ts, most_batch_bytes, open_own, wanted)
 
 
@@ -76,7 +84,7 @@ def _own_cursor(store: LocalStore, prefix: int, from_ts: int | None, most_batch_
     while True:
         complete_from_ts = store.log_complete_from_ts
         cursor = FeedCursor(store.engine, prefix, from_ts, complete_from_ts, most_batch_bytes)
-        if store.log_complete_from_ts == complete_from_ts:       # else needed segments may be gone
+        if store.log_complete_from_ts == complete_from_ts:  # else needed segments may be gone
             return cursor
         cursor.close()
 

@@ -7,6 +7,7 @@
 Numbers have 12 digits and begin with 0, since no counter here comes near a hundred thousand million. So a file that
 somebody named 202612221530.log, for the minute, is not a segment of the log.
 """
+
 from __future__ import annotations
 
 import re
@@ -15,10 +16,10 @@ from typing import NamedTuple
 
 FORMAT, CURRENT, LOCK, OPTIONS = "FORMAT", "CURRENT", "LOCK", "OPTIONS"
 # Used by nodes of a cluster: copies that come and go, and the progress of replacing the database by one.
-NODE = "NODE"                                          # written by cluster/identity.py
-GROUPS, GROUP_FOLDERS = "GROUPS", "groups"             # cluster/groups/folders.py
+NODE = "NODE"  # written by cluster/identity.py
+GROUPS, GROUP_FOLDERS = "GROUPS", "groups"  # cluster/groups/folders.py
 ARRIVING, LEAVING, REPLACE = "arriving", "leaving", "REPLACE"
-COLUMN_COPIES = "column-copies"                        # a folder of derived data (core/query/copies/files.py)
+COLUMN_COPIES = "column-copies"  # a folder of derived data (core/query/copies/files.py)
 MANIFEST_NAME = re.compile(r"MANIFEST-(\d{6,12})", re.ASCII)
 _NUMBERED = re.compile(r"(0\d{11})\.(table|values|log|run)", re.ASCII)
 # Files being written, before FileSystem.write_file_atomically renames them.
@@ -65,5 +66,9 @@ def is_unfinished(name: str) -> bool:
 
 
 def is_ours(name: str) -> bool:
-    return (name in (FORMAT, CURRENT, LOCK, OPTIONS) or is_unfinished(name) or numbered(name) is not None
-            or MANIFEST_NAME.fullmatch(name) is not None)
+    return (
+        name in (FORMAT, CURRENT, LOCK, OPTIONS)
+        or is_unfinished(name)
+        or numbered(name) is not None
+        or MANIFEST_NAME.fullmatch(name) is not None
+    )

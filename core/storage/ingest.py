@@ -14,6 +14,7 @@ install_transaction() commits a transaction that exceeds its memory in the same 
 Each table goes to the deepest level in use where no other table overlaps it, there or above. So loading an empty
 database, or appending after its last key, causes no compaction.
 """
+
 from __future__ import annotations
 
 import contextlib
@@ -35,19 +36,28 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.background import Background
     from phantomdb.core.storage.store_files import StoreFiles
 
-FLUSHES_BEFORE = 2                   # each leaves the writes made during it; the second far fewer than the first
+FLUSHES_BEFORE = 2  # each leaves the writes made during it; the second far fewer than the first
 
 
-def ingest(background: Background, prefix: int, pairs: Iterable[tuple[bytes, bytes]] | Mapping[bytes, bytes],
-           check: Callable[[], None] | None = None) -> int:
+def ingest(
+    background: Background,
+    prefix: int,
+    pairs: Iterable[tuple[bytes, bytes]] | Mapping[bytes, bytes],
+    check: Callable[[], None] | None = None,
+) -> int:
     """Adds the pairs, sorted by key and distinct, to the keyspace of `prefix`; returns their number. InvalidArgument
     names the first key that is out of order; then nothing is added. `check` is called at the last moment, while commits
     wait; it raises if the pairs may no longer be added."""
     store = background.store
     with store.use():
         options = store.options
-        writer = IngestWriter(store.engine, prefix, block_bytes=options.block_bytes,
-                              compress=options.compression == "lz4", target_bytes=options.table_bytes)
+        writer = IngestWriter(
+            store.engine,
+            prefix,
+            block_bytes=options.block_bytes,
+            compress=options.compression == "lz4",
+            target_bytes=options.table_bytes,
+        )
         try:
             try:
                 writer.add_all(pairs)
@@ -69,14 +79,21 @@ class _InConflict(Exception):
 def install_transaction(background: Background, core: TransactionCore) -> int | None:
     """Commits a transaction's writes as tables. Returns the commit timestamp; None: the transaction conflicts with
     others, and nothing has changed."""
+
     def check() -> None:
         if not core.may_commit():
             raise _InConflict
+
     store = background.store
     with store.use():
         options = store.options
-        writer = IngestWriter(store.engine, 0, block_bytes=options.block_bytes, compress=options.compression == "lz4",
-                              target_bytes=options.table_bytes)
+        writer = IngestWriter(
+            store.engine,
+            0,
+            block_bytes=options.block_bytes,
+            compress=options.compression == "lz4",
+            target_bytes=options.table_bytes,
+        )
         try:
             try:
                 writer.add_writes(core, stopping.check)
@@ -85,7 +102,7 @@ def install_transaction(background: Background, core: TransactionCore) -> int | 
                 writer.discard()
                 raise
             ranges = core.range_deletes()
-            if not writer.tables and not ranges:             # all writes were rolled back
+            if not writer.tables and not ranges:  # all writes were rolled back
                 return core.snapshot_timestamp
             return _install(background, writer, check, ranges)
         except _InConflict:
@@ -100,14 +117,22 @@ def _tombstones(store: StoreFiles, timestamp: int, ranges: Sequence[tuple[bytes,
     added = []
     for partition in range(store.manifest.partitions if ranges else 0):
         number = store.control.allocate_file_number()
-        properties = write_table(store.file_system, store.path(table_name(number)), (),
-                                 [(start, stop, timestamp) for start, stop in sorted(ranges)])
+        properties = write_table(
+            store.file_system,
+            store.path(table_name(number)),
+            (),
+            [(start, stop, timestamp) for start, stop in sorted(ranges)],
+        )
         added.append(table_meta({**properties, "number": number}, partition, 0))
     return added
 
 
-def _install(background: Background, writer: IngestWriter, check: Callable[[], None] | None,
-             ranges: Sequence[tuple[bytes, bytes]] = ()) -> int:
+def _install(
+    background: Background,
+    writer: IngestWriter,
+    check: Callable[[], None] | None,
+    ranges: Sequence[tuple[bytes, bytes]] = (),
+) -> int:
     """Installs the writer's tables and returns their timestamp. If they were certainly not installed, they are removed;
     if that is uncertain, the next change of the manifest decides. `ranges`: internal keys to delete below the new
     ones."""
@@ -119,7 +144,7 @@ def _install(background: Background, writer: IngestWriter, check: Callable[[], N
                 background.flush()
             control.pause_commits()
             try:
-                control.sync_commits()           # commits older than the new timestamp must not be lost
+                control.sync_commits()  # commits older than the new timestamp must not be lost
                 background.flush()
                 if check is not None:
                     check()
@@ -134,7 +159,7 @@ def _install(background: Background, writer: IngestWriter, check: Callable[[], N
                         store.change(added=[*tables, *deletes])
                     edges = [*filter(None, (writer.first, writer.last)), *(key for pair in ranges for key in pair)]
                     first, last = min(edges), max(edges)
-                finally:                         # a reserved timestamp must always become visible
+                finally:  # a reserved timestamp must always become visible
                     control.publish_ingest(timestamp, first, last)
             finally:
                 control.resume_commits()
@@ -172,6 +197,6 @@ def _placed(background: Background, table: TableMeta) -> TableMeta:
         if depth and overlapping(level, table.smallest, table.largest):
             break
         deepest = depth
-    if deepest < len(levels) - 1 and not levels[deepest]:        # levels in the middle are filled from above
+    if deepest < len(levels) - 1 and not levels[deepest]:  # levels in the middle are filled from above
         return table
     return replace(table, level=deepest)

@@ -3,6 +3,7 @@
 core/options has the limits that users may choose. Those here are part of the file formats or of the promise to
 users, and a test covers each value at its edge. The extensions define those that they enforce.
 """
+
 from __future__ import annotations
 
 from typing import Final
@@ -11,8 +12,8 @@ from phantomdb.core._ext.storage import constants
 
 # ---- on disk: the version in the FORMAT file. Databases of a higher version are refused.
 FORMAT_VERSION: Final = 3
-FORMAT_REPLICATED: Final = 2             # of a node that has nothing newer; manifests know no higher one
-FORMAT_ALONE: Final = 1                  # of a database that was never replicated
+FORMAT_REPLICATED: Final = 2  # of a node that has nothing newer; manifests know no higher one
+FORMAT_ALONE: Final = 1  # of a database that was never replicated
 
 # ---- keys and values
 # Includes the keyspace prefix. Blocks store prefix sizes in 17 bits, and an entry must fit into a memtable.
@@ -45,7 +46,7 @@ MAX_READ_BYTES: Final = constants.MAX_READ_BYTES
 MIN_BLOCK_BYTES: Final = 512
 # Offsets inside a block have 16 bits.
 MAX_BLOCK_BYTES: Final = 32_768
-MIN_LEVELS: Final = 2                    # level 0 and a bottom
+MIN_LEVELS: Final = 2  # level 0 and a bottom
 MAX_LEVELS: Final = constants.MAX_LEVELS
 # Bytes of input, in tables of the target size, that a single merge may read before its work is split.
 SUBCOMPACTION_TABLES: Final = 8

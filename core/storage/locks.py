@@ -15,6 +15,7 @@ add nothing, since they wait for the same holder.) The check runs before waiting
 deadlock never forms. The youngest transaction of the potential cycle is told to start again; this favours old
 transactions and lets each succeed in the end.
 """
+
 from __future__ import annotations
 
 import threading
@@ -27,9 +28,9 @@ from phantomdb.core.errors import InvalidArgument, NotLeader, PhantomError, Retr
 from phantomdb.core.support.stopping import check, thread, waiting
 
 KEY_TEXT_BYTES = 64
-CHECK_S = 0.1                                # interval at which a waiter checks whether it should stop
-LONGEST_CHECK_S = 0.5                        # in a crowd, whose checks would take the processor from the holder
-CHECKS_PER_S = 500                           # of all waiters together, up to that interval
+CHECK_S = 0.1  # interval at which a waiter checks whether it should stop
+LONGEST_CHECK_S = 0.5  # in a crowd, whose checks would take the processor from the holder
+CHECKS_PER_S = 500  # of all waiters together, up to that interval
 
 
 class LockOwner(Protocol):
@@ -76,9 +77,9 @@ class LockTable:
     """Exclusive locks on keys. All methods may be called from any thread."""
 
     def __init__(self) -> None:
-        self._mutex = threading.Lock()                          # guards the fields below
-        self._locks: dict[bytes, _Lock] = {}                    # only keys that are held
-        self._held: dict[LockOwner, list[_Lock]] = {}           # only owners that hold a key
+        self._mutex = threading.Lock()  # guards the fields below
+        self._locks: dict[bytes, _Lock] = {}  # only keys that are held
+        self._held: dict[LockOwner, list[_Lock]] = {}  # only owners that hold a key
         self._waiting: dict[LockOwner, _Waiter] = {}
         self._is_closed = False
 
@@ -119,7 +120,7 @@ class LockTable:
         self.acquire(owner, key, timeout_s)
         with self._mutex:
             lock = self._locks.get(key)
-            if lock is None or lock.owner is not owner:      # another thread has released all of the owner's
+            if lock is None or lock.owner is not owner:  # another thread has released all of the owner's
                 return
             self._held[owner].remove(lock)
             if not self._held[owner]:
@@ -152,7 +153,7 @@ class LockTable:
     def release_all(self, owner: LockOwner) -> None:
         """Releases everything that `owner` holds or waits for. Calling it again, or for an owner without locks, is
         harmless."""
-        if not self._locks:                                  # then nobody waits either
+        if not self._locks:  # then nobody waits either
             return
         with self._mutex:
             waiter = self._waiting.get(owner)
@@ -200,13 +201,15 @@ class LockTable:
                 left = deadline - time.monotonic()
                 if left <= 0:
                     waiter.failure = _conflict(
-                        "55P03", f"canceling statement due to lock timeout: waited {timeout_s:g} s for the lock on key "
-                        f"{_key_text(lock.key)}; run the transaction again")
+                        "55P03",
+                        f"canceling statement due to lock timeout: waited {timeout_s:g} s for the lock on key "
+                        f"{_key_text(lock.key)}; run the transaction again",
+                    )
                     break
                 check()
                 pause_s = min(max(CHECK_S, len(self._waiting) / CHECKS_PER_S), LONGEST_CHECK_S)
                 waiter.condition.wait(min(left, threading.TIMEOUT_MAX if thread.check is None else pause_s))
-        finally:                                # also if Ctrl-C ends the wait
+        finally:  # also if Ctrl-C ends the wait
             if not waiter.granted:
                 self._leave_queue(waiter)
         if waiter.failure is not None:
@@ -233,7 +236,7 @@ class LockTable:
         waiter.condition.notify()
 
     def _leave_queue(self, waiter: _Waiter) -> None:
-        if self._waiting.get(waiter.owner) is waiter:       # not yet dismissed
+        if self._waiting.get(waiter.owner) is waiter:  # not yet dismissed
             del self._waiting[waiter.owner]
             waiter.lock.queue.remove(waiter)
 
@@ -243,13 +246,15 @@ class LockTable:
         while lock.owner is not owner:
             waiter = self._waiting.get(lock.owner)
             if waiter is None:
-                return                                      # its holder is running: no cycle
+                return  # its holder is running: no cycle
             cycle.append(lock.owner)
             lock = waiter.lock
         victim = max(cycle, key=lambda member: member.age)
         failure = _conflict(
-            "40P01", f"deadlock detected: {len(cycle)} transactions wait for each other, this one for the lock on key "
-            f"{_key_text(requested.key if victim is owner else self._waiting[victim].lock.key)}; run it again")
+            "40P01",
+            f"deadlock detected: {len(cycle)} transactions wait for each other, this one for the lock on key "
+            f"{_key_text(requested.key if victim is owner else self._waiting[victim].lock.key)}; run it again",
+        )
         if victim is owner:
             raise failure
         self._dismiss(self._waiting[victim], failure)

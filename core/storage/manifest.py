@@ -20,6 +20,7 @@ had not returned. A damaged record before a valid one is corruption.
 
 Nothing here takes a lock: the engine serialises appends.
 """
+
 from __future__ import annotations
 
 import contextlib
@@ -70,6 +71,7 @@ T = TypeVar("T")
 
 # ------------------------------------------------------------------ the folder
 
+
 def database_exists(file_system: FileSystem, directory: str | os.PathLike[str]) -> bool:
     """CURRENT is the last file that a new database gets, so a folder without it has no database."""
     return file_system.exists(os.path.join(directory, CURRENT))
@@ -80,12 +82,15 @@ def holds_files(file_system: FileSystem, directory: str | os.PathLike[str]) -> b
     too."""
     names = file_system.list_dir(directory)
     return any(map(numbered, names)) or any(
-        file_system.read_file(os.path.join(directory, name))[:len(MAGIC)] == MAGIC
-        for name in names if MANIFEST_NAME.fullmatch(name))
+        file_system.read_file(os.path.join(directory, name))[: len(MAGIC)] == MAGIC
+        for name in names
+        if MANIFEST_NAME.fullmatch(name)
+    )
 
 
-def orphans(file_system: FileSystem, directory: str | os.PathLike[str], tree: Tree, *,
-            value_files_in_log: Collection[int]) -> list[str]:
+def orphans(
+    file_system: FileSystem, directory: str | os.PathLike[str], tree: Tree, *, value_files_in_log: Collection[int]
+) -> list[str]:
     """Names of files in the folder that nothing refers to. A crash leaves them, and the next opening removes them.
 
     `value_files_in_log`: value files that records of the log point into; the tree learns of those only when the
@@ -108,6 +113,7 @@ def orphans(file_system: FileSystem, directory: str | os.PathLike[str], tree: Tr
 
 # ------------------------------------------------------------------ JSON of edits
 
+
 class _Invalid(Exception):
     """The problem with a record. It becomes a CorruptionError once the file and the offset are known."""
 
@@ -115,7 +121,7 @@ class _Invalid(Exception):
 _TABLE_FIELDS = TableMeta.__struct_fields__
 _KEY_FIELDS = ("smallest", "largest")
 _NUMBER_FIELDS = tuple(name for name in _TABLE_FIELDS if name not in (*_KEY_FIELDS, "value_files"))
-_OPTIONAL_FIELDS = {"base_ts": 0}          # omitted when they have this value
+_OPTIONAL_FIELDS = {"base_ts": 0}  # omitted when they have this value
 _COUNTERS = ("next_file_number", "last_ts", "gc_floor_ts", "first_log_segment")
 
 
@@ -124,8 +130,11 @@ def _base64(value: bytes) -> str:
 
 
 def _encode_table(table: TableMeta) -> dict[str, Any]:
-    return {name: _base64(value) if name in _KEY_FIELDS else value
-            for name in _TABLE_FIELDS if (value := getattr(table, name)) != _OPTIONAL_FIELDS.get(name)}
+    return {
+        name: _base64(value) if name in _KEY_FIELDS else value
+        for name in _TABLE_FIELDS
+        if (value := getattr(table, name)) != _OPTIONAL_FIELDS.get(name)
+    }
 
 
 def encode_edit(edit: Edit) -> dict[str, Any]:
@@ -134,8 +143,9 @@ def encode_edit(edit: Edit) -> dict[str, Any]:
     if edit.added:
         result["added"] = [_encode_table(table) for table in edit.added]
     if edit.added_value_files:
-        result["added_value_files"] = [[file.number, file.total_bytes, file.garbage_bytes]
-                                       for file in edit.added_value_files]
+        result["added_value_files"] = [
+            [file.number, file.total_bytes, file.garbage_bytes] for file in edit.added_value_files
+        ]
     for name in ("removed", "flushed", "value_garbage", "removed_value_files"):
         if value := getattr(edit, name):
             result[name] = value
@@ -216,7 +226,8 @@ def decode_edit(value: Any) -> Edit:
         result["added"] = _list(data["added"], _decode_table, "added")
     if "added_value_files" in data:
         result["added_value_files"] = _list(
-            data["added_value_files"], lambda item, what: ValueFileMeta(*_numbers(item, 3, what)), "added_value_files")
+            data["added_value_files"], lambda item, what: ValueFileMeta(*_numbers(item, 3, what)), "added_value_files"
+        )
     for name in ("removed", "removed_value_files"):
         if name in data:
             result[name] = _list(data[name], _unsigned, name)
@@ -233,6 +244,7 @@ def decode_edit(value: Any) -> Edit:
 
 
 # ------------------------------------------------------------------ bytes of the file
+
 
 def format_of(tree: Tree) -> int:
     """The oldest format that supports everything in the tree."""
@@ -260,8 +272,8 @@ def _payload_at(data: bytes, offset: int) -> bytes | None:
     size, crc = _RECORD.unpack_from(data, offset)
     if not 0 < size <= limits.MAX_MANIFEST_RECORD_BYTES or start + size > len(data):
         return None
-    payload = data[start:start + size]
-    return payload if crc32c_of(payload, crc32c_of(data[offset:offset + 4])) == crc else None
+    payload = data[start : start + size]
+    return payload if crc32c_of(payload, crc32c_of(data[offset : offset + 4])) == crc else None
 
 
 def _valid_after(data: bytes, offset: int) -> int | None:
@@ -298,7 +310,7 @@ def read_records(data: bytes, path: str) -> Iterator[tuple[int, int, Any]]:
     if len(data) < HEADER_BYTES or data[:8] != MAGIC:
         raise CorruptionError("not a manifest", path=path, offset=0)
     (version, crc) = struct.unpack_from("<II", data, 8)
-    if crc32c_of(data[:_HEADER.size]) != crc:
+    if crc32c_of(data[: _HEADER.size]) != crc:
         raise CorruptionError("the manifest's header is damaged", path=path, offset=0)
     _check_version(version, path)
     offset = HEADER_BYTES
@@ -319,8 +331,11 @@ def read_records(data: bytes, path: str) -> Iterator[tuple[int, int, Any]]:
 
 def _check_version(version: int, path: str) -> None:
     if version > limits.FORMAT_VERSION:
-        raise NewerFormat(f"the database has format {version}, this PhantomDB reads up to {limits.FORMAT_VERSION}; "
-                          "upgrade PhantomDB to open it", path=path)
+        raise NewerFormat(
+            f"the database has format {version}, this PhantomDB reads up to {limits.FORMAT_VERSION}; "
+            "upgrade PhantomDB to open it",
+            path=path,
+        )
     if version < 1:
         raise CorruptionError(f"there is no format {version}", path=path)
 
@@ -347,8 +362,9 @@ def _locate(file_system: FileSystem, directory: str) -> str:
     """The name of the manifest that CURRENT names. The manifest exists."""
     name = _read_current(file_system, directory)
     if not file_system.exists(os.path.join(directory, name)):
-        raise CorruptionError(f"CURRENT names {name}, which is not there", path=os.path.join(directory, CURRENT),
-                              offset=0)
+        raise CorruptionError(
+            f"CURRENT names {name}, which is not there", path=os.path.join(directory, CURRENT), offset=0
+        )
     return name
 
 
@@ -358,13 +374,19 @@ def _levels_in_use(tree: Tree) -> int:
 
 def _snapshot_head(content: Any) -> tuple[str, int, int]:
     """(database_id, partitions, levels) of the first record."""
-    snapshot = _object(_object(content, ["snapshot"], "the first record").get("snapshot"),
-                       ["database_id", "partitions", "levels", "tree"], "the snapshot")
+    snapshot = _object(
+        _object(content, ["snapshot"], "the first record").get("snapshot"),
+        ["database_id", "partitions", "levels", "tree"],
+        "the snapshot",
+    )
     database_id = snapshot.get("database_id")
     partitions = _unsigned(snapshot.get("partitions"), "partitions")
     level_count = _unsigned(snapshot.get("levels"), "levels")
-    if not (isinstance(database_id, str) and 1 <= partitions <= limits.MAX_PARTITIONS
-            and limits.MIN_LEVELS <= level_count <= limits.MAX_LEVELS):
+    if not (
+        isinstance(database_id, str)
+        and 1 <= partitions <= limits.MAX_PARTITIONS
+        and limits.MIN_LEVELS <= level_count <= limits.MAX_LEVELS
+    ):
         raise _Invalid("the snapshot's head is out of bounds")
     return database_id, partitions, level_count
 
@@ -384,17 +406,17 @@ class Manifest:
 
     def __init__(self, file_system: FileSystem, directory: str, tree: Tree, database_id: str) -> None:
         self.directory = directory
-        self.database_id = database_id           # hex, generated at creation
-        self.tree = tree                         # the durable state
+        self.database_id = database_id  # hex, generated at creation
+        self.tree = tree  # the durable state
         self._file_system = file_system
-        self._number = 0                         # of the newest manifest file, even if it failed
+        self._number = 0  # of the newest manifest file, even if it failed
         self._file: File | None = None
-        self._end = 0                            # offset of the next record
+        self._end = 0  # offset of the next record
         self._snapshot_end = 0
         # Set while the end of the file is uncertain, or which manifest CURRENT names.
         self._must_roll = True
-        self._is_sealed = False                  # the last record is a snapshot or has no effect
-        self._superseded: list[str] = []         # paths to remove after the next switch
+        self._is_sealed = False  # the last record is a snapshot or has no effect
+        self._superseded: list[str] = []  # paths to remove after the next switch
 
     @property
     def partitions(self) -> int:
@@ -405,8 +427,15 @@ class Manifest:
         return manifest_name(self._number)
 
     @classmethod
-    def create(cls, file_system: FileSystem, directory: str | os.PathLike[str], options: Options, partitions: int, *,
-               database_id: str | None = None) -> tuple[Manifest, Tree]:
+    def create(
+        cls,
+        file_system: FileSystem,
+        directory: str | os.PathLike[str],
+        options: Options,
+        partitions: int,
+        *,
+        database_id: str | None = None,
+    ) -> tuple[Manifest, Tree]:
         """Creates a database in an existing folder. CURRENT is written last: a crash before that leaves no database."""
         directory = os.fspath(directory)
         if not 1 <= partitions <= limits.MAX_PARTITIONS:
@@ -425,8 +454,9 @@ class Manifest:
         """Writes the first manifest for a tree whose files exist and are synced, or a new one that replaces an
         unreadable one. CURRENT is switched last."""
         manifest = cls(file_system, directory, tree, database_id or os.urandom(16).hex())
-        numbers = [int(match[1]) for name in file_system.list_dir(directory)
-                   if (match := MANIFEST_NAME.fullmatch(name))]
+        numbers = [
+            int(match[1]) for name in file_system.list_dir(directory) if (match := MANIFEST_NAME.fullmatch(name))
+        ]
         manifest._number = max(numbers, default=0)
         manifest.roll()
         return manifest
@@ -445,8 +475,9 @@ class Manifest:
         return manifest
 
     @classmethod
-    def open(cls, file_system: FileSystem, directory: str | os.PathLike[str],
-             options: Options) -> tuple[Manifest, Tree]:
+    def open(
+        cls, file_system: FileSystem, directory: str | os.PathLike[str], options: Options
+    ) -> tuple[Manifest, Tree]:
         """Recovers the tree. Its next_file_number is above every table and value file in the folder."""
         directory = os.fspath(directory)
         check_format(file_system, directory)
@@ -460,11 +491,14 @@ class Manifest:
             file_system.sync_dir(directory)
             manifest = cls._recover(file_system, directory, path, file.pread(file.size(), 0))
             if options.partitions not in (None, manifest.partitions):
-                raise InvalidArgument(f"the database was created with partitions={manifest.partitions}, "
-                                      f"not {options.partitions}")
+                raise InvalidArgument(
+                    f"the database was created with partitions={manifest.partitions}, not {options.partitions}"
+                )
             if options.is_named("level_count") and options.level_count < _levels_in_use(manifest.tree):
-                raise InvalidArgument(f"level_count must be at least {_levels_in_use(manifest.tree)} for this "
-                                      f"database, not {options.level_count}")
+                raise InvalidArgument(
+                    f"level_count must be at least {_levels_in_use(manifest.tree)} for this "
+                    f"database, not {options.level_count}"
+                )
             numbers = all_numbered(file_system.list_dir(directory), "table", "values")
             manifest.tree = manifest.tree.apply(Edit(next_file_number=max(numbers, default=0) + 1))
         except BaseException:
@@ -538,8 +572,11 @@ class Manifest:
         manifest begins before an edit can name a new level."""
         count = max(count, _levels_in_use(self.tree))
         if count != len(self.tree.partitions[0]):
-            self._begin(replace(self.tree, partitions=tuple((*levels, *((),) * count)[:count]
-                                                            for levels in self.tree.partitions)))
+            self._begin(
+                replace(
+                    self.tree, partitions=tuple((*levels, *((),) * count)[:count] for levels in self.tree.partitions)
+                )
+            )
 
     def leave(self) -> None:
         """Ends replication: the database forgets that it was one of several copies."""
@@ -562,8 +599,12 @@ class Manifest:
         self._must_roll = True
         self._number += 1
         path = os.path.join(self.directory, self.name)
-        content = {"database_id": self.database_id, "partitions": len(tree.partitions),
-                   "levels": len(tree.partitions[0]), "tree": encode_edit(tree.as_edit())}
+        content = {
+            "database_id": self.database_id,
+            "partitions": len(tree.partitions),
+            "levels": len(tree.partitions[0]),
+            "tree": encode_edit(tree.as_edit()),
+        }
         data = _header(format_of(tree)) + _record({"snapshot": content})
         superseded = self._superseded
         self._superseded = [*superseded, path]
@@ -582,5 +623,5 @@ class Manifest:
         self._end = self._snapshot_end = len(data)
         self._superseded = [path]
         for old in superseded:
-            with contextlib.suppress(StorageError):      # the next opening removes it as an orphan
+            with contextlib.suppress(StorageError):  # the next opening removes it as an orphan
                 self._file_system.unlink(old)

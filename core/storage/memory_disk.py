@@ -11,6 +11,7 @@ So a new file needs both. A rename is one change: it is visible completely or no
 file's bytes. The model does not cover torn sectors, a sector that was written twice between two syncs and returns in
 its middle state, and disks that lie about syncing.
 """
+
 from __future__ import annotations
 
 import errno
@@ -50,7 +51,7 @@ class _Bytes:
     def write(self, start: int, data: bytes) -> None:
         if start > len(self._data):
             self._data.extend(bytes(start - len(self._data)))
-        self._data[start:start + len(data)] = data
+        self._data[start : start + len(data)] = data
         self._size = max(self._size, start + len(data))
 
     def resize(self, size: int) -> None:
@@ -161,10 +162,10 @@ class MemoryFileSystem:
         self.operations = 0
         self.before_operation: Callable[[int, str, str], None] | None = None
         self._root = _Folder()
-        self._unsynced: list[_Change] = []      # changes of names that are not yet durable, oldest first
+        self._unsynced: list[_Change] = []  # changes of names that are not yet durable, oldest first
         self._locks: set[str] = set()
         self._used_bytes = 0
-        self._mutex = threading.RLock()         # guards everything; re-entered by before_operation
+        self._mutex = threading.RLock()  # guards everything; re-entered by before_operation
 
     # ---- crashes and damage
 
@@ -188,9 +189,12 @@ class MemoryFileSystem:
             if mode == "kept":
                 self._copy_kept(self._root, copies, choose)
                 for change in self._unsynced:
-                    image._unsynced.append([
-                        (self._copy_folder(folder, copies, choose), name, self._copy_node(node, copies, choose))
-                        for folder, name, node in change])
+                    image._unsynced.append(
+                        [
+                            (self._copy_folder(folder, copies, choose), name, self._copy_node(node, copies, choose))
+                            for folder, name, node in change
+                        ]
+                    )
             else:
                 views: dict[int, dict[str, _Contents | _Folder]] = {}
                 kept = choose.randint(0, len(self._unsynced)) if mode == "torn" else 0
@@ -246,13 +250,13 @@ class MemoryFileSystem:
             source_folder, source_name = self._parent(source)
             target_folder, target_name = self._parent(target)
             replaced = target_folder.entries.get(target_name)
-            if replaced is node:                 # two names of one file, or its own name: POSIX does nothing
+            if replaced is node:  # two names of one file, or its own name: POSIX does nothing
                 self._begin("rename", source)
                 return
             if isinstance(replaced, _Folder):
                 raise _error(errno.EISDIR, target)
-            if isinstance(node, _Folder) and _parts(target)[:len(_parts(source))] == _parts(source):
-                raise _error(errno.EINVAL, target)      # a folder cannot move into itself
+            if isinstance(node, _Folder) and _parts(target)[: len(_parts(source))] == _parts(source):
+                raise _error(errno.EINVAL, target)  # a folder cannot move into itself
             if isinstance(node, _Folder) and replaced is not None:
                 raise _error(errno.ENOTDIR, target)
             self._begin("rename", source)
@@ -331,8 +335,10 @@ class MemoryFileSystem:
             folder, name = self._parent(path)
             key = "/".join(_parts(path))
             if key in self._locks:
-                raise DatabaseLocked(f"this process (pid {os.getpid()}) has the database open already; use that one, "
-                                     "or close it first", path=path)
+                raise DatabaseLocked(
+                    f"this process (pid {os.getpid()}) has the database open already; use that one, or close it first",
+                    path=path,
+                )
             self._begin("lock", path)
             if name not in folder.entries:
                 self._change([(folder, name, _Contents(self.can_crash))])
@@ -405,7 +411,7 @@ class MemoryFileSystem:
         old_size = len(contents.current)
         end = max(old_size, offset + len(data))
         room = self._room(contents, end) if end > old_size else end
-        fitting = data if room == end else data[:max(0, room - offset)]
+        fitting = data if room == end else data[: max(0, room - offset)]
         if fitting:
             contents.write(fitting, offset)
             self._used_bytes += len(contents.current) - old_size
@@ -421,8 +427,9 @@ class MemoryFileSystem:
             contents.names += 1
         self._used_bytes = sum(len(contents.current) for contents in files.values())
 
-    def _copy_node(self, node: _Contents | _Folder | None, copies: dict[int, _Contents | _Folder],
-                   choose: random.Random) -> _Contents | _Folder | None:
+    def _copy_node(
+        self, node: _Contents | _Folder | None, copies: dict[int, _Contents | _Folder], choose: random.Random
+    ) -> _Contents | _Folder | None:
         if isinstance(node, _Folder):
             return self._copy_folder(node, copies, choose)
         if node is not None and id(node) not in copies:
@@ -445,9 +452,15 @@ class MemoryFileSystem:
             for name, node in source.items():
                 _apply(target, name, self._copy_node(node, copies, choose))
 
-    def _copy_disk(self, folder: _Folder, target: _Folder, mode: CrashMode,
-                   views: dict[int, dict[str, _Contents | _Folder]], copies: dict[int, _Contents | _Folder],
-                   choose: random.Random) -> None:
+    def _copy_disk(
+        self,
+        folder: _Folder,
+        target: _Folder,
+        mode: CrashMode,
+        views: dict[int, dict[str, _Contents | _Folder]],
+        copies: dict[int, _Contents | _Folder],
+        choose: random.Random,
+    ) -> None:
         """Copies a folder's state on the disk; `views` replaces it where it is not `synced`."""
         for name, node in sorted(views.get(id(folder), folder.synced).items()):
             if isinstance(node, _Folder):

@@ -23,6 +23,7 @@ Each pick either moves data down or leaves fewer reasons to pick, so every tree 
 requires an executor that drops, up to `horizon_ts`, all deletes that nothing deeper needs and all versions but the
 newest of each key, and that copies the values out of the files being collected.
 """
+
 from __future__ import annotations
 
 from bisect import bisect_right
@@ -36,7 +37,7 @@ from phantomdb.core.storage import limits
 from phantomdb.core.storage.tree import Level, Levels, TableMeta, ValueFileMeta, level_bytes, overlapping, total_bytes
 
 Kind = Literal["level0", "level", "trivial_move", "rewrite"]
-Range = tuple[bytes | None, bytes | None]                # start inclusive, stop exclusive, None = open
+Range = tuple[bytes | None, bytes | None]  # start inclusive, stop exclusive, None = open
 
 
 class Compaction(Struct, frozen=True):
@@ -77,6 +78,7 @@ class Shape(Struct, frozen=True):
 
 
 # ------------------------------------------------------------------ sizes and scores
+
 
 def base_bytes(options: Options) -> int:
     """The approximate size of what level 0 merges at a time, and so the smallest base level worth a merge of its own.
@@ -130,9 +132,10 @@ def write_delay(level0_count: int, pending: int, options: Options) -> float | Li
     """The delay of a writer, in seconds per MB written. It rises continuously from nothing to the stop."""
     slow = limits.PENDING_SLOWDOWN_FACTOR * base_bytes(options)
     stop = limits.PENDING_STOP_FACTOR * base_bytes(options)
-    pressure = max((level0_count - options.level0_slowdown_count)
-                   / (options.level0_stop_count - options.level0_slowdown_count),
-                   (pending - slow) / (stop - slow))
+    pressure = max(
+        (level0_count - options.level0_slowdown_count) / (options.level0_stop_count - options.level0_slowdown_count),
+        (pending - slow) / (stop - slow),
+    )
     if pressure >= 1:
         return "stop"
     return limits.MAX_DELAY_S_PER_MB * max(pressure, 0.0) ** 2
@@ -141,15 +144,24 @@ def write_delay(level0_count: int, pending: int, options: Options) -> float | Li
 def value_files_to_collect(files: Iterable[ValueFileMeta], before: int = limits.MAX_U64) -> frozenset[int]:
     """Value files of which more than half is garbage. Files from number `before` on are excluded, since they are still
     being written: values copied out of one could end up in it again, and collecting it would never end."""
-    return frozenset(file.number for file in files
-                     if file.number < before and 2 * file.garbage_bytes > file.total_bytes)
+    return frozenset(
+        file.number for file in files if file.number < before and 2 * file.garbage_bytes > file.total_bytes
+    )
 
 
 # ------------------------------------------------------------------ picks
 
-def pick(partition: int, levels: Levels, options: Options, *, busy: Collection[int] = (),
-         pointers: Mapping[int, bytes] | None = None, collect: Collection[int] = (),
-         horizon_ts: int = 0) -> Compaction | None:
+
+def pick(
+    partition: int,
+    levels: Levels,
+    options: Options,
+    *,
+    busy: Collection[int] = (),
+    pointers: Mapping[int, bytes] | None = None,
+    collect: Collection[int] = (),
+    horizon_ts: int = 0,
+) -> Compaction | None:
     """The most useful compaction that does not disturb a running one, or None.
 
     `busy`: numbers of the tables being compacted. `pointers`: the last compacted key of each level. `collect`: value
@@ -160,15 +172,19 @@ def pick(partition: int, levels: Levels, options: Options, *, busy: Collection[i
     for depth in sorted(range(len(levels)), key=lambda level: urgency[level], reverse=True):
         if urgency[depth] < 1:
             break
-        choice = picker.level0(urgency[0]) if depth == 0 else picker.level(
-            depth, urgency[depth], (pointers or {}).get(depth))
+        choice = (
+            picker.level0(urgency[0])
+            if depth == 0
+            else picker.level(depth, urgency[depth], (pointers or {}).get(depth))
+        )
         if choice is not None:
             return choice
     return picker.wasteful(frozenset(collect), horizon_ts)
 
 
-def pick_full(partition: int, levels: Levels, options: Options, *, before: int, until_ts: int,
-              busy: Collection[int] = ()) -> Compaction | None:
+def pick_full(
+    partition: int, levels: Levels, options: Options, *, before: int, until_ts: int, busy: Collection[int] = ()
+) -> Compaction | None:
     """The next step towards a tree with all data in the bottom level and no waste there; None at the end.
 
     `before` and `until_ts`: next_file_number and last_ts of the tree when this began. Later writes are ignored, so that
@@ -200,9 +216,9 @@ class _Picker:
         tables = self.levels[0]
         if not tables or self._any_busy(tables):
             return None
-        for index in range(len(tables) - 1, -1, -1):                     # oldest first
+        for index in range(len(tables) - 1, -1, -1):  # oldest first
             table = tables[index]
-            alone = not any(table.overlaps(older.smallest, older.largest) for older in tables[index + 1:])
+            alone = not any(table.overlaps(older.smallest, older.largest) for older in tables[index + 1 :])
             if alone and self._fits_unmerged(table, base):
                 return self._move(table, base, score)
         below = overlapping(self.levels[base], *_hull(tables))
@@ -229,8 +245,11 @@ class _Picker:
             return self._move(table, depth + 1, score)
         # Neighbours that overlap no further table of the next level are included at no extra cost.
         above = overlapping(self.levels[depth], *_hull((table, *below)))
-        if (self._any_busy(above) or overlapping(self.levels[depth + 1], *_hull(above)) != below
-                or total_bytes(above) > limits.SUBCOMPACTION_TABLES * self.options.table_bytes):
+        if (
+            self._any_busy(above)
+            or overlapping(self.levels[depth + 1], *_hull(above)) != below
+            or total_bytes(above) > limits.SUBCOMPACTION_TABLES * self.options.table_bytes
+        ):
             above = (table,)
         return self._merge("level", depth, depth + 1, (above, below), score)
 
@@ -248,7 +267,7 @@ class _Picker:
         if any(number in collect for number, _ in table.value_files):
             return self.rewrite(table)
         if table.max_ts > horizon_ts:
-            return None                                                  # a later rewrite will drop more
+            return None  # a later rewrite will drop more
         if table.tombstone_count or 2 * table.delete_count > table.entry_count:
             # Deletes can be dropped only where no older data is below them.
             if table.level == 0:
@@ -277,26 +296,36 @@ class _Picker:
         return total_bytes(after) <= limits.GRANDPARENT_TABLES * self.options.table_bytes
 
     def _move(self, table: TableMeta, output_level: int, score: float) -> Compaction:
-        return Compaction("trivial_move", self.partition, table.level, output_level, ((table,),), (),
-                          ((None, None),), score)
+        return Compaction(
+            "trivial_move", self.partition, table.level, output_level, ((table,),), (), ((None, None),), score
+        )
 
-    def _merge(self, kind: Kind, input_level: int, output_level: int, runs: tuple[Level, ...],
-               score: float) -> Compaction:
+    def _merge(
+        self, kind: Kind, input_level: int, output_level: int, runs: tuple[Level, ...], score: float
+    ) -> Compaction:
         runs = tuple(run for run in runs if run)
         tables = tuple(table for run in runs for table in run)
         after: Level = ()
         if output_level + 1 < len(self.levels):
             after = overlapping(self.levels[output_level + 1], *_hull(tables))
-        return Compaction(kind, self.partition, input_level, output_level, runs, self._deeper(tables, output_level),
-                          _subranges(tables, after, self.options), score)
+        return Compaction(
+            kind,
+            self.partition,
+            input_level,
+            output_level,
+            runs,
+            self._deeper(tables, output_level),
+            _subranges(tables, after, self.options),
+            score,
+        )
 
     def _deeper(self, tables: Sequence[TableMeta], output_level: int) -> tuple[tuple[bytes, bytes], ...]:
         """The ranges of everything that is older than the output of merging `tables` into that level."""
         hull = _hull(tables)
-        older = [table for level in self.levels[output_level + 1:] for table in overlapping(level, *hull)]
-        if output_level == 0:            # a rewrite in level 0: the tables after it are older
+        older = [table for level in self.levels[output_level + 1 :] for table in overlapping(level, *hull)]
+        if output_level == 0:  # a rewrite in level 0: the tables after it are older
             position = self.levels[0].index(tables[-1])
-            older += [table for table in self.levels[0][position + 1:] if table.overlaps(*hull)]
+            older += [table for table in self.levels[0][position + 1 :] if table.overlaps(*hull)]
         ranges: list[tuple[bytes, bytes]] = []
         for table in sorted(older, key=lambda table: table.smallest):
             if ranges and table.smallest <= ranges[-1][1]:
@@ -322,8 +351,10 @@ def _subranges(tables: Sequence[TableMeta], after: Sequence[TableMeta], options:
     bounds: list[bytes] = []
     read_bytes, covered_bytes = read[0], covered[0]
     for cut, more_read, more_covered in zip(cuts, read[1:], covered[1:], strict=True):
-        if (read_bytes + more_read > limits.SUBCOMPACTION_TABLES * options.table_bytes
-                or covered_bytes + more_covered > limits.GRANDPARENT_TABLES * options.table_bytes):
+        if (
+            read_bytes + more_read > limits.SUBCOMPACTION_TABLES * options.table_bytes
+            or covered_bytes + more_covered > limits.GRANDPARENT_TABLES * options.table_bytes
+        ):
             bounds.append(cut)
             read_bytes = covered_bytes = 0.0
         read_bytes += more_read

@@ -5,6 +5,7 @@
 
 Several processes may read at the same time, and nobody can open the database for writing meanwhile.
 """
+
 from __future__ import annotations
 
 import contextlib

@@ -13,6 +13,7 @@ ingest took place, and which part of the log is already in tables. While it can 
 it. Without it, every table file is used, and all are merged into one run per partition, dropping nothing, with the log
 on top. Deleted pairs may then reappear, if a file that held them still existed, and ingested pairs count as the oldest.
 """
+
 from __future__ import annotations
 
 import contextlib
@@ -60,21 +61,25 @@ if TYPE_CHECKING:
 
 LOST = "lost"
 LARGE_TABLE_BYTES = 256 << 20  # larger ones get larger blocks: a table can number only so many
-PREFIX_BYTES = 1                                 # of an internal key; slots are computed from the rest
+PREFIX_BYTES = 1  # of an internal key; slots are computed from the rest
 
 
-def repair(directory: str | os.PathLike[str], progress: Progress | None = None,
-           file_system: FileSystemLike | FileSystem | None = None) -> RepairReport:
+def repair(
+    directory: str | os.PathLike[str],
+    progress: Progress | None = None,
+    file_system: FileSystemLike | FileSystem | None = None,
+) -> RepairReport:
     """Salvages a closed database in place; damaged files move to the folder lost/. The report lists what is lost.
     DatabaseLocked: somebody has the database open."""
     from phantomdb.core.storage.store_files import as_file_system
+
     files, directory = as_file_system(file_system), os.path.abspath(os.fspath(directory))
     require_database(files, directory)
     lock = files.lock(os.path.join(directory, LOCK))
     try:
         if file_system is None and os.path.isdir(os.path.join(directory, COLUMN_COPIES)):
-            with contextlib.suppress(FileNotFoundError):     # column copies may have rows that are lost; they hold
-                os.utime(os.path.join(directory, FORMAT))    # only for the FORMAT file that they have seen
+            with contextlib.suppress(FileNotFoundError):  # column copies may have rows that are lost; they hold
+                os.utime(os.path.join(directory, FORMAT))  # only for the FORMAT file that they have seen
         return _Repair(files, directory, progress).run()
     finally:
         lock.release()
@@ -113,8 +118,8 @@ class _Repair:
         self.report = RepairReport(directory)
         self.names = list(filter(is_ours, files.list_dir(directory)))
         self.next_number = 1 + max(all_numbered(self.names, "table", "values"), default=0)
-        self.moves: list[tuple[str, FileReport | None]] = []     # files to save in lost/
-        self.staying = {FORMAT, CURRENT}                         # files in lost/ that must also stay here
+        self.moves: list[tuple[str, FileReport | None]] = []  # files to save in lost/
+        self.staying = {FORMAT, CURRENT}  # files in lost/ that must also stay here
 
     def path(self, name: str) -> str:
         return os.path.join(self.directory, name)
@@ -137,8 +142,9 @@ class _Repair:
         has_format = self._has_format()
         self._check_options()
         manifest, salvaged = self._find_manifest()
-        self.next_number = max(self.next_number, salvaged.next_file_number if manifest is None
-                               else manifest.tree.next_file_number)
+        self.next_number = max(
+            self.next_number, salvaged.next_file_number if manifest is None else manifest.tree.next_file_number
+        )
         self._stand_in_for_headers()
         tree = self._rebuild(salvaged) if manifest is None else self._mend(manifest.tree)
         database_id = salvaged.database_id if manifest is None else manifest.database_id
@@ -149,8 +155,9 @@ class _Repair:
             write_format(self.files, self.directory)
         self.files.sync_dir(self.directory)
         # The repaired database is no longer a replica: the other nodes have the data that it lost.
-        tree = replace(tree, next_file_number=max(tree.next_file_number, self.next_number), log_start=None,
-                       node_state=b"")
+        tree = replace(
+            tree, next_file_number=max(tree.next_file_number, self.next_number), log_start=None, node_state=b""
+        )
         current = Manifest.begin(self.files, self.directory, tree, database_id)
         current.close()
         self._tidy(current.name)
@@ -176,8 +183,11 @@ class _Repair:
     def _find_manifest(self) -> tuple[Manifest | None, _SalvagedManifest]:
         """The current manifest if it can be read, or else what can be salvaged from all manifests."""
         salvaged = _SalvagedManifest()
-        manifests = sorted((name for name in self.names if MANIFEST_NAME.fullmatch(name)),
-                           key=lambda name: int(name.rpartition("-")[2]), reverse=True)
+        manifests = sorted(
+            (name for name in self.names if MANIFEST_NAME.fullmatch(name)),
+            key=lambda name: int(name.rpartition("-")[2]),
+            reverse=True,
+        )
         named: str | None = None
         try:
             manifest = Manifest.read(self.files, self.directory)
@@ -190,14 +200,15 @@ class _Repair:
         except (CorruptionError, StorageError) as error:
             named = os.path.basename(error.path or "")
             self.damaged(named, str(error))
-            if named == CURRENT or CURRENT not in self.names:    # any older manifest is out of date
+            if named == CURRENT or CURRENT not in self.names:  # any older manifest is out of date
                 for name in manifests:
                     try:
                         readable = Manifest.read_file(self.files, self.directory, name)
                     except (CorruptionError, StorageError):
                         continue
-                    self.report.notes.append(f"{CURRENT} could not be read; the newest readable manifest, {name}, "
-                                             "was taken")
+                    self.report.notes.append(
+                        f"{CURRENT} could not be read; the newest readable manifest, {name}, was taken"
+                    )
                     return readable, salvaged
         for name in reversed(manifests):
             for record in salvage_records(self.files.read_file(self.path(name))):
@@ -209,10 +220,13 @@ class _Repair:
         self.report.manifest = "lost" if salvaged.partitions is None else "salvaged"
         self.report.notes.append(
             "The manifest could not be read, so every table file was taken: pairs that had been deleted may be back. "
-            "The files they came from are in lost/.")
+            "The files they came from are in lost/."
+        )
         if salvaged.partitions is None:
-            self.report.notes.append("It is not known how many partitions there were; now there is one. Pairs added by "
-                                     "ingest() count as the oldest.")
+            self.report.notes.append(
+                "It is not known how many partitions there were; now there is one. Pairs added by "
+                "ingest() count as the oldest."
+            )
         return None, salvaged
 
     def _has_all_files(self, tree: Tree) -> bool:
@@ -234,7 +248,7 @@ class _Repair:
             if (rewritten := self._rewrite(name, report, table)) is not None:
                 added.append(replace(rewritten, largest=min(rewritten.largest, table.largest)))
         from_log = self._mend_log(tree)
-        for error in self.problems:              # damage that nothing in use depends on
+        for error in self.problems:  # damage that nothing in use depends on
             name = os.path.basename(error.path or "")
             if not any(file.name == name for file in self.report.files):
                 self.damaged(name, str(error), moves=False)
@@ -286,17 +300,28 @@ class _Repair:
             for partition in range(partitions) if not meta.entry_count else (self._partition_of(meta, partitions),):
                 sources[partition].append([handle])
                 flushed_ts[partition] = max(flushed_ts[partition], meta.max_ts)
-        tree = replace(Tree.empty(partitions, salvaged.level_count), flushed_ts=tuple(flushed_ts),
-                       first_log_segment=salvaged.first_log_segment)
+        tree = replace(
+            Tree.empty(partitions, salvaged.level_count),
+            flushed_ts=tuple(flushed_ts),
+            first_log_segment=salvaged.first_log_segment,
+        )
         for meta in self._tables_from_log(tree):
             temporary.append(table_name(meta.number))
             last_ts = max(last_ts, meta.max_ts)
-            sources[meta.partition].insert(0, [TableHandle.create(cache, self.path(table_name(meta.number)),
-                                                                  table_properties(meta))])
+            sources[meta.partition].insert(
+                0, [TableHandle.create(cache, self.path(table_name(meta.number)), table_properties(meta))]
+            )
         added = []
         for partition, runs in enumerate(sources):
-            written = write_tables(self.files, self.directory, runs, next_number=self.take_number,
-                                   target_bytes=Options().table_bytes, snapshots=[], horizon=0)
+            written = write_tables(
+                self.files,
+                self.directory,
+                runs,
+                next_number=self.take_number,
+                target_bytes=Options().table_bytes,
+                snapshots=[],
+                horizon=0,
+            )
             added += [table_meta(table, partition, salvaged.level_count - 1) for table in written.tables]
         for name in temporary:
             self.files.unlink(self.path(name))
@@ -313,8 +338,10 @@ class _Repair:
             meta: TableMeta | None
             meta = replace(stored, min_ts=stored.min_ts + base_ts, max_ts=stored.max_ts + base_ts, base_ts=base_ts)
             if not meta.value_files or all(
-                    self.check.has_value(key, value) and unpack_pointer(value)[0] not in self.check.stand_ins
-                    for key, _, kind, value in file if kind == KIND_POINTER):
+                self.check.has_value(key, value) and unpack_pointer(value)[0] not in self.check.stand_ins
+                for key, _, kind, value in file
+                if kind == KIND_POINTER
+            ):
                 return meta
             report = FileReport(name, "")
         except (CorruptionError, StorageError) as error:
@@ -334,8 +361,7 @@ class _Repair:
         entries_before = None if meta is None else meta.entry_count
         if name not in self.names:
             report.entries_lost = entries_before
-            report.losses.append(Loss(0, 0) if meta is None else
-                                 Loss(0, meta.file_size, meta.smallest, meta.largest))
+            report.losses.append(Loss(0, 0) if meta is None else Loss(0, meta.file_size, meta.smallest, meta.largest))
             return None
         table = DamagedTable(self.files, self.path(name))
         base_ts = base_ts if meta is None else meta.base_ts
@@ -423,7 +449,7 @@ class _Repair:
 
     def _segments(self, tree: Tree) -> list[int]:
         numbers = sorted(number for number in all_numbered(self.names, "log") if number >= tree.first_log_segment)
-        if numbers and tree.first_log_segment == 0:      # those before a gap are kept for reuse
+        if numbers and tree.first_log_segment == 0:  # those before a gap are kept for reuse
             last, count = numbers[-1], len(numbers)
             numbers = [number for position, number in enumerate(numbers, 1) if last - number == count - position]
         return numbers
@@ -433,7 +459,8 @@ class _Repair:
             kind == KIND_POINTER and unpack_pointer(value)[0] in self.check.stand_ins
             for number in self._segments(tree)
             for _, ts, payload in salvage_segment(self.files, self.directory, number)[0]
-            for kind, _, _, value in operations_of(ts, payload))
+            for kind, _, _, value in operations_of(ts, payload)
+        )
 
     def _tables_from_log(self, tree: Tree) -> Iterator[TableMeta]:
         """The log's writes that are not yet in tables, as one table of level 0 for each partition."""
@@ -457,12 +484,14 @@ class _Repair:
                             if ts > tree.flushed_ts[partition]:
                                 tombstones[partition].append((key, value, ts))
                     elif ts > tree.flushed_ts[partition := slot * count >> 16]:
-                        entries[partition][key, -ts] = (ts, position, kind, value)   # the last one of a batch counts
+                        entries[partition][key, -ts] = (ts, position, kind, value)  # the last one of a batch counts
         for partition in range(count):
             if not entries[partition] and not tombstones[partition]:
                 continue
-            ordered = ((key, ts, kind, b"" if kind == KIND_DELETE else value)
-                       for (key, _), (ts, _, kind, value) in sorted(entries[partition].items()))
+            ordered = (
+                (key, ts, kind, b"" if kind == KIND_DELETE else value)
+                for (key, _), (ts, _, kind, value) in sorted(entries[partition].items())
+            )
             table = self._write(self._whole(ordered), tombstones[partition], 0)
             if table is not None:
                 yield replace(table, partition=partition)

@@ -6,6 +6,7 @@
 Without CURRENT there is no database, so a crash leaves the old database, or the new one, or REPLACE and neither. In the
 last case, the next opening continues where the replacement stopped.
 """
+
 from __future__ import annotations
 
 import os
@@ -61,7 +62,7 @@ def _resume(files: FileSystem, directory: str) -> None:
         names = [name for name in files.list_dir(directory) if is_ours(name) and name != LOCK]
         for name in sorted(names, key=CURRENT.__ne__):
             files.unlink(os.path.join(directory, name))
-            if name == CURRENT:                          # else it could return without the others
+            if name == CURRENT:  # else it could return without the others
                 files.sync_dir(directory)
         files.sync_dir(directory)
         files.write_file_atomically(marker, MOVE)

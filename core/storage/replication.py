@@ -4,6 +4,7 @@ Its log is the one that the nodes agree on (_ext/storage/replicas/). Such a log 
 tables only, and reaches other nodes as a checkpoint. The manifest records where the log begins, and the state that
 consensus must keep.
 """
+
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
@@ -18,15 +19,15 @@ from phantomdb.core.storage.tree import Edit, LogStart, Tree
 if TYPE_CHECKING:
     from phantomdb.core.storage.store_files import StoreFiles
 
-COMMIT_WAIT_MS = 30_000              # a commit that comes no closer to a majority then ends as CommitUnknown
+COMMIT_WAIT_MS = 30_000  # a commit that comes no closer to a majority then ends as CommitUnknown
 
 
 def replicate(store: StoreFiles) -> Replica:
     """Called before anybody reads or writes. Everything in a database that was not replicated is committed; its log
     begins now."""
-    if store.file_system.exists(marker := store.path(REPLACE)):      # a replacement that had not begun:
-        store.file_system.unlink(marker)                             # the old database continues
-    store.term.end()                                                 # it follows until it is elected
+    if store.file_system.exists(marker := store.path(REPLACE)):  # a replacement that had not begun:
+        store.file_system.unlink(marker)  # the old database continues
+    store.term.end()  # it follows until it is elected
     start = store.tree.log_start
     if start is None:
         store.control.sync_commits()
@@ -40,8 +41,9 @@ def copied(store: StoreFiles, tree: Tree) -> Tree:
     """The tree of a copy that has all commits up to some moment in tables, so that another node's log can continue from
     there."""
     index = tree.newest_in_tables
-    return replace(tree, log_start=store.log_after(index), node_state=b"", last_ts=index,
-                   gc_floor_ts=min(tree.gc_floor_ts, index))
+    return replace(
+        tree, log_start=store.log_after(index), node_state=b"", last_ts=index, gc_floor_ts=min(tree.gc_floor_ts, index)
+    )
 
 
 def save_state(store: StoreFiles, state: bytes) -> None:

@@ -7,6 +7,7 @@ If the footer or the list of block lengths is lost, the blocks are found by thei
         |        |                    |           | its values count up from 0: the entries end here
         +--------+---- entries -------+
 """
+
 from __future__ import annotations
 
 import struct
@@ -25,8 +26,8 @@ _FOOTER = struct.Struct("<7Q4IHBBIII8s")
 _FOOTER_CRC_END = _FOOTER.size - 12
 KEY_TEXT_BYTES = 40
 
-Entry = tuple[bytes, int, int, bytes]            # key, timestamp, kind, value
-Tombstone = tuple[bytes, bytes, int]             # start, stop, timestamp
+Entry = tuple[bytes, int, int, bytes]  # key, timestamp, kind, value
+Tombstone = tuple[bytes, bytes, int]  # start, stop, timestamp
 
 
 @dataclass
@@ -46,7 +47,7 @@ class FileReport:
     name: str
     problem: str
     entries_kept: int = 0
-    entries_lost: int | None = None              # None: unknown
+    entries_lost: int | None = None  # None: unknown
     losses: list[Loss] = field(default_factory=list)
     moved_to: str | None = None
 
@@ -59,8 +60,9 @@ class FileReport:
         lost = "an unknown number" if self.entries_lost is None else f"{self.entries_lost:,}"
         lines.append(f"    entries kept {self.entries_kept:,}, lost {lost}; bytes lost {self.lost_bytes:,}")
         for loss in self.losses:
-            between = (f" between {_key_text(loss.after)} and {_key_text(loss.before)}"
-                       if loss.after or loss.before else "")
+            between = (
+                f" between {_key_text(loss.after)} and {_key_text(loss.before)}" if loss.after or loss.before else ""
+            )
             lines.append(f"    lost {loss.size:,} bytes at offset {loss.offset:,}{between}")
         if self.moved_to:
             lines.append(f"    the damaged file is kept as {self.moved_to}")
@@ -72,7 +74,7 @@ class RepairReport:
     """The findings and actions of repair(). str() is for people, as_dict() for programs."""
 
     directory: str
-    manifest: str = "read"                       # "read", "salvaged" (in part) or "lost"
+    manifest: str = "read"  # "read", "salvaged" (in part) or "lost"
     notes: list[str] = field(default_factory=list)
     files: list[FileReport] = field(default_factory=list)
 
@@ -82,9 +84,13 @@ class RepairReport:
         return not self.files and not self.notes
 
     def as_dict(self) -> dict[str, Any]:
-        return {"directory": self.directory, "is_clean": self.is_clean, "manifest": self.manifest,
-                "notes": list(self.notes), "files": [{**asdict(file), "lost_bytes": file.lost_bytes}
-                                                     for file in self.files]}
+        return {
+            "directory": self.directory,
+            "is_clean": self.is_clean,
+            "manifest": self.manifest,
+            "notes": list(self.notes),
+            "files": [{**asdict(file), "lost_bytes": file.lost_bytes} for file in self.files],
+        }
 
     def __str__(self) -> str:
         if self.is_clean:
@@ -112,14 +118,17 @@ class DamagedTable:
         """The footer's fields; None if it is damaged."""
         if len(self._data) < _FOOTER.size:
             return None
-        raw = self._data[-_FOOTER.size:]
+        raw = self._data[-_FOOTER.size :]
         fields = _FOOTER.unpack(raw)
         return fields if fields[-1] == b"PHANTTBL" and fields[-2] == crc32c_of(raw[:_FOOTER_CRC_END]) else None
 
     def _section(self, index: int) -> bytes | None:
         """Section `index` of the footer's offsets, which ends where the next one begins; None if it is damaged."""
-        return None if self._sections is None else unpack_piece(self._data[self._sections[index]:
-                                                                           self._sections[index + 1]])
+        return (
+            None
+            if self._sections is None
+            else unpack_piece(self._data[self._sections[index] : self._sections[index + 1]])
+        )
 
     def _block_offsets(self) -> list[int] | None:
         """The start of each data block and the end of the last one; None if unknown."""
@@ -139,10 +148,10 @@ class DamagedTable:
         position = 0
         while position < len(section):
             size, position = varint(section, position)
-            start, position = section[position:position + size], position + size
+            start, position = section[position : position + size], position + size
             size, position = varint(section, position)
-            stop, position = section[position:position + size], position + size
-            self.tombstones.append((start, stop, int.from_bytes(section[position:position + 8], "little")))
+            stop, position = section[position : position + size], position + size
+            self.tombstones.append((start, stop, int.from_bytes(section[position : position + 8], "little")))
             position += 8
         return True
 
@@ -156,7 +165,7 @@ class DamagedTable:
         last_key: bytes | None = None
         while (block := find_block(self._data, position)) is not None:
             offset, size = block
-            entries = unpack_block(self._data[offset:offset + size])
+            entries = unpack_block(self._data[offset : offset + size])
             if not entries or (last_key is not None and _is_index(entries, last_key)):
                 break
             if offset > position:
@@ -184,4 +193,5 @@ def _is_index(entries: list[Entry], last_key: bytes) -> bool:
     """Whether a block is the first index partition: its keys start again from the beginning, and its values number the
     data blocks."""
     return entries[0][0] <= last_key and all(
-        ts == 0 and value == index.to_bytes(4, "little") for index, (_, ts, _, value) in enumerate(entries))
+        ts == 0 and value == index.to_bytes(4, "little") for index, (_, ts, _, value) in enumerate(entries)
+    )

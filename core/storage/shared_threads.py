@@ -1,7 +1,8 @@
 """Background threads that several stores share: those of the groups on one node. The stores take turns in each.
 
-    any engine --eventfd--> the log thread, which passes on the rest --> the flush thread, the compaction threads
+any engine --eventfd--> the log thread, which passes on the rest --> the flush thread, the compaction threads
 """
+
 from __future__ import annotations
 
 import select
@@ -18,7 +19,7 @@ if TYPE_CHECKING:
     from phantomdb.core._ext.storage.control import EngineControl
     from phantomdb.core.options import Options
 
-CHECK_S = 5.0                        # for work that only time makes due, such as the removal of expired versions
+CHECK_S = 5.0  # for work that only time makes due, such as the removal of expired versions
 
 
 class Member(Protocol):
@@ -35,15 +36,16 @@ class SharedThreads:
     def __init__(self, options: Options) -> None:
         self.limiter = RateLimiter(options.compaction_bytes_per_second)
         self._waker = Waker()
-        self._changed = threading.Condition()                # guards the fields below
+        self._changed = threading.Condition()  # guards the fields below
         self._members: set[Member] = set()
-        self._due: dict[int, dict[Member, None]] = {FLUSH: {}, COMPACT: {}}      # in the order of their turns
+        self._due: dict[int, dict[Member, None]] = {FLUSH: {}, COMPACT: {}}  # in the order of their turns
         self._working: Counter[Member] = Counter()
         self._is_closed = False
         kinds = [(FLUSH, "flush")] + [(COMPACT, "compact")] * options.compaction_threads
         self._threads = [threading.Thread(target=self._watch, name="phantomdb-groups-log", daemon=True)] + [
             threading.Thread(target=self._work, args=(kind,), name=f"phantomdb-groups-{name}", daemon=True)
-            for kind, name in kinds]
+            for kind, name in kinds
+        ]
         for thread in self._threads:
             thread.start()
 
@@ -81,8 +83,10 @@ class SharedThreads:
             if time.monotonic() >= next_check:
                 periodic, next_check = COMPACT | LOG, time.monotonic() + CHECK_S
             with self._changed:
-                flagged = [(member, periodic | member.control.wait_for_work(FLUSH | COMPACT | LOG, 0))
-                           for member in self._members]
+                flagged = [
+                    (member, periodic | member.control.wait_for_work(FLUSH | COMPACT | LOG, 0))
+                    for member in self._members
+                ]
                 for member, flags in flagged:
                     for kind, due in self._due.items():
                         if flags & kind:

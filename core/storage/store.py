@@ -1,9 +1,10 @@
 """LocalStore: one node's database, from its opening to its end.
 
-    store_files.py       the engine (Cython) that commits and reads, the manifest, and the tree of tables
-    background.py        threads that schedule and run flushes, compactions and log upkeep
-    ingest.py            sorted pairs, and transactions that exceed their memory, become tables at once
+store_files.py       the engine (Cython) that commits and reads, the manifest, and the tree of tables
+background.py        threads that schedule and run flushes, compactions and log upkeep
+ingest.py            sorted pairs, and transactions that exceed their memory, become tables at once
 """
+
 from __future__ import annotations
 
 import contextlib
@@ -30,7 +31,7 @@ if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.storage.shared_threads import SharedThreads
 
-ABANDON_S = 5.0                      # how long the interpreter's exit waits for long calls
+ABANDON_S = 5.0  # how long the interpreter's exit waits for long calls
 _SECOND = 1000 << LOGICAL_BITS
 
 
@@ -42,7 +43,7 @@ def commit_clock_ts() -> int:
 class LocalStore(StoreFiles):
     """An open database. `is_finalized` tells whether all nodes of its cluster read the newest format."""
 
-    shared_threads: SharedThreads | None = None                  # None: it has background threads of its own
+    shared_threads: SharedThreads | None = None  # None: it has background threads of its own
 
     is_finalized: Callable[[], bool] = staticmethod(lambda: True)
 
@@ -50,8 +51,11 @@ class LocalStore(StoreFiles):
         self.stored = stored_options.read(self.file_system, self.directory)
         named = options.to_store
         resolved = options.resolved(self.stored.known, machine.memory_bytes())
-        if options.temporary_folder is None and options.file_system is None and not os.access(
-                os.environ.get("TMPDIR") or "/tmp", os.W_OK):    # as in a container whose root is read-only
+        if (
+            options.temporary_folder is None
+            and options.file_system is None
+            and not os.access(os.environ.get("TMPDIR") or "/tmp", os.W_OK)
+        ):  # as in a container whose root is read-only
             resolved = replace(resolved, temporary_folder=self.home)
         # The manifest refuses too few levels only to whoever names them.
         super()._open(replace(resolved, level_count=options.level_count))
@@ -59,20 +63,26 @@ class LocalStore(StoreFiles):
         self._take_options(named, is_of_cluster=options.replicated or self.tree.log_start is not None)
         if self.tree.log_start is not None:
             from phantomdb.core.storage.spread.rules import find_rules
+
             find_rules(self.engine)
         if options.replicated:
             from phantomdb.core.storage.replication import replicate
+
             self.replica = replicate(self)
-        elif self.tree.log_start is not None:                    # the database leaves its cluster
+        elif self.tree.log_start is not None:  # the database leaves its cluster
             from phantomdb.core.storage.replacement import remove_copies
+
             if self.engine.has_rules and not options.read_only:
-                raise NodeFolder("this folder has only a share of its cluster's spread tables, and cannot leave it: "
-                                 "put the file NODE back, and make a backup of the running cluster", path=self.home)
+                raise NodeFolder(
+                    "this folder has only a share of its cluster's spread tables, and cannot leave it: "
+                    "put the file NODE back, and make a backup of the running cluster",
+                    path=self.home,
+                )
             self.manifest.leave()
             remove_copies(self.file_system, self.directory)
         self._before_background()
         self.background = Background(self, self.shared_threads)
-        opened_ts = commit_clock_ts()                            # earlier moments match commit timestamps
+        opened_ts = commit_clock_ts()  # earlier moments match commit timestamps
         self._certain_ts = opened_ts if self.engine.visible_timestamp <= opened_ts + _SECOND else 0
 
     def _before_background(self) -> None:
@@ -157,11 +167,13 @@ class LocalStore(StoreFiles):
     def _install(self, core: TransactionCore) -> int | None:
         """Commits a transaction that exceeds its memory. None: it conflicts with others."""
         from phantomdb.core.storage.ingest import install_transaction
+
         return install_transaction(self.background, core)
 
     def ingest(self, prefix: int, pairs: Iterable[tuple[bytes, bytes]], check: Callable[[], None] | None = None) -> int:
         """Adds sorted pairs as finished tables; see ingest.py."""
         from phantomdb.core.storage.ingest import ingest
+
         return ingest(self.background, prefix, pairs, check)
 
     def flush(self) -> None:
@@ -185,10 +197,12 @@ class LocalStore(StoreFiles):
         with self.use(), self.mutex:
             tree = self.tree
             result: dict[str, Any] = self.control.statistics()
-            result["oldest_readable_ts"] = self.control.gc_floor_ts()        # the tree has it only after its next edit
+            result["oldest_readable_ts"] = self.control.gc_floor_ts()  # the tree has it only after its next edit
         result.update(self.background.figures())
-        levels = [{"level": depth, "tables": 0, "bytes": 0, "entries": 0, "raw_bytes": 0}
-                  for depth in range(len(tree.partitions[0]))]
+        levels = [
+            {"level": depth, "tables": 0, "bytes": 0, "entries": 0, "raw_bytes": 0}
+            for depth in range(len(tree.partitions[0]))
+        ]
         for meta in tree.tables():
             level = levels[meta.level]
             level["tables"] += 1
@@ -199,16 +213,22 @@ class LocalStore(StoreFiles):
         bottom = next((level["bytes"] for level in reversed(levels) if level["bytes"]), 0)
         written = result["bytes_written"]
         result.update(
-            partitions=len(tree.partitions), levels=levels, table_bytes=table_bytes,
+            partitions=len(tree.partitions),
+            levels=levels,
+            table_bytes=table_bytes,
             value_bytes=sum(file.total_bytes for file in tree.value_files),
             value_garbage_bytes=sum(file.garbage_bytes for file in tree.value_files),
             write_amplification=(written + result["flushed_bytes"] + result["compacted_bytes"]) / written
-            if written else 0.0,
-            read_amplification=max(len(levels_[0]) + sum(1 for level in levels_[1:] if level)
-                                   for levels_ in tree.partitions),
+            if written
+            else 0.0,
+            read_amplification=max(
+                len(levels_[0]) + sum(1 for level in levels_[1:] if level) for levels_ in tree.partitions
+            ),
             space_amplification=table_bytes / bottom if bottom else 1.0,
             pending_compaction_bytes=sum(picker.pending_bytes(levels_, self.options) for levels_ in tree.partitions),
-            newest_ts=self.engine.visible_timestamp, options={name: getattr(self.options, name) for name in STORED})
+            newest_ts=self.engine.visible_timestamp,
+            options={name: getattr(self.options, name) for name in STORED},
+        )
         return result
 
     # ---------------------------------------------------------------- the end
@@ -230,8 +250,8 @@ class LocalStore(StoreFiles):
             emptied = False
             try:
                 emptied = self.background.flush_last()
-                self.manifest.seal()                             # the log could reveal a lost edit; it goes now
-            except PhantomError:                                 # the log still has everything
+                self.manifest.seal()  # the log could reveal a lost edit; it goes now
+            except PhantomError:  # the log still has everything
                 pass
             finally:
                 self._release(emptied)
@@ -245,7 +265,7 @@ class LocalStore(StoreFiles):
                 self.is_closed = True
                 self._refuse()
                 self.background.cancel()
-                self._wait_for_users(ABANDON_S)          # a call that waits for its input may never notice
+                self._wait_for_users(ABANDON_S)  # a call that waits for its input may never notice
                 self.background.stop()
-                with contextlib.suppress(PhantomError):          # nobody is left to handle it
+                with contextlib.suppress(PhantomError):  # nobody is left to handle it
                     self._release(False)

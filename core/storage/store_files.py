@@ -4,6 +4,7 @@ Changes of the tree follow a fixed order, so that a crash at any point leaves an
 synced, then their folder; the manifest records the edit; the engine shows the new view; and only then may the old files
 be removed, once their last reader has ended.
 """
+
 from __future__ import annotations
 
 import contextlib
@@ -34,7 +35,7 @@ if TYPE_CHECKING:
 
 def as_file_system(value: Any) -> Any:
     """None stands for the disk; a Python object with the methods of core/filesystems.py is bridged."""
-    if value is None or isinstance(value, PosixFileSystem):      # a new one, since it is tied to the folder it locks
+    if value is None or isinstance(value, PosixFileSystem):  # a new one, since it is tied to the folder it locks
         return PosixFileSystem()
     if isinstance(value, BridgedFileSystem):
         return value
@@ -44,6 +45,7 @@ def as_file_system(value: Any) -> Any:
 def _open_tables(options: Options) -> int:
     """At most half of the files that the process may open; logs, values and the program need the others."""
     import resource
+
     allowed, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
     return options.max_open_tables if allowed == resource.RLIM_INFINITY else min(options.max_open_tables, allowed // 2)
 
@@ -62,17 +64,18 @@ class StoreFiles:
 
     def __init__(self, directory: str | os.PathLike[str], options: Options) -> None:
         self.directory = os.path.abspath(os.fspath(directory))
-        self.home = self.directory                               # the path that the program gave
+        self.home = self.directory  # the path that the program gave
         self.file_system = as_file_system(options.file_system)
-        self.term = Term()                                       # in a cluster, each election replaces it
+        self.term = Term()  # in a cluster, each election replaces it
         self.mutex = threading.RLock()
         self._closing = threading.Lock()
-        self.ingest_mutex = threading.Lock()                     # held while an ingest's tables are installed
-        self._users: list[int] = []                              # threads inside use(); mutex
+        self.ingest_mutex = threading.Lock()  # held while an ingest's tables are installed
+        self._users: list[int] = []  # threads inside use(); mutex
         self._unused = threading.Condition(self.mutex)
         self.is_closed = self._is_released = False
         if not database_exists(self.file_system, self.directory) and self.file_system.exists(self.path(REPLACE)):
             from phantomdb.core.storage.replacement import finish_replacement
+
             finish_replacement(self.file_system, self.directory)
         if database_exists(self.file_system, self.directory):
             self._require_format()
@@ -82,13 +85,17 @@ class StoreFiles:
             try:
                 self.file_system.make_dir(self.directory)
             except FileAlreadyExists:
-                raise FileAlreadyExists("this is a file, and a database is a folder; load the file into one "
-                                        "with `phantomdb import FOLDER FILE`", path=self.directory) from None
-            self.file_system.sync_dir(os.path.dirname(self.directory))   # the folder's own name must be durable, too
+                raise FileAlreadyExists(
+                    "this is a file, and a database is a folder; load the file into one "
+                    "with `phantomdb import FOLDER FILE`",
+                    path=self.directory,
+                ) from None
+            self.file_system.sync_dir(os.path.dirname(self.directory))  # the folder's own name must be durable, too
         self._lock_file = self.file_system.lock(os.path.join(self.directory, LOCK))
         try:
             if getattr(self._lock_file, "was_abandoned", False):
                 from phantomdb.core.support.temporary import remove_left
+
                 remove_left(options.temporary_folder)
             self._open(options)
         except BaseException:
@@ -111,18 +118,27 @@ class StoreFiles:
         if options.replicated and tree.log_start is not None:
             last_ts = tree.newest_in_tables
         self.engine = Engine(
-            self.file_system, self.directory, partitions=self.manifest.partitions,
-            memtable_bytes=options.memtable_capacity_bytes, cache_bytes=options.block_cache_bytes,
-            block_bytes=options.block_bytes, max_open_tables=_open_tables(options),
-            durability=DURABILITIES[options.durability], value_threshold=options.value_threshold_bytes,
-            value_file_bytes=options.value_file_bytes, log_segment_bytes=options.log_segment_bytes,
-            next_file_number=tree.next_file_number, last_ts=last_ts, gc_floor_ts=tree.gc_floor_ts)
+            self.file_system,
+            self.directory,
+            partitions=self.manifest.partitions,
+            memtable_bytes=options.memtable_capacity_bytes,
+            cache_bytes=options.block_cache_bytes,
+            block_bytes=options.block_bytes,
+            max_open_tables=_open_tables(options),
+            durability=DURABILITIES[options.durability],
+            value_threshold=options.value_threshold_bytes,
+            value_file_bytes=options.value_file_bytes,
+            log_segment_bytes=options.log_segment_bytes,
+            next_file_number=tree.next_file_number,
+            last_ts=last_ts,
+            gc_floor_ts=tree.gc_floor_ts,
+        )
         self.control = EngineControl(self.engine)
         self._table_cache = self.control.table_cache()
         self.handles: dict[int, TableHandle] = {}
         self._retired: list[tuple[TableHandle, TableMeta]] = []
-        self._flushed: list[MemtableHandle] = []                 # scans may still read them, and values through them
-        self.value_file_holds = 0                                # callers that need all value files to stay; mutex
+        self._flushed: list[MemtableHandle] = []  # scans may still read them, and values through them
+        self.value_file_holds = 0  # callers that need all value files to stay; mutex
         for meta in tree.tables():
             self.handles[meta.number] = self._handle(meta)
         self.control.install_tables(self._view_levels(tree), [])
@@ -131,10 +147,10 @@ class StoreFiles:
         self.replayed_values = set(recover(self.engine, tree.first_log_segment, tree.flushed_ts))
         self._first_value_file = min(self.replayed_values, default=tree.next_file_number)
         for name in orphans(self.file_system, self.directory, tree, value_files_in_log=self.replayed_values):
-            with contextlib.suppress(StorageError):              # the next opening removes orphans, too
+            with contextlib.suppress(StorageError):  # the next opening removes orphans, too
                 self.file_system.unlink(os.path.join(self.directory, name))
         self.replica: Replica | None = None
-        self.rests_at: int | None = None                         # see is_resting; consensus sets it to its last entry
+        self.rests_at: int | None = None  # see is_resting; consensus sets it to its last entry
 
     # ---------------------------------------------------------------- the tree
 
@@ -157,8 +173,9 @@ class StoreFiles:
         if not self.file_system.exists(self.path(FORMAT)):
             if holds_files(self.file_system, self.directory):
                 raise CorruptionError("FORMAT is not there; see `phantomdb repair`", path=self.path(FORMAT))
-            raise FileAlreadyExists("the folder is in use by another program; choose a new one",
-                                    path=self.path(CURRENT))
+            raise FileAlreadyExists(
+                "the folder is in use by another program; choose a new one", path=self.path(CURRENT)
+            )
 
     def _require_no_files(self) -> None:
         """Files in a folder without CURRENT are a database that lost it, or an incomplete copy. A new database must not
@@ -176,8 +193,10 @@ class StoreFiles:
         for name in named:
             if name not in present:
                 if self.manifest.lost_its_end:
-                    raise CorruptionError(f"{name} is not there, and the manifest's last record is damaged",
-                                          path=self.path(self.manifest.name))
+                    raise CorruptionError(
+                        f"{name} is not there, and the manifest's last record is damaged",
+                        path=self.path(self.manifest.name),
+                    )
                 raise CorruptionError("a file of the database is not there", path=self.path(name))
 
     def _handle(self, meta: TableMeta) -> TableHandle:
@@ -190,23 +209,36 @@ class StoreFiles:
         with self.mutex:
             return [self.handles[meta.number] for meta in run]
 
-    def change(self, *, added: Sequence[TableMeta] = (), removed: Sequence[TableMeta] = (),
-               flushed: Sequence[MemtableHandle] = (), flushed_ts: Sequence[tuple[int, int]] = ()) -> None:
+    def change(
+        self,
+        *,
+        added: Sequence[TableMeta] = (),
+        removed: Sequence[TableMeta] = (),
+        flushed: Sequence[MemtableHandle] = (),
+        flushed_ts: Sequence[tuple[int, int]] = (),
+    ) -> None:
         """Makes one change of the tree durable and shows it to readers. `flushed_ts`: (partition, timestamp) up to
         which the log's writes are then in tables."""
         with self.mutex:
             before, after = _references(removed), _references(added)
-            grown = {number: count - before.get(number, 0) for number, count in after.items()
-                     if count > before.get(number, 0)}
-            garbage = {number: count - after.get(number, 0) for number, count in before.items()
-                       if count > after.get(number, 0)}
+            grown = {
+                number: count - before.get(number, 0)
+                for number, count in after.items()
+                if count > before.get(number, 0)
+            }
+            garbage = {
+                number: count - after.get(number, 0) for number, count in before.items() if count > after.get(number, 0)
+            }
             edit = Edit(
-                added=tuple(added), removed=tuple(meta.number for meta in removed),
+                added=tuple(added),
+                removed=tuple(meta.number for meta in removed),
                 flushed=tuple(flushed_ts),
-                next_file_number=self.control.next_file_number(), last_ts=self.engine.visible_timestamp,
+                next_file_number=self.control.next_file_number(),
+                last_ts=self.engine.visible_timestamp,
                 gc_floor_ts=self.control.gc_floor_ts(),
                 added_value_files=tuple(ValueFileMeta(number, count) for number, count in sorted(grown.items())),
-                value_garbage=tuple(sorted(garbage.items())))
+                value_garbage=tuple(sorted(garbage.items())),
+            )
             added_numbers = {meta.number for meta in added}
             fresh = {meta.number: self._handle(meta) for meta in added if meta.number not in self.handles}
             self.file_system.sync_dir(self.directory)
@@ -222,17 +254,17 @@ class StoreFiles:
 
     def drop_unused(self) -> None:
         """Releases retired tables that nobody reads any more, and removes value files without references."""
-        self.control.reclaim_memory()                            # of the views that still showed them
+        self.control.reclaim_memory()  # of the views that still showed them
         with self.mutex:
             self._flushed = [memtable for memtable in self._flushed if memtable.is_shared()]
             before = len(self._retired)
             self._retired = [(handle, meta) for handle, meta in self._retired if handle.is_shared()]
             if len(self._retired) < before:
-                self.control.reclaim_memory()                    # removes their files
+                self.control.reclaim_memory()  # removes their files
             if self.value_file_holds or not self._dead_value_files():
                 return
-            self.control.roll_value_file()                       # else the open file could get a value
-            dead = self._dead_value_files()                      # between the check and its end
+            self.control.roll_value_file()  # else the open file could get a value
+            dead = self._dead_value_files()  # between the check and its end
             if in_tree := [file.number for file in self.tree.value_files if file.number in dead]:
                 self.manifest.append(Edit(removed_value_files=tuple(in_tree)))
             for number in dead:
@@ -246,12 +278,18 @@ class StoreFiles:
         # referenced by memtables, including those that only scans still hold, and by unfinished writes
         oldest = min([self.control.oldest_value_file(), *(memtable.first_value_file for memtable in self._flushed)])
         in_tree = {file.number: file for file in self.tree.value_files}
-        dead = [number for number in range(self._first_value_file, oldest) if number not in in_tree
-                and self.file_system.exists(self.path(values_name(number)))]
-        if not dead:                                             # below it, only files known to the tree exist
+        dead = [
+            number
+            for number in range(self._first_value_file, oldest)
+            if number not in in_tree and self.file_system.exists(self.path(values_name(number)))
+        ]
+        if not dead:  # below it, only files known to the tree exist
             self._first_value_file = max(self._first_value_file, oldest)
-        return dead + [file.number for file in in_tree.values() if file.garbage_bytes == file.total_bytes
-                       and file.number < oldest and file.number not in in_use]
+        return dead + [
+            file.number
+            for file in in_tree.values()
+            if file.garbage_bytes == file.total_bytes and file.number < oldest and file.number not in in_use
+        ]
 
     def log_after(self, index: int) -> LogStart:
         """The log of a replicated database, if it continues after this entry, which is in tables."""
@@ -279,7 +317,7 @@ class StoreFiles:
                 self.manifest.append(edit)
                 if self.replica is not None and edit.log_start is not None:
                     self.replica.forget(edit.log_start.index)
-                self.log_complete_from_ts = newest               # newer than needed, which is safe
+                self.log_complete_from_ts = newest  # newer than needed, which is safe
                 self.control.release_log(oldest)
 
     # ---------------------------------------------------------------- its users
@@ -288,7 +326,7 @@ class StoreFiles:
     def use(self) -> Iterator[None]:
         """For long calls that create or read files: close() makes the call fail at its next check_usable(), and waits
         until it leaves the block."""
-        self.check_usable()              # first: in a forked child nobody may ever release the mutex
+        self.check_usable()  # first: in a forked child nobody may ever release the mutex
         with self.mutex:
             self.check_usable()
             self._users.append(threading.get_ident())
@@ -327,7 +365,7 @@ class StoreFiles:
     def _release(self, log_is_empty: bool) -> None:
         try:
             self.engine.close(log_is_empty and not self.is_lost)
-            with contextlib.suppress(StorageError):              # the next opening retries it
+            with contextlib.suppress(StorageError):  # the next opening retries it
                 for name in self.file_system.list_dir(self.directory):
                     if (file := numbered(name)) is not None and file.kind == "run":  # of transactions left open
                         self.file_system.unlink(self.path(name))

@@ -5,6 +5,7 @@
 A cluster has the same bytes under a key, too, so that they reach every node by the log. A node takes them into its file
 when their version is higher than the file's: right after a start, the key that it can read may be an older one.
 """
+
 from __future__ import annotations
 
 import json
@@ -20,7 +21,7 @@ from phantomdb.core.storage.file_names import OPTIONS
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.disk.files import FileSystem
 
-PREFIX, KEY = 0x6F, b"options"           # b"o"
+PREFIX, KEY = 0x6F, b"options"  # b"o"
 
 
 class StoredOptions(NamedTuple):
@@ -58,8 +59,9 @@ def decode(data: bytes, path: str) -> StoredOptions:
             return stored
     except (ValueError, TypeError, KeyError, RecursionError, InvalidArgument):
         pass
-    raise CorruptionError("the stored options are damaged; remove the file, and name them again at the next opening",
-                          path=path, offset=0)
+    raise CorruptionError(
+        "the stored options are damaged; remove the file, and name them again at the next opening", path=path, offset=0
+    )
 
 
 def read(files: FileSystem, directory: str) -> StoredOptions:

@@ -8,6 +8,7 @@ statements has a remote term, which asks the leader for locks and ends with the 
 follower has one that is over. The engine keeps its own count of terms, and so loses open transactions and their claims
 under its commit lock (_ext/storage/replicas/replication.pyx).
 """
+
 from __future__ import annotations
 
 import threading
@@ -31,13 +32,13 @@ P = TypeVar("P", bound=Part)
 class Term:
     """Any thread may call any method. `first_ts`: all commits up to this timestamp are of earlier terms."""
 
-    is_remote = False                                            # another node grants its locks
+    is_remote = False  # another node grants its locks
 
     def __init__(self, first_ts: int = 0) -> None:
         self.first_ts = first_ts
         self.is_over = False
         self.locks: Locks = LockTable()
-        self._mutex = threading.Lock()                           # guards the fields below, and changes of `is_over`
+        self._mutex = threading.Lock()  # guards the fields below, and changes of `is_over`
         self._parts: dict[Callable[[], Part], Part] = {}
         self._watchers: dict[object, Callable[[], object]] = {}
 
@@ -62,7 +63,7 @@ class Term:
                 if self.is_over:
                     raise NotLeader
                 part = self._parts.setdefault(kind, kind())
-        return part                                          # type: ignore[return-value]
+        return part  # type: ignore[return-value]
 
     def watch(self, ended: Callable[[], object]) -> Callable[[], object]:
         """Has `ended` called when the term ends, or at once if it is over; returns the function that cancels this.

@@ -1,7 +1,8 @@
 """Commit timestamps, and the moments that they represent.
 
-    unix milliseconds | microseconds (10 bits) | counter (8 bits)
+unix milliseconds | microseconds (10 bits) | counter (8 bits)
 """
+
 from __future__ import annotations
 
 from datetime import UTC, datetime, timedelta
@@ -10,7 +11,7 @@ from phantomdb.core._ext.storage.constants import TIMESTAMP_LOGICAL_BITS
 from phantomdb.core.errors import InvalidArgument
 
 LOGICAL_BITS = TIMESTAMP_LOGICAL_BITS  # below the milliseconds
-COUNTER_BITS = 8                       # below the microseconds
+COUNTER_BITS = 8  # below the microseconds
 EPOCH = datetime.fromtimestamp(0, UTC)
 
 AsOf = int | datetime | timedelta | None

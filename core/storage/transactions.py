@@ -9,6 +9,7 @@ At "read committed", the SQL statements of a transaction wait instead, and each 
     statement    takes a new snapshot -> runs -> settle()   repeated if others have changed what it has seen
     commit       has nothing left to validate               the locks protect what settled statements depend on
 """
+
 from __future__ import annotations
 
 import itertools
@@ -40,11 +41,11 @@ set_closed_error(TransactionClosed)
 
 LOCK_TIMEOUT_S = 10.0
 END_OF = b"the end of transaction "
-HOLD_MAX_S = 1.0                     # a function that runs longer does not lock its reads when retried
-FIRST_PAUSE_S = 0.0005               # of run(): doubles at each conflict, with full jitter
+HOLD_MAX_S = 1.0  # a function that runs longer does not lock its reads when retried
+FIRST_PAUSE_S = 0.0005  # of run(): doubles at each conflict, with full jitter
 LONGEST_PAUSE_S = 0.1
-TURN_KEYS = 4                        # of a statement's writes, among which it looks for the key that it waits for
-_TURN = b"\xff turn"                 # after a key: the lock of its turn. FOR UPDATE locks the key itself
+TURN_KEYS = 4  # of a statement's writes, among which it looks for the key that it waits for
+_TURN = b"\xff turn"  # after a key: the lock of its turn. FOR UPDATE locks the key itself
 # Of transactions at "read committed". The start is random, so that those of different nodes differ.
 _numbers = itertools.count(1 + int.from_bytes(os.urandom(7)))
 
@@ -63,11 +64,11 @@ class LockHolder(Struct, eq=False):
     and keyspace: so an abandoned transaction ends at once, and not when the garbage collector runs."""
 
     age: int
-    pid: int = 0                                         # of its session, if it has one
-    number: int = 0                                      # by which others know its claims; 0: it makes none
-    locked: dict[bytes, None] | None = None              # the rows, tables and turns that it keeps, oldest first
-    turn: bytes | None = None                            # the key whose turn its running statement has
-    obstacle: Obstacle | None = None                     # of its last statement, in a thread that must not wait
+    pid: int = 0  # of its session, if it has one
+    number: int = 0  # by which others know its claims; 0: it makes none
+    locked: dict[bytes, None] | None = None  # the rows, tables and turns that it keeps, oldest first
+    turn: bytes | None = None  # the key whose turn its running statement has
+    obstacle: Obstacle | None = None  # of its last statement, in a thread that must not wait
 
 
 class LockMark(NamedTuple):
@@ -113,10 +114,16 @@ class TransactionKeyValue(Resource, TransactionKeySpace):
 class KeyTransaction(Resource):
     """A unit of work that takes effect completely or not at all, and in isolation. Use it in one thread at a time."""
 
-    _changes_catalog = False                             # core/catalog/storage.py has saved one in it
+    _changes_catalog = False  # core/catalog/storage.py has saved one in it
 
-    def __init__(self, store: LocalStore, prefix: int | None, isolation: Isolation = "serializable",
-                 age: int | None = None, as_of: int = 0) -> None:
+    def __init__(
+        self,
+        store: LocalStore,
+        prefix: int | None,
+        isolation: Isolation = "serializable",
+        age: int | None = None,
+        as_of: int = 0,
+    ) -> None:
         """`prefix`: that of `kv`; None: it has none."""
         if isolation not in ISOLATIONS:
             raise InvalidArgument(f"isolation must be one of {ISOLATIONS}, not {isolation!r}")
@@ -127,14 +134,14 @@ class KeyTransaction(Resource):
         self._holder = LockHolder(self.core.snapshot_timestamp if age is None else age)
         if prefix is not None:
             self.kv = TransactionKeyValue(self.core, prefix, self.term, self._holder)
-        self.settles = isolation == "read committed"     # each statement sees what is committed by then
-        self.is_holding = False                          # also locks what it has read
+        self.settles = isolation == "read committed"  # each statement sees what is committed by then
+        self.is_holding = False  # also locks what it has read
         if self.settles:
             self._claim()
 
     def _claim(self) -> None:
         self._holder.number = next(_numbers)
-        if not self.term.is_over:                        # otherwise it can only read, and nobody waits for it
+        if not self.term.is_over:  # otherwise it can only read, and nobody waits for it
             self._locks.acquire_new(self._holder, _end_of(self._holder.number))
         self.core.claim(self._holder.number)
 
@@ -182,12 +189,14 @@ class KeyTransaction(Resource):
 
     def mark_locks(self) -> LockMark:
         from phantomdb.core._ext.storage.transactions.claim_marks import mark_claims  # only savepoints need the module
+
         return LockMark(len(self._holder.locked or ()), mark_claims(self.core))
 
     def release_since(self, mark: LockMark) -> None:
         """Releases the locks taken since mark_locks(), once the writes since then are undone. Those that other nodes
         have granted last until the end."""
         from phantomdb.core._ext.storage.transactions.claim_marks import has_claims_since, release_claims
+
         holder, locks = self._holder, self._locks
         if not isinstance(locks, LockTable) or self.term.is_over or self.is_holding or self.core.routed is not None:
             return
@@ -231,9 +240,9 @@ class KeyTransaction(Resource):
             self._wait_in_turn(number, timeout_s)
             self._renew()
         elif number == 0 and self._holder.turn is not None:
-            self._keep(self._holder.turn + _TURN)            # as long as it holds the key
+            self._keep(self._holder.turn + _TURN)  # as long as it holds the key
             self._holder.turn = None
-        while number < 0 and not self._renew():              # the others' commit may not be durable yet
+        while number < 0 and not self._renew():  # the others' commit may not be durable yet
             time.sleep(FIRST_PAUSE_S)
         return number == 0
 
@@ -251,13 +260,14 @@ class KeyTransaction(Resource):
             except RetryableConflict as conflict:
                 if not _is_timeout(conflict) or self.core.engine.holder(wanted, self._holder.number) == number:
                     raise
-                return                                       # the limit is for one holder, and the queue has moved
+                return  # the limit is for one holder, and the queue has moved
         self._locks.wait_for(self._holder, _end_of(number), timeout_s)
 
     def _wanted_of(self, number: int) -> bytes | None:
         """A key that the statement writes and that transaction holds."""
-        return next((key for key in self._unsettled_keys()
-                     if self.core.engine.holder(key, self._holder.number) == number), None)
+        return next(
+            (key for key in self._unsettled_keys() if self.core.engine.holder(key, self._holder.number) == number), None
+        )
 
     def note_obstacle(self, number: int) -> None:
         """Called before a fast statement is undone because that transaction is in its way."""
@@ -270,6 +280,7 @@ class KeyTransaction(Resource):
 
     def _unsettled_keys(self) -> list[bytes]:
         from phantomdb.core._ext.storage.transactions.unsettled import unsettled_keys  # only needed after a wait
+
         return unsettled_keys(self.core, TURN_KEYS)
 
     def leave_turn(self) -> None:
@@ -321,8 +332,9 @@ class KeyTransaction(Resource):
         self.core.check_open()
         return self
 
-    def __exit__(self, kind: type[BaseException] | None, error: BaseException | None,
-                 traceback: TracebackType | None) -> None:
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
+    ) -> None:
         if kind is not None:
             self.rollback()
         elif self.core.is_open:
@@ -347,7 +359,7 @@ def run(begin: Callable[[int | None], X], function: Callable[[X], T], *, timeout
     holds = False
     while True:
         transaction, started = begin(age), time.monotonic()
-        age = transaction.age                # keeps its rank, so that it gets its turn eventually
+        age = transaction.age  # keeps its rank, so that it gets its turn eventually
         try:
             with transaction:
                 if holds:
@@ -376,6 +388,7 @@ class Tries:
             raise conflict
         if transaction is None or not transaction._wait_out(conflict, self._lock_timeout_s or left_s):
             from random import uniform  # only needed here
+
             time.sleep(uniform(0, self._pause_s))
             self._pause_s = min(2 * self._pause_s, LONGEST_PAUSE_S)
         if transaction is not None:

@@ -14,6 +14,7 @@ Two rules make reads correct, and every new Tree is checked for the second:
 1. Where two tables overlap, the one on the shallower level (in level 0: the first one) is newer.
 2. Tables of one level below 0 are disjoint, so one binary search finds the only candidate.
 """
+
 from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
@@ -32,18 +33,18 @@ class TableMeta(Struct, frozen=True):
     number: int
     partition: int
     level: int
-    file_size: int                       # bytes on disk
-    entry_count: int                     # versions, deletes included
-    key_count: int                       # number of distinct keys
-    delete_count: int                    # versions that are deletes
-    tombstone_count: int                 # range tombstones, not among the entries
-    raw_bytes: int                       # keys and values before compression
+    file_size: int  # bytes on disk
+    entry_count: int  # versions, deletes included
+    key_count: int  # number of distinct keys
+    delete_count: int  # versions that are deletes
+    tombstone_count: int  # range tombstones, not among the entries
+    raw_bytes: int  # keys and values before compression
     min_ts: int
     max_ts: int
-    smallest: bytes                      # user keys, both inclusive, range tombstones included
+    smallest: bytes  # user keys, both inclusive, range tombstones included
     largest: bytes
-    value_files: tuple[tuple[int, int], ...] = ()    # (value file, bytes referenced in it), by number
-    base_ts: int = 0                     # added to the file's timestamps; min_ts and max_ts include it
+    value_files: tuple[tuple[int, int], ...] = ()  # (value file, bytes referenced in it), by number
+    base_ts: int = 0  # added to the file's timestamps; min_ts and max_ts include it
 
     def __post_init__(self) -> None:
         if self.smallest > self.largest or not self.base_ts <= self.min_ts <= self.max_ts:
@@ -56,20 +57,40 @@ class TableMeta(Struct, frozen=True):
 def table_meta(properties: Mapping[str, Any], partition: int, level: int) -> TableMeta:
     """Converts the table writer's report to the tree's form."""
     return TableMeta(
-        number=properties["number"], partition=partition, level=level, file_size=properties["file_size"],
-        entry_count=properties["entry_count"], key_count=properties["key_count"],
-        delete_count=properties["delete_count"], tombstone_count=properties["tombstone_count"],
-        raw_bytes=properties["raw_bytes"], min_ts=properties["min_ts"],
-        max_ts=properties["max_ts"], smallest=properties["smallest"], largest=properties["largest"],
-        value_files=tuple(sorted(properties["value_files"].items())))
+        number=properties["number"],
+        partition=partition,
+        level=level,
+        file_size=properties["file_size"],
+        entry_count=properties["entry_count"],
+        key_count=properties["key_count"],
+        delete_count=properties["delete_count"],
+        tombstone_count=properties["tombstone_count"],
+        raw_bytes=properties["raw_bytes"],
+        min_ts=properties["min_ts"],
+        max_ts=properties["max_ts"],
+        smallest=properties["smallest"],
+        largest=properties["largest"],
+        value_files=tuple(sorted(properties["value_files"].items())),
+    )
 
 
 def table_properties(meta: TableMeta) -> dict[str, Any]:
     """The properties from which a TableHandle is created."""
-    return {"number": meta.number, "file_size": meta.file_size, "entry_count": meta.entry_count,
-            "key_count": meta.key_count, "delete_count": meta.delete_count, "tombstone_count": meta.tombstone_count,
-            "raw_bytes": meta.raw_bytes, "min_ts": meta.min_ts, "max_ts": meta.max_ts, "smallest": meta.smallest,
-            "largest": meta.largest, "value_files": dict(meta.value_files), "base_ts": meta.base_ts}
+    return {
+        "number": meta.number,
+        "file_size": meta.file_size,
+        "entry_count": meta.entry_count,
+        "key_count": meta.key_count,
+        "delete_count": meta.delete_count,
+        "tombstone_count": meta.tombstone_count,
+        "raw_bytes": meta.raw_bytes,
+        "min_ts": meta.min_ts,
+        "max_ts": meta.max_ts,
+        "smallest": meta.smallest,
+        "largest": meta.largest,
+        "value_files": dict(meta.value_files),
+        "base_ts": meta.base_ts,
+    }
 
 
 Level = tuple[TableMeta, ...]
@@ -85,15 +106,16 @@ class ValueFileMeta(Struct, frozen=True):
 
     def __post_init__(self) -> None:
         if not 0 <= self.garbage_bytes <= self.total_bytes:
-            raise CorruptionError(f"value file {self.number}: {self.garbage_bytes} bytes of garbage in "
-                                  f"{self.total_bytes}")
+            raise CorruptionError(
+                f"value file {self.number}: {self.garbage_bytes} bytes of garbage in {self.total_bytes}"
+            )
 
 
 class LogStart(Struct, frozen=True):
     """The start of a replicated database's log, for consensus: earlier entries exist in tables only."""
 
-    index: int                           # of the last entry before the start
-    mark_index: int = 0                  # the mark that precedes this entry; 0: there is none
+    index: int  # of the last entry before the start
+    mark_index: int = 0  # the mark that precedes this entry; 0: there is none
     mark: bytes = b""
 
 
@@ -111,7 +133,7 @@ class Edit(Struct, frozen=True):
     flushed: tuple[tuple[int, int], ...] = ()
     # If the value file is already known, these bytes are added to its own.
     added_value_files: tuple[ValueFileMeta, ...] = ()
-    value_garbage: tuple[tuple[int, int], ...] = ()      # (value file, bytes that no table refers to any more)
+    value_garbage: tuple[tuple[int, int], ...] = ()  # (value file, bytes that no table refers to any more)
     removed_value_files: tuple[int, ...] = ()
     log_start: LogStart | None = None
     node_state: bytes | None = None
@@ -121,17 +143,17 @@ class Tree(Struct, frozen=True):
     """All partitions, the counters and the value files."""
 
     partitions: tuple[Levels, ...]
-    next_file_number: int = 1            # above every table and value file ever created
-    last_ts: int = 0                     # no commit in a table is newer; later commits get larger timestamps
-    gc_floor_ts: int = 0                 # reads below this may miss versions
-    first_log_segment: int = 0           # older segments are no longer needed
-    value_files: tuple[ValueFileMeta, ...] = ()          # by number
+    next_file_number: int = 1  # above every table and value file ever created
+    last_ts: int = 0  # no commit in a table is newer; later commits get larger timestamps
+    gc_floor_ts: int = 0  # reads below this may miss versions
+    first_log_segment: int = 0  # older segments are no longer needed
+    value_files: tuple[ValueFileMeta, ...] = ()  # by number
     # For each partition, the timestamp of the log record up to which all its writes are in tables. It is a position in
     # the log, whatever the timestamps of the writes. A replay must skip these records: the tables may already include
     # later drops, and may be ahead of a log that lost its end.
     flushed_ts: tuple[int, ...] = ()
-    log_start: LogStart | None = None    # None: the database is not replicated
-    node_state: bytes = b""              # the opaque state of consensus
+    log_start: LogStart | None = None  # None: the database is not replicated
+    node_state: bytes = b""  # the opaque state of consensus
 
     @classmethod
     def empty(cls, partition_count: int, level_count: int) -> Tree:
@@ -149,23 +171,43 @@ class Tree(Struct, frozen=True):
 
     def as_edit(self) -> Edit:
         """The edit that turns an empty tree into this one."""
-        return Edit(added=tuple(self.tables()), next_file_number=self.next_file_number, last_ts=self.last_ts,
-                    gc_floor_ts=self.gc_floor_ts, first_log_segment=self.first_log_segment,
-                    flushed=tuple((partition, ts) for partition, ts in enumerate(self.flushed_ts) if ts),
-                    added_value_files=self.value_files, log_start=self.log_start, node_state=self.node_state or None)
+        return Edit(
+            added=tuple(self.tables()),
+            next_file_number=self.next_file_number,
+            last_ts=self.last_ts,
+            gc_floor_ts=self.gc_floor_ts,
+            first_log_segment=self.first_log_segment,
+            flushed=tuple((partition, ts) for partition, ts in enumerate(self.flushed_ts) if ts),
+            added_value_files=self.value_files,
+            log_start=self.log_start,
+            node_state=self.node_state or None,
+        )
 
     def apply(self, edit: Edit) -> Tree:
         """The tree after `edit`. CorruptionError: the edit does not fit this tree, or breaks a rule of trees."""
-        counters = {name: max(getattr(self, name), value) for name in _COUNTERS
-                    if (value := getattr(edit, name)) is not None}
-        highest = max([table.number for table in edit.added] + [file.number for file in edit.added_value_files],
-                      default=0)
+        counters = {
+            name: max(getattr(self, name), value) for name in _COUNTERS if (value := getattr(edit, name)) is not None
+        }
+        highest = max(
+            [table.number for table in edit.added] + [file.number for file in edit.added_value_files], default=0
+        )
         counters["next_file_number"] = max(counters.get("next_file_number", self.next_file_number), highest + 1)
-        counters["last_ts"] = max([counters.get("last_ts", self.last_ts), *(table.max_ts for table in edit.added),
-                                   *(ts for _, ts in edit.flushed)])
-        return replace(self, partitions=self._apply_tables(edit), value_files=self._apply_values(edit),
-                       flushed_ts=self._apply_flushed(edit), log_start=edit.log_start or self.log_start,
-                       node_state=self.node_state if edit.node_state is None else edit.node_state, **counters)
+        counters["last_ts"] = max(
+            [
+                counters.get("last_ts", self.last_ts),
+                *(table.max_ts for table in edit.added),
+                *(ts for _, ts in edit.flushed),
+            ]
+        )
+        return replace(
+            self,
+            partitions=self._apply_tables(edit),
+            value_files=self._apply_values(edit),
+            flushed_ts=self._apply_flushed(edit),
+            log_start=edit.log_start or self.log_start,
+            node_state=self.node_state if edit.node_state is None else edit.node_state,
+            **counters,
+        )
 
     def _apply_flushed(self, edit: Edit) -> tuple[int, ...]:
         if not edit.flushed:
@@ -197,11 +239,14 @@ class Tree(Struct, frozen=True):
             if table.number in numbers:
                 raise CorruptionError(f"an edit adds table {table.number}, which is there already")
             if table.partition >= len(self.partitions) or table.level >= len(self.partitions[table.partition]):
-                raise CorruptionError(f"table {table.number} is for partition {table.partition}, level {table.level}, "
-                                      "which the database does not have")
+                raise CorruptionError(
+                    f"table {table.number} is for partition {table.partition}, level {table.level}, "
+                    "which the database does not have"
+                )
             numbers.add(table.number)
-            changed.setdefault((table.partition, table.level),
-                               list(self.partitions[table.partition][table.level])).append(table)
+            changed.setdefault(
+                (table.partition, table.level), list(self.partitions[table.partition][table.level])
+            ).append(table)
         partitions = [list(levels) for levels in self.partitions]
         for (partition, depth), tables in changed.items():
             partitions[partition][depth] = arrange(depth, tables)
@@ -213,8 +258,9 @@ class Tree(Struct, frozen=True):
         files = {file.number: file for file in self.value_files}
         for added in edit.added_value_files:
             old = files.get(added.number, ValueFileMeta(added.number, 0))
-            files[added.number] = ValueFileMeta(added.number, old.total_bytes + added.total_bytes,
-                                                old.garbage_bytes + added.garbage_bytes)
+            files[added.number] = ValueFileMeta(
+                added.number, old.total_bytes + added.total_bytes, old.garbage_bytes + added.garbage_bytes
+            )
         for number, garbage_bytes in edit.value_garbage:
             if number not in files:
                 raise CorruptionError(f"an edit counts garbage in value file {number}, which is not in the tree")

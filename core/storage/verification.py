@@ -13,6 +13,7 @@
 The usual remains of a crash are not damage: a torn end of manifest or log, torn records of a value file (unless a
 pointer leads there), and files that nothing refers to. They are read as opening the database would read them.
 """
+
 from __future__ import annotations
 
 import os
@@ -47,20 +48,20 @@ if TYPE_CHECKING:
     from phantomdb.core.filesystems import FileSystemLike
     from phantomdb.core.storage.store import LocalStore
 
-Progress = Callable[[str, int, int], None]       # file, bytes done, bytes in all
-Operation = tuple[int, int, bytes, bytes]        # kind, slot, internal key, value (for a range delete: its stop)
+Progress = Callable[[str, int, int], None]  # file, bytes done, bytes in all
+Operation = tuple[int, int, bytes, bytes]  # kind, slot, internal key, value (for a range delete: its stop)
 
 
 def operations_of(ts: int, payload: bytes) -> Iterator[Operation]:
     """The writes in a log record's payload; see batch.pxd. The checksum guarantees that the payload is complete."""
     position = 0
-    while position < len(payload) and not ts & 1:        # odd: a mark of consensus, without writes
-        kind, slot = payload[position], int.from_bytes(payload[position + 1:position + 3], "little")
+    while position < len(payload) and not ts & 1:  # odd: a mark of consensus, without writes
+        kind, slot = payload[position], int.from_bytes(payload[position + 1 : position + 3], "little")
         key_size, start = varint(payload, position + 3)
         value_size, middle = varint(payload, start + key_size)
         position = middle + value_size
-        if kind != KIND_RANGE_DELETE or slot == 0:        # else it only marks late versions: late.pxd
-            yield kind, slot, payload[start:start + key_size], payload[middle:position]
+        if kind != KIND_RANGE_DELETE or slot == 0:  # else it only marks late versions: late.pxd
+            yield kind, slot, payload[start : start + key_size], payload[middle:position]
 
 
 def varint(data: bytes, position: int) -> tuple[int, int]:
@@ -77,7 +78,7 @@ class ValueRecords:
     """The valid records of a value file: the start of each, and a checksum of its key and size."""
 
     def __init__(self) -> None:
-        self.offsets = array("Q")                # ascending
+        self.offsets = array("Q")  # ascending
         self.marks = array("I")
 
     def add(self, offset: int, key: bytes, value_bytes: int) -> None:
@@ -86,8 +87,9 @@ class ValueRecords:
 
     def has(self, offset: int, key: bytes, value_bytes: int) -> bool:
         index = bisect_left(self.offsets, offset)
-        return (index < len(self.offsets) and self.offsets[index] == offset
-                and self.marks[index] == _mark(key, value_bytes))
+        return (
+            index < len(self.offsets) and self.offsets[index] == offset and self.marks[index] == _mark(key, value_bytes)
+        )
 
 
 def _mark(key: bytes, value_bytes: int) -> int:
@@ -97,14 +99,20 @@ def _mark(key: bytes, value_bytes: int) -> int:
 class Verification:
     """One run over the files of a database. Damage is raised, or appended to `problems` if that is a list."""
 
-    def __init__(self, files: FileSystem, directory: str, progress: Progress | None = None,
-                 problems: list[PhantomError] | None = None) -> None:
+    def __init__(
+        self,
+        files: FileSystem,
+        directory: str,
+        progress: Progress | None = None,
+        problems: list[PhantomError] | None = None,
+    ) -> None:
         self.files, self.directory = files, directory
         self.counts = dict.fromkeys(
-            ("files", "tables", "blocks", "entries", "value_files", "value_records", "log_records", "bytes"), 0)
+            ("files", "tables", "blocks", "entries", "value_files", "value_records", "log_records", "bytes"), 0
+        )
         self.total_bytes = 0
         self._progress, self._problems = progress, problems
-        self.records: dict[int, ValueRecords] = {}       # of the value files read so far, by number
+        self.records: dict[int, ValueRecords] = {}  # of the value files read so far, by number
         # Value files with a damaged header, and the number of the copy with a correct one that is read instead.
         self.stand_ins: dict[int, int] = {}
         self.bad_tables: dict[int, PhantomError] = {}
@@ -163,7 +171,7 @@ class Verification:
             if file.torn_offset is None and file.number != number:
                 raise CorruptionError("the number in the file's header is not that in its name", path=path, offset=16)
             for offset, key, value_bytes, is_right in file.records():
-                if is_right and key is not None:         # other damage matters only if a pointer leads there
+                if is_right and key is not None:  # other damage matters only if a pointer leads there
                     records.add(offset, key, value_bytes)
             self.counts["value_records"] += len(records.offsets)
         finally:
@@ -183,15 +191,19 @@ class Verification:
     def _read_table(self, meta: TableMeta) -> None:
         path = self.path(table_name(meta.number))
         if (size := self.files.size(path)) != meta.file_size:
-            raise CorruptionError(f"the table has {size} bytes, and the manifest counts {meta.file_size}", path=path,
-                                  offset=min(size, meta.file_size))
+            raise CorruptionError(
+                f"the table has {size} bytes, and the manifest counts {meta.file_size}",
+                path=path,
+                offset=min(size, meta.file_size),
+            )
         file = TableFile(self.files, path)
         file.verify()
         properties = file.properties
         for name in ("entry_count", "key_count", "delete_count", "tombstone_count", "raw_bytes", "smallest"):
             if properties[name] != getattr(meta, name):
-                raise CorruptionError(f"{name} is {properties[name]!r}, and {getattr(meta, name)!r} in the manifest",
-                                      path=path)
+                raise CorruptionError(
+                    f"{name} is {properties[name]!r}, and {getattr(meta, name)!r} in the manifest", path=path
+                )
         # for a range delete that was cut, the manifest has the last key before the cut
         if properties["largest"] < meta.largest or (properties["largest"] != meta.largest and not meta.tombstone_count):
             raise CorruptionError("the manifest has another largest key", path=path)
@@ -203,8 +215,11 @@ class Verification:
             for key, _, kind, value in file:
                 if kind == KIND_POINTER and not self.has_value(key, value):
                     number, offset = unpack_pointer(value)[:2]
-                    raise CorruptionError(f"the value of key {key[1:41]!r} is not whole (table {meta.number} needs it)",
-                                          path=self.path(values_name(number)), offset=offset)
+                    raise CorruptionError(
+                        f"the value of key {key[1:41]!r} is not whole (table {meta.number} needs it)",
+                        path=self.path(values_name(number)),
+                        offset=offset,
+                    )
         self.counts["tables"] += 1
         self.counts["blocks"] += file.block_count
         self.counts["entries"] += meta.entry_count
@@ -242,9 +257,12 @@ class Verification:
 
         def is_lost(_segment: int, ts: int, payload: bytes) -> bool:
             self.counts["log_records"] += 1
-            return any(kind == KIND_POINTER and ts > tree.flushed_ts[slot * partitions >> 16]
-                       and not self.has_value(key, value)
-                       for kind, slot, key, value in operations_of(ts, payload))
+            return any(
+                kind == KIND_POINTER
+                and ts > tree.flushed_ts[slot * partitions >> 16]
+                and not self.has_value(key, value)
+                for kind, slot, key, value in operations_of(ts, payload)
+            )
 
         try:
             replay_log(self.files, self.directory, tree.first_log_segment, is_lost)
@@ -262,12 +280,17 @@ def require_database(files: FileSystem, directory: str) -> None:
         raise FileMissing("there is no database", path=directory)
 
 
-def verify(directory: str | os.PathLike[str], progress: Progress | None = None,
-           file_system: FileSystemLike | FileSystem | None = None, *,
-           problems: list[PhantomError] | None = None) -> dict[str, int]:
+def verify(
+    directory: str | os.PathLike[str],
+    progress: Progress | None = None,
+    file_system: FileSystemLike | FileSystem | None = None,
+    *,
+    problems: list[PhantomError] | None = None,
+) -> dict[str, int]:
     """Reads and checks every byte of a closed database; returns the amounts read. The first damage is raised as a
     CorruptionError, unless `problems` is a list, which then receives all of it."""
     from phantomdb.core.storage.store_files import as_file_system
+
     files, directory = as_file_system(file_system), os.path.abspath(os.fspath(directory))
     require_database(files, directory)
     lock = files.lock(os.path.join(directory, LOCK))
@@ -276,8 +299,9 @@ def verify(directory: str | os.PathLike[str], progress: Progress | None = None,
         for number in all_numbered(files.list_dir(directory), "log"):
             run.expect(log_name(number))
         if not database_exists(files, directory):
-            run.problem(CorruptionError("CURRENT is not there; see `phantomdb repair`",
-                                        path=os.path.join(directory, CURRENT)))
+            run.problem(
+                CorruptionError("CURRENT is not there; see `phantomdb repair`", path=os.path.join(directory, CURRENT))
+            )
         elif (manifest := run.check_names()) is not None:
             run.check_tree(manifest.tree)
             run.check_log(manifest.tree)
@@ -292,25 +316,28 @@ def _check_log_in_use(store: LocalStore, run: Verification) -> None:
         cuts = store.replica.cuts if store.replica is not None else 0
         try:
             run.counts["log_records"], size = check_records(
-                store.file_system, store.directory, oldest, store.control.statistics()["log_end_lsn"])
+                store.file_system, store.directory, oldest, store.control.statistics()["log_end_lsn"]
+            )
             run.done(log_name(oldest), size)
             return
         except (CorruptionError, StorageError) as error:
-            if store.replica is None or store.replica.cuts == cuts:      # else the log was cut meanwhile: repeat
+            if store.replica is None or store.replica.cuts == cuts:  # else the log was cut meanwhile: repeat
                 run.problem(error)
                 return
 
 
-def verify_store(store: LocalStore, progress: Progress | None = None, *,
-                 problems: list[PhantomError] | None = None) -> dict[str, int]:
+def verify_store(
+    store: LocalStore, progress: Progress | None = None, *, problems: list[PhantomError] | None = None
+) -> dict[str, int]:
     """The same for an open database; commits and reads continue meanwhile."""
     with store.use(), store.pinned() as tree:
         run = Verification(store.file_system, store.directory, progress, problems)
-        with store.mutex:                        # keeps the manifest and the log segments unchanged
+        with store.mutex:  # keeps the manifest and the log segments unchanged
             manifest = run.check_names()
             if manifest is not None and set(manifest.tree.tables()) != set(store.tree.tables()):
-                run.problem(CorruptionError("the manifest names other tables than are in use",
-                                            path=store.path(manifest.name)))
+                run.problem(
+                    CorruptionError("the manifest names other tables than are in use", path=store.path(manifest.name))
+                )
             _check_log_in_use(store, run)
         run.check_tree(tree, between=store.check_usable)
         return run.counts

@@ -1,4 +1,5 @@
 """A cache of bounded size."""
+
 from __future__ import annotations
 
 from typing import TypeVar
@@ -24,7 +25,7 @@ class Bounded(dict[K, V]):
         while len(self) > self._capacity:
             try:
                 oldest = next(iter(self), key)
-            except RuntimeError:                             # another thread has changed it between the two calls
+            except RuntimeError:  # another thread has changed it between the two calls
                 continue
             self.pop(oldest, None)
         return value

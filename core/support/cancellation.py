@@ -7,6 +7,7 @@
 The session creates one for each statement and passes it in the statement's context. Cancellations nest: the deadline
 and the cancellation of a request, for example, apply to all its statements.
 """
+
 from __future__ import annotations
 
 import threading
@@ -55,7 +56,8 @@ class Cancellation:
 
     def _is_late(self) -> bool:
         return (self.deadline is not None and time.monotonic() >= self.deadline) or (
-            self.is_cancelled and self._within is not None and self._within._is_late())
+            self.is_cancelled and self._within is not None and self._within._is_late()
+        )
 
     def expire(self) -> None:
         """From any thread: the statement ends with StatementTimeout."""

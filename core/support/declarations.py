@@ -7,6 +7,7 @@
 The checks, the tables in the documentation and the command line's options (cli/declared.py) are all derived from the
 fields, so they cannot disagree. dataclasses.replace makes a changed copy and checks it again.
 """
+
 from __future__ import annotations
 
 import math
@@ -18,8 +19,9 @@ from phantomdb.core.errors import InvalidArgument
 
 def number(default: float | None, low: float, high: float, unit: str, meaning: str) -> Any:
     """A number in [low, high]: an integer unless `low` is a float. None is allowed if it is the default."""
-    return field(default=default, metadata={
-        "kind": type(low), "low": low, "high": high, "unit": unit, "meaning": meaning})
+    return field(
+        default=default, metadata={"kind": type(low), "low": low, "high": high, "unit": unit, "meaning": meaning}
+    )
 
 
 def unnamed(declared: Any, source: str) -> Any:
@@ -82,8 +84,10 @@ class Declared:
                 default += f", or {item.metadata['source']}"
             if item.metadata["kind"] is tuple:
                 default = ""
-            lines.append(f"| `{item.name}` | {default} | {_allowed(item)} | {item.metadata['unit']} "
-                         f"| {item.metadata['meaning']} |")
+            lines.append(
+                f"| `{item.name}` | {default} | {_allowed(item)} | {item.metadata['unit']} "
+                f"| {item.metadata['meaning']} |"
+            )
         return "\n".join(lines) + "\n"
 
 
@@ -110,7 +114,8 @@ def _check(item: Field[Any], value: Any) -> None:
         raise InvalidArgument(f"{name} must be one of {_allowed(item)}, not {value!r}")
     if kind in (int, float):
         if isinstance(value, bool) or not isinstance(value, int if kind is int else (int, float)):
-            raise InvalidArgument(f"{name} must be a {'whole number' if kind is int else 'number'} of "
-                                  f"{_allowed(item)}, not {value!r}")
+            raise InvalidArgument(
+                f"{name} must be a {'whole number' if kind is int else 'number'} of {_allowed(item)}, not {value!r}"
+            )
         if math.isnan(value) or not item.metadata["low"] <= value <= item.metadata["high"]:
             raise InvalidArgument(f"{name} must be from {_allowed(item)}, not {value!r}")

@@ -1,4 +1,5 @@
 """Waiting for descriptors, and waking a thread that waits: eventfd and epoll, or their twins (system.py)."""
+
 from __future__ import annotations
 
 import contextlib
@@ -10,7 +11,7 @@ from typing import Protocol
 
 from phantomdb.core.support.system import IS_PORTABLE
 
-READABLE, WRITABLE = select.POLLIN, select.POLLOUT           # epoll has the same numbers
+READABLE, WRITABLE = select.POLLIN, select.POLLOUT  # epoll has the same numbers
 ENDED = select.POLLHUP | select.POLLERR
 _ONE = (1).to_bytes(8, "little")
 _PIPE_BYTES = 1 << 16
@@ -30,7 +31,7 @@ class Waker:
     def wake(self) -> None:
         try:
             os.write(self.write_fd, _ONE)
-        except BlockingIOError:                              # a full pipe is readable already
+        except BlockingIOError:  # a full pipe is readable already
             pass
 
     def clear(self) -> None:
@@ -62,9 +63,9 @@ class PortablePoller:
 
     def __init__(self) -> None:
         self._poll = select.poll()
-        self._changed = Waker()                              # poll() sees a change only when it is called anew
+        self._changed = Waker()  # poll() sees a change only when it is called anew
         self._poll.register(self._changed.read_fd, READABLE)
-        self._mutex = threading.Lock()                       # against a wake() while it closes
+        self._mutex = threading.Lock()  # against a wake() while it closes
         self._is_waiting = False
 
     def register(self, descriptor: int, events: int, /) -> None:
@@ -76,7 +77,7 @@ class PortablePoller:
         self._interrupt()
 
     def unregister(self, descriptor: int, /) -> None:
-        with contextlib.suppress(KeyError):                  # poll() has found it closed
+        with contextlib.suppress(KeyError):  # poll() has found it closed
             self._poll.unregister(descriptor)
 
     def _interrupt(self) -> None:
@@ -94,7 +95,7 @@ class PortablePoller:
         for descriptor, event in found:
             if descriptor == self._changed.read_fd:
                 self._changed.clear()
-            elif event & select.POLLNVAL:                    # it was closed; epoll forgets such a one, too
+            elif event & select.POLLNVAL:  # it was closed; epoll forgets such a one, too
                 self.unregister(descriptor)
             else:
                 events.append((descriptor, event))

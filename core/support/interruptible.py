@@ -5,6 +5,7 @@
 
 Python runs signal handlers in the main thread only, so only that thread uses a helper. It costs 0.03 ms.
 """
+
 from __future__ import annotations
 
 import os
@@ -15,7 +16,7 @@ from typing import Any, TypeVar
 
 T = TypeVar("T")
 
-STOP_INTERVAL_S = 0.1                # between calls of stop()
+STOP_INTERVAL_S = 0.1  # between calls of stop()
 
 
 class _Task:
@@ -23,16 +24,16 @@ class _Task:
 
     def __init__(self, function: Callable[[], Any]) -> None:
         self.function = function
-        self.has_ended = threading.Lock()                        # held until the call ends
+        self.has_ended = threading.Lock()  # held until the call ends
         self.has_ended.acquire()
-        self.is_over = False                                     # decides, since a signal may follow acquire()
+        self.is_over = False  # decides, since a signal may follow acquire()
         self.result: Any = None
         self.error: BaseException | None = None
 
     def run(self) -> None:
         try:
             self.result = self.function()
-        except BaseException as error:       # noqa: BLE001 - it is raised where the call was made
+        except BaseException as error:  # noqa: BLE001 - it is raised where the call was made
             self.error = error
         self.is_over = True
         self.has_ended.release()
@@ -48,7 +49,7 @@ class _Helper:
             self.tasks.get().run()
 
 
-_idle: list[_Helper] = []            # several only if a signal handler makes such a call itself
+_idle: list[_Helper] = []  # several only if a signal handler makes such a call itself
 os.register_at_fork(after_in_child=_idle.clear)
 
 
@@ -66,7 +67,7 @@ def call(function: Callable[[], T], stop: Callable[[], None]) -> T:
             if raised is not None:
                 stop()
             task.has_ended.acquire(timeout=-1 if raised is None else STOP_INTERVAL_S)
-        except BaseException as error:       # noqa: BLE001 - the helper must be free before it goes on
+        except BaseException as error:  # noqa: BLE001 - the helper must be free before it goes on
             raised = raised or error
     _idle.append(helper)
     failure = raised or task.error
@@ -74,6 +75,6 @@ def call(function: Callable[[], T], stop: Callable[[], None]) -> T:
         try:
             raise failure
         finally:
-            del failure, raised, task                            # breaks the cycle of error and frame
+            del failure, raised, task  # breaks the cycle of error and frame
     result: T = task.result
     return result

@@ -2,6 +2,7 @@
 
 A container's limits stand in the files of its control group, and of the groups above it (cgroups 1 and 2).
 """
+
 from __future__ import annotations
 
 import contextlib

@@ -1,4 +1,5 @@
 """Regular expressions that are compiled on first use, so that a process does not pay for those it never needs."""
+
 from __future__ import annotations
 
 import re

@@ -1,4 +1,5 @@
 """The base class of objects that are open, and close when nothing refers to them."""
+
 from __future__ import annotations
 
 from typing import NoReturn
@@ -11,5 +12,7 @@ class Resource:
     __slots__ = ()
 
     def __reduce__(self) -> NoReturn:
-        raise TypeError(f"cannot pickle or copy a phantomdb.{type(self).__name__}; open the database where it is needed"
-                        " (phantomdb.connect() if another process uses it, too)")
+        raise TypeError(
+            f"cannot pickle or copy a phantomdb.{type(self).__name__}; open the database where it is needed"
+            " (phantomdb.connect() if another process uses it, too)"
+        )

@@ -2,6 +2,7 @@
 
 Only the slower way counts, so a fast path pays nothing. docs/query.md describes the paths and the reasons.
 """
+
 from __future__ import annotations
 
 import os
@@ -9,16 +10,36 @@ from typing import Literal, get_args
 
 from phantomdb.core.errors import InvalidArgument
 
-SWITCH = "PHANTOMDB_SHORTCUTS"           # a variable of the environment, so that it reaches a folder's server too
+SWITCH = "PHANTOMDB_SHORTCUTS"  # a variable of the environment, so that it reaches a folder's server too
 
 Reason = Literal[
     "switched_off",
-    "sql_first_run", "sql_gave_up", "sql_many_rows", "sql_named_parameters", "sql_parameter_types", "sql_indirect",
-    "sql_streamed", "sql_setting", "sql_steps", "sql_row_locks", "sql_context", "sql_collection_fields",
-    "sql_change_in_session", "row_executor_gave_up",
-    "document_first_call", "document_table", "document_filter", "document_gave_up",
-    "graphql_transaction", "graphql_fields", "graphql_setting", "graphql_gave_up",
-    "server_text", "server_statement", "server_call"]
+    "sql_first_run",
+    "sql_gave_up",
+    "sql_many_rows",
+    "sql_named_parameters",
+    "sql_parameter_types",
+    "sql_indirect",
+    "sql_streamed",
+    "sql_setting",
+    "sql_steps",
+    "sql_row_locks",
+    "sql_context",
+    "sql_collection_fields",
+    "sql_change_in_session",
+    "row_executor_gave_up",
+    "document_first_call",
+    "document_table",
+    "document_filter",
+    "document_gave_up",
+    "graphql_transaction",
+    "graphql_fields",
+    "graphql_setting",
+    "graphql_gave_up",
+    "server_text",
+    "server_statement",
+    "server_call",
+]
 
 
 class Shortcuts:

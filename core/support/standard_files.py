@@ -1,4 +1,5 @@
 """Standard input, output and error of a process that was started without them."""
+
 from __future__ import annotations
 
 import os
@@ -11,5 +12,5 @@ def hold_standard_files() -> None:
         try:
             os.fstat(number)
         except OSError:
-            os.open(os.devnull, os.O_RDWR)                   # gets the lowest free number, which is this one
+            os.open(os.devnull, os.O_RDWR)  # gets the lowest free number, which is this one
             os.set_inheritable(number, True)

@@ -4,6 +4,7 @@
 
 Code that waits for another client does so in `with waiting():`, so that a server can run other statements meanwhile.
 """
+
 from __future__ import annotations
 
 import threading

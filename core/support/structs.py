@@ -6,6 +6,7 @@
 Records are structs rather than dataclasses because the standard library compiles the methods of each class: for the two
 hundred classes of plans and catalog, that would be most of a process's time before its first statement.
 """
+
 from __future__ import annotations
 
 import dataclasses
@@ -19,6 +20,7 @@ from msgspec.structs import astuple, fields
 @cache
 def _as_dataclass(kind: type[Struct]) -> type:
     """A dataclass with the same fields."""
+
     def declared(default: Any, factory: Any) -> Any:
         if factory is not NODEFAULT:
             return dataclasses.field(default_factory=factory)
@@ -56,7 +58,7 @@ class IgnoresLastField:
             return NotImplemented
         return self is other or astuple(self)[:-1] == astuple(other)[:-1]
 
-    __ne__ = object.__ne__               # the negation of __eq__; Struct's own would compare all fields
+    __ne__ = object.__ne__  # the negation of __eq__; Struct's own would compare all fields
 
     def __hash__(self: Any) -> int:
         return hash(astuple(self)[:-1])

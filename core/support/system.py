@@ -3,6 +3,7 @@
 The twins serve everywhere else, and on Linux if PHANTOMDB_PORTABLE=1 is in the environment: so they are tested.
 _ext/storage/system.h does the same for the extensions.
 """
+
 from __future__ import annotations
 
 import errno
@@ -12,7 +13,7 @@ import sys
 from typing import IO
 
 IS_PORTABLE = sys.platform != "linux" or os.environ.get("PHANTOMDB_PORTABLE") == "1"
-DESCRIPTORS = "/proc/self/fd/"           # on Linux, a path for each open file
+DESCRIPTORS = "/proc/self/fd/"  # on Linux, a path for each open file
 _TEMPORARY = ".phantomdb-temporary"
 
 
@@ -37,6 +38,7 @@ def temporary_file(folder: str | None) -> IO[bytes]:
     """A file that is removed when it is closed, and that path_of() can name. On Linux it is in no folder, so even a
     killed program leaves nothing behind."""
     import tempfile
+
     if IS_PORTABLE:
         return tempfile.NamedTemporaryFile(suffix=_TEMPORARY, dir=folder)
     return tempfile.TemporaryFile(dir=folder)

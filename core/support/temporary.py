@@ -1,8 +1,9 @@
 """Folders for temporary files. A program removes its own; if it is killed, the next program does.
 
-    /tmp/phantomdb-k3v9x2ab/    alive         locked by the program that made the folder, as long as it lives
-                                duckdb_...    what queries spill
+/tmp/phantomdb-k3v9x2ab/    alive         locked by the program that made the folder, as long as it lives
+                            duckdb_...    what queries spill
 """
+
 from __future__ import annotations
 
 import contextlib
@@ -22,9 +23,9 @@ class TemporaryFolder(tempfile.TemporaryDirectory[str]):
         remove_left(parent)
         super().__init__(prefix=PREFIX, dir=parent, ignore_cleanup_errors=True)
         lock = os.path.join(self.name, ALIVE)
-        self._alive = open(f"{lock}.new", "w")               # noqa: SIM115 - as long as the folder is there
+        self._alive = open(f"{lock}.new", "w")  # noqa: SIM115 - as long as the folder is there
         fcntl.flock(self._alive, fcntl.LOCK_EX)
-        os.rename(self._alive.name, lock)                    # so it is never seen unlocked
+        os.rename(self._alive.name, lock)  # so it is never seen unlocked
 
     def cleanup(self) -> None:
         super().cleanup()

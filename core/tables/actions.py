@@ -1,4 +1,5 @@
 """The actions of foreign keys that need values: core/_ext/rows/statement_end.pyx does the others, and applies all."""
+
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
@@ -13,11 +14,16 @@ if TYPE_CHECKING:
     from phantomdb.core.tables.constraints import Departure, Reference
     from phantomdb.core.tables.rows import RowTransaction
 
-Changes = dict[int, dict[bytes, dict[int, object] | None]]   # table -> row key -> new values by position; None: delete
+Changes = dict[int, dict[bytes, dict[int, object] | None]]  # table -> row key -> new values by position; None: delete
 
 
-def plan_actions(core: TransactionCore, rows: RowTransaction | None, batch: Iterable[tuple[Reference, Departure]],
-                 changes: Changes, gone: dict[Reference, list[Departure]]) -> None:
+def plan_actions(
+    core: TransactionCore,
+    rows: RowTransaction | None,
+    batch: Iterable[tuple[Reference, Departure]],
+    changes: Changes,
+    gone: dict[Reference, list[Departure]],
+) -> None:
     """Adds to `changes` what the departures do to their children, and to `gone` those that need verifying. Raises
     ForeignKeyViolation for RESTRICT."""
     by_key: dict[tuple[Reference, bool], list[Departure]] = {}
@@ -37,7 +43,7 @@ def plan_actions(core: TransactionCore, rows: RowTransaction | None, batch: Iter
                 elif (values := of_table.setdefault(row_key, {})) is not None:
                     new = _new_values(reference, action, departure)
                     values.update(zip(reference.child_positions, new, strict=True))
-            if action is Action.SET_DEFAULT:                 # the default may be the value that was just removed
+            if action is Action.SET_DEFAULT:  # the default may be the value that was just removed
                 gone.setdefault(reference, []).extend(departures)
 
 
@@ -46,5 +52,9 @@ def _new_values(reference: Reference, action: Action, departure: Departure) -> S
         return [DEFAULT if action is Action.SET_DEFAULT else None] * len(reference.child_positions)
     assert departure.became is not None
     sources, targets = reference.parent.table.columns, reference.child.table.columns
-    return [caster(sources[source].type, targets[target].type, False)(value) for source, target, value in zip(
-        reference.parent_positions, reference.child_positions, departure.became, strict=True)]
+    return [
+        caster(sources[source].type, targets[target].type, False)(value)
+        for source, target, value in zip(
+            reference.parent_positions, reference.child_positions, departure.became, strict=True
+        )
+    ]

@@ -6,6 +6,7 @@
 Together the two checks prove equality, and neither holds more than a batch in memory. An index that is still being
 built is skipped, since it has the entries of some rows only.
 """
+
 from __future__ import annotations
 
 from itertools import islice

@@ -11,6 +11,7 @@ it (sweep.py).
 The catalog seldom changes: while its version row is the same, the catalog of the previous batch still holds. Otherwise
 the catalog as of the batch is read; a feed that has fallen behind the retention window can no longer do so and fails.
 """
+
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator
@@ -47,8 +48,13 @@ class RowChange(NamedTuple):
     def values(self, row: Row | None) -> dict[str, Value] | None:
         """`old` or `new` as a dict by column name, without the columns that are hidden from the subscriber."""
         hidden: object = HIDDEN
-        return None if row is None else {
-            column.name: value for column, value in zip(self.table.columns, row, strict=True) if value is not hidden}
+        return (
+            None
+            if row is None
+            else {
+                column.name: value for column, value in zip(self.table.columns, row, strict=True) if value is not hidden
+            }
+        )
 
 
 class RowBatch(NamedTuple):
@@ -59,8 +65,14 @@ class RowBatch(NamedTuple):
     changes: tuple[RowChange, ...]
 
 
-def watch_rows(tables: TableStore, wanted: Collection[int] | None = None, since: int | None = None, *,
-               with_old: bool = False, timeout_s: float | None = None) -> Iterator[RowBatch]:
+def watch_rows(
+    tables: TableStore,
+    wanted: Collection[int] | None = None,
+    since: int | None = None,
+    *,
+    with_old: bool = False,
+    timeout_s: float | None = None,
+) -> Iterator[RowBatch]:
     """Commits after `since` (None: after now) that changed rows of the tables with ids `wanted` (None: any table),
     followed by live ones. Nothing committed after this call is missed. Ends after `timeout_s` without a commit; None
     waits for ever. FeedLost: `since`, or the reader, is too far back."""
@@ -90,8 +102,9 @@ class RowDecoder:
     """A decoder has a current timestamp, with the catalog and, on request, the rows as of it. SnapshotTooOld: they can
     no longer be read. `wanted` may change from batch to batch. It gets all batches of `feed`."""
 
-    def __init__(self, tables: TableStore, feed: Feed, wanted: Collection[int] | None, with_old: bool, timestamp: int
-                 ) -> None:
+    def __init__(
+        self, tables: TableStore, feed: Feed, wanted: Collection[int] | None, with_old: bool, timestamp: int
+    ) -> None:
         self._tables, self.wanted = tables, None if wanted is None else frozenset(wanted)
         self._catalog_keys = KeySpace(tables.store.engine, CATALOG_PREFIX)
         self._row_keys = KeySpace(tables.store.engine, ROWS_PREFIX)
@@ -121,13 +134,13 @@ class RowDecoder:
         before = self._before
         if before is not None:
             self._before = self._row_keys.snapshot_at(batch.timestamp)
-        changes: dict[bytes, RowChange] = {}                 # by key; for a truncated table, by its id
+        changes: dict[bytes, RowChange] = {}  # by key; for a truncated table, by its id
         old_rows = self._old_rows if self._tables.store.engine.has_rules else None
         for at, (key, value, stop) in enumerate(batch.changes):
             number = int.from_bytes(key[:ID_BYTES], "big")
             table = self._catalog.get(number)
             if not isinstance(table, Table):
-                table = older.get(number)                    # a dropped table, or an index
+                table = older.get(number)  # a dropped table, or an index
             if not isinstance(table, Table) or (self.wanted is not None and number not in self.wanted):
                 continue
             if stop is not None:
@@ -136,17 +149,21 @@ class RowDecoder:
                 continue
             layout = self._tables.layouts.of(table)
             new = None if value is None else layout.decode(key, value)
-            if (change := changes.get(key)) is not None:     # written twice
+            if (change := changes.get(key)) is not None:  # written twice
                 changes[key] = change._replace(new=new)
                 continue
             # Decode with the current layout: a column added since then has the value that older rows show.
-            record = None if before is None or key[:ID_BYTES] in changes else (
-                before.get(key) if old_rows is None else old_rows.get(before, batch.changes, at))
-            changes[key] = RowChange(table, layout.keys.decode(key), None if record is None else layout.decode(
-                key, record), new)
+            record = (
+                None
+                if before is None or key[:ID_BYTES] in changes
+                else (before.get(key) if old_rows is None else old_rows.get(before, batch.changes, at))
+            )
+            changes[key] = RowChange(
+                table, layout.keys.decode(key), None if record is None else layout.decode(key, record), new
+            )
         if before is None:
             return tuple(changes.values())
         if self._old_rows is not None:
             self._old_rows.note(batch.changes)
-        before.close()                                       # inserted and deleted by one commit: never visible
+        before.close()  # inserted and deleted by one commit: never visible
         return tuple([change for change in changes.values() if change.key is None or change[2:] != (None, None)])

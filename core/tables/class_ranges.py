@@ -1,4 +1,5 @@
 """The ranges of keys for a comparison of documents, which matches only values of the same class as its bound."""
+
 from __future__ import annotations
 
 import math
@@ -17,10 +18,14 @@ def class_range(keys: OrderedKeys, equal: Sequence[Any], low: Any, high: Any) ->
     first = keys.codec.encode((*equal, bound), at + 1)[len(prefix) - len(keys.prefix)]
     mask = 0xFF if keys.reversed[at] else 0
     class_ = first ^ mask
-    begin, end = (0x20, 0x25) if 0x20 <= class_ <= 0x25 else (0x70, 0x71) if 0x70 <= class_ <= 0x71 else (
-        class_, class_)
-    start, stop = (prefix + bytes((begin,)), prefix + bytes((end + 1,))) if not mask else (
-        prefix + bytes((end ^ mask,)), prefix + bytes(((begin ^ mask) + 1,)))
+    begin, end = (
+        (0x20, 0x25) if 0x20 <= class_ <= 0x25 else (0x70, 0x71) if 0x70 <= class_ <= 0x71 else (class_, class_)
+    )
+    start, stop = (
+        (prefix + bytes((begin,)), prefix + bytes((end + 1,)))
+        if not mask
+        else (prefix + bytes((end ^ mask,)), prefix + bytes(((begin ^ mask) + 1,)))
+    )
     if mask:
         low, high = high, low
     if low is not None:
@@ -35,12 +40,12 @@ def denied_ranges(keys: OrderedKeys, equal: Sequence[Any], operator: str, bound:
     is_below = operator in ("lt", "lte")
     start, stop = class_range(keys, equal, None if is_below else bound, bound if is_below else None)
     edge = keys.prefix_of((*equal, bound))
-    if is_below != keys.reversed[len(equal)]:                # the range ends at the bound, or just after it
+    if is_below != keys.reversed[len(equal)]:  # the range ends at the bound, or just after it
         stop = edge
     else:
         start = after(edge)
     first, last = keys.range(equal) if equal else keys.all_values()
     ranges = [(first, start), (stop, max(stop, last))]
     if not is_below and isinstance(bound, int | float | Decimal) and not isinstance(bound, bool):
-        ranges.append(keys.range((*equal, math.nan)))        # its key is after all numbers, but NaN is not greater
+        ranges.append(keys.range((*equal, math.nan)))  # its key is after all numbers, but NaN is not greater
     return ranges

@@ -1,10 +1,11 @@
 """The rules for every document of a collection, whichever language writes it.
 
-    _id        if missing, a new object id; one that a key does not preserve exactly (1.5, an object) is also stored
-               among the fields
-    validator  MongoDB's: a filter, with or without $jsonSchema. A frontend checks it, and is loaded only
-               when needed. Existing documents are not checked.
+_id        if missing, a new object id; one that a key does not preserve exactly (1.5, an object) is also stored
+           among the fields
+validator  MongoDB's: a filter, with or without $jsonSchema. A frontend checks it, and is loaded only
+           when needed. Existing documents are not checked.
 """
+
 from __future__ import annotations
 
 import json
@@ -38,6 +39,7 @@ def validator_document(text: str) -> dict[str, Any]:
 def compile_validator(text: str) -> Callable[[Mapping[str, Any]], None]:
     """The function that checks a document. PhantomError: the validator is invalid."""
     from phantomdb.core.frontends.services import service
+
     return service("validator")(validator_document(text)).check
 
 
@@ -56,12 +58,12 @@ class CollectionRules:
         if FLEXIBLE_KEY in stored:
             written = stored[FLEXIBLE_KEY]
             if written is identity or _KEYS.encode((written,)) != _KEYS.encode((identity,)):
-                written = identity                           # otherwise the row was read, and its key tells less
+                written = identity  # otherwise the row was read, and its key tells less
             stored = {name: value for name, value in stored.items() if name != FLEXIBLE_KEY}
         else:
             written = identity
         if not is_exact_in_keys(written):
-            stored = {FLEXIBLE_KEY: written, **stored}       # first, because documents/index.pyx looks only there
+            stored = {FLEXIBLE_KEY: written, **stored}  # first, because documents/index.pyx looks only there
         if self.table.validator and validates:
             self._validate({FLEXIBLE_KEY: None if identity is JSON_NULL else identity, **stored})
         return identity, stored
@@ -71,9 +73,13 @@ class CollectionRules:
             self._check = compile_validator(self.table.validator)
         try:
             self._check(document)
-        except (PhantomError, OverflowError) as error:       # OverflowError: a number that MongoDB does not have
-            raise CheckViolation(f'a document of "{self.table.name}" violates its validator', table=self.table.name,
-                                 constraint="validator", detail=_broken(error)) from error
+        except (PhantomError, OverflowError) as error:  # OverflowError: a number that MongoDB does not have
+            raise CheckViolation(
+                f'a document of "{self.table.name}" violates its validator',
+                table=self.table.name,
+                constraint="validator",
+                detail=_broken(error),
+            ) from error
 
 
 def _broken(error: Exception) -> str:

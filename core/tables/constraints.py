@@ -14,6 +14,7 @@ columns of the foreign key, or else by scanning the table.
 
 Methods that take `core` and `rows` need the latter only for tables whose rows expire.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
@@ -54,37 +55,74 @@ class Reference(ReferenceRule):
         children = [child.positions[number] for number in key.columns]
         parents = [parent.positions[number] for number in key.target_columns]
         self._pick_child, self._pick_parent = picker(children), picker(parents)
-        self._convert = _conversion([child.table.columns[at].type for at in children],
-                                    [parent.table.columns[at].type for at in parents])
+        self._convert = _conversion(
+            [child.table.columns[at].type for at in children], [parent.table.columns[at].type for at in parents]
+        )
 
-        self._condition = None if key.condition is None else compile_expression(
-            key.condition.bound, child.positions, EvaluationContext())
-        if key.condition is not None:                        # the writer decodes these columns, and watches them
+        self._condition = (
+            None
+            if key.condition is None
+            else compile_expression(key.condition.bound, child.positions, EvaluationContext())
+        )
+        if key.condition is not None:  # the writer decodes these columns, and watches them
             children = sorted({*children, *(child.positions[number] for number in columns_of(key.condition))})
         is_on_bytes = self._convert is None and key.condition is None
 
-        self._parent_index = None if sorted(key.target_columns) == sorted(parent.table.primary_key) else next(
-            index for index in parent.indexes if index.index.is_unique and _is_plain(index.index)
-            and not index.index.is_deferrable and sorted(_columns(index.index)) == sorted(key.target_columns))
+        self._parent_index = (
+            None
+            if sorted(key.target_columns) == sorted(parent.table.primary_key)
+            else next(
+                index
+                for index in parent.indexes
+                if index.index.is_unique
+                and _is_plain(index.index)
+                and not index.index.is_deferrable
+                and sorted(_columns(index.index)) == sorted(key.target_columns)
+            )
+        )
         self._parent_keys = keys = (self._parent_index or parent).keys
-        order = [key.target_columns.index(number) for number in (
-            parent.table.primary_key if self._parent_index is None else _columns(self._parent_index.index))]
+        order = [
+            key.target_columns.index(number)
+            for number in (
+                parent.table.primary_key if self._parent_index is None else _columns(self._parent_index.index)
+            )
+        ]
         self._in_parent_order = picker(order)
         # equal intervals may have different keys, so they are compared in one spelling
         self._has_intervals = keys.first_interval is not None
-        of_child = None if not is_on_bytes or not keys.is_plain or self._has_intervals else ColumnIndex(
-            keys.prefix, keys.codec, [children[at] for at in order], len(child.positions), True, False)
+        of_child = (
+            None
+            if not is_on_bytes or not keys.is_plain or self._has_intervals
+            else ColumnIndex(keys.prefix, keys.codec, [children[at] for at in order], len(child.positions), True, False)
+        )
 
         access = _child_access(child, key) if is_on_bytes else None
         self._child_index, order = access or (None, [])
         self._in_child_order = None if access is None else picker(order)
         keys = (self._child_index or child).keys
-        of_parent = None if access is None or not keys.is_plain or self._has_intervals else ColumnIndex(
-            keys.prefix, KeyCodec(keys.codec.columns[:len(order)]), [parents[at] for at in order],
-            len(parent.positions), True, False)
-        super().__init__(child, children, parents, of_child, of_parent, keys.codec if self._child_index else None,
-                         on_delete=key.on_delete if child.expiry is None else "", is_deferrable=key.is_deferrable,
-                         asks_python=parent.expiry is not None or self._has_intervals)
+        of_parent = (
+            None
+            if access is None or not keys.is_plain or self._has_intervals
+            else ColumnIndex(
+                keys.prefix,
+                KeyCodec(keys.codec.columns[: len(order)]),
+                [parents[at] for at in order],
+                len(parent.positions),
+                True,
+                False,
+            )
+        )
+        super().__init__(
+            child,
+            children,
+            parents,
+            of_child,
+            of_parent,
+            keys.codec if self._child_index else None,
+            on_delete=key.on_delete if child.expiry is None else "",
+            is_deferrable=key.is_deferrable,
+            asks_python=parent.expiry is not None or self._has_intervals,
+        )
 
     def _key_of(self, values: tuple[Value, ...]) -> bytes:
         """The whole key that a parent with these values (in the order of the foreign key) would have; never empty."""
@@ -102,7 +140,7 @@ class Reference(ReferenceRule):
         if self._convert is not None:
             try:
                 values = self._convert(values)
-            except QueryError:       # a value outside the parent's type
+            except QueryError:  # a value outside the parent's type
                 return b""
         return self._key_of(values)
 
@@ -112,7 +150,7 @@ class Reference(ReferenceRule):
         if owner is None or self.parent.expiry is None:
             return owner is not None
         assert rows is not None
-        row_key = owner[0][len(self._parent_keys.prefix):] if self._parent_index is None else owner[1]
+        row_key = owner[0][len(self._parent_keys.prefix) :] if self._parent_index is None else owner[1]
         return rows.get(self.parent, row_key) is not None
 
     def require_parent(self, core: TransactionCore, rows: RowTransaction | None, row: Sequence[Value]) -> None:
@@ -133,8 +171,11 @@ class Reference(ReferenceRule):
 
     def check_orphan(self, core: TransactionCore, rows: RowTransaction | None, row_key: bytes) -> None:
         """Verifies it now, or at the commit if the constraint is deferred."""
-        if not (self.is_deferrable and rows is not None and rows.pending.defer(
-                Orphan(self.child_table, self.key.name, row_key))):
+        if not (
+            self.is_deferrable
+            and rows is not None
+            and rows.pending.defer(Orphan(self.child_table, self.key.name, row_key))
+        ):
             self.verify_orphan(core, rows, row_key)
 
     # ---------------------------------------------------------------- the side of the parent
@@ -150,8 +191,9 @@ class Reference(ReferenceRule):
             return None
         return Departure(self.child_table, self.key.name, parent_key, values, became)
 
-    def children(self, core: TransactionCore, rows: RowTransaction | None, gone: Sequence[Departure]
-                 ) -> list[tuple[Departure, bytes]]:
+    def children(
+        self, core: TransactionCore, rows: RowTransaction | None, gone: Sequence[Departure]
+    ) -> list[tuple[Departure, bytes]]:
         """(departure, row key) of all children of the departed parents. The commit validates that there are no
         others."""
         space, index = TransactionKeySpace(core, ROWS_PREFIX), self._child_index
@@ -159,13 +201,17 @@ class Reference(ReferenceRule):
         if self._in_child_order is None:
             by_parent_key = {departure.parent_key: departure for departure in gone}
             cover_validated(space, *self.child.range())
-            children = [(by_parent_key[parent_key], row_key)
-                        for parent_key, row_key in self.scan_children(core, *self.child.range(), by_parent_key)]
+            children = [
+                (by_parent_key[parent_key], row_key)
+                for parent_key, row_key in self.scan_children(core, *self.child.range(), by_parent_key)
+            ]
         else:
             keys = (index or self.child).keys
             for departure in gone:
-                children += [(departure, key[len(keys.prefix):] if index is None else index.row_key(key, value))
-                             for key, value in beginning_with(space, keys, self._in_child_order(departure.values))]
+                children += [
+                    (departure, key[len(keys.prefix) :] if index is None else index.row_key(key, value))
+                    for key, value in beginning_with(space, keys, self._in_child_order(departure.values))
+                ]
         if self.child.expiry is None:
             return children
         assert rows is not None
@@ -180,8 +226,9 @@ class Reference(ReferenceRule):
 
     def verify_departures(self, core: TransactionCore, rows: RowTransaction | None, gone: Sequence[Departure]) -> None:
         """Raises ForeignKeyViolation if one has children, and no other parent has its values."""
-        self.refuse_children(core, rows, [departure for departure in gone
-                                          if not self.parent_exists(core, rows, departure.parent_key)])
+        self.refuse_children(
+            core, rows, [departure for departure in gone if not self.parent_exists(core, rows, departure.parent_key)]
+        )
 
     def check_departures(self, core: TransactionCore, rows: RowTransaction | None, gone: Sequence[Departure]) -> None:
         """Verifies them now, or at the commit if the constraint is deferred."""
@@ -204,7 +251,7 @@ class Orphan(Struct, frozen=True):
     """A row that had no parent when it was written."""
 
     table: int
-    name: str                        # of the foreign key
+    name: str  # of the foreign key
     row_key: bytes
 
     def constraint(self, rows: RowTransaction) -> tuple[Table, ForeignKey] | None:
@@ -218,8 +265,8 @@ class Orphan(Struct, frozen=True):
 class Departure(Struct, frozen=True):
     """Values that no longer belong to a parent; `became`: the values that replaced them in that row."""
 
-    table: int                       # of the children
-    name: str                        # of the foreign key
+    table: int  # of the children
+    name: str  # of the foreign key
     parent_key: bytes
     values: tuple[Value, ...]
     became: tuple[Value, ...] | None
@@ -243,6 +290,7 @@ class Departure(Struct, frozen=True):
 
 # -------------------------------------------------------------------- unique keys
 
+
 class SharedKey(Struct, frozen=True):
     """A key of a deferrable unique index that another row had, too, when it was written."""
 
@@ -252,9 +300,12 @@ class SharedKey(Struct, frozen=True):
 
     def constraint(self, rows: RowTransaction) -> tuple[Table, Index] | None:
         table = rows.catalog.get(self.table)
-        index = next((index for index in table.indexes if index.id == self.index), None) if isinstance(
-            table, Table) else None
-        return None if index is None else (table, index)     # type: ignore[return-value]
+        index = (
+            next((index for index in table.indexes if index.id == self.index), None)
+            if isinstance(table, Table)
+            else None
+        )
+        return None if index is None else (table, index)  # type: ignore[return-value]
 
     def verify(self, rows: RowTransaction) -> None:
         """UniqueViolation: several rows have the key. Gives the entry of a single one the unique form."""
@@ -273,11 +324,12 @@ class SharedKey(Struct, frozen=True):
 
 # -------------------------------------------------------------------- helpers
 
+
 def _find_key(rows: RowTransaction, table: int, name: str) -> tuple[Table, ForeignKey] | None:
     """None: the foreign key was dropped in the meantime."""
     child = rows.catalog.get(table)
     key = next((key for key in child.foreign_keys if key.name == name), None) if isinstance(child, Table) else None
-    return None if key is None else (child, key)             # type: ignore[return-value]
+    return None if key is None else (child, key)  # type: ignore[return-value]
 
 
 def _child_access(layout: TableLayout, key: ForeignKey) -> tuple[IndexLayout | None, list[int]] | None:
@@ -294,8 +346,12 @@ def _child_access(layout: TableLayout, key: ForeignKey) -> tuple[IndexLayout | N
 
 def _is_plain(index: Index) -> bool:
     """Whether the index has one entry for each row, made of stored columns only, and reads may use it."""
-    return (index.state is IndexState.PUBLIC and index.predicate is None and not index.is_multi_key
-            and all(part.column is not None and not part.path for part in index.columns))
+    return (
+        index.state is IndexState.PUBLIC
+        and index.predicate is None
+        and not index.is_multi_key
+        and all(part.column is not None and not part.path for part in index.columns)
+    )
 
 
 def _columns(index: Index) -> list[int]:
@@ -307,14 +363,17 @@ def _same_keys(a: Type, b: Type) -> bool:
     return a.kind is b.kind and a.is_padded == b.is_padded
 
 
-def _conversion(sources: Sequence[Type], targets: Sequence[Type]
-                ) -> Callable[[tuple[Value, ...]], tuple[Value, ...]] | None:
+def _conversion(
+    sources: Sequence[Type], targets: Sequence[Type]
+) -> Callable[[tuple[Value, ...]], tuple[Value, ...]] | None:
     """A function that converts the values of a child to the types of its parent; None if their keys are equal
     anyway."""
     if all(_same_keys(source, target) for source, target in zip(sources, targets, strict=True)):
         return None
-    casters = [caster(source, without_parameters(target), False) if not _same_keys(source, target) else _same
-               for source, target in zip(sources, targets, strict=True)]
+    casters = [
+        caster(source, without_parameters(target), False) if not _same_keys(source, target) else _same
+        for source, target in zip(sources, targets, strict=True)
+    ]
     return lambda values: tuple([cast(value) for cast, value in zip(casters, values, strict=True)])
 
 

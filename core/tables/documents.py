@@ -1,4 +1,5 @@
 """Describes the indexes of a collection to core/_ext/rows/documents/index.pyx, which makes their entries."""
+
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
@@ -34,8 +35,15 @@ def document_index(layout: IndexLayout, table: Table) -> DocumentIndex | None:
         if (tree := tree_in(index.predicate)) is None:
             return None
         predicate = Matcher(tree)
-    return DocumentIndex(layout.keys.prefix, layout.keys.codec, paths, index.is_unique, index.nulls_distinct, predicate,
-                         index.is_multi_key)
+    return DocumentIndex(
+        layout.keys.prefix,
+        layout.keys.codec,
+        paths,
+        index.is_unique,
+        index.nulls_distinct,
+        predicate,
+        index.is_multi_key,
+    )
 
 
 def tree_in(predicate: StoredExpression) -> Any:

@@ -5,6 +5,7 @@
 From that moment on the row is invisible; the sweeper (sweep.py) removes it later. It finds expired rows by the same
 indexes, whose entries are ordered by the moments.
 """
+
 from __future__ import annotations
 
 import datetime
@@ -31,8 +32,11 @@ class Expiry:
     @classmethod
     def of(cls, indexes: Iterable[IndexLayout]) -> Expiry | None:
         """None if rows of the table do not expire."""
-        rules = [(layout, datetime.timedelta(seconds=layout.index.ttl_s)) for layout in indexes
-                 if layout.index.ttl_s is not None and layout.index.state is IndexState.PUBLIC]
+        rules = [
+            (layout, datetime.timedelta(seconds=layout.index.ttl_s))
+            for layout in indexes
+            if layout.index.ttl_s is not None and layout.index.state is IndexState.PUBLIC
+        ]
         return cls(rules) if rules else None
 
     def is_alive(self, row: Sequence[Value], now: datetime.datetime) -> bool:
@@ -52,7 +56,7 @@ class Expiry:
         for layout, span in self.rules:
             try:
                 last = now.astimezone(datetime.UTC) - span
-            except OverflowError:                            # the limit is before all dates: nothing has expired
+            except OverflowError:  # the limit is before all dates: nothing has expired
                 continue
             plain, day = last.replace(tzinfo=None), last.date()
             match layout.keys.types[0].kind:
@@ -62,7 +66,7 @@ class Expiry:
                     bounds = [(None, plain)]
                 case Kind.TIMESTAMPTZ:
                     bounds = [(None, last)]
-                case _:                                      # the field's type is known only from its value
+                case _:  # the field's type is known only from its value
                     bounds = [(_FIRST.date(), day), (_FIRST, plain), (_FIRST.replace(tzinfo=datetime.UTC), last)]
             for low, high in bounds:
                 yield layout, layout.keys.range(low=low, high=high)
@@ -72,7 +76,7 @@ def _has_passed(moment: datetime.datetime, span: datetime.timedelta, now: dateti
     """An infinite moment can be compared, but not subtracted."""
     try:
         return moment <= now.astimezone(datetime.UTC) - span
-    except OverflowError:                                    # as in Expiry.expired
+    except OverflowError:  # as in Expiry.expired
         return False
 
 

@@ -9,6 +9,7 @@ A transaction's keyspace already adds the prefix `t`, so the keys here begin wit
 An entry of a unique index has the non-unique form if one of its values is NULL (NULLs are distinct), and while a
 deferred constraint is violated. The value tells the two forms apart, because a row key is never empty.
 """
+
 from __future__ import annotations
 
 import itertools
@@ -30,12 +31,12 @@ from phantomdb.core.plans.rewrite import columns_of
 from phantomdb.core.values import JSON_NULL, MAX_DECIMAL_PRECISION, Kind, Type, Value
 
 ID_BYTES = 4
-MAX_ENTRIES_PER_ROW = 10_000         # in one multi-key index
+MAX_ENTRIES_PER_ROW = 10_000  # in one multi-key index
 
 Row = tuple[Value, ...]
-ByteRange = tuple[bytes, bytes]      # start <= key < stop
+ByteRange = tuple[bytes, bytes]  # start <= key < stop
 
-_NO_CONTEXT = EvaluationContext()    # expressions in a definition have no parameters or subqueries
+_NO_CONTEXT = EvaluationContext()  # expressions in a definition have no parameters or subqueries
 _DIGITS = Context(prec=MAX_DECIMAL_PRECISION + 1)
 
 
@@ -57,22 +58,37 @@ def picker(positions: Sequence[int]) -> Callable[[Sequence[Any]], tuple[Any, ...
 class OrderedKeys:
     """Keys of one table or index, ordered by values: encoding, decoding, ranges."""
 
-    __slots__ = ("_changes", "_restores", "codec", "encode", "first_interval", "is_plain", "nulls_first", "prefix",
-                 "reversed", "start", "stop", "types")
+    __slots__ = (
+        "_changes",
+        "_restores",
+        "codec",
+        "encode",
+        "first_interval",
+        "is_plain",
+        "nulls_first",
+        "prefix",
+        "reversed",
+        "start",
+        "stop",
+        "types",
+    )
 
-    def __init__(self, number: int, types: Sequence[Type], descending: Sequence[bool],
-                 nulls_first: Sequence[bool]) -> None:
+    def __init__(
+        self, number: int, types: Sequence[Type], descending: Sequence[bool], nulls_first: Sequence[bool]
+    ) -> None:
         self.prefix = id_prefix(number)
         self.start, self.stop = id_range(number)
         self.types = tuple(types)
         self.reversed, self.nulls_first = tuple(descending), tuple(nulls_first)
-        self.codec = KeyCodec([(int(type_.kind), down, first)
-                               for type_, down, first in zip(types, descending, nulls_first, strict=True)])
+        self.codec = KeyCodec(
+            [(int(type_.kind), down, first) for type_, down, first in zip(types, descending, nulls_first, strict=True)]
+        )
         # trailing blanks of character(n) are not significant
         self._changes = [position for position, type_ in enumerate(types) if type_.is_padded]
-        self._restores = [(position, restore) for position, type_ in enumerate(types)
-                          if (restore := _restoring(type_)) is not None]
-        self.is_plain = not self._changes                    # the codec takes the values unchanged
+        self._restores = [
+            (position, restore) for position, type_ in enumerate(types) if (restore := _restoring(type_)) is not None
+        ]
+        self.is_plain = not self._changes  # the codec takes the values unchanged
         # Equal intervals may have several adjacent keys: see holder().
         self.first_interval = next((at for at, type_ in enumerate(types) if type_.kind is Kind.INTERVAL), None)
         # values[, count] -> the key tuple without the prefix; `count` limits it to the first values
@@ -80,7 +96,7 @@ class OrderedKeys:
 
     def decode(self, key: bytes) -> tuple[Value, ...]:
         """The values in a whole key, which includes the prefix."""
-        values: Row = self.codec.decode(key, ID_BYTES)       # type: ignore[assignment]
+        values: Row = self.codec.decode(key, ID_BYTES)  # type: ignore[assignment]
         if not self._restores:
             return values
         restored: list[Any] = list(values)
@@ -108,8 +124,16 @@ class OrderedKeys:
         """The range of all entries, without those that mark arrays (IndexLayout.array_mark)."""
         return (self.prefix, self.prefix + b"\xff") if self.nulls_first[0] else (self.prefix + b"\x01", self.stop)
 
-    def range(self, equal: Sequence[Value] = (), low: Value = None, high: Value = None, *, low_inclusive: bool = True,
-              high_inclusive: bool = True, is_bounded: bool | None = None) -> ByteRange:
+    def range(
+        self,
+        equal: Sequence[Value] = (),
+        low: Value = None,
+        high: Value = None,
+        *,
+        low_inclusive: bool = True,
+        high_inclusive: bool = True,
+        is_bounded: bool | None = None,
+    ) -> ByteRange:
         """The range of keys whose first values are `equal` (None means NULL) and whose next value lies between `low`
         and `high` (None means no bound). If there is a bound, or `is_bounded`, a NULL in that column is excluded.
         Callers need not consider the column's sort direction."""
@@ -148,15 +172,31 @@ class IndexLayout:
     range may have two bounds, and the entries are in the order of the documents.
     """
 
-    __slots__ = ("_entry_values", "_marks_stop", "_whole_values", "array_mark", "columns", "entries", "first_value",
-                 "index", "inputs", "keys", "owns_by_value", "plain", "predicate")
+    __slots__ = (
+        "_entry_values",
+        "_marks_stop",
+        "_whole_values",
+        "array_mark",
+        "columns",
+        "entries",
+        "first_value",
+        "index",
+        "inputs",
+        "keys",
+        "owns_by_value",
+        "plain",
+        "predicate",
+    )
 
     def __init__(self, index: Index, table: Table, positions: dict[int, int]) -> None:
         self.index = index
         parts = [_IndexPart(part, table, positions, index.is_multi_key) for part in index.columns]
-        self.keys = OrderedKeys(index.id, [part.type for part in parts],
-                                [part.is_descending for part in index.columns],
-                                [part.nulls_first for part in index.columns])
+        self.keys = OrderedKeys(
+            index.id,
+            [part.type for part in parts],
+            [part.is_descending for part in index.columns],
+            [part.nulls_first for part in index.columns],
+        )
         self.predicate: RowExpression | None = None
         used = {position for part in parts for position in part.inputs}
         if index.predicate is not None:
@@ -164,8 +204,11 @@ class IndexLayout:
             used |= {positions[column] for column in columns_of(index.predicate.bound)}
         self.array_mark = self.keys.prefix + (b"\xff" if self.keys.nulls_first[0] else b"\0")
         self._marks_stop = after(self.array_mark)
-        self._whole_values = [part.evaluate for part, column in zip(parts, index.columns, strict=True)
-                              if table.is_flexible and part.is_array and column.path]
+        self._whole_values = [
+            part.evaluate
+            for part, column in zip(parts, index.columns, strict=True)
+            if table.is_flexible and part.is_array and column.path
+        ]
         self.inputs = frozenset(used)
         self.first_value = parts[0].evaluate
         self._entry_values = _entry_values(parts, index.is_multi_key)
@@ -178,12 +221,24 @@ class IndexLayout:
         # Two rows may share a unique key for a while; then only the owner may remove the entry.
         self.owns_by_value = index.is_unique and (index.is_deferrable or index.state is IndexState.WRITE_ONLY)
         # Creates the entry of a row that it covers directly from bytes, if it consists of columns only.
-        self.columns = ColumnIndex(self.keys.prefix, self.keys.codec, positions_of_parts, len(positions),
-                                   index.is_unique, index.nulls_distinct) if (
-            has_columns_only and self.keys.is_plain) else None
+        self.columns = (
+            ColumnIndex(
+                self.keys.prefix,
+                self.keys.codec,
+                positions_of_parts,
+                len(positions),
+                index.is_unique,
+                index.nulls_distinct,
+            )
+            if (has_columns_only and self.keys.is_plain)
+            else None
+        )
         # The same if each row has one, and equal bytes are all that a unique index refuses.
-        self.plain = None if index.predicate or index.is_deferrable or (
-            index.is_unique and self.keys.first_interval is not None) else self.columns
+        self.plain = (
+            None
+            if index.predicate or index.is_deferrable or (index.is_unique and self.keys.first_interval is not None)
+            else self.columns
+        )
 
     def covers(self, row: Sequence[Value]) -> bool:
         """Whether the index contains the row: always, unless it is partial."""
@@ -217,21 +272,25 @@ class IndexLayout:
 
     def row_key(self, key: bytes, value: bytes) -> bytes:
         """The row key that an entry leads to."""
-        return value or key[self.keys.codec.skip(key, ID_BYTES):]
+        return value or key[self.keys.codec.skip(key, ID_BYTES) :]
 
     def has_arrays(self, core: TransactionCore) -> bool:
         """Whether the transaction sees a document with an array at an indexed path."""
         marks = TransactionKeySpace(core, ROWS_PREFIX).scan(self.array_mark, self._marks_stop, False, 1)
         return next(iter(marks), None) is not None
 
-    def first_values(self, core: TransactionCore, within: ByteRange, is_reverse: bool, count: int, limit: int
-                     ) -> list[tuple[Any, ...]]:
+    def first_values(
+        self, core: TransactionCore, within: ByteRange, is_reverse: bool, count: int, limit: int
+    ) -> list[tuple[Any, ...]]:
         """The first `count` values, as keys store them, of up to `limit` entries of a range."""
-        return [self.keys.codec.decode(key, ID_BYTES)[:count]
-                for key, _ in TransactionKeySpace(core, ROWS_PREFIX).scan(*within, is_reverse, limit)]
+        return [
+            self.keys.codec.decode(key, ID_BYTES)[:count]
+            for key, _ in TransactionKeySpace(core, ROWS_PREFIX).scan(*within, is_reverse, limit)
+        ]
 
-    def skip_scan(self, core: TransactionCore, within: ByteRange, is_reverse: bool, count: int
-                  ) -> Iterator[tuple[tuple[Any, ...], ByteRange]]:
+    def skip_scan(
+        self, core: TransactionCore, within: ByteRange, is_reverse: bool, count: int
+    ) -> Iterator[tuple[tuple[Any, ...], ByteRange]]:
         """The distinct first `count` values in a range, as keys store them, each with the range of its entries. It
         reads one entry for each, however many there are."""
         space, keys, (start, stop) = TransactionKeySpace(core, ROWS_PREFIX), self.keys, within
@@ -292,15 +351,19 @@ def _entry_values(parts: Sequence[_IndexPart], is_multi_key: bool) -> Callable[[
     arrays = [part.is_array for part in parts]
 
     def product(row: Sequence[Any]) -> list[tuple[Any, ...]]:
-        choices = [_elements(evaluate(row)) if is_array else [evaluate(row)]
-                   for evaluate, is_array in zip(evaluators, arrays, strict=True)]
+        choices = [
+            _elements(evaluate(row)) if is_array else [evaluate(row)]
+            for evaluate, is_array in zip(evaluators, arrays, strict=True)
+        ]
         count = 1
         for choice in choices:
             count *= len(choice)
         if count > MAX_ENTRIES_PER_ROW:
-            raise ProgramLimitExceeded(f"a row would have {count} entries in one index; {MAX_ENTRIES_PER_ROW} is the "
-                                       "limit")
+            raise ProgramLimitExceeded(
+                f"a row would have {count} entries in one index; {MAX_ENTRIES_PER_ROW} is the limit"
+            )
         return list(itertools.product(*choices))
+
     return product
 
 

@@ -1,7 +1,8 @@
 """Reading through an index. The planner decides which index, and which range of it.
 
-    layout.keys.range(equal, low, high)  ->  scan_index  ->  row keys  ->  fetch  ->  rows
+layout.keys.range(equal, low, high)  ->  scan_index  ->  row keys  ->  fetch  ->  rows
 """
+
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
@@ -13,11 +14,12 @@ from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.core.values import Value
 
-FETCHED_ROWS = 64                    # fetched by one call
+FETCHED_ROWS = 64  # fetched by one call
 
 
-def scan_index(rows: RowTransaction, index: IndexLayout, start: bytes, stop: bytes, *, reverse: bool = False
-               ) -> Iterator[bytes]:
+def scan_index(
+    rows: RowTransaction, index: IndexLayout, start: bytes, stop: bytes, *, reverse: bool = False
+) -> Iterator[bytes]:
     """The row keys of the entries between two keys, in index order; a multi-key index returns each row once."""
     row_key = index.row_key
     row_keys = (row_key(key, value) for key, value in rows.space.scan(start, stop, reverse))

@@ -6,6 +6,7 @@ the table's id.
 All threads share one TableLayout for each definition of a table. Its constructor computes everything that does not
 depend on the row.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
@@ -44,24 +45,46 @@ if TYPE_CHECKING:
     from phantomdb.core._ext.rows.documents.rows import DocumentRows
     from phantomdb.core.tables.collections import CollectionRules
 
-_NO_CONTEXT = EvaluationContext()    # expressions in a definition have no parameters or subqueries
+_NO_CONTEXT = EvaluationContext()  # expressions in a definition have no parameters or subqueries
 
 
 class TableLayout:
     """The layout of the rows under one definition of a table."""
 
-    __slots__ = ("_dropped", "_pick_key", "_pick_record", "_pick_row", "checks", "collection",
-                 "defaults", "expiry", "format", "generated", "has_hidden_key", "indexes",
-                 "key_positions", "keys", "missing", "not_null", "positions", "record_codec", "record_positions",
-                 "table", "triggers")
+    __slots__ = (
+        "_dropped",
+        "_pick_key",
+        "_pick_record",
+        "_pick_row",
+        "checks",
+        "collection",
+        "defaults",
+        "expiry",
+        "format",
+        "generated",
+        "has_hidden_key",
+        "indexes",
+        "key_positions",
+        "keys",
+        "missing",
+        "not_null",
+        "positions",
+        "record_codec",
+        "record_positions",
+        "table",
+        "triggers",
+    )
 
     def __init__(self, table: Table) -> None:
         self.table = table
         self.has_hidden_key = table.has_hidden_key
         columns = table.columns
         self.positions = {column.id: position for position, column in enumerate(columns)}
-        key_types = [Type(Kind.INT, 64)] if self.has_hidden_key else [
-            table.column_by_id(number).type for number in table.primary_key]
+        key_types = (
+            [Type(Kind.INT, 64)]
+            if self.has_hidden_key
+            else [table.column_by_id(number).type for number in table.primary_key]
+        )
         flags = [False] * len(key_types)
         self.keys = OrderedKeys(table.id, key_types, flags, flags)
         self.key_positions = () if self.has_hidden_key else tuple(self.positions[n] for n in table.primary_key)
@@ -70,8 +93,9 @@ class TableLayout:
         # A dropped column keeps its field in the record and is written as NULL: the item after the row's last.
         stored = [self.positions.get(number, len(columns)) for number in table.record_columns]
         self._dropped = frozenset(at for at, position in enumerate(stored) if position == len(columns))
-        self.record_codec = RecordCodec([int(columns[position].type.kind if position < len(columns) else Kind.BOOL)
-                                         for position in stored])
+        self.record_codec = RecordCodec(
+            [int(columns[position].type.kind if position < len(columns) else Kind.BOOL) for position in stored]
+        )
         self.record_positions = tuple(-1 if position == len(columns) else position for position in stored)
         pick = picker(stored)
         self._pick_record = _with_null(pick) if self._dropped else pick
@@ -82,32 +106,53 @@ class TableLayout:
         stored_at |= {number: first + at for at, number in enumerate(table.record_columns) if number != ROW_ID}
         self._pick_row = picker([stored_at[column.id] for column in columns])
 
-        self.indexes = tuple(IndexLayout(index, table, self.positions) for index in table.indexes
-                             if index.state is not IndexState.DROPPING)
+        self.indexes = tuple(
+            IndexLayout(index, table, self.positions)
+            for index in table.indexes
+            if index.state is not IndexState.DROPPING
+        )
         self.expiry = Expiry.of(self.indexes)
-        self.not_null = tuple(position for position, column in enumerate(columns)
-                              if not column.is_nullable or column.id in table.primary_key)
-        self.checks = tuple((check.name, self._compiled(check.condition.bound))
-                            for check in sorted(table.checks, key=lambda check: check.name))
-        self.generated = tuple((position, self._compiled(column.generated.bound))
-                               for position, column in enumerate(columns) if column.generated is not None)
+        self.not_null = tuple(
+            position
+            for position, column in enumerate(columns)
+            if not column.is_nullable or column.id in table.primary_key
+        )
+        self.checks = tuple(
+            (check.name, self._compiled(check.condition.bound))
+            for check in sorted(table.checks, key=lambda check: check.name)
+        )
+        self.generated = tuple(
+            (position, self._compiled(column.generated.bound))
+            for position, column in enumerate(columns)
+            if column.generated is not None
+        )
         self.triggers = triggers_of(table, self.positions)
         self.defaults = tuple(self._default(column) for column in columns)
         self.collection: CollectionRules | None = None
         if table.is_flexible:
             from phantomdb.core.tables.collections import CollectionRules
+
             self.collection = CollectionRules(table)
-        self.format = RowFormat(len(columns), self.keys.prefix, self.keys.codec,
-                                None if self.has_hidden_key else self.key_positions, self.record_codec,
-                                self.record_positions, self.missing,
-                                [self.keys.restore(self.key_positions.index(at)) if at in self.key_positions else None
-                                 for at in range(len(columns))])
+        self.format = RowFormat(
+            len(columns),
+            self.keys.prefix,
+            self.keys.codec,
+            None if self.has_hidden_key else self.key_positions,
+            self.record_codec,
+            self.record_positions,
+            self.missing,
+            [
+                self.keys.restore(self.key_positions.index(at)) if at in self.key_positions else None
+                for at in range(len(columns))
+            ],
+        )
 
     def reader(self, engine: Engine, sources: Sequence[Source | None]) -> RowReader:
         """Reads, for each row, the stored columns with these ids, and fields; ROW_KEY and ROW_RECORD stand for the
         row's key and record, None for no value."""
-        return RowReader(engine, self.keys.prefix, self.keys.codec, self.record_codec,
-                         [self._output(source) for source in sources])
+        return RowReader(
+            engine, self.keys.prefix, self.keys.codec, self.record_codec, [self._output(source) for source in sources]
+        )
 
     def document_rows(self, engine: Engine) -> DocumentRows | None:
         """Reads the rows of a collection as documents. None: the table is not a collection, or has a feature
@@ -117,6 +162,7 @@ class TableLayout:
         if not table.is_flexible or names != [FLEXIBLE_KEY, FLEXIBLE_FIELDS] or table.checks or table.foreign_keys:
             return None
         from phantomdb.core.tables.documents import document_index
+
         indexes = []
         for index in self.indexes:
             converted = document_index(index, table)
@@ -124,6 +170,7 @@ class TableLayout:
                 return None
             indexes.append(converted)
         from phantomdb.core._ext.rows.documents.rows import DocumentRows
+
         return DocumentRows(engine, self.keys.prefix, self.keys.codec, indexes)
 
     def _output(self, source: Source | None) -> tuple[int, int, Any, Callable[[Any], Any] | FieldPath | None]:
@@ -131,8 +178,12 @@ class TableLayout:
             return FROM_NOTHING, 0, None, None
         if isinstance(source, FieldSource):
             origin, position, missing, _ = self._output(source.stored)
-            return (origin, position, field_reader(source.path, source.type, source.reading)(missing),
-                    FieldPath(source.path, source.type.kind, source.path, source.reading))
+            return (
+                origin,
+                position,
+                field_reader(source.path, source.type, source.reading)(missing),
+                FieldPath(source.path, source.type.kind, source.path, source.reading),
+            )
         if source == ROW_KEY:
             return FROM_ROW_KEY, 0, None, None
         if source == ROW_RECORD:
@@ -175,8 +226,9 @@ class TableLayout:
     def _kept_fields(self, record: bytes) -> Row:
         """The record's values without those of dropped columns, whose types are no longer known."""
         field, dropped = self.record_codec.field, self._dropped
-        values: list[Any] = [None if at in dropped else field(record, at, missing)
-                             for at, missing in enumerate(self.missing)]
+        values: list[Any] = [
+            None if at in dropped else field(record, at, missing) for at, missing in enumerate(self.missing)
+        ]
         return tuple(values)
 
     def key_of(self, row_key: bytes) -> bytes:

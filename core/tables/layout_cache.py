@@ -1,4 +1,5 @@
 """The layouts of one database's tables. The modules that tables need are loaded with the first layout."""
+
 from __future__ import annotations
 
 from collections.abc import Iterable
@@ -14,14 +15,15 @@ class LayoutCache:
 
     def __init__(self) -> None:
         self._layouts: dict[int, TableLayout] = {}
-        self.rules: dict[tuple[int, bool], Any] = {}             # of rules.rules_of
-        self.references: dict[tuple[int, str], Any] = {}         # of constraints.reference_of
+        self.rules: dict[tuple[int, bool], Any] = {}  # of rules.rules_of
+        self.references: dict[tuple[int, str], Any] = {}  # of constraints.reference_of
 
     def of(self, table: Table) -> TableLayout:
         """Any thread may call this; concurrent callers may compute the same layout twice."""
         layout = self._layouts.get(table.id)
         if layout is None or layout.table is not table:
             from phantomdb.core.tables.layout import TableLayout
+
             layout = self._layouts[table.id] = TableLayout(table)
         return layout
 

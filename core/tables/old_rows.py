@@ -3,6 +3,7 @@
 A trip for each changed row would leave a subscriber far behind the writers, who work side by side. So a miss fetches
 the rows of all commits that the feed has at hand, as they are now, and those commits then keep them up to date.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
@@ -28,7 +29,7 @@ class OldRows:
     def get(self, before: Snapshot, changes: tuple[Change, ...], at: int) -> bytes | None:
         """The row of changes[at], at the snapshot before their commit."""
         key, feed = changes[at].key, self._feed
-        if key not in self._rows or self._fetch_count != feed.fetch_count:   # a fetch may have left out commits
+        if key not in self._rows or self._fetch_count != feed.fetch_count:  # a fetch may have left out commits
             rest = (changes[later] for later in range(at + 1, len(changes)))
             ahead = (other for other, _, stop in chain(rest, feed.upcoming()) if stop is None)
             keys = [key, *islice(filter(self._is_wanted, ahead), ROWS_AHEAD)]

@@ -1,4 +1,5 @@
 """The work on rows when partitions are attached, detached or dropped. It fires no triggers."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -51,6 +52,15 @@ def transfer_rows(rows: RowTransaction, item: TransferRows) -> None:
 def _without_actions(catalog: Catalog, table: int) -> Catalog:
     """Rows that leave with their partition take no rows of other tables along."""
     for user, _ in catalog.referencing(table):
-        catalog = catalog.with_object(replace(user, foreign_keys=tuple([
-            replace(key, on_delete=Action.NO_ACTION) if key.target == table else key for key in user.foreign_keys])))
+        catalog = catalog.with_object(
+            replace(
+                user,
+                foreign_keys=tuple(
+                    [
+                        replace(key, on_delete=Action.NO_ACTION) if key.target == table else key
+                        for key in user.foreign_keys
+                    ]
+                ),
+            )
+        )
     return catalog

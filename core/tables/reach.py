@@ -1,4 +1,5 @@
 """What a change of a table may involve, through the actions of foreign keys."""
+
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
@@ -13,10 +14,10 @@ if TYPE_CHECKING:
 
 
 class Reach(NamedTuple):
-    fences: frozenset[int]           # the tables whose definitions it relies on
+    fences: frozenset[int]  # the tables whose definitions it relies on
     has_triggers: bool
-    expires: bool                    # it meets a table whose rows expire
-    expressions: tuple[Expression, ...]          # of defaults, generated columns, checks, indexes and WHEN
+    expires: bool  # it meets a table whose rows expire
+    expressions: tuple[Expression, ...]  # of defaults, generated columns, checks, indexes and WHEN
 
 
 def reach_of(operations: Iterable[tuple[Operation, Iterable[int]]]) -> Reach:
@@ -30,8 +31,11 @@ def reach_of(operations: Iterable[tuple[Operation, Iterable[int]]]) -> Reach:
             continue
         seen.add(identity)
         fences.update([operation.rules.number], (key.parent.table.id for key in operation.parents))
-        layouts = [operation.rules.layout, *(key.parent for key in operation.parents),
-                   *(key.child for key in operation.children)]
+        layouts = [
+            operation.rules.layout,
+            *(key.parent for key in operation.parents),
+            *(key.child for key in operation.children),
+        ]
         has_triggers |= bool(operation.before or operation.after_row or operation.for_statement)
         expires |= any(layout.expiry is not None for layout in layouts)
         expressions += [item.bound for item in _expressions(operation, defaulted) if item is not None]

@@ -1,8 +1,9 @@
 """The triggers of a table, as the writer of its rows calls them.
 
-    BlockTrigger       its function runs in the session that writes
-    CompiledTrigger    as release 799e944 stored a function that only sets columns: expressions, and jumps between them
+BlockTrigger       its function runs in the session that writes
+CompiledTrigger    as release 799e944 stored a function that only sets columns: expressions, and jumps between them
 """
+
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
@@ -14,7 +15,7 @@ from phantomdb.core.plans.evaluate import Evaluator, compile_expression
 
 Row = tuple[Any, ...]
 Event = Literal["INSERT", "UPDATE", "DELETE"]
-_NO_CONTEXT = EvaluationContext()    # expressions in a definition have no parameters or subqueries
+_NO_CONTEXT = EvaluationContext()  # expressions in a definition have no parameters or subqueries
 
 
 class Routines(Protocol):
@@ -40,22 +41,27 @@ class BlockTrigger:
             return self.trigger.on_insert if event == "INSERT" else self.trigger.on_delete
         return self.trigger.on_update and not (self._columns and self._columns.isdisjoint(assigned))
 
-    def fire(self, routines: Routines | None, new: Sequence[Any] | None, old: Sequence[Any] | None
-             ) -> Sequence[Any] | None:
+    def fire(
+        self, routines: Routines | None, new: Sequence[Any] | None, old: Sequence[Any] | None
+    ) -> Sequence[Any] | None:
         """The row that the trigger returns; the unchanged row unless WHEN holds."""
         if routines is None or (self._condition is not None and self._condition(_side_by_side(new, old)) is not True):
             return old if new is None else new
         if new is None or old is None:
-            return routines.fire(self.table, self.trigger, "DELETE", None, tuple(old or ())) if new is None else \
-                routines.fire(self.table, self.trigger, "INSERT", tuple(new), None)
+            return (
+                routines.fire(self.table, self.trigger, "DELETE", None, tuple(old or ()))
+                if new is None
+                else routines.fire(self.table, self.trigger, "INSERT", tuple(new), None)
+            )
         if self._generated:
             new = [None if at in self._generated else value for at, value in enumerate(new)]
         return routines.fire(self.table, self.trigger, "UPDATE", tuple(new), tuple(old))
 
     def fire_once(self, routines: Routines | None, operation: str) -> None:
         """FOR EACH STATEMENT."""
-        if routines is not None and (self._condition is None or self._condition(
-                [*[None] * (2 * len(self.table.columns)), operation]) is True):
+        if routines is not None and (
+            self._condition is None or self._condition([*[None] * (2 * len(self.table.columns)), operation]) is True
+        ):
             routines.fire(self.table, self.trigger, operation, None, None)
 
 
@@ -65,11 +71,14 @@ class CompiledTrigger(BlockTrigger):
 
     def __init__(self, table: Table, trigger: Trigger, inputs: Mapping[int, int]) -> None:
         super().__init__(table, trigger, inputs)
-        self._steps = [(None if step.column is None else inputs[step.column], _compiled(step.value, inputs),
-                        step.otherwise) for step in trigger.steps]
+        self._steps = [
+            (None if step.column is None else inputs[step.column], _compiled(step.value, inputs), step.otherwise)
+            for step in trigger.steps
+        ]
 
-    def fire(self, routines: Routines | None, new: Sequence[Any] | None, old: Sequence[Any] | None
-             ) -> Sequence[Any] | None:
+    def fire(
+        self, routines: Routines | None, new: Sequence[Any] | None, old: Sequence[Any] | None
+    ) -> Sequence[Any] | None:
         whole = _side_by_side(new, old)
         at = 0 if self._condition is None or self._condition(whole) is True else len(self._steps)
         while at < len(self._steps):
@@ -80,7 +89,7 @@ class CompiledTrigger(BlockTrigger):
                 whole[position] = result
             elif result is not True:
                 at = otherwise
-        return whole[:len(self.table.columns)]
+        return whole[: len(self.table.columns)]
 
 
 def triggers_of(table: Table, positions: Mapping[int, int]) -> tuple[BlockTrigger, ...]:
@@ -88,10 +97,18 @@ def triggers_of(table: Table, positions: Mapping[int, int]) -> tuple[BlockTrigge
     if not table.triggers:
         return ()
     width = len(positions)
-    inputs = {**positions, **{OLD + number: width + position for number, position in positions.items()},
-              OPERATION: 2 * width}
-    return tuple([(BlockTrigger if trigger.is_block else CompiledTrigger)(table, trigger, inputs)
-                  for trigger in sorted(table.triggers, key=lambda trigger: trigger.name) if trigger.is_enabled])
+    inputs = {
+        **positions,
+        **{OLD + number: width + position for number, position in positions.items()},
+        OPERATION: 2 * width,
+    }
+    return tuple(
+        [
+            (BlockTrigger if trigger.is_block else CompiledTrigger)(table, trigger, inputs)
+            for trigger in sorted(table.triggers, key=lambda trigger: trigger.name)
+            if trigger.is_enabled
+        ]
+    )
 
 
 def fire_for_truncate(table: Table, routines: Routines | None, *, is_after: bool) -> None:

@@ -1,9 +1,10 @@
 """The rows of the database as one transaction sees them: the state that its statements share.
 
-    RowTransaction      keyspaces, layouts, fences read, deferred checks
-      RowStatement      one statement: its writers, what is checked when it ends         (statement.py)
-        TableWriter     inserts, updates, deletes of one table                           (writer.py)
+RowTransaction      keyspaces, layouts, fences read, deferred checks
+  RowStatement      one statement: its writers, what is checked when it ends         (statement.py)
+    TableWriter     inserts, updates, deletes of one table                           (writer.py)
 """
+
 from __future__ import annotations
 
 import datetime
@@ -39,15 +40,15 @@ class _Mark:
         return self._name
 
 
-DEFAULT: Final = _Mark("DEFAULT")    # among the values of an insert or update: the column's default
-HIDDEN: Final = _Mark("HIDDEN")      # in a row, for the value of a column that the session's role may not read
+DEFAULT: Final = _Mark("DEFAULT")  # among the values of an insert or update: the column's default
+HIDDEN: Final = _Mark("HIDDEN")  # in a row, for the value of a column that the session's role may not read
 
 
 class ConstraintModes(NamedTuple):
     """Which constraints SET CONSTRAINTS has deferred (true) or made immediate."""
 
     of_all: bool | None = None
-    of_named: Mapping[tuple[int, str], bool] = MappingProxyType({})      # by (table, name)
+    of_named: Mapping[tuple[int, str], bool] = MappingProxyType({})  # by (table, name)
 
 
 _AS_DECLARED = ConstraintModes()
@@ -80,6 +81,7 @@ class _Catalogs(CatalogCache):
         super().change(transaction, catalog, private)
         if self._engine.has_rules:
             from phantomdb.core.tables.spread_rules import follow_catalog
+
             follow_catalog(self._layouts, transaction.core, before, catalog)
 
 
@@ -88,7 +90,7 @@ class TableStore:
 
     def __init__(self, store: LocalStore, clock: Callable[[], datetime.datetime] = utc_now) -> None:
         self.store = store
-        self.clock = clock                                   # time with a zone, for the expiry of rows
+        self.clock = clock  # time with a zone, for the expiry of rows
         self.sequences = SequenceStore(store)
         self.layouts = LayoutCache()
         self.catalogs: CatalogCache = _Catalogs(store, self.sequences.new_id, self.layouts)
@@ -176,8 +178,9 @@ class RowTransaction(RowsFields):
         row = layout.decode(key, record)
         return row if layout.expiry is None or layout.expiry.is_alive(row, self.now) else None
 
-    def scan(self, layout: TableLayout, start: bytes | None = None, stop: bytes | None = None, *,
-             reverse: bool = False) -> Iterator[tuple[bytes, Row]]:
+    def scan(
+        self, layout: TableLayout, start: bytes | None = None, stop: bytes | None = None, *, reverse: bool = False
+    ) -> Iterator[tuple[bytes, Row]]:
         """(row key, row) between two whole keys, without expired rows."""
         first, last = layout.range()
         decode, skipped = layout.decode, len(layout.keys.prefix)
@@ -232,8 +235,11 @@ class PendingChecks:
         """SET CONSTRAINTS for the given (table, constraint name) pairs, or for all deferrable constraints. Constraints
         that become immediate are checked at once. May raise IntegrityViolation."""
         of_all, of_named = self._rows.constraint_modes or _AS_DECLARED
-        self._rows.constraint_modes = ConstraintModes(is_deferred) if names is None else ConstraintModes(
-            of_all, {**of_named, **dict.fromkeys(names, is_deferred)})
+        self._rows.constraint_modes = (
+            ConstraintModes(is_deferred)
+            if names is None
+            else ConstraintModes(of_all, {**of_named, **dict.fromkeys(names, is_deferred)})
+        )
         if not is_deferred:
             self.check_now(names)
 
@@ -252,6 +258,8 @@ class PendingChecks:
         """Runs the deferred checks: all, or those of the given (table, constraint name) pairs. May raise
         IntegrityViolation."""
         for check in list(self._checks):
-            if names is None or ((constraint := check.constraint(self._rows)) is not None and (
-                    constraint[0].id, constraint[1].name) in names):
+            if names is None or (
+                (constraint := check.constraint(self._rows)) is not None
+                and (constraint[0].id, constraint[1].name) in names
+            ):
                 check.verify(self._rows)

@@ -5,6 +5,7 @@
 
 The writer calls the other methods for what it cannot do on bytes, and for its errors.
 """
+
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
@@ -36,7 +37,7 @@ if TYPE_CHECKING:
     from phantomdb.core.tables.layout_cache import LayoutCache
     from phantomdb.core.tables.rows import RowTransaction
 
-CACHED_OPERATIONS = 200              # of one table
+CACHED_OPERATIONS = 200  # of one table
 
 
 def rules_of(layouts: LayoutCache, catalog: Catalog, table: int, *, fires_triggers: bool = True) -> TableRules:
@@ -57,34 +58,43 @@ class TableRules(RowRules):
     def __init__(self, layouts: LayoutCache, catalog: Catalog, table: int, fires_triggers: bool) -> None:
         self.layouts, self.catalog, self._fires_triggers = layouts, catalog, fires_triggers
         self.table = catalog.table(table)
-        self.fences = (table, *[key.target for key in self.table.foreign_keys])      # the definitions that it relies on
+        self.fences = (table, *[key.target for key in self.table.foreign_keys])  # the definitions that it relies on
         self.layout = layout = layouts.of(self.table)
         self.indexes = tuple([IndexRule(index, self._document_index(index)) for index in layout.indexes])
         self._operations: Bounded[tuple[Event, tuple[int, ...]], Operation] = Bounded(CACHED_OPERATIONS)
         columns = self.table.columns
-        super().__init__(layout, [(*_taken_values(column.type), position not in layout.not_null)
-                                  for position, column in enumerate(columns)], DEFAULT,
-                         [None if column.sequence is None or column.default is not None else
-                          catalog.sequence(column.sequence) for column in columns])
+        super().__init__(
+            layout,
+            [(*_taken_values(column.type), position not in layout.not_null) for position, column in enumerate(columns)],
+            DEFAULT,
+            [
+                None if column.sequence is None or column.default is not None else catalog.sequence(column.sequence)
+                for column in columns
+            ],
+        )
 
     def _document_index(self, index: IndexLayout) -> DocumentIndex | None:
         if not self.table.is_flexible:
             return None
         from phantomdb.core.tables.documents import document_index
+
         return document_index(index, self.table)
 
     @cached_property
     def parents(self) -> list[Reference]:
         """The table's foreign keys."""
-        return [Reference(self.layout, key, self.layouts.of(self.catalog.table(key.target)))
-                for key in self.table.foreign_keys]
+        return [
+            Reference(self.layout, key, self.layouts.of(self.catalog.table(key.target)))
+            for key in self.table.foreign_keys
+        ]
 
     @cached_property
     def children(self) -> list[Reference]:
         """The foreign keys that reference the table."""
         own = [reference for reference in self.parents if reference.key.target == self.number]
-        return own + [Reference(self.layouts.of(child), key, self.layout)
-                      for child, key in self.catalog.referencing(self.number)]
+        return own + [
+            Reference(self.layouts.of(child), key, self.layout) for child, key in self.catalog.referencing(self.number)
+        ]
 
     def of_table(self, table: int) -> TableRules:
         """The rules of another table, or of this one, for the actions of foreign keys."""
@@ -126,24 +136,41 @@ class TableRules(RowRules):
         conditions = {check.name: check.condition for check in table.checks}
         checks = [item for item in layout.checks if concerns(conditions[item[0]])]
         moves = changing(layout.key_positions)
-        return self._operations.put((event, positions), Operation(
-            self, event, positions, writes=sorted(writes), reads=None if is_whole else sorted(reads), before=before,
-            generated=generated, checks=checks,
-            indexes=[index for index in self.indexes if moves or changing(index.layout.inputs)],
-            parents=[] if event == "DELETE" else [
-                key for key in self.parents if changing(key.child_positions) or (moves and key.is_deferrable)],
-            children=[] if event == "INSERT" else [key for key in self.children if changing(key.parent_positions)],
-            after_row=[trigger for trigger in for_rows if trigger.trigger.is_after],
-            for_statement=[(trigger, event) for trigger in triggers if trigger.trigger.for_statement]))
+        return self._operations.put(
+            (event, positions),
+            Operation(
+                self,
+                event,
+                positions,
+                writes=sorted(writes),
+                reads=None if is_whole else sorted(reads),
+                before=before,
+                generated=generated,
+                checks=checks,
+                indexes=[index for index in self.indexes if moves or changing(index.layout.inputs)],
+                parents=[]
+                if event == "DELETE"
+                else [key for key in self.parents if changing(key.child_positions) or (moves and key.is_deferrable)],
+                children=[] if event == "INSERT" else [key for key in self.children if changing(key.parent_positions)],
+                after_row=[trigger for trigger in for_rows if trigger.trigger.is_after],
+                for_statement=[(trigger, event) for trigger in triggers if trigger.trigger.for_statement],
+            ),
+        )
 
     def _assigned(self, positions: tuple[int, ...]) -> set[int]:
         """The columns that an update assigns, for UPDATE OF. As in PostgreSQL, these include the generated columns that
         depend on them, and all generated columns if a trigger BEFORE the update may change the row."""
         assigned = set(positions)
         may_change = any(item.trigger.on_update and not item.trigger.is_after for item in self.layout.triggers)
-        return assigned | {position for position, column in enumerate(self.table.columns) if column.generated and (
-            may_change or any(self.layout.positions[number] in assigned
-                              for number in columns_of(column.generated.bound)))}
+        return assigned | {
+            position
+            for position, column in enumerate(self.table.columns)
+            if column.generated
+            and (
+                may_change
+                or any(self.layout.positions[number] in assigned for number in columns_of(column.generated.bound))
+            )
+        }
 
     # ---------------------------------------------------------------- unique keys
 
@@ -153,7 +180,7 @@ class TableRules(RowRules):
         owner = holder(TransactionKeySpace(core, ROWS_PREFIX), keys, key)
         if owner is None:
             return None
-        return owner[0][len(keys.prefix):] if index is None else owner[1]
+        return owner[0][len(keys.prefix) :] if index is None else owner[1]
 
     def sweep(self, rows: RowTransaction | None, row_key: bytes, unfinished: Unfinished) -> bool:
         """Removes a row that holds a key if it has expired by the clock of `rows`; returns whether it had."""
@@ -161,13 +188,17 @@ class TableRules(RowRules):
             return False
         rules = rules_of(self.layouts, self.catalog, self.number, fires_triggers=False)
         return RowWriter(rules, rows.transaction.core, rows, rows.sequences, unfinished).delete_one(
-            rules.deleting(), row_key)
+            rules.deleting(), row_key
+        )
 
     def share_key(self, rows: RowTransaction | None, index: IndexLayout, entry: bytes, row: Sequence[Value]) -> None:
         """Lets a row share a unique key until a deferred check. Raises UniqueViolation if the constraint is not
         deferred."""
-        if rows is None or not index.index.is_deferrable or not rows.pending.defer(
-                SharedKey(self.number, index.index.id, entry)):
+        if (
+            rows is None
+            or not index.index.is_deferrable
+            or not rows.pending.defer(SharedKey(self.number, index.index.id, entry))
+        ):
             keys = index.keys
             values = next((values for values in index.values(row) if keys.prefix + keys.encode(values) == entry), None)
             raise violations.duplicate_entry(self.table, index.index, keys.types, values or keys.decode(entry))
@@ -194,13 +225,16 @@ class TableRules(RowRules):
         return NumericValueOutOfRange(f"{Type(Kind.INT, self.table.columns[position].type.bits)} out of range")
 
     def changed_twice(self) -> Exception:
-        return CardinalityViolation("ON CONFLICT DO UPDATE command cannot affect row a second time",
-                                    table=self.table.name)
+        return CardinalityViolation(
+            "ON CONFLICT DO UPDATE command cannot affect row a second time", table=self.table.name
+        )
 
     def changed_meanwhile(self) -> Exception:
         return TriggeredDataChange(
             "the row to be changed was already modified by an operation triggered by the current command; use a "
-            "trigger AFTER the change to pass changes on to other rows", table=self.table.name)
+            "trigger AFTER the change to pass changes on to other rows",
+            table=self.table.name,
+        )
 
     def missing_row(self) -> Exception:
         return CorruptionError(f'an index of table "{self.table.name}" leads to a row that is not there')
@@ -209,8 +243,13 @@ class TableRules(RowRules):
 def _taken_values(type_: Type) -> tuple[type | None, int | None]:
     """(class, limit) of the values that a statement may store in a column of the type without conversion: see
     RowRules. The codecs refuse what the class cannot tell, such as a missing time zone."""
-    if type_.is_padded or type_.precision is not None or type_.enumeration is not None or type_.form or (
-            type_.kind is Kind.FLOAT and type_.bits != 64):
+    if (
+        type_.is_padded
+        or type_.precision is not None
+        or type_.enumeration is not None
+        or type_.form
+        or (type_.kind is Kind.FLOAT and type_.bits != 64)
+    ):
         return None, None
     if type_.kind is Kind.INT:
         return int, None if type_.bits == 64 else (1 << (type_.bits - 1)) - 1

@@ -8,6 +8,7 @@
 A table without a primary key is spread by its hidden row number. A database without groups has no rules: it only
 records the clause, until spread_tables() runs (spreading.py).
 """
+
 from __future__ import annotations
 
 from phantomdb.core._ext.spread.placement import rule_bytes
@@ -31,18 +32,25 @@ def rules_of(layout: TableLayout) -> dict[int, bytes]:
     table, hashed = layout.table, spread_columns(layout.table)
     if not hashed:
         return {}
-    row_key = [(*column, hashed.index(number) + 1 if number in hashed else 0)
-               for column, number in zip(layout.keys.codec.columns, table.primary_key, strict=True)]
-    return {table.id: rule_bytes(row_key),
-            **{index.index.id: _index_rule(table, index, row_key) for index in layout.indexes}}
+    row_key = [
+        (*column, hashed.index(number) + 1 if number in hashed else 0)
+        for column, number in zip(layout.keys.codec.columns, table.primary_key, strict=True)
+    ]
+    return {
+        table.id: rule_bytes(row_key),
+        **{index.index.id: _index_rule(table, index, row_key) for index in layout.indexes},
+    }
 
 
 def hashed_positions(table: Table, index: Index | None, *, with_row: bool = False) -> tuple[int, ...]:
     """Where the hashed columns are in the primary key or an index, in the order of hashing. None are if it hashes the
     row key at its end; and `with_row`, if its entries do not lie with their rows."""
     hashed = spread_columns(table)
-    plain = table.primary_key if index is None else [
-        None if part.path or index.is_multi_key else part.column for part in index.columns]
+    plain = (
+        table.primary_key
+        if index is None
+        else [None if part.path or index.is_multi_key else part.column for part in index.columns]
+    )
     if set(hashed) <= set(plain):
         return tuple([plain.index(number) for number in hashed])
     return tuple(range(len(plain))) if index is not None and index.is_unique and not with_row else ()

@@ -1,4 +1,5 @@
 """Rows that move between the root and the groups: for ALTER TABLE, and for `cluster spread`."""
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
@@ -17,7 +18,7 @@ from phantomdb.core.support.stopping import check
 from phantomdb.core.tables.rows import RowTransaction, TableStore, cover_validated
 from phantomdb.core.tables.spread_rules import has_groups, ids_of, rules_of, spread_columns, write_rules
 
-MOVE_TIMEOUT_S = 600.0               # for conflicts; the move itself may take longer
+MOVE_TIMEOUT_S = 600.0  # for conflicts; the move itself may take longer
 CHECKED_ROWS = 4096
 
 
@@ -30,7 +31,7 @@ def move_rows(rows: RowTransaction, table: int) -> None:
     for number in ids_of(rows.catalog.table(table)):
         start, stop = id_range(number)
         cover_validated(rows.space, start, stop)
-        pairs = rows.space.scan(start, stop)                 # it does not see the writes that follow
+        pairs = rows.space.scan(start, stop)  # it does not see the writes that follow
         rows.space.delete_range(start, stop)
         rows.space.write(_stoppable(pairs))
 
@@ -43,6 +44,7 @@ def _stoppable(pairs: Iterator[tuple[bytes, bytes]]) -> Iterator[tuple[bytes, by
 
 
 # -------------------------------------------------------------------- cluster spread
+
 
 def spread_tables(tables: TableStore, note: Callable[[str, int, int], object] = lambda *_: None) -> None:
     """Records that there are groups, and moves the declared tables there, each in one transaction. Its writers wait
@@ -64,13 +66,19 @@ def _note_groups(tables: TableStore, transaction: KeyTransaction) -> list[Table]
     if not has_groups(keys):
         keys.put(rules.HAS_GROUPS, b"")
         _renew_catalog(tables, rows)
-    return sorted((table for table in rows.catalog.objects.values() if isinstance(table, Table)
-                   and spread_columns(table) and not keys.get(id_prefix(table.id))), key=lambda table: table.id)
+    return sorted(
+        (
+            table
+            for table in rows.catalog.objects.values()
+            if isinstance(table, Table) and spread_columns(table) and not keys.get(id_prefix(table.id))
+        ),
+        key=lambda table: table.id,
+    )
 
 
 def _spread_table(tables: TableStore, number: int, transaction: KeyTransaction) -> None:
     keys, fence = TransactionKeySpace(transaction.core, rules.PREFIX), fence_key(number)
-    while True:                                              # until it holds the table's definition, and so its writers
+    while True:  # until it holds the table's definition, and so its writers
         mark, rows = transaction.core.mark(), tables.rows(transaction)
         table = rows.catalog.get(number)
         if not isinstance(table, Table) or not spread_columns(table) or keys.get(id_prefix(number)):

@@ -7,6 +7,7 @@
 
 A failed statement leaves its changes behind: the caller must roll back to a savepoint made before it.
 """
+
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
@@ -40,8 +41,9 @@ class RowStatement:
             rules = rules_of(self.rows.layouts, self.rows.catalog, table, fires_triggers=not is_upkeep)
             if not is_upkeep:
                 require_changeable(rules.table)
-            writer = self._writers[table] = (self.rows.writer_class() or TableWriter)(rules, self.rows,
-                                                                                      self._unfinished)
+            writer = self._writers[table] = (self.rows.writer_class() or TableWriter)(
+                rules, self.rows, self._unfinished
+            )
         return writer
 
     def unfinished_for(self, table: int) -> Unfinished:

@@ -1,4 +1,5 @@
 """The subscriber's side of all kinds of subscriptions; the hub behind them is live/hub.py."""
+
 from __future__ import annotations
 
 import threading
@@ -20,10 +21,10 @@ class Subscription(Resource, Generic[T]):
 
     def __init__(self, catch_up: Callable[[], object], timeout_s: float | None = None) -> None:
         self._catch_up, self._timeout_s = catch_up, timeout_s
-        self._woken: threading.Event | None = None           # wakes threads waiting in next()
+        self._woken: threading.Event | None = None  # wakes threads waiting in next()
         self._error: PhantomError | None = None
         self.is_closed = False
-        self._on_ready: Callable[[], object] | None = None   # called in another thread; be quick, do not raise
+        self._on_ready: Callable[[], object] | None = None  # called in another thread; be quick, do not raise
 
     def _take(self) -> T | None:
         """What has happened since the last call, or None. After it has returned something, the subscriber is woken when
@@ -81,6 +82,7 @@ class Subscription(Resource, Generic[T]):
     def __enter__(self) -> Self:
         return self
 
-    def __exit__(self, kind: type[BaseException] | None, error: BaseException | None,
-                 traceback: TracebackType | None) -> None:
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
+    ) -> None:
         self.close()

@@ -7,6 +7,7 @@ A transaction reads at one snapshot, and only the keys that it writes are checke
 extending the life of a row writes the row, so one of the two transactions runs again. Foreign keys that reference the
 table apply as for a DELETE; a row that they protect stays, invisible, and the next sweep tries it again.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -27,7 +28,7 @@ class Swept(NamedTuple):
     """The numbers of expired rows removed and kept."""
 
     removed: int = 0
-    kept: int = 0                    # a foreign key prevents their removal
+    kept: int = 0  # a foreign key prevents their removal
 
     def plus(self, other: Swept) -> Swept:
         return Swept(self.removed + other.removed, self.kept + other.kept)
@@ -57,7 +58,7 @@ def _sweep_some(rows: RowTransaction, table: int, first: int, start: bytes) -> t
         return Swept(), None
     layout = rows.layout(table)
     assert layout.expiry is not None
-    row_keys: dict[bytes, None] = {}                         # a row may have several entries
+    row_keys: dict[bytes, None] = {}  # a row may have several entries
     entry_count, position = 0, None
     for number, (index, (low, high)) in enumerate(layout.expiry.expired(rows.now)):
         if number < first:
@@ -88,9 +89,10 @@ def _remove(rows: RowTransaction, layout: TableLayout, row_keys: list[bytes]) ->
             row = layout.decode(key, record)
             if not layout.expiry.is_alive(row, rows.now):
                 gone.append(row_key)
-    rows.pending.set_mode(None, False)                       # nobody could fix what a deferred check finds
+    rows.pending.set_mode(None, False)  # nobody could fix what a deferred check finds
     is_parent = any(key.target == layout.table.id for key in layout.table.foreign_keys) or (
-        bool(rows.catalog.referencing(layout.table.id)))
+        bool(rows.catalog.referencing(layout.table.id))
+    )
     # Rows that a foreign key may protect get a statement each. The actions of foreign keys skip expired rows, so rows
     # that come later in the list stay as they were read.
     statements = [[item] for item in gone] if is_parent else [gone]

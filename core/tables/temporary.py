@@ -7,6 +7,7 @@ conflicts with other commits. Their rows are in the store like all others, under
 of upkeep (core/catalog/keys.py) records these ids, so that the next opening of the database removes what a crash has
 left behind.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -41,7 +42,7 @@ class TemporaryObjects:
     def __init__(self, name: str) -> None:
         self._name = name
         self._committed: Objects = ()
-        self._seen: tuple[int, Catalog] | None = None        # version of a stored catalog, and the session's view of it
+        self._seen: tuple[int, Catalog] | None = None  # version of a stored catalog, and the session's view of it
         self.are_used = False
         self.at_commit: dict[int, bool] = {}
 
@@ -85,13 +86,14 @@ class TemporaryObjects:
         """Called when the transaction that saw `catalog` has committed. Returns whether the temporary objects have
         changed."""
         committed = self.inside(catalog)
-        if len(committed) == 1:                              # only the schema itself
+        if len(committed) == 1:  # only the schema itself
             committed = ()
         is_new = committed != self._committed
         if is_new:
             self._committed, self._seen = committed, None
-            self.at_commit = {number: is_dropped for number, is_dropped in self.at_commit.items()
-                              if catalog.get(number) is not None}
+            self.at_commit = {
+                number: is_dropped for number, is_dropped in self.at_commit.items() if catalog.get(number) is not None
+            }
         return is_new
 
 
@@ -106,8 +108,12 @@ def mark(rows: RowTransaction, before: Objects, now: Objects) -> None:
 
 def _ids(objects: Objects) -> set[int]:
     """The ids under which something may be stored."""
-    return {number for item in objects if not isinstance(item, Schema)
-            for number in (item.id, *((index.id for index in item.indexes) if isinstance(item, Table) else ()))}
+    return {
+        number
+        for item in objects
+        if not isinstance(item, Schema)
+        for number in (item.id, *((index.id for index in item.indexes) if isinstance(item, Table) else ()))
+    }
 
 
 def _forget(rows: RowTransaction, number: int, *keys: Callable[[int], bytes]) -> None:
@@ -116,6 +122,7 @@ def _forget(rows: RowTransaction, number: int, *keys: Callable[[int], bytes]) ->
 
 
 # -------------------------------------------------------------------- after a crash
+
 
 def left_ids(tables: TableStore, timestamp: int = 0) -> list[int]:
     """The ids of the temporary objects at a timestamp (0: now) at which none of today's sessions had any."""

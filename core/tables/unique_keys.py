@@ -2,6 +2,7 @@
 have two keys, since a key also preserves how its value is written. The keys of equal intervals are adjacent, whatever
 follows them in the key.
 """
+
 from __future__ import annotations
 
 from collections.abc import Sequence
@@ -38,8 +39,11 @@ def beginning_with(space: TransactionKeySpace, keys: OrderedKeys, values: Sequen
     start, stop = keys.range(values[:at], *equal_intervals(cast("Interval", values[at])))
     cover_validated(space, start, stop)
     wanted = keys.prefix_of(in_one_spelling(values))
-    return [(key, value) for key, value in space.scan(start, stop)
-            if keys.prefix_of(in_one_spelling(keys.decode(key)[:len(values)])) == wanted]
+    return [
+        (key, value)
+        for key, value in space.scan(start, stop)
+        if keys.prefix_of(in_one_spelling(keys.decode(key)[: len(values)])) == wanted
+    ]
 
 
 def in_one_spelling(values: Sequence[Value]) -> tuple[Value, ...]:

@@ -12,6 +12,7 @@ lack of space or time, the thread continues the build.
 
 In a cluster only the leader does this work. Its server calls resume() after each election.
 """
+
 from __future__ import annotations
 
 import math
@@ -35,8 +36,8 @@ from phantomdb.core.tables.work import build_index, run_step, unfinished_builds
 if TYPE_CHECKING:
     from phantomdb.core.tables.rows import TableStore
 
-OPTIONS_CHECK_S = 10.0                   # a cluster may change sweep_interval_s while the thread waits
-RETRY_S = 1.0                        # after a failure
+OPTIONS_CHECK_S = 10.0  # a cluster may change sweep_interval_s while the thread waits
+RETRY_S = 1.0  # after a failure
 
 
 class _Stopped(Exception):
@@ -50,14 +51,14 @@ class Upkeep:
     def __init__(self, tables: TableStore, routines: Callable[[], context.Routines | None] = lambda: None) -> None:
         """`routines`: what runs the functions that indexes call."""
         self._tables, self._routines = tables, routines
-        self._condition = threading.Condition()                  # guards the fields below
+        self._condition = threading.Condition()  # guards the fields below
         self._is_stopped = False
         self._waiting: list[BuildIndex] = []
         self._left: list[int] = []
         if tables.store.replica is None:
             self._waiting, self._left = unfinished_builds(tables.catalogs.as_of(0)), left_ids(tables)
-        self._running: dict[BuildIndex, int] = {}                # rows added so far, by build
-        self._errors: dict[str, str] = {}                        # by the work that failed and is not yet done
+        self._running: dict[BuildIndex, int] = {}  # rows added so far, by build
+        self._errors: dict[str, str] = {}  # by the work that failed and is not yet done
         self._swept = Swept()
         self._is_sweep_due = bool(tables.store.options.sweep_interval_s)
         self._thread = threading.Thread(target=self._loop, name="phantomdb-upkeep", daemon=True)
@@ -68,7 +69,7 @@ class Upkeep:
         sessions. The timestamp must be visible."""
         try:
             waiting, left = unfinished_builds(self._tables.catalogs.as_of(first_ts)), left_ids(self._tables, first_ts)
-        except SnapshotTooOld:                               # two may build one index; a later term removes the tables
+        except SnapshotTooOld:  # two may build one index; a later term removes the tables
             waiting, left = unfinished_builds(self._tables.catalogs.as_of(0)), []
         with self._condition:
             self._waiting += [item for item in waiting if item not in self._waiting]
@@ -112,7 +113,7 @@ class Upkeep:
             with self._context():
                 swept = sweep_table(self._tables, int.from_bytes(key[1:], "big"), check)
             total = total.plus(swept)
-            with self._condition:                                # every sweep counts kept rows again
+            with self._condition:  # every sweep counts kept rows again
                 self._swept = Swept(self._swept.removed + swept.removed, total.kept)
         return total
 
@@ -123,9 +124,14 @@ class Upkeep:
             running, waiting = dict(self._running), list(self._waiting)
             error, swept = next(iter(list(self._errors.values())), None), self._swept
         builds = [(item, running.get(item, 0)) for item in dict.fromkeys([*running, *waiting])]
-        return {"index_builds": [{**_names(catalog, item), "rows": rows, "is_running": item in running}
-                                 for item, rows in builds],
-                "expired_rows_removed": swept.removed, "expired_rows_kept": swept.kept, "upkeep_error": error}
+        return {
+            "index_builds": [
+                {**_names(catalog, item), "rows": rows, "is_running": item in running} for item, rows in builds
+            ],
+            "expired_rows_removed": swept.removed,
+            "expired_rows_kept": swept.kept,
+            "upkeep_error": error,
+        }
 
     # ---------------------------------------------------------------- the thread
 
@@ -155,16 +161,20 @@ class Upkeep:
     def _attempt(self) -> bool:
         """Runs one piece of due work; returns whether it is finished."""
         with self._condition:
-            if not self._tables.store.term.leads:            # the work is the leader's
+            if not self._tables.store.term.leads:  # the work is the leader's
                 self._waiting, self._left, self._errors, self._is_sweep_due = [], [], {}, False
                 return True
             item, left = self._waiting[0] if self._waiting else None, self._left
-        what = "removal of temporary tables" if left else (
-            "removal of expired rows" if item is None else f"index {item.index}")
+        what = (
+            "removal of temporary tables"
+            if left
+            else ("removal of expired rows" if item is None else f"index {item.index}")
+        )
         try:
             if left:
-                run_step(self._tables, lambda transaction: remove_left(self._tables.rows(transaction), left),
-                         "snapshot")
+                run_step(
+                    self._tables, lambda transaction: remove_left(self._tables.rows(transaction), left), "snapshot"
+                )
             elif item is None:
                 self.sweep(self._check)
             else:
@@ -173,7 +183,7 @@ class Upkeep:
             raise
         except Exception as error:  # noqa: BLE001  whatever it is: it must be told, and the thread must live
             self._errors[what] = f"{what}: {error}"
-            if not isinstance(error, UniqueViolation):       # after which the index is gone, and the message stays
+            if not isinstance(error, UniqueViolation):  # after which the index is gone, and the message stays
                 return False
         else:
             self._errors.pop(what, None)

@@ -1,4 +1,5 @@
 """The errors of constraints, with PostgreSQL's messages."""
+
 from __future__ import annotations
 
 from collections.abc import Sequence
@@ -19,23 +20,36 @@ from phantomdb.core.errors.statements import (
 from phantomdb.core.values import Type, Value
 from phantomdb.core.values.casts import to_text
 
-SHOWN_CHARACTERS = 64                # shown of each value in a failing row
+SHOWN_CHARACTERS = 64  # shown of each value in a failing row
 
 
 def not_null(table: Table, position: int, row: Sequence[Value]) -> NotNullViolation:
     name = table.columns[position].name
-    return NotNullViolation(f'null value in column "{name}" of relation "{table.name}" violates not-null constraint',
-                            table=table.name, column=name, detail=_failing_row(table, row))
+    return NotNullViolation(
+        f'null value in column "{name}" of relation "{table.name}" violates not-null constraint',
+        table=table.name,
+        column=name,
+        detail=_failing_row(table, row),
+    )
 
 
 def check(table: Table, name: str, row: Sequence[Value]) -> CheckViolation:
     if any(check.name == name and check.domain is not None for check in table.checks):
         number, _, name = name.partition(" ")
         column = table.column_by_id(int(number)).name
-        return CheckViolation(f'value for column "{column}" violates check constraint "{name}" of its domain',
-                              table=table.name, column=column, constraint=name, detail=_failing_row(table, row))
-    return CheckViolation(f'new row for relation "{table.name}" violates check constraint "{name}"',
-                          table=table.name, constraint=name, detail=_failing_row(table, row))
+        return CheckViolation(
+            f'value for column "{column}" violates check constraint "{name}" of its domain',
+            table=table.name,
+            column=column,
+            constraint=name,
+            detail=_failing_row(table, row),
+        )
+    return CheckViolation(
+        f'new row for relation "{table.name}" violates check constraint "{name}"',
+        table=table.name,
+        constraint=name,
+        detail=_failing_row(table, row),
+    )
 
 
 def declared(catalog: Catalog, table: Table, name: str) -> tuple[Table, str]:
@@ -46,67 +60,92 @@ def declared(catalog: Catalog, table: Table, name: str) -> tuple[Table, str]:
     return replace(table, name=catalog.relation(partition).name), name.removeprefix(f"{partition} ")
 
 
-def of_partitioned(catalog: Catalog, table: Table, name: str,
-                   row: Sequence[Value]) -> CheckViolation | NotNullViolation:
+def of_partitioned(
+    catalog: Catalog, table: Table, name: str, row: Sequence[Value]
+) -> CheckViolation | NotNullViolation:
     """check() for a table with partitions, some of whose checks stand for other rules."""
     from phantomdb.core.catalog.partitions.shown import NOT_NULL, ROUTING
+
     table, name = declared(catalog, table, name)
     if name == ROUTING:
-        return CheckViolation(f'no partition of relation "{table.name}" found for row', table=table.name,
-                              detail=_failing_row(table, row))
+        return CheckViolation(
+            f'no partition of relation "{table.name}" found for row', table=table.name, detail=_failing_row(table, row)
+        )
     if name.startswith(NOT_NULL):
         return not_null(table, table.columns.index(table.column_by_id(int(name.removeprefix(NOT_NULL)))), row)
     return check(table, name, row)
 
 
 def outside_partition(table: Table, partition: str, row: Sequence[Value]) -> CheckViolation:
-    return CheckViolation(f'new row for relation "{partition}" violates partition constraint', table=partition,
-                          detail=_failing_row(table, row))
+    return CheckViolation(
+        f'new row for relation "{partition}" violates partition constraint',
+        table=partition,
+        detail=_failing_row(table, row),
+    )
 
 
 def check_option(table: Table, view: str, row: Sequence[Value]) -> CheckOptionViolation:
-    return CheckOptionViolation(f'new row violates check option for view "{view}"', table=view,
-                                detail=_failing_row(table, row))
+    return CheckOptionViolation(
+        f'new row violates check option for view "{view}"', table=view, detail=_failing_row(table, row)
+    )
 
 
 def null_in_column(table: Table, position: int) -> NotNullViolation:
     """For a row that is older than the constraint."""
     name = table.columns[position].name
-    return NotNullViolation(f'column "{name}" of relation "{table.name}" contains null values', table=table.name,
-                            column=name)
+    return NotNullViolation(
+        f'column "{name}" of relation "{table.name}" contains null values', table=table.name, column=name
+    )
 
 
 def check_of_some_row(table: Table, name: str) -> CheckViolation | NotNullViolation:
     """For a row that is older than the constraint."""
     from phantomdb.core.catalog.partitions.shown import NOT_NULL, ROUTING
+
     if name == ROUTING:
         return CheckViolation(f'no partition of relation "{table.name}" found for some row', table=table.name)
     if name.startswith(NOT_NULL):
         return null_in_column(table, table.columns.index(table.column_by_id(int(name.removeprefix(NOT_NULL)))))
-    return CheckViolation(f'check constraint "{name}" of relation "{table.name}" is violated by some row',
-                          table=table.name, constraint=name)
+    return CheckViolation(
+        f'check constraint "{name}" of relation "{table.name}" is violated by some row',
+        table=table.name,
+        constraint=name,
+    )
 
 
 def duplicate_key(table: Table, values: Sequence[Value]) -> UniqueViolation:
     """The primary key already exists."""
     columns = [table.column_by_id(number) for number in table.primary_key]
-    return _duplicate(table, table.primary_key_name, [column.name for column in columns],
-                      [column.type for column in columns], values)
+    return _duplicate(
+        table, table.primary_key_name, [column.name for column in columns], [column.type for column in columns], values
+    )
 
 
 def duplicate_entry(table: Table, index: Index, types: Sequence[Type], values: Sequence[Value]) -> UniqueViolation:
     """A unique index already has these values."""
-    names = [table.column_by_id(part.column).name if part.column is not None
-             else f"({part.expression.text})" if part.expression is not None else "" for part in index.columns]
-    names = [name + "".join(f"[{step!r}]" for step in part.path)
-             for name, part in zip(names, index.columns, strict=True)]
+    names = [
+        table.column_by_id(part.column).name
+        if part.column is not None
+        else f"({part.expression.text})"
+        if part.expression is not None
+        else ""
+        for part in index.columns
+    ]
+    names = [
+        name + "".join(f"[{step!r}]" for step in part.path) for name, part in zip(names, index.columns, strict=True)
+    ]
     return _duplicate(table, index.name, names, types, values)
 
 
-def _duplicate(table: Table, constraint: str, names: Sequence[str], types: Sequence[Type],
-               values: Sequence[Value]) -> UniqueViolation:
-    return UniqueViolation(f'duplicate key value violates unique constraint "{constraint}"', table=table.name,
-                           constraint=constraint, detail=f"Key {_pairs(names, types, values)} already exists.")
+def _duplicate(
+    table: Table, constraint: str, names: Sequence[str], types: Sequence[Type], values: Sequence[Value]
+) -> UniqueViolation:
+    return UniqueViolation(
+        f'duplicate key value violates unique constraint "{constraint}"',
+        table=table.name,
+        constraint=constraint,
+        detail=f"Key {_pairs(names, types, values)} already exists.",
+    )
 
 
 def missing_parent(table: Table, key: ForeignKey, target: Table, values: Sequence[Value]) -> ForeignKeyViolation:
@@ -115,8 +154,11 @@ def missing_parent(table: Table, key: ForeignKey, target: Table, values: Sequenc
     columns = [table.column_by_id(number) for number in key.columns]
     shown = _pairs([column.name for column in columns], [column.type for column in columns], values)
     return ForeignKeyViolation(
-        f'insert or update on table "{table.name}" violates foreign key constraint "{key.name}"', table=table.name,
-        constraint=key.name, detail=f'Key {shown} is not present in table "{target.name}".')
+        f'insert or update on table "{table.name}" violates foreign key constraint "{key.name}"',
+        table=table.name,
+        constraint=key.name,
+        detail=f'Key {shown} is not present in table "{target.name}".',
+    )
 
 
 def still_referenced(table: Table, key: ForeignKey, target: Table, values: Sequence[Value]) -> ForeignKeyViolation:
@@ -126,8 +168,11 @@ def still_referenced(table: Table, key: ForeignKey, target: Table, values: Seque
     shown = _pairs([column.name for column in columns], [column.type for column in columns], values)
     return ForeignKeyViolation(
         f'update or delete on table "{target.name}" violates foreign key constraint "{key.name}" on table '
-        f'"{table.name}"', table=table.name, constraint=key.name,
-        detail=f'Key {shown} is still referenced from table "{table.name}".')
+        f'"{table.name}"',
+        table=table.name,
+        constraint=key.name,
+        detail=f'Key {shown} is still referenced from table "{table.name}".',
+    )
 
 
 def _pairs(names: Sequence[str], types: Sequence[Type], values: Sequence[Value]) -> str:
@@ -148,5 +193,5 @@ def _text(value: Value, type_: Type) -> str:
         return "null"
     try:
         return to_text(value, type_)
-    except (CannotCoerce, TypeError):                        # an object id, for example, which no SQL column holds
+    except (CannotCoerce, TypeError):  # an object id, for example, which no SQL column holds
         return to_json_text(encode(value)).decode()

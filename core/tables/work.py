@@ -11,6 +11,7 @@ A batch reads at one snapshot, and only the keys that it writes are checked for 
 writer that changes or removes an entry of a row writes that entry's key, and a writer that does not leaves the entry
 correct.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Container, Iterable
@@ -54,15 +55,16 @@ from phantomdb.core.tables.writer import TableWriter
 if TYPE_CHECKING:
     from phantomdb.core.storage.transactions import Isolation
 
-SMALL_TABLE_ROWS = 10_000            # up to this size, an index is built inside the transaction that creates it
+SMALL_TABLE_ROWS = 10_000  # up to this size, an index is built inside the transaction that creates it
 BATCH_ROWS = 16_384
-SLOW_BATCH_ROWS = 500                # used if a row may have many entries, or if Python computes them
+SLOW_BATCH_ROWS = 500  # used if a row may have many entries, or if Python computes them
 STEP_TIMEOUT_S = 60.0
 T = TypeVar("T")
-PROGRESS = b"b"                      # under the catalog's prefix: b | index id -> whole key of the row to continue from
+PROGRESS = b"b"  # under the catalog's prefix: b | index id -> whole key of the row to continue from
 
 
 # -------------------------------------------------------------------- inside the transaction
+
 
 def execute(rows: RowTransaction, work: Iterable[RowWork]) -> Catalog:
     """Does `work`, in order, for a change whose catalog is `rows.catalog`. Returns the catalog to save, in which the
@@ -84,6 +86,7 @@ def execute(rows: RowTransaction, work: Iterable[RowWork]) -> Catalog:
                 _rewrite(rows, item)
             case MoveRows():
                 from phantomdb.core.tables.spreading import move_rows
+
                 move_rows(rows, item.table)
             case ConvertColumn():
                 _convert(rows, item)
@@ -98,12 +101,16 @@ def execute(rows: RowTransaction, work: Iterable[RowWork]) -> Catalog:
     return rows.catalog
 
 
-def put_off_builds(rows: RowTransaction, change: Change, own: Container[int] = ()
-                   ) -> tuple[Change, tuple[BuildIndex, ...]]:
+def put_off_builds(
+    rows: RowTransaction, change: Change, own: Container[int] = ()
+) -> tuple[Change, tuple[BuildIndex, ...]]:
     """The change without index builds on large tables, and those builds: call build_index for each after the commit.
     `own`: tables that no other session sees, so their builds need not be postponed."""
-    later = tuple(item for item in change.work if isinstance(item, BuildIndex) and item.table not in own
-                  and not _is_small(rows, item.table))
+    later = tuple(
+        item
+        for item in change.work
+        if isinstance(item, BuildIndex) and item.table not in own and not _is_small(rows, item.table)
+    )
     return change._replace(work=tuple(item for item in change.work if item not in later)), later
 
 
@@ -122,16 +129,24 @@ def _build_all(rows: RowTransaction, item: BuildIndex) -> None:
     rows.catalog = catalog_constraints.set_index_state(rows.catalog, item.table, item.index, IndexState.PUBLIC)
 
 
-def _add_entries(rows: RowTransaction, writer: TableWriter, index: IndexLayout, start: bytes, stop: bytes
-                 ) -> tuple[int, bytes | None]:
+def _add_entries(
+    rows: RowTransaction, writer: TableWriter, index: IndexLayout, start: bytes, stop: bytes
+) -> tuple[int, bytes | None]:
     """Adds the entries of the next rows from `start` on; returns (number of rows, key to continue from, or None at the
     end)."""
     layout, core = writer.layout, rows.transaction.core
     is_alive = rows.life_test(layout)
     if index.index.is_unique and (routing := core.engine.routing) is not None and core.engine.has_rules:
         pairs = rows.space.scan(start, stop, False, BATCH_ROWS if index.plain else SLOW_BATCH_ROWS)
-        routing.prefetch([bytes((ROWS_PREFIX,)) + entry for key, record in pairs for entry, value in index.entries(
-            layout.decode(key, record), key[len(layout.keys.prefix):]).items() if value], core.snapshot_timestamp)
+        routing.prefetch(
+            [
+                bytes((ROWS_PREFIX,)) + entry
+                for key, record in pairs
+                for entry, value in index.entries(layout.decode(key, record), key[len(layout.keys.prefix) :]).items()
+                if value
+            ],
+            core.snapshot_timestamp,
+        )
     if is_alive is None:
         mark, added = core.mark(), None
         if index.plain is not None:
@@ -149,7 +164,7 @@ def _add_entries(rows: RowTransaction, writer: TableWriter, index: IndexLayout, 
         if is_alive is None or is_alive(row):
             writer.add_entries(index, row, row_key)
         else:
-            writer.delete(row_key)                           # so that every stored row has its entries
+            writer.delete(row_key)  # so that every stored row has its entries
         count += 1
         start = key + b"\0"
     return count, start if count == SLOW_BATCH_ROWS else None
@@ -185,7 +200,7 @@ def _convert(rows: RowTransaction, item: ConvertColumn) -> None:
     before, writer = TableLayout(item.before), statement.writer(item.after.id, is_upkeep=True)
     evaluate = compile_expression(item.conversion.bound, before.positions, EvaluationContext())
     position, is_alive = before.positions[item.column], rows.life_test(before)
-    records = rows.space.scan(*before.range(), False)        # reads the rows as they were before their removal
+    records = rows.space.scan(*before.range(), False)  # reads the rows as they were before their removal
     rows.delete_ranges([before.range(), *(id_range(index.id) for index in item.before.indexes)])
     rows.catalog_space.delete(statistics_key(item.after.id))
     for key, record in records:
@@ -221,14 +236,25 @@ def _validate(rows: RowTransaction, item: ValidateNotNull | ValidateCheck | Vali
 
 # -------------------------------------------------------------------- in steps
 
+
 def unfinished_builds(catalog: Catalog) -> list[BuildIndex]:
     """The indexes to continue building after the database opens."""
-    return [BuildIndex(item.id, index.id) for item in catalog.objects.values() if isinstance(item, Table)
-            for index in item.indexes if index.state is IndexState.WRITE_ONLY]
+    return [
+        BuildIndex(item.id, index.id)
+        for item in catalog.objects.values()
+        if isinstance(item, Table)
+        for index in item.indexes
+        if index.state is IndexState.WRITE_ONLY
+    ]
 
 
-def build_index(tables: TableStore, table: int, index: int, progress: Callable[[int], None] | None = None,
-                check: Callable[[], None] = lambda: None) -> None:
+def build_index(
+    tables: TableStore,
+    table: int,
+    index: int,
+    progress: Callable[[int], None] | None = None,
+    check: Callable[[], None] = lambda: None,
+) -> None:
     """Completes a WRITE_ONLY index whose definition is committed, and makes it public, while others write. It may be
     stopped at any time; the next call continues from there. `progress(rows)`: called after each batch with the number
     of rows added since the call began. `check`: called before each transaction; may raise to stop. Does nothing if the
@@ -244,7 +270,7 @@ def build_index(tables: TableStore, table: int, index: int, progress: Callable[[
         return _batch(tables, transaction, table, index)
 
     try:
-        is_over = False                                      # writers add the entries of later rows
+        is_over = False  # writers add the entries of later rows
         while not is_over:
             count, is_over = run_step(tables, batch, "snapshot")
             total += count
@@ -277,8 +303,9 @@ def _batch(tables: TableStore, transaction: KeyTransaction, table: int, index: i
 def _publish(tables: TableStore, transaction: KeyTransaction, table: int, index: int) -> None:
     rows = tables.rows(transaction)
     if _is_building(rows.catalog, table, index):
-        tables.catalogs.change(transaction, catalog_constraints.set_index_state(rows.catalog, table, index,
-                                                                                IndexState.PUBLIC))
+        tables.catalogs.change(
+            transaction, catalog_constraints.set_index_state(rows.catalog, table, index, IndexState.PUBLIC)
+        )
         rows.catalog_space.delete(_progress_key(index))
 
 
@@ -299,8 +326,9 @@ def _without_index(catalog: Catalog, table: int, index: int) -> Change:
 
 def _is_building(catalog: Catalog, table: int, index: int) -> bool:
     definition = catalog.get(table)
-    return isinstance(definition, Table) and any(item.id == index and item.state is IndexState.WRITE_ONLY
-                                                 for item in definition.indexes)
+    return isinstance(definition, Table) and any(
+        item.id == index and item.state is IndexState.WRITE_ONLY for item in definition.indexes
+    )
 
 
 def _progress_key(index: int) -> bytes:
@@ -310,5 +338,6 @@ def _progress_key(index: int) -> bytes:
 def run_step(tables: TableStore, function: Callable[[KeyTransaction], T], isolation: Isolation) -> T:
     """Calls `function` in transactions of its own until one commits. RetryableConflict: none did within
     STEP_TIMEOUT_S."""
-    return run(lambda age: KeyTransaction(tables.store, CATALOG_PREFIX, isolation, age), function,
-               timeout_s=STEP_TIMEOUT_S)
+    return run(
+        lambda age: KeyTransaction(tables.store, CATALOG_PREFIX, isolation, age), function, timeout_s=STEP_TIMEOUT_S
+    )

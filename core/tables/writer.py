@@ -1,4 +1,5 @@
 """The row writer (core/_ext/rows/row_writer.pyx) for callers that have whole rows, one at a time."""
+
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
@@ -23,9 +24,9 @@ class TableWriter(RowWriter):
     def __init__(self, rules: TableRules, rows: RowTransaction, unfinished: Unfinished) -> None:
         super().__init__(rules, rows.transaction.core, rows, rows.sequences, unfinished)
         self.layout, self._space = rules.layout, rows.space
-        self.last_key = b""                                  # the row key of the row that was last inserted or updated
+        self.last_key = b""  # the row key of the row that was last inserted or updated
         self._all = tuple(range(len(rules.table.columns)))
-        self._touched: set[bytes] = set()                    # row keys that this statement has changed
+        self._touched: set[bytes] = set()  # row keys that this statement has changed
         rows.fence_all(rules.fences, writes=True)
 
     def insert(self, values: Sequence[object]) -> Row | None:
@@ -43,8 +44,11 @@ class TableWriter(RowWriter):
             return None
         self._touched.add(row_key)
         positions = tuple([position for position in self._all if values[position] is not old[position]])
-        return self._noted(self.update_one(self.rules.updating(positions), row_key,
-                                           tuple([values[position] for position in positions]), None))
+        return self._noted(
+            self.update_one(
+                self.rules.updating(positions), row_key, tuple([values[position] for position in positions]), None
+            )
+        )
 
     def delete(self, row_key: bytes) -> bool:
         """Removes a row; False if this statement has changed it before, or a trigger keeps it."""

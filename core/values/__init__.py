@@ -19,6 +19,7 @@
 
 Types are values that can be compared and hashed. The numbers of Kind are stored on disk and never change.
 """
+
 from __future__ import annotations
 
 import datetime
@@ -35,14 +36,14 @@ from msgspec.structs import astuple, replace
 from phantomdb.core._ext.values import objects as _objects
 from phantomdb.core.support.structs import IgnoresLastField, PublicStruct
 
-MAX_DECIMAL_PRECISION = 1000             # declared; as PostgreSQL
-MAX_TEXT_LENGTH = 10_485_760             # declared, in characters; as PostgreSQL
+MAX_DECIMAL_PRECISION = 1000  # declared; as PostgreSQL
+MAX_TEXT_LENGTH = 10_485_760  # declared, in characters; as PostgreSQL
 
 
 class Kind(IntEnum):
     """On disk: never renumber."""
 
-    NULL = 0                             # of a bare NULL: fits wherever a value fits
+    NULL = 0  # of a bare NULL: fits wherever a value fits
     BOOL = 1
     INT = 2
     FLOAT = 3
@@ -57,16 +58,16 @@ class Kind(IntEnum):
     UUID = 12
     JSON = 13
     ARRAY = 14
-    ANY = 15                             # a stored field of a flexible table: the value tells its own type
+    ANY = 15  # a stored field of a flexible table: the value tells its own type
     # Inside documents only; their classes are the document frontend's.
     OBJECT_ID = 16
     REGEX = 17
     MIN_KEY = 18
     MAX_KEY = 19
     BSON_TIMESTAMP = 20
-    BINARY = 21                          # bytes with a subtype other than 0
+    BINARY = 21  # bytes with a subtype other than 0
     CODE = 22
-    ROW = 23                             # a row as one value: in queries only, never on disk
+    ROW = 23  # a row as one value: in queries only, never on disk
 
 
 class Interval(NamedTuple):
@@ -107,8 +108,11 @@ class JsonNull:
 
     def refusal_in_array(self) -> Exception:
         from phantomdb.core.errors.statements import FeatureNotSupported  # rarely needed
-        return FeatureNotSupported("an array column cannot hold JSON's null, which would be read as NULL; store NULL, "
-                                   "or a JSON array in a jsonb column")
+
+        return FeatureNotSupported(
+            "an array column cannot hold JSON's null, which would be read as NULL; store NULL, "
+            "or a JSON array in a jsonb column"
+        )
 
 
 JSON_NULL = JsonNull()
@@ -116,6 +120,7 @@ JSON_NULL = JsonNull()
 
 def _infinite(has_clock: bool, has_zone: bool, sign: int) -> object:
     from phantomdb.core.values.infinite import infinite  # rarely needed
+
     return infinite(has_clock, has_zone, sign)
 
 
@@ -127,19 +132,35 @@ def _load_document_classes() -> None:
     try:
         import_module("phantomdb.core.values.bson_classes")
     except ModuleNotFoundError as error:
-        raise TypeError("object ids and the like are read with the classes of PyMongo: "
-                        "pip install phantomdb[document]") from error
+        raise TypeError(
+            "object ids and the like are read with the classes of PyMongo: pip install phantomdb[document]"
+        ) from error
 
 
 _objects.register_document_loader(_load_document_classes)
 
-_Known = (None | bool | int | float | Decimal | str | bytes | datetime.date | datetime.time | datetime.datetime
-          | Interval | JsonNull | list[object] | dict[str, object])
+_Known = (
+    None
+    | bool
+    | int
+    | float
+    | Decimal
+    | str
+    | bytes
+    | datetime.date
+    | datetime.time
+    | datetime.datetime
+    | Interval
+    | JsonNull
+    | list[object]
+    | dict[str, object]
+)
 if TYPE_CHECKING:
     from uuid import UUID
+
     Value = _Known | UUID
 else:
-    Value = _Known                       # uuid takes as long to load as a statement to run: see is_uuid()
+    Value = _Known  # uuid takes as long to load as a statement to run: see is_uuid()
 
 
 def uuid_class() -> type | None:
@@ -184,16 +205,16 @@ class Type(PublicStruct, frozen=True, cache_hash=True):
     """A kind and its parameters. Use the constants and functions below."""
 
     kind: Kind
-    bits: int = 0                        # int: 16, 32, 64; float: 32, 64
-    precision: int | None = None         # decimal: total digits; time, timestamps: fractional digits; None: any
-    scale: int | None = None             # decimal: digits after the point
-    length: int | None = None            # text: characters at most
-    is_padded: bool = False              # text: character(n), blanks at the end do not count
-    element: Type | None = None          # array
-    parts: tuple[Type, ...] = ()         # row
-    enumeration: Enumeration | None = None               # text: one of its labels
-    form: str = ""                       # text: "bit", "timetz", "inet", ...; core/values/forms.py
-    composite: Composite | None = None   # text of the form "record": its fields
+    bits: int = 0  # int: 16, 32, 64; float: 32, 64
+    precision: int | None = None  # decimal: total digits; time, timestamps: fractional digits; None: any
+    scale: int | None = None  # decimal: digits after the point
+    length: int | None = None  # text: characters at most
+    is_padded: bool = False  # text: character(n), blanks at the end do not count
+    element: Type | None = None  # array
+    parts: tuple[Type, ...] = ()  # row
+    enumeration: Enumeration | None = None  # text: one of its labels
+    form: str = ""  # text: "bit", "timetz", "inet", ...; core/values/forms.py
+    composite: Composite | None = None  # text of the form "record": its fields
     # The name of a type of PostgreSQL that has the same values and operations here: "json", "oid", "varchar" without a
     # length, ... Only clients see it (core/catalog/system/types.py).
     alias: str = ""
@@ -247,7 +268,7 @@ class Type(PublicStruct, frozen=True, cache_hash=True):
                 return f"character varying({self.length})"
         if self.precision is None:
             return _NAMES[self.kind]
-        word, *rest = _NAMES[self.kind].split(" ", 1)        # timestamp(3) with time zone
+        word, *rest = _NAMES[self.kind].split(" ", 1)  # timestamp(3) with time zone
         return " ".join([f"{word}({self.precision})", *rest])
 
     def _shown_form(self) -> str:
@@ -256,12 +277,28 @@ class Type(PublicStruct, frozen=True, cache_hash=True):
         return {"varbit": "bit varying"}.get(self.form, self.form) + f"({self.length})" * (self.length is not None)
 
 
-_NAMES = {Kind.NULL: "unknown", Kind.BOOL: "boolean", Kind.TEXT: "text", Kind.BYTES: "bytea", Kind.DATE: "date",
-          Kind.TIME: "time without time zone", Kind.TIMESTAMP: "timestamp without time zone",
-          Kind.TIMESTAMPTZ: "timestamp with time zone", Kind.INTERVAL: "interval", Kind.UUID: "uuid",
-          Kind.JSON: "jsonb", Kind.ANY: "any", Kind.OBJECT_ID: "objectid", Kind.REGEX: "regex", Kind.MIN_KEY: "minkey",
-          Kind.MAX_KEY: "maxkey", Kind.BSON_TIMESTAMP: "bsontimestamp", Kind.BINARY: "binary", Kind.CODE: "javascript",
-          Kind.ROW: "record"}
+_NAMES = {
+    Kind.NULL: "unknown",
+    Kind.BOOL: "boolean",
+    Kind.TEXT: "text",
+    Kind.BYTES: "bytea",
+    Kind.DATE: "date",
+    Kind.TIME: "time without time zone",
+    Kind.TIMESTAMP: "timestamp without time zone",
+    Kind.TIMESTAMPTZ: "timestamp with time zone",
+    Kind.INTERVAL: "interval",
+    Kind.UUID: "uuid",
+    Kind.JSON: "jsonb",
+    Kind.ANY: "any",
+    Kind.OBJECT_ID: "objectid",
+    Kind.REGEX: "regex",
+    Kind.MIN_KEY: "minkey",
+    Kind.MAX_KEY: "maxkey",
+    Kind.BSON_TIMESTAMP: "bsontimestamp",
+    Kind.BINARY: "binary",
+    Kind.CODE: "javascript",
+    Kind.ROW: "record",
+}
 
 NULL = Type(Kind.NULL)
 BOOL = Type(Kind.BOOL)
@@ -280,27 +317,36 @@ TIMESTAMPTZ = Type(Kind.TIMESTAMPTZ)
 INTERVAL = Type(Kind.INTERVAL)
 UUID_TYPE = Type(Kind.UUID)
 JSON = Type(Kind.JSON)
-BIT = Type(Kind.TEXT, form="bit")                        # of any length; a column declares one
+BIT = Type(Kind.TEXT, form="bit")  # of any length; a column declares one
 VARBIT = Type(Kind.TEXT, form="varbit")
 TIMETZ = Type(Kind.TEXT, form="timetz")
 INET = Type(Kind.TEXT, form="inet")
 CIDR = Type(Kind.TEXT, form="cidr")
 MACADDR = Type(Kind.TEXT, form="macaddr")
-REGCLASS = Type(Kind.TEXT, form="regclass")              # the name of a relation, which converts to and from its oid
+REGCLASS = Type(Kind.TEXT, form="regclass")  # the name of a relation, which converts to and from its oid
 REGTYPE = Type(Kind.TEXT, form="regtype")
 REGPROC = Type(Kind.TEXT, form="regproc")
 # The forms that name objects of the catalog. The function of the same name converts: functions/object_names.py.
 OBJECT_NAMES = ("regclass", "regtype", "regproc", "regprocedure", "regnamespace", "regrole")
-VECTORS = ("int2vector", "oidvector")                    # aliases of arrays whose text is "1 2 3"
+VECTORS = ("int2vector", "oidvector")  # aliases of arrays whose text is "1 2 3"
 OID = Type(Kind.INT, 64, alias="oid")
 NAME = Type(Kind.TEXT, alias="name")
-VOID = Type(Kind.TEXT, form="void")                      # of a function that returns nothing: ""
+VOID = Type(Kind.TEXT, form="void")  # of a function that returns nothing: ""
 ANY = Type(Kind.ANY)
 
 # The type that a scalar has by its class alone. An int may need a wider one, and a datetime with a zone is TIMESTAMPTZ.
 TYPES_BY_CLASS: dict[type, Type] = {
-    bool: BOOL, int: BIGINT, float: DOUBLE, Decimal: NUMERIC, str: TEXT, bytes: BYTES, datetime.date: DATE,
-    datetime.time: TIME, datetime.datetime: TIMESTAMP, Interval: INTERVAL}
+    bool: BOOL,
+    int: BIGINT,
+    float: DOUBLE,
+    Decimal: NUMERIC,
+    str: TEXT,
+    bytes: BYTES,
+    datetime.date: DATE,
+    datetime.time: TIME,
+    datetime.datetime: TIMESTAMP,
+    Interval: INTERVAL,
+}
 _CLASSES = {type_.kind: class_ for class_, type_ in TYPES_BY_CLASS.items()} | {Kind.TIMESTAMPTZ: datetime.datetime}
 
 
@@ -308,6 +354,7 @@ def class_of(kind: Kind) -> type | None:
     """The Python class of the values of a kind; None: there are several."""
     if kind is Kind.UUID:
         from uuid import UUID
+
         return UUID
     return _CLASSES.get(kind)
 

@@ -6,6 +6,7 @@
 
 Equal addresses have equal texts. address_key() orders them by network, then length of its mask, then address.
 """
+
 from __future__ import annotations
 
 import re
@@ -23,6 +24,7 @@ if TYPE_CHECKING:
 def interface_of(text: str) -> Interface:
     """`text` is in canonical form."""
     from ipaddress import ip_interface
+
     return ip_interface(text)
 
 
@@ -52,7 +54,7 @@ def read_inet(text: str) -> str:
 def read_cidr(text: str) -> str:
     """InvalidTextRepresentation: there are bits behind the mask."""
     address, _, length = text.strip().partition("/")
-    if re.fullmatch(r"[0-9.]+", address) and address.count(".") < 3:         # 10.1 is 10.1.0.0/16
+    if re.fullmatch(r"[0-9.]+", address) and address.count(".") < 3:  # 10.1 is 10.1.0.0/16
         parts = address.strip(".").split(".")
         address, length = ".".join([*parts, *["0"] * (4 - len(parts))]), length or str(8 * len(parts))
     value = _read(f"{address}/{length}" if length else address, "cidr")
@@ -69,7 +71,7 @@ def read_macaddr(text: str) -> str:
     digits = re.sub(r"[-:.]", "", text.strip()).lower()
     if not re.fullmatch(r"[0-9a-f]{12}", digits):
         raise InvalidTextRepresentation(f'invalid input syntax for type macaddr: "{text}"')
-    return ":".join(digits[start:start + 2] for start in range(0, 12, 2))
+    return ":".join(digits[start : start + 2] for start in range(0, 12, 2))
 
 
 ADDRESSES: dict[str, Callable[[str], str]] = {"inet": read_inet, "cidr": read_cidr, "macaddr": read_macaddr}
@@ -78,11 +80,14 @@ ADDRESSES: dict[str, Callable[[str], str]] = {"inet": read_inet, "cidr": read_ci
 def address_key(text: str) -> str:
     value = interface_of(text)
     digits = value.max_prefixlen // 4
-    return (f"{value.version}{int(value.network.network_address):0{digits}x}{value.network.prefixlen:03}"
-            f"{int(value.ip):0{digits}x}")
+    return (
+        f"{value.version}{int(value.network.network_address):0{digits}x}{value.network.prefixlen:03}"
+        f"{int(value.ip):0{digits}x}"
+    )
 
 
 def address_of_key(key: str) -> str:
     from ipaddress import IPv4Interface, IPv6Interface
+
     kind, digits = (IPv4Interface, 8) if key[0] == "4" else (IPv6Interface, 32)
-    return write_inet(kind((int(key[-digits:], 16), int(key[1 + digits:4 + digits]))))
+    return write_inet(kind((int(key[-digits:], 16), int(key[1 + digits : 4 + digits]))))

@@ -1,4 +1,5 @@
 """Arrays as text: {1,2,NULL,"a b"}, read and written as PostgreSQL does."""
+
 from __future__ import annotations
 
 import re
@@ -34,17 +35,18 @@ def _skip(text: str, position: int) -> int:
     return position
 
 
-def _read(text: str, position: int, target: Type, reader: Callable[[Type], Callable[[str], Any]],
-          bad: Callable[[], Exception]) -> tuple[list[Any], int]:
+def _read(
+    text: str, position: int, target: Type, reader: Callable[[Type], Callable[[str], Any]], bad: Callable[[], Exception]
+) -> tuple[list[Any], int]:
     """One {...} from `position`: its elements, and where it ends."""
-    if text[position:position + 1] != "{":
+    if text[position : position + 1] != "{":
         raise bad()
     assert target.element is not None
     element = target.element
     read = None if element.kind is Kind.ARRAY else reader(element)
     items: list[Any] = []
     position = _skip(text, position + 1)
-    if text[position:position + 1] == "}":
+    if text[position : position + 1] == "}":
         return items, position + 1
     while True:
         position = _skip(text, position)
@@ -52,7 +54,7 @@ def _read(text: str, position: int, target: Type, reader: Callable[[Type], Calla
             inner, position = _read(text, position, element, reader, bad)
             items.append(inner)
         else:
-            if text[position:position + 1] == "{":
+            if text[position : position + 1] == "{":
                 raise FeatureNotSupported(f"an array of arrays is not of type {target}, but of {target}[]")
             match = _ITEM.match(text, position)
             if match is None:
@@ -63,9 +65,9 @@ def _read(text: str, position: int, target: Type, reader: Callable[[Type], Calla
             else:
                 items.append(_read_plain(match["plain"], read, bad))
         position = _skip(text, position)
-        if text[position:position + 1] == "}":
+        if text[position : position + 1] == "}":
             return items, position + 1
-        if text[position:position + 1] != ",":
+        if text[position : position + 1] != ",":
             raise bad()
         position += 1
 
@@ -74,8 +76,8 @@ def _read_plain(raw: str, read: Callable[[str], Any], bad: Callable[[], Exceptio
     plain = raw.rstrip(_BLANKS)
     if not plain:
         raise bad()
-    if plain.endswith("\\"):                                 # the backslash escapes the blank that was stripped
-        plain = raw[:len(plain) + 1]
+    if plain.endswith("\\"):  # the backslash escapes the blank that was stripped
+        plain = raw[: len(plain) + 1]
     return None if plain.lower() == "null" else read(re.sub(r"\\(.)", r"\1", plain, flags=re.DOTALL))
 
 

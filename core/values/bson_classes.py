@@ -2,6 +2,7 @@
 
 Importing this module makes core read and write them (core/_ext/values/objects.pyx). It needs PyMongo's `bson`.
 """
+
 from __future__ import annotations
 
 import re
@@ -74,6 +75,7 @@ def _sized(size: int, make: Any) -> Any:
         if len(payload) != size:
             raise CorruptionError("a value has a wrong size")
         return make(payload)
+
     return read
 
 
@@ -89,11 +91,28 @@ def _read_binary(payload: bytes) -> Binary:
 
 
 _objects.register_document_classes(
-    {ObjectId: lambda value: (Kind.OBJECT_ID, value.binary), Regex: write_regex, re.Pattern: write_regex,
-     MinKey: lambda _: (Kind.MIN_KEY, b""), MaxKey: lambda _: (Kind.MAX_KEY, b""), Binary: _write_binary,
-     Timestamp: lambda value: (Kind.BSON_TIMESTAMP, (value.time << 32 | value.inc).to_bytes(8, "little")),
-     Int64: lambda _: (Kind.INT, b""), Code: _write_code, Decimal128: _write_decimal},
-    {Kind.OBJECT_ID: _sized(12, ObjectId), Kind.REGEX: _read_regex, Kind.MIN_KEY: _sized(0, lambda _: MinKey()),
-     Kind.MAX_KEY: _sized(0, lambda _: MaxKey()), Kind.BSON_TIMESTAMP: _sized(8, _read_timestamp),
-     Kind.INT: Int64, Kind.BINARY: _read_binary, Kind.CODE: lambda payload: Code(_text(payload)),
-     Kind.DECIMAL: lambda text: Decimal128(DECIMAL_CONTEXT.create_decimal(text))}, InvalidDocument)
+    {
+        ObjectId: lambda value: (Kind.OBJECT_ID, value.binary),
+        Regex: write_regex,
+        re.Pattern: write_regex,
+        MinKey: lambda _: (Kind.MIN_KEY, b""),
+        MaxKey: lambda _: (Kind.MAX_KEY, b""),
+        Binary: _write_binary,
+        Timestamp: lambda value: (Kind.BSON_TIMESTAMP, (value.time << 32 | value.inc).to_bytes(8, "little")),
+        Int64: lambda _: (Kind.INT, b""),
+        Code: _write_code,
+        Decimal128: _write_decimal,
+    },
+    {
+        Kind.OBJECT_ID: _sized(12, ObjectId),
+        Kind.REGEX: _read_regex,
+        Kind.MIN_KEY: _sized(0, lambda _: MinKey()),
+        Kind.MAX_KEY: _sized(0, lambda _: MaxKey()),
+        Kind.BSON_TIMESTAMP: _sized(8, _read_timestamp),
+        Kind.INT: Int64,
+        Kind.BINARY: _read_binary,
+        Kind.CODE: lambda payload: Code(_text(payload)),
+        Kind.DECIMAL: lambda text: Decimal128(DECIMAL_CONTEXT.create_decimal(text)),
+    },
+    InvalidDocument,
+)

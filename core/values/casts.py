@@ -7,6 +7,7 @@
 `caster` looks up the pair of kinds in a table of factories; _READERS read text and _WRITERS write it. coercion.py
 decides whether a cast is allowed in its context. functions/cast_forms.py has DuckDB's form of each cast.
 """
+
 from __future__ import annotations
 
 import datetime
@@ -48,7 +49,7 @@ if TYPE_CHECKING:
     from uuid import UUID
 
 _MOMENTS = (Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ)
-Caster = Callable[[Any], Any]            # None stays None
+Caster = Callable[[Any], Any]  # None stays None
 _Factory = Callable[[Type, Type, bool], Caster]
 
 
@@ -67,20 +68,23 @@ def caster(source: Type, target: Type, is_explicit: bool = False) -> Caster:
         return _optional(_record_caster(source, target.composite, is_explicit))
     if source.form == "inet" and target.kind is Kind.TEXT and not target.form:
         from phantomdb.core.values.addresses import interface_of
+
         fit = _text_caster(TEXT, target, is_explicit)
-        return _optional(lambda value: fit(str(interface_of(value))))    # a cast to text always has the mask
+        return _optional(lambda value: fit(str(interface_of(value))))  # a cast to text always has the mask
     if (source.form or target.form) and source.kind is not Kind.ANY and target != TEXT:
         from phantomdb.core.values.forms import form_caster
-        if target.kind is Kind.TEXT and not target.form:     # text with a length
+
+        if target.kind is Kind.TEXT and not target.form:  # text with a length
             return _optional(_text_caster(TEXT, target, is_explicit))
         return _optional(form_caster(source, target, is_explicit))
     if target.precision is not None and target.kind is not Kind.DECIMAL:
         from phantomdb.core.values.digits import rounder
+
         convert, fit = caster(source, Type(target.kind), is_explicit), rounder(target)
         return _optional(lambda value: fit(convert(value)))
-    if source.kind is target.kind and source.kind in _MOMENTS:           # timestamp(3) is a timestamp
+    if source.kind is target.kind and source.kind in _MOMENTS:  # timestamp(3) is a timestamp
         return _same
-    if source.kind is Kind.ARRAY and target.kind is Kind.JSON:           # a list as parameter, see Builder.cast
+    if source.kind is Kind.ARRAY and target.kind is Kind.JSON:  # a list as parameter, see Builder.cast
         return _same
     if source.kind is Kind.ANY:
         return lambda value: None if value is None else cast(value, type_of(value), target, is_explicit)
@@ -117,11 +121,12 @@ def _optional(convert: Caster) -> Caster:
 
 # -------------------------------------------------------------------- text
 
+
 def _text_caster(source: Type, target: Type, is_explicit: bool) -> Caster:
     length = target.length
     if target.enumeration is not None:
         return _same if source.enumeration == target.enumeration else _label_reader(target.enumeration)
-    if source.is_padded and not target.is_padded:            # the value of a character(n) excludes trailing blanks
+    if source.is_padded and not target.is_padded:  # the value of a character(n) excludes trailing blanks
         strip = lambda text: text.rstrip(" ")
         if length is None:
             return strip
@@ -137,6 +142,7 @@ def _text_caster(source: Type, target: Type, is_explicit: bool) -> Caster:
                 raise StringTooLong(f"value too long for type {target}")
             return text[:length]
         return text.ljust(pad)
+
     return fit_length
 
 
@@ -147,6 +153,7 @@ def _label_reader(enumeration: Enumeration) -> Caster:
         if text not in labels:
             raise InvalidTextRepresentation(f'invalid input value for enum {enumeration.name}: "{text}"')
         return text
+
     return read
 
 
@@ -169,6 +176,7 @@ _UUID_TEXT = pattern(r"\{?(?:[0-9a-f]{4}-?){7}[0-9a-f]{4}\}?", re.ASCII | re.IGN
 
 def read_uuid(text: str) -> UUID:
     from uuid import UUID
+
     if not _UUID_TEXT.fullmatch(text) or text.startswith("{") != text.endswith("}"):
         raise InvalidTextRepresentation(f'invalid input syntax for type uuid: "{text}"')
     return UUID(text)
@@ -187,8 +195,10 @@ def read_bytes(text: str) -> bytes:
     if re.fullmatch(r"(?:[^\\]|\\\\|\\[0-3][0-7]{2})*", text, re.DOTALL) is None:
         raise InvalidTextRepresentation("invalid input syntax for type bytea")
     pieces = re.split(r"(\\\\|\\[0-3][0-7]{2})", text)
-    return b"".join(piece.encode() if not piece.startswith("\\") else b"\\" if piece == "\\\\"
-                    else bytes([int(piece[1:], 8)]) for piece in pieces)
+    return b"".join(
+        piece.encode() if not piece.startswith("\\") else b"\\" if piece == "\\\\" else bytes([int(piece[1:], 8)])
+        for piece in pieces
+    )
 
 
 _READERS: dict[Kind, Callable[[Type], Caster]] = {
@@ -228,8 +238,11 @@ _WRITERS: dict[Kind, Callable[[Type], Callable[[Any], str]]] = {
     Kind.INTERVAL: lambda _: str,
     Kind.UUID: lambda _: str,
     Kind.JSON: lambda _: write_json,
-    Kind.ARRAY: lambda source: (lambda value: " ".join(map(str, value))) if source.alias in VECTORS else (
-        lambda value: write_array(value, source, writer)),
+    Kind.ARRAY: lambda source: (
+        (lambda value: " ".join(map(str, value)))
+        if source.alias in VECTORS
+        else (lambda value: write_array(value, source, writer))
+    ),
     Kind.ANY: lambda _: lambda value: to_text(value, type_of(value)),
     Kind.NULL: lambda _: _same,
     **dict.fromkeys((type_.kind for type_ in DOCUMENT_TYPES.values()), lambda _: text_of_json_string),
@@ -253,6 +266,7 @@ def output_text(value: Any, type_: Type) -> str:
 
 # -------------------------------------------------------------------- records
 
+
 def fields_of(text: str, composite: Composite) -> tuple[Any, ...]:
     """The values in a value of a composite type. InvalidTextRepresentation, and the errors of the fields' types."""
     fields = read_record(text) if composite.types else ()
@@ -263,8 +277,12 @@ def fields_of(text: str, composite: Composite) -> tuple[Any, ...]:
 
 def record_of(values: Sequence[Any], composite: Composite) -> str:
     """The inverse of fields_of()."""
-    return write_record([None if value is None else output_text(value, type_)
-                         for value, type_ in zip(values, composite.types, strict=True)])
+    return write_record(
+        [
+            None if value is None else output_text(value, type_)
+            for value, type_ in zip(values, composite.types, strict=True)
+        ]
+    )
 
 
 def _record_caster(source: Type, target: Composite, is_explicit: bool) -> Caster:
@@ -272,19 +290,27 @@ def _record_caster(source: Type, target: Composite, is_explicit: bool) -> Caster
     if own is None:
         return lambda text: record_of(fields_of(text, target), target)
     # a view keeps the rows of a table as they were before columns were added
-    places = [own.names.index(name) if name in own.names else None for name in target.names] \
-        if own.id == target.id > 0 else list(range(len(target.types)))
-    casters = [_same if place is None else caster(own.types[place], type_, is_explicit)
-               for place, type_ in zip(places, target.types, strict=True)]
+    places = (
+        [own.names.index(name) if name in own.names else None for name in target.names]
+        if own.id == target.id > 0
+        else list(range(len(target.types)))
+    )
+    casters = [
+        _same if place is None else caster(own.types[place], type_, is_explicit)
+        for place, type_ in zip(places, target.types, strict=True)
+    ]
 
     def convert(text: str) -> str:
         values = fields_of(text, own)
-        return record_of([None if place is None else fit(values[place])
-                          for place, fit in zip(places, casters, strict=True)], target)
+        return record_of(
+            [None if place is None else fit(values[place]) for place, fit in zip(places, casters, strict=True)], target
+        )
+
     return convert
 
 
 # -------------------------------------------------------------------- between kinds
+
 
 def _from_bool(_source: Type, target: Type, _is_explicit: bool) -> Caster:
     if target.bits != 32:
@@ -343,6 +369,7 @@ def _from_json(_source: Type, target: Type, is_explicit: bool) -> Caster:
                 value = Decimal(value)
             return cast(value, type_of(value), target, is_explicit)
         raise InvalidParameterValue(f"cannot cast jsonb {kind} to type {target}")
+
     return convert
 
 
@@ -363,12 +390,10 @@ _FACTORIES: dict[tuple[Kind, Kind], _Factory] = {
     (Kind.DECIMAL, Kind.INT): lambda _s, target, _e: lambda value: numbers.int_from_numeric(value, target.bits),
     (Kind.DECIMAL, Kind.FLOAT): lambda _s, target, _e: lambda value: numbers.float_from_numeric(value, target.bits),
     (Kind.DATE, Kind.TIMESTAMP): _plain(_midnight),
-    (Kind.DATE, Kind.TIMESTAMPTZ): _plain(
-        lambda value: moments.in_utc(_midnight(value), context.current().zone)),
+    (Kind.DATE, Kind.TIMESTAMPTZ): _plain(lambda value: moments.in_utc(_midnight(value), context.current().zone)),
     (Kind.TIMESTAMP, Kind.DATE): _plain(lambda value: value.date()),
     (Kind.TIMESTAMP, Kind.TIME): _plain(datetime.datetime.time),
-    (Kind.TIMESTAMP, Kind.TIMESTAMPTZ): _plain(
-        lambda value: moments.in_utc(value, context.current().zone)),
+    (Kind.TIMESTAMP, Kind.TIMESTAMPTZ): _plain(lambda value: moments.in_utc(value, context.current().zone)),
     (Kind.TIMESTAMPTZ, Kind.TIMESTAMP): _plain(moments.to_local),
     (Kind.TIMESTAMPTZ, Kind.DATE): _plain(lambda value: moments.to_local(value).date()),
     (Kind.TIMESTAMPTZ, Kind.TIME): _plain(lambda value: moments.to_local(value).time()),

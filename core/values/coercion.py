@@ -8,6 +8,7 @@ Each allows what those above it allow. A declared precision or length never deci
 A field of a flexible table has the type `any`. Every type converts to `any` implicitly, so that comparisons with such
 a field work; `any` converts back by assignment. Pure: types in, types out.
 """
+
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
@@ -29,9 +30,24 @@ from phantomdb.core.values import (
     record,
 )
 
-__all__ = ["NUMERIC", "TEXT", "Context", "can_cast", "category", "common_type", "compared_type", "distance",
-           "exact_decimal", "is_preferred", "product_of_digits", "same_shape", "sum_of_digits", "union_of_digits",
-           "without_length", "without_parameters"]
+__all__ = [
+    "NUMERIC",
+    "TEXT",
+    "Context",
+    "can_cast",
+    "category",
+    "common_type",
+    "compared_type",
+    "distance",
+    "exact_decimal",
+    "is_preferred",
+    "product_of_digits",
+    "same_shape",
+    "sum_of_digits",
+    "union_of_digits",
+    "without_length",
+    "without_parameters",
+]
 
 
 class Context(IntEnum):
@@ -46,32 +62,68 @@ I, A, E = Context
 
 # The least context that allows a cast from one kind to another; same kinds and text are handled in _least_context.
 _CASTS: dict[tuple[Kind, Kind], Context] = {
-    (Kind.INT, Kind.DECIMAL): I, (Kind.INT, Kind.FLOAT): I, (Kind.DECIMAL, Kind.FLOAT): I,
-    (Kind.DECIMAL, Kind.INT): A, (Kind.FLOAT, Kind.INT): A, (Kind.FLOAT, Kind.DECIMAL): A,
-    (Kind.DATE, Kind.TIMESTAMP): I, (Kind.DATE, Kind.TIMESTAMPTZ): I, (Kind.TIMESTAMP, Kind.TIMESTAMPTZ): I,
-    (Kind.TIMESTAMPTZ, Kind.TIMESTAMP): A, (Kind.TIMESTAMP, Kind.DATE): A, (Kind.TIMESTAMPTZ, Kind.DATE): A,
-    (Kind.TIMESTAMP, Kind.TIME): A, (Kind.TIMESTAMPTZ, Kind.TIME): A,
-    (Kind.TIME, Kind.INTERVAL): I, (Kind.INTERVAL, Kind.TIME): A,
-    (Kind.JSON, Kind.BOOL): E, (Kind.JSON, Kind.INT): E, (Kind.JSON, Kind.DECIMAL): E, (Kind.JSON, Kind.FLOAT): E,
+    (Kind.INT, Kind.DECIMAL): I,
+    (Kind.INT, Kind.FLOAT): I,
+    (Kind.DECIMAL, Kind.FLOAT): I,
+    (Kind.DECIMAL, Kind.INT): A,
+    (Kind.FLOAT, Kind.INT): A,
+    (Kind.FLOAT, Kind.DECIMAL): A,
+    (Kind.DATE, Kind.TIMESTAMP): I,
+    (Kind.DATE, Kind.TIMESTAMPTZ): I,
+    (Kind.TIMESTAMP, Kind.TIMESTAMPTZ): I,
+    (Kind.TIMESTAMPTZ, Kind.TIMESTAMP): A,
+    (Kind.TIMESTAMP, Kind.DATE): A,
+    (Kind.TIMESTAMPTZ, Kind.DATE): A,
+    (Kind.TIMESTAMP, Kind.TIME): A,
+    (Kind.TIMESTAMPTZ, Kind.TIME): A,
+    (Kind.TIME, Kind.INTERVAL): I,
+    (Kind.INTERVAL, Kind.TIME): A,
+    (Kind.JSON, Kind.BOOL): E,
+    (Kind.JSON, Kind.INT): E,
+    (Kind.JSON, Kind.DECIMAL): E,
+    (Kind.JSON, Kind.FLOAT): E,
 }
 
-_EMPTY = array(NULL)                     # the type of a parameter that is an empty list, or a list of NULLs
+_EMPTY = array(NULL)  # the type of a parameter that is an empty list, or a list of NULLs
 _EXACT = (Kind.INT, Kind.DECIMAL)
 _TOWER = (Kind.INT, Kind.DECIMAL, Kind.FLOAT)
-_CATEGORIES = {Kind.INT: "number", Kind.FLOAT: "number", Kind.DECIMAL: "number", Kind.DATE: "moment",
-               Kind.TIME: "moment", Kind.TIMESTAMP: "moment", Kind.TIMESTAMPTZ: "moment"}
+_CATEGORIES = {
+    Kind.INT: "number",
+    Kind.FLOAT: "number",
+    Kind.DECIMAL: "number",
+    Kind.DATE: "moment",
+    Kind.TIME: "moment",
+    Kind.TIMESTAMP: "moment",
+    Kind.TIMESTAMPTZ: "moment",
+}
 # PostgreSQL's preferred types, besides double precision.
 _PREFERRED = (Kind.BOOL, Kind.TEXT, Kind.TIMESTAMPTZ, Kind.INTERVAL, Kind.ANY)
 
 
 # ... where one of the types is a text with a form.
 _FORMS: dict[tuple[Kind | str, Kind | str], Context] = {
-    ("bit", "varbit"): I, ("varbit", "bit"): I, (Kind.INT, "bit"): E, ("bit", Kind.INT): E,
-    (Kind.TIME, "timetz"): I, (Kind.TIMESTAMPTZ, "timetz"): A, ("timetz", Kind.TIME): A,
-    ("cidr", "inet"): I, ("inet", "cidr"): A, ("regproc", "regprocedure"): I, ("regprocedure", "regproc"): I,
-    **{(form, Kind.INT): I for form in OBJECT_NAMES}, **{(Kind.INT, form): A for form in OBJECT_NAMES}}
-_FORM_CATEGORIES = {"timetz": "moment", "inet": "network", "cidr": "network", "macaddr": "macaddr",
-                    "record": "record", **dict.fromkeys(OBJECT_NAMES, "number")}
+    ("bit", "varbit"): I,
+    ("varbit", "bit"): I,
+    (Kind.INT, "bit"): E,
+    ("bit", Kind.INT): E,
+    (Kind.TIME, "timetz"): I,
+    (Kind.TIMESTAMPTZ, "timetz"): A,
+    ("timetz", Kind.TIME): A,
+    ("cidr", "inet"): I,
+    ("inet", "cidr"): A,
+    ("regproc", "regprocedure"): I,
+    ("regprocedure", "regproc"): I,
+    **{(form, Kind.INT): I for form in OBJECT_NAMES},
+    **{(Kind.INT, form): A for form in OBJECT_NAMES},
+}
+_FORM_CATEGORIES = {
+    "timetz": "moment",
+    "inet": "network",
+    "cidr": "network",
+    "macaddr": "macaddr",
+    "record": "record",
+    **dict.fromkeys(OBJECT_NAMES, "number"),
+}
 
 
 def category(type_: Type) -> str:
@@ -109,15 +161,15 @@ def _least_context(source: Type, target: Type) -> Context | None:
         if source.kind is Kind.TEXT and not source.form:
             return E
         if 16 in (source.bits, target.bits):
-            return None                  # PostgreSQL casts no smallint to bits
+            return None  # PostgreSQL casts no smallint to bits
         return _FORMS.get((source.form or source.kind, target.form or target.kind))
     if source.kind is target.kind:
         if source.kind is Kind.ARRAY:
             assert source.element is not None and target.element is not None
             return _least_context(source.element, target.element)
         if target.enumeration not in (None, source.enumeration):
-            return E                     # the text must be a label
-        return A if target.bits < source.bits else I         # assignment alone narrows an int or a float
+            return E  # the text must be a label
+        return A if target.bits < source.bits else I  # assignment alone narrows an int or a float
     if target.kind is Kind.TEXT:
         return A
     if source.kind is Kind.TEXT:
@@ -129,8 +181,12 @@ def _least_context(source: Type, target: Type) -> Context | None:
 
 def same_shape(a: Type, b: Type) -> bool:
     """Whether the types differ at most in declared precision or length, so that values need no conversion."""
-    if a.kind is not b.kind or a.bits != b.bits or a.is_padded != b.is_padded or (
-            a.enumeration != b.enumeration or a.form != b.form or a.composite != b.composite):
+    if (
+        a.kind is not b.kind
+        or a.bits != b.bits
+        or a.is_padded != b.is_padded
+        or (a.enumeration != b.enumeration or a.form != b.form or a.composite != b.composite)
+    ):
         return False
     if a.kind is Kind.ARRAY:
         assert a.element is not None and b.element is not None
@@ -171,7 +227,7 @@ def distance(source: Type, target: Type) -> int:
 
 def _rank(type_: Type) -> int:
     if type_.kind in _TOWER:
-        return 4 * _TOWER.index(type_.kind) + type_.bits // 32           # smallint 0, integer 1, bigint 2
+        return 4 * _TOWER.index(type_.kind) + type_.bits // 32  # smallint 0, integer 1, bigint 2
     return {Kind.TIMESTAMP: 1, Kind.TIMESTAMPTZ: 2}.get(type_.kind, 0)
 
 
@@ -185,7 +241,7 @@ def common_type(types: Iterable[Type]) -> Type | None:
         if type_.kind is Kind.NULL:
             continue
         if common is None or common == type_:
-            common = type_ if common is None or common.alias else common     # an alias stays if all have one
+            common = type_ if common is None or common.alias else common  # an alias stays if all have one
         elif (common := _meet(common, type_)) is None:
             return None
     return TEXT if common is None and not is_empty else common
@@ -220,10 +276,12 @@ def _meet(a: Type, b: Type) -> Type | None:
     if a.composite is not None and b.composite is not None and not a.composite.id:
         if b.composite.id or len(a.composite.types) != len(b.composite.types):
             return b if can_cast(a, b, I) else TEXT
-        return record(a.composite.names, [common_type(pair) or TEXT
-                                          for pair in zip(a.composite.types, b.composite.types, strict=True)])
+        return record(
+            a.composite.names,
+            [common_type(pair) or TEXT for pair in zip(a.composite.types, b.composite.types, strict=True)],
+        )
     if a.kind is b.kind is Kind.TEXT and not a.form:
-        return TEXT                      # one is padded, the other is not
+        return TEXT  # one is padded, the other is not
     if can_cast(b, a, I):
         return a
     return b if can_cast(a, b, I) else None

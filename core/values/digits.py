@@ -1,4 +1,5 @@
 """Moments whose seconds have a declared number of digits: timestamp(3), time(0)."""
+
 from __future__ import annotations
 
 import datetime
@@ -11,7 +12,7 @@ from phantomdb.core.values import Type
 from phantomdb.core.values.infinite import Infinite
 from phantomdb.core.values.moments import MICROSECONDS_PER_DAY, clock_of, time_of
 
-_FROM = datetime.datetime(2000, 1, 1)                        # halves before this moment round down
+_FROM = datetime.datetime(2000, 1, 1)  # halves before this moment round down
 _MICROSECOND = datetime.timedelta(microseconds=1)
 
 

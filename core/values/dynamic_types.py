@@ -1,4 +1,5 @@
 """The types of values that no column declares: each value of a document carries its own."""
+
 from __future__ import annotations
 
 import datetime
@@ -28,7 +29,7 @@ def is_small_long(value: object) -> bool:
 def type_of(value: Any) -> Type:
     """The type of a value in a flexible table, which no column declares."""
     if isinstance(value, int) and not isinstance(value, bool):
-        return _TYPES[int] if -2**63 <= value < 2**63 else NUMERIC
+        return _TYPES[int] if -(2**63) <= value < 2**63 else NUMERIC
     if isinstance(value, datetime.datetime):
         return TIMESTAMP if value.tzinfo is None else TIMESTAMPTZ
     if isinstance(value, datetime.date):
@@ -44,6 +45,12 @@ def type_of(value: Any) -> Type:
 _TYPES: dict[type, Type] = {**TYPES_BY_CLASS, dict: JSON, list: JSON, JsonNull: JSON}
 
 # Classes of the document frontend, which core knows by name alone. They can only be converted to text.
-DOCUMENT_TYPES = {"ObjectId": Type(Kind.OBJECT_ID), "Regex": Type(Kind.REGEX), "MinKey": Type(Kind.MIN_KEY),
-                  "MaxKey": Type(Kind.MAX_KEY), "Timestamp": Type(Kind.BSON_TIMESTAMP), "Binary": Type(Kind.BINARY),
-                  "Code": Type(Kind.CODE)}
+DOCUMENT_TYPES = {
+    "ObjectId": Type(Kind.OBJECT_ID),
+    "Regex": Type(Kind.REGEX),
+    "MinKey": Type(Kind.MIN_KEY),
+    "MaxKey": Type(Kind.MAX_KEY),
+    "Timestamp": Type(Kind.BSON_TIMESTAMP),
+    "Binary": Type(Kind.BINARY),
+    "Code": Type(Kind.CODE),
+}

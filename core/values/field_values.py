@@ -1,4 +1,5 @@
 """Fields of documents that are Python values already; core/_ext/values/field_path reads the same out of their bytes."""
+
 from __future__ import annotations
 
 import datetime
@@ -29,6 +30,7 @@ def field_reader(path: Sequence[str], type_: Type, reading: int = EQUAL) -> Call
         if document is None or document is JSON_NULL:
             return None
         return document if kind in (Kind.ANY, Kind.JSON) else _typed(document, kind, class_, label, reading)
+
     return read
 
 
@@ -54,8 +56,12 @@ def _typed(value: Any, kind: Kind, class_: type | None, label: tuple[str, ...], 
             return Decimal(value)
         if kind is Kind.FLOAT and abs(value) <= MAX_FLOAT_INT:
             return float(value)
-    elif type(value) is Decimal and kind is Kind.FLOAT and reading == EQUAL and (
-            number := short_float(value)) is not None:
+    elif (
+        type(value) is Decimal
+        and kind is Kind.FLOAT
+        and reading == EQUAL
+        and (number := short_float(value)) is not None
+    ):
         return number
     raise FieldMismatch(label)
 

@@ -5,6 +5,7 @@
 
 They are stored as the text that PostgreSQL writes, so equal values have equal texts.
 """
+
 from __future__ import annotations
 
 import datetime
@@ -25,9 +26,9 @@ from phantomdb.core.values import BIGINT, BIT, OBJECT_NAMES, TEXT, VARBIT, Kind,
 from phantomdb.core.values.addresses import ADDRESSES, interface_of, network_text
 
 _BITS = (BIT.form, VARBIT.form)
-_EARLIEST = 1 << 37                      # microseconds, more than the offset of any zone
+_EARLIEST = 1 << 37  # microseconds, more than the offset of any zone
 _ZONE_BITS = 18
-_EASTMOST = 1 << _ZONE_BITS - 1          # seconds
+_EASTMOST = 1 << _ZONE_BITS - 1  # seconds
 
 
 def form_caster(source: Type, target: Type, is_explicit: bool) -> Callable[[Any], Any]:
@@ -61,6 +62,7 @@ def form_caster(source: Type, target: Type, is_explicit: bool) -> Callable[[Any]
 def _name_caster(source: Type, target: Type) -> Callable[[Any], Any]:
     """Between the names and the oids of objects, which the functions of the catalog look up."""
     from phantomdb.core.functions.registry import resolve
+
     oid_of = int if source.kind is Kind.INT else resolve(source.form or target.form, [TEXT]).overload.python
     if not target.form:
         return oid_of
@@ -69,6 +71,7 @@ def _name_caster(source: Type, target: Type) -> Callable[[Any], Any]:
 
 
 # -------------------------------------------------------------------- bit strings
+
 
 def _read_bits(text: str) -> str:
     """Reads b101, x1f or 101."""
@@ -116,10 +119,12 @@ def combined_bits(word: str) -> Callable[[str, str], str]:
         if len(a) != len(b):
             raise BitStringLengthMismatch(f"cannot {word.upper()} bit strings of different sizes")
         return f"{combine(int(a, 2), int(b, 2)):0{len(a)}b}" if a else a
+
     return compute
 
 
 # -------------------------------------------------------------------- times with a zone
+
 
 def _read_clock(text: str) -> str:
     reading = moments.read_clock(text)
@@ -143,8 +148,10 @@ def _of_moment(moment: datetime.datetime, zone: datetime.tzinfo | None = None) -
 
 
 _TO_CLOCK: dict[Kind | None, Callable[[Any], str]] = {
-    Kind.TEXT: _read_clock, Kind.TIMESTAMPTZ: _of_moment,
-    Kind.TIME: lambda time: write_clock(moments.clock_of(time), _offset_now())}
+    Kind.TEXT: _read_clock,
+    Kind.TIMESTAMPTZ: _of_moment,
+    Kind.TIME: lambda time: write_clock(moments.clock_of(time), _offset_now()),
+}
 
 
 def write_clock(clock: int, offset: int) -> str:
@@ -159,7 +166,7 @@ def split_clock(text: str) -> tuple[int, int]:
     hours, minutes, seconds = text[:sign_at].split(":")
     whole, _, fraction = seconds.partition(".")
     clock = (int(hours) * 3600 + int(minutes) * 60 + int(whole)) * 1_000_000 + int(fraction.ljust(6, "0"))
-    offset = sum(int(part) * unit for part, unit in zip(text[sign_at + 1:].split(":"), (3600, 60, 1), strict=False))
+    offset = sum(int(part) * unit for part, unit in zip(text[sign_at + 1 :].split(":"), (3600, 60, 1), strict=False))
     return clock, -offset if text[sign_at] == "-" else offset
 
 
@@ -211,6 +218,7 @@ def moment_on(day: datetime.date, text: str) -> datetime.datetime:
     clock, offset = split_clock(text)
     try:
         return datetime.datetime(day.year, day.month, day.day, tzinfo=datetime.UTC) + datetime.timedelta(
-            microseconds=clock - offset * 1_000_000)
+            microseconds=clock - offset * 1_000_000
+        )
     except OverflowError:
         raise DatetimeOutOfRange("timestamp out of range") from None

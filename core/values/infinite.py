@@ -5,6 +5,7 @@
 They are Python's last and first date and datetime, so programs can read them; but no other value equals them, and
 adding a span leaves them as they are. Storage has the day, or the microsecond, after the last one and before the first.
 """
+
 from __future__ import annotations
 
 import datetime
@@ -26,7 +27,8 @@ class Infinite:
 
     def __eq__(self, other: object) -> bool:
         return self._rank(other) == self.infinity and isinstance(other, datetime.datetime) is isinstance(
-            self, datetime.datetime)
+            self, datetime.datetime
+        )
 
     def __ne__(self, other: object) -> bool:
         return not self == other
@@ -93,7 +95,7 @@ class InfiniteTimestamp(Infinite, datetime.datetime):
     def astimezone(self, _zone: datetime.tzinfo | None = None) -> Any:
         return infinite(True, True, self.infinity)
 
-    def replace(self, **parts: Any) -> Any:                                               # type: ignore[override]
+    def replace(self, **parts: Any) -> Any:  # type: ignore[override]
         """Only the zone can change."""
         return infinite(True, parts.get("tzinfo", self.tzinfo) is not None, self.infinity)
 
@@ -107,8 +109,11 @@ def infinite(has_clock: bool, has_zone: bool, sign: int) -> Any:
     value = _SINGLETONS.get(key)
     if value is None:
         edge = datetime.datetime.max if sign > 0 else datetime.datetime.min
-        value = InfiniteTimestamp(*edge.timetuple()[:6], edge.microsecond, datetime.UTC if has_zone else None) \
-            if has_clock else InfiniteDate(*edge.timetuple()[:3])
+        value = (
+            InfiniteTimestamp(*edge.timetuple()[:6], edge.microsecond, datetime.UTC if has_zone else None)
+            if has_clock
+            else InfiniteDate(*edge.timetuple()[:3])
+        )
         value.infinity = sign
         value = _SINGLETONS.setdefault(key, value)
     return value

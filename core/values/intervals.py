@@ -1,4 +1,5 @@
 """Intervals read from text as PostgreSQL reads them: '1 year 2 days', '3 04:05:06', 'P1Y2M'. Interval writes itself."""
+
 from __future__ import annotations
 
 import re
@@ -11,23 +12,42 @@ from phantomdb.core.values.moments import MICROSECONDS_PER_DAY, invalid_text
 
 _MONTHS_PER = {"year": 12, "decade": 120, "century": 1200, "millennium": 12000, "month": 1}
 _DAYS_PER = {"week": 7, "day": 1}
-_MICROSECONDS_PER = {"hour": 3_600_000_000, "minute": 60_000_000, "second": 1_000_000, "millisecond": 1000,
-                     "microsecond": 1}
-_UNITS = {name: unit for unit, names in {
-    "millennium": "millennia mil mils millenium millennium", "century": "c cent century centuries",
-    "decade": "dec decs decade decades", "year": "y yr yrs year years", "month": "mon mons month months",
-    "week": "w week weeks", "day": "d day days", "hour": "h hr hrs hour hours",
-    "minute": "m min mins minute minutes", "second": "s sec secs second seconds",
-    "millisecond": "ms msec msecs msecond mseconds millisecond milliseconds",
-    "microsecond": "us usec usecs usecond useconds microsecond microseconds"}.items() for name in names.split()}
-_SPAN_FIELD = pattern(r"""
+_MICROSECONDS_PER = {
+    "hour": 3_600_000_000,
+    "minute": 60_000_000,
+    "second": 1_000_000,
+    "millisecond": 1000,
+    "microsecond": 1,
+}
+_UNITS = {
+    name: unit
+    for unit, names in {
+        "millennium": "millennia mil mils millenium millennium",
+        "century": "c cent century centuries",
+        "decade": "dec decs decade decades",
+        "year": "y yr yrs year years",
+        "month": "mon mons month months",
+        "week": "w week weeks",
+        "day": "d day days",
+        "hour": "h hr hrs hour hours",
+        "minute": "m min mins minute minutes",
+        "second": "s sec secs second seconds",
+        "millisecond": "ms msec msecs msecond mseconds millisecond milliseconds",
+        "microsecond": "us usec usecs usecond useconds microsecond microseconds",
+    }.items()
+    for name in names.split()
+}
+_SPAN_FIELD = pattern(
+    r"""
       (?P<clock>(?P<sign>[+-]?)(?P<hours>\d+):(?P<minutes>\d{1,2})(?::(?P<seconds>\d{1,2}(?:[.]\d*)?))?)
     | (?P<years>[+-]?\d+-\d{1,2})(?![\d-])
     | (?P<count>[+-]?(?:\d+[.]?\d*|[.]\d+))
     | (?P<unit>[a-z]+)
     | (?P<blank>[\s,]+)
-    """, re.VERBOSE | re.ASCII)
-_SIGN_APART = pattern(r"([+-])\s+(?=[\d.])", re.ASCII)       # 1 month - 1 day
+    """,
+    re.VERBOSE | re.ASCII,
+)
+_SIGN_APART = pattern(r"([+-])\s+(?=[\d.])", re.ASCII)  # 1 month - 1 day
 
 
 class _Span:
@@ -57,14 +77,14 @@ class _Span:
     def result(self, text: str, sign: int = 1) -> Interval:
         months, days = sign * int(self.months), sign * int(self.days)
         microseconds = sign * int(self.microseconds.quantize(Decimal(1)))
-        if not (-2**31 <= months < 2**31 and -2**31 <= days < 2**31 and -2**63 <= microseconds < 2**63):
+        if not (-(2**31) <= months < 2**31 and -(2**31) <= days < 2**31 and -(2**63) <= microseconds < 2**63):
             raise DatetimeOutOfRange(f'interval field value out of range: "{text}"')
         return Interval(months, days, microseconds)
 
 
 def read_interval(text: str) -> Interval:
     lowered = text.strip().lower()
-    if len(text) > 1000:                                     # no interval is that long, and Decimal keeps 28 digits
+    if len(text) > 1000:  # no interval is that long, and Decimal keeps 28 digits
         raise invalid_text(text[:100], "interval")
     if lowered.startswith("p"):
         return _read_iso_interval(lowered[1:], text)
@@ -91,7 +111,7 @@ def read_interval(text: str) -> Interval:
         position = match.end()
         if match["clock"]:
             if pending is not None:
-                take(pending, "day")                         # 3 04:05:06
+                take(pending, "day")  # 3 04:05:06
                 pending = None
             minus = -1 if match["sign"] == "-" else 1
             if int(match["minutes"]) > 59 or Decimal(match["seconds"] or 0) >= 60:
@@ -119,7 +139,7 @@ def read_interval(text: str) -> Interval:
     if pending is not None:
         if "second" in seen:
             raise invalid_text(text, "interval")
-        take(pending, "second")                              # a number alone is seconds
+        take(pending, "second")  # a number alone is seconds
     return span.result(text, -1 if is_ago else 1)
 
 
@@ -135,8 +155,10 @@ def _read_iso_interval(body: str, text: str) -> Interval:
         for digits, unit in zip(match.groups("0"), ("hour", "minute", "second"), strict=True):
             span.add(Decimal(digits), unit)
         clock = ""
-    for pieces, letters in ((dates, {"y": "year", "m": "month", "w": "week", "d": "day"}),
-                            (clock, {"h": "hour", "m": "minute", "s": "second"})):
+    for pieces, letters in (
+        (dates, {"y": "year", "m": "month", "w": "week", "d": "day"}),
+        (clock, {"h": "hour", "m": "minute", "s": "second"}),
+    ):
         position = 0
         while position < len(pieces):
             match = re.compile(r"([+-]?(?:\d+[.]?\d*|[.]\d+))([a-z])", re.ASCII).match(pieces, position)

@@ -3,6 +3,7 @@
 Equal documents have equal texts except for zeros at the end of a number. Inside a document null is None; a whole
 document that is null is JSON_NULL, since None stands for the absence of a value.
 """
+
 from __future__ import annotations
 
 import datetime
@@ -57,7 +58,7 @@ def read_json(text: str) -> object:
     if "\\u0000" in text and _has_zero(value):
         raise UntranslatableCharacter("unsupported Unicode escape sequence: \\u0000 cannot be converted to text")
     if "\\u" in text and _has_surrogate(value):
-        raise InvalidTextRepresentation('invalid input syntax for type json: unpaired Unicode surrogate')
+        raise InvalidTextRepresentation("invalid input syntax for type json: unpaired Unicode surrogate")
     return JSON_NULL if value is None else value
 
 
@@ -134,4 +135,4 @@ def text_of_json_string(value: object) -> str:
         return "\\x" + value.hex()
     if isinstance(value, datetime.date | datetime.time | Interval) or is_uuid(value):
         return str(value)
-    return str(json.loads(to_json_text(encode(value))))      # an object id and the like
+    return str(json.loads(to_json_text(encode(value))))  # an object id and the like

@@ -1,11 +1,12 @@
 """The limit of a text's length, for functions whose result can be far longer than their arguments."""
+
 from __future__ import annotations
 
 from collections.abc import Iterable
 
 from phantomdb.core.errors.statements import ProgramLimitExceeded
 
-LENGTH_MAX = 0x3FFFFFFF                  # bytes; PostgreSQL's limit
+LENGTH_MAX = 0x3FFFFFFF  # bytes; PostgreSQL's limit
 
 
 def limited(length: int) -> int:

@@ -4,6 +4,7 @@ A text is cut into fields. Each field tells by its form what it is (a clock, a d
 name, a zone, BC, am); the values of all fields are combined at the end. Moments are those of Python's datetime, years 1
 to 9999, and infinity (core/values/infinite.py); PostgreSQL's other years raise DatetimeOutOfRange.
 """
+
 from __future__ import annotations
 
 import datetime
@@ -25,19 +26,55 @@ from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values import Kind, Type
 from phantomdb.core.values.time_zones import abbreviations, zone_named
 
-MONTHS = {name: number for number, names in enumerate(
-    (("jan", "january"), ("feb", "february"), ("mar", "march"), ("apr", "april"), ("may",), ("jun", "june"),
-     ("jul", "july"), ("aug", "august"), ("sep", "sept", "september"), ("oct", "october"), ("nov", "november"),
-     ("dec", "december")), 1) for name in names}
-_DAYS = {"sun", "sunday", "mon", "monday", "tue", "tues", "tuesday", "wed", "weds", "wednesday", "thu", "thur",
-         "thurs", "thursday", "fri", "friday", "sat", "saturday"}
+MONTHS = {
+    name: number
+    for number, names in enumerate(
+        (
+            ("jan", "january"),
+            ("feb", "february"),
+            ("mar", "march"),
+            ("apr", "april"),
+            ("may",),
+            ("jun", "june"),
+            ("jul", "july"),
+            ("aug", "august"),
+            ("sep", "sept", "september"),
+            ("oct", "october"),
+            ("nov", "november"),
+            ("dec", "december"),
+        ),
+        1,
+    )
+    for name in names
+}
+_DAYS = {
+    "sun",
+    "sunday",
+    "mon",
+    "monday",
+    "tue",
+    "tues",
+    "tuesday",
+    "wed",
+    "weds",
+    "wednesday",
+    "thu",
+    "thur",
+    "thurs",
+    "thursday",
+    "fri",
+    "friday",
+    "sat",
+    "saturday",
+}
 _CLOCKS = ("time", "time with time zone")
 _IGNORED = {"at", "on", "t"}
 _RELATIVE = pattern(r"(?i)\b(now|today|tomorrow|yesterday)\b")
 _MOMENTS = {Kind.DATE, Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ}
 MICROSECONDS_PER_DAY = 86_400_000_000
 
-_FIELD = pattern(r"""
+_FIELD = pattern(
+    r"""
       (?P<clock>\d{1,2}:\d{1,2}(?::\d{1,2}(?:[.]\d*)?)?)
     | (?P<joined>\d+[-/. ]?[a-z]{3,9}[-/. ]?\d+|[a-z]{3,9}-\d+-\d+)
     | (?P<dashed>\d+-\d+-\d+|\d+/\d+/\d+|\d+[.]\d+[.]\d+)
@@ -45,7 +82,9 @@ _FIELD = pattern(r"""
     | (?P<number>\d+(?:[.]\d+)?)
     | (?P<word>[a-z][a-z_]*(?:/[a-z_+-]+\d*)*)
     | (?P<blank>[\s,]+)
-    """, re.VERBOSE | re.ASCII)
+    """,
+    re.VERBOSE | re.ASCII,
+)
 
 
 class _Parts(Struct):
@@ -53,10 +92,10 @@ class _Parts(Struct):
     month: int | None = None
     day: int | None = None
     day_of_year: int | None = None
-    clock: int | None = None             # microseconds since midnight
+    clock: int | None = None  # microseconds since midnight
     is_afternoon: bool | None = None
     is_before_christ: bool = False
-    offset: int | None = None            # seconds east of Greenwich
+    offset: int | None = None  # seconds east of Greenwich
     zone: str | None = None
     special: str | None = None
 
@@ -104,7 +143,7 @@ def _parse(text: str, kind: str) -> _Parts:
         raise invalid_text(text, kind)
     if lowered in ("infinity", "-infinity") and kind not in _CLOCKS:
         raise _IsInfinite(-1 if lowered[0] == "-" else 1)
-    lowered = re.sub(r"(?<=\d)t(?=\d)", " ", lowered)                       # 2004-10-19T10:23
+    lowered = re.sub(r"(?<=\d)t(?=\d)", " ", lowered)  # 2004-10-19T10:23
     while position < len(lowered):
         match = _FIELD.match(lowered, position)
         if match is None:
@@ -119,7 +158,8 @@ def _parse(text: str, kind: str) -> _Parts:
             case "joined" if parts.day is None and parts.month is None:
                 _joined(parts, field, text, kind)
             case "offset" if parts.offset is None and (
-                    parts.clock is not None or field[0] == "+" or lowered[match.start() - 1] == " "):
+                parts.clock is not None or field[0] == "+" or lowered[match.start() - 1] == " "
+            ):
                 parts.offset = _offset(field, text)
             case "number":
                 _number(parts, loose, field, text, kind)
@@ -167,7 +207,7 @@ def _number(parts: _Parts, loose: list[str], field: str, text: str, kind: str) -
     whole, point, fraction = field.partition(".")
     is_free = parts.day is None and parts.year is None
     if point and len(whole) == 4 and len(fraction) == 3 and is_free:
-        parts.year, parts.day_of_year = int(whole), int(fraction)           # 1999.008
+        parts.year, parts.day_of_year = int(whole), int(fraction)  # 1999.008
     elif len(whole) == 8 and not point and is_free:
         parts.year, parts.month, parts.day = int(whole[:4]), int(whole[4:6]), int(whole[6:])
     elif len(whole) == 6 and not point and is_free and kind != "time":
@@ -253,8 +293,11 @@ def _clock_of(parts: _Parts, text: str) -> int:
 
 def _prepare(text: str, kind: str) -> _Parts:
     """Parses a text. A number before a month's name is the day: 8 Jan 1999. J2451187 is a Julian day."""
-    swapped = re.sub(r"^(\s*)(\d{1,2})\s+([A-Za-z]{3,9})\b(?!/)",
-                     lambda m: f"{m[1]}{m[3]} {m[2]}" if m[3].lower() in MONTHS else m[0], text)
+    swapped = re.sub(
+        r"^(\s*)(\d{1,2})\s+([A-Za-z]{3,9})\b(?!/)",
+        lambda m: f"{m[1]}{m[3]} {m[2]}" if m[3].lower() in MONTHS else m[0],
+        text,
+    )
     if match := re.fullmatch(r"\s*[jJ](\d{1,8})\s*", text):
         parts = _Parts()
         try:
@@ -273,18 +316,21 @@ def _prepare(text: str, kind: str) -> _Parts:
 def is_relative(text: str, type_: Type) -> bool:
     """Whether the text of a moment, or of an array of moments, has another value each day, as "today" has."""
     return (type_.kind in _MOMENTS and _RELATIVE.search(text) is not None) or (
-        type_.element is not None and is_relative(text, type_.element))
+        type_.element is not None and is_relative(text, type_.element)
+    )
 
 
 def is_infinite(value: datetime.date) -> bool:
     """Whether `value` is of core/values/infinite.py; programs pass other subclasses of Python's date, too."""
-    return value.__class__ is not datetime.datetime and value.__class__ is not datetime.date and hasattr(
-        value, "infinity")
+    return (
+        value.__class__ is not datetime.datetime and value.__class__ is not datetime.date and hasattr(value, "infinity")
+    )
 
 
 def at_midnight(day: datetime.date) -> datetime.datetime:
     """An infinite date as a timestamp."""
     from phantomdb.core.values.infinite import infinite
+
     midnight: datetime.datetime = infinite(True, False, -1 if str(day)[0] == "-" else 1)
     return midnight
 
@@ -295,6 +341,7 @@ class _IsInfinite(Exception):
 
 def _infinite(infinity: _IsInfinite, *, has_clock: bool = False, has_zone: bool = False) -> Any:
     from phantomdb.core.values.infinite import infinite
+
     return infinite(has_clock, has_zone, infinity.args[0])
 
 
@@ -337,7 +384,8 @@ def _local(text: str, kind: str) -> tuple[datetime.datetime, _Parts]:
     date = _date(parts, text, kind)
     try:
         return datetime.datetime.combine(date, datetime.time()) + datetime.timedelta(
-            microseconds=_clock_of(parts, text)), parts
+            microseconds=_clock_of(parts, text)
+        ), parts
     except OverflowError:
         raise DatetimeOutOfRange(f'timestamp out of range: "{text}"') from None
 
@@ -383,7 +431,7 @@ def to_local(moment: datetime.datetime) -> datetime.datetime:
     """What clocks in the session's zone show at `moment`."""
     try:
         local = moment.astimezone(context.current().zone)
-        if local.__class__ is datetime.datetime:             # not infinite; much faster than replace()
+        if local.__class__ is datetime.datetime:  # not infinite; much faster than replace()
             return datetime.datetime.combine(local, local.time())
         return local.replace(tzinfo=None)
     except OverflowError:
@@ -401,6 +449,7 @@ def clock_of(time: datetime.time) -> int:
 
 
 # -------------------------------------------------------------------- as text
+
 
 def write_date(value: datetime.date) -> str:
     if is_infinite(value):

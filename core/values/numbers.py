@@ -4,6 +4,7 @@ Decimals are exact: all arithmetic on them goes through EXACT, which never round
 WITH_NAN where both may be infinite, since their difference is NaN. A real is a Python float whose value fits a 32-bit
 float.
 """
+
 from __future__ import annotations
 
 import math
@@ -18,8 +19,13 @@ from phantomdb.core.values import Kind, Type
 DIGITS_BEFORE_POINT_MAX = 131_072
 DIGITS_AFTER_POINT_MAX = 16_383
 # The precision exceeds that of any numeric, so sums and products are exact.
-EXACT = Context(prec=2 * (DIGITS_BEFORE_POINT_MAX + DIGITS_AFTER_POINT_MAX), rounding=ROUND_HALF_UP,
-                Emin=-(10**9), Emax=10**9, traps=[InvalidOperation, DivisionByZero, Overflow])
+EXACT = Context(
+    prec=2 * (DIGITS_BEFORE_POINT_MAX + DIGITS_AFTER_POINT_MAX),
+    rounding=ROUND_HALF_UP,
+    Emin=-(10**9),
+    Emax=10**9,
+    traps=[InvalidOperation, DivisionByZero, Overflow],
+)
 WITH_NAN = EXACT.copy()
 WITH_NAN.traps[InvalidOperation] = False
 NAN, INFINITY = Decimal("NaN"), Decimal("Infinity")
@@ -97,7 +103,7 @@ def read_digits(text: str) -> Decimal:
         raise NumericValueOutOfRange("value overflows numeric format") from None
     exponent = value.as_tuple().exponent
     if not value and isinstance(exponent, int) and exponent < -DIGITS_AFTER_POINT_MAX:
-        return Decimal((0, (0,), -DIGITS_AFTER_POINT_MAX))   # zero, or too small for any digit to remain
+        return Decimal((0, (0,), -DIGITS_AFTER_POINT_MAX))  # zero, or too small for any digit to remain
     return value
 
 
@@ -138,8 +144,9 @@ def fit_numeric(value: Decimal, target: Type) -> Decimal:
     scale = target.scale or 0
     rounded = round_half_away(value, scale)
     if rounded and rounded.adjusted() >= target.precision - scale:
-        raise NumericValueOutOfRange(f"numeric field overflow: {target} holds no value of 10^"
-                                     f"{target.precision - scale} and above")
+        raise NumericValueOutOfRange(
+            f"numeric field overflow: {target} holds no value of 10^{target.precision - scale} and above"
+        )
     return rounded
 
 
@@ -207,7 +214,7 @@ def write_float(value: float, bits: int = 64) -> str:
         if power < 0:
             return f"{minus}0.{'0' * (-power - 1)}{text}"
         text = text.ljust(power + 1, "0")
-        return minus + text[:power + 1] + ("." + text[power + 1:] if len(text) > power + 1 else "")
+        return minus + text[: power + 1] + ("." + text[power + 1 :] if len(text) > power + 1 else "")
     point = "." if len(text) > 1 else ""
     return f"{minus}{text[0]}{point}{text[1:]}e{'-' if power < 0 else '+'}{abs(power):02}"
 
@@ -218,12 +225,15 @@ def _shortest(value: float, bits: int) -> str:
     if bits == 64:
         shortest = repr(value)
         if abs(value) < 2**53 or not _is_tie(shortest, value, math.ulp(value)):
-            return shortest                                  # a tie below 2**53 has more digits than repr() writes
+            return shortest  # a tie below 2**53 has more digits than repr() writes
         least = len(shortest.split("e")[0].strip("-0").replace(".", ""))
     for digits in range(least, 18):
         text = f"{value:.{digits}g}"
-        if bits == 32 and to_real(float(text)) == value and not (
-                abs(value) >= 2**24 and _is_tie(text, value, math.ulp(value) * 2**29)):
+        if (
+            bits == 32
+            and to_real(float(text)) == value
+            and not (abs(value) >= 2**24 and _is_tie(text, value, math.ulp(value) * 2**29))
+        ):
             return text
         if bits == 64 and float(text) == value and not _is_tie(text, value, math.ulp(value)):
             return text

@@ -1,4 +1,5 @@
 """New object ids, as MongoDB makes them for documents without an _id."""
+
 from __future__ import annotations
 
 import os

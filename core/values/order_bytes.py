@@ -1,11 +1,12 @@
 """Documents as bytes that sort like them: DuckDB cannot compare documents, so it sorts, groups and joins by these.
 
-    order_bytes(JSON)(value)     compares as ordering.json_key(value) does
-    order_bytes(ANY)(value)      ... as ordering.any_key(value): the key of an index
+order_bytes(JSON)(value)     compares as ordering.json_key(value) does
+order_bytes(ANY)(value)      ... as ordering.any_key(value): the key of an index
 
-    null 00 | text 01 UTF-8, 00 as 00 FF, 00 00 | number 02 key | bool 03 byte | array 04 count items
-    | object 05 count (name as a text, value)... | a value that JSON lacks 06 key | [] as the whole document: nothing
+null 00 | text 01 UTF-8, 00 as 00 FF, 00 00 | number 02 key | bool 03 byte | array 04 count items
+| object 05 count (name as a text, value)... | a value that JSON lacks 06 key | [] as the whole document: nothing
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -16,7 +17,7 @@ from phantomdb.core._ext.values.key_tuple import KeyCodec
 from phantomdb.core.values import JsonNull, Kind, Type
 
 _NUMBERS = KeyCodec([(int(Kind.DECIMAL), False, False)])
-_VALUES = KeyCodec([(int(Kind.ANY), False, True)])              # null comes first
+_VALUES = KeyCodec([(int(Kind.ANY), False, True)])  # null comes first
 
 
 def json_bytes(value: Any) -> bytes:
@@ -48,8 +49,9 @@ def _append(value: Any, pieces: bytearray) -> None:
             _append(item, pieces)
     elif isinstance(value, dict):
         pieces += b"\5" + len(value).to_bytes(4, "big")
-        names = sorted((len(name), name, item) for name, item in
-                       [(text.encode("utf-8", "surrogatepass"), text) for text in value])
+        names = sorted(
+            (len(name), name, item) for name, item in [(text.encode("utf-8", "surrogatepass"), text) for text in value]
+        )
         for _, name, text in names:
             pieces += _ended(name)
             _append(value[text], pieces)

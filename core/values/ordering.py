@@ -12,6 +12,7 @@
 
 `sort_key(type)` maps a value to an object that Python compares in this order. Callers handle NULL.
 """
+
 from __future__ import annotations
 
 import datetime
@@ -74,14 +75,14 @@ def _part_key(value: Any) -> Any:
     if isinstance(value, bool):
         return 3, value
     if isinstance(value, int | Decimal | float):
-        return 2, *float_key(value)                          # type: ignore[arg-type]
+        return 2, *float_key(value)  # type: ignore[arg-type]
     if isinstance(value, dict):
         # names are sorted by length first, but two documents compare by the letters of their names
         pairs = [(name, _part_key(value[name])) for name in sorted(value, key=_name_key)]
         return 5, len(pairs), pairs
     if isinstance(value, list):
         return 4, len(value), [_part_key(item) for item in value]
-    return 6, any_key(value)                                 # a value that JSON lacks
+    return 6, any_key(value)  # a value that JSON lacks
 
 
 def _name_key(name: str) -> tuple[int, bytes]:
@@ -91,8 +92,15 @@ def _name_key(name: str) -> tuple[int, bytes]:
 
 # The ranks, beside those in any_key(), of the document frontend's classes, which core knows by name alone. Values of
 # one class compare by their encoded keys.
-_RANKS = {"MinKey": -1.0, "Binary": 5.5, "ObjectId": 6.5, "Timestamp": 13.0, "Regex": 14.0, "Code": 15.0,
-          "MaxKey": 16.0}
+_RANKS = {
+    "MinKey": -1.0,
+    "Binary": 5.5,
+    "ObjectId": 6.5,
+    "Timestamp": 13.0,
+    "Regex": 14.0,
+    "Code": 15.0,
+    "MaxKey": 16.0,
+}
 _KEY = KeyCodec([(int(Kind.ANY), False, True)])
 
 
@@ -105,7 +113,7 @@ def any_key(value: Any) -> Any:
     if isinstance(value, int | float | Decimal):
         # a float compares as the decimal that repr() writes
         is_exact = isinstance(value, int | Decimal) or not math.isfinite(value)
-        return 1, *float_key(value if is_exact else Decimal(repr(value)))    # type: ignore[arg-type]
+        return 1, *float_key(value if is_exact else Decimal(repr(value)))  # type: ignore[arg-type]
     if isinstance(value, str):
         return 2, value
     if isinstance(value, dict):
@@ -126,8 +134,13 @@ def any_key(value: Any) -> Any:
     return (12, interval_key(value)) if rank is None else (rank, _KEY.encode((value,)))
 
 
-_KEYS: dict[Kind, Key] = {Kind.FLOAT: float_key, Kind.DECIMAL: float_key, Kind.INTERVAL: interval_key,
-                          Kind.JSON: json_key, Kind.ANY: any_key}
+_KEYS: dict[Kind, Key] = {
+    Kind.FLOAT: float_key,
+    Kind.DECIMAL: float_key,
+    Kind.INTERVAL: interval_key,
+    Kind.JSON: json_key,
+    Kind.ANY: any_key,
+}
 
 
 def sort_key(type_: Type) -> Key:

@@ -1,6 +1,7 @@
 """Converts parameters to the values that plans take. Those of NumPy, pandas and Arrow, addresses, and subclasses such
 as enums become Python's own types first, as they do in documents, GraphQL's variables and the clients' protocol. This
 loads none of the libraries, since a class names its module."""
+
 from __future__ import annotations
 
 import datetime
@@ -28,9 +29,11 @@ def own_values(parameters: Parameters) -> Parameters:
             return {name: own_value(value) for name, value in parameters.items()}
         return parameters if _OWN.issuperset(map(type, parameters)) else [own_value(value) for value in parameters]
     except RecursionError:
-        if any(isinstance(value, Mapping) for value in (
-                parameters.values() if isinstance(parameters, Mapping) else parameters)):
-            return parameters                                # documents and GraphQL have their own limits of depth
+        if any(
+            isinstance(value, Mapping)
+            for value in (parameters.values() if isinstance(parameters, Mapping) else parameters)
+        ):
+            return parameters  # documents and GraphQL have their own limits of depth
         raise StatementTooComplex("a list is nested too deep for a parameter") from None
 
 
@@ -58,12 +61,12 @@ def own_value(value: Any) -> Any:
             return own_value(value.as_py() if hasattr(value, "as_py") else value.to_pylist())
         case "phantomdb" | "uuid":
             return value
-        case "bson" if not isinstance(value, Mapping):       # documents tell these from their base classes
+        case "bson" if not isinstance(value, Mapping):  # documents tell these from their base classes
             return value
     return _of_subclass(value)
 
 
-register_conversion(own_value)                               # for what is inside documents
+register_conversion(own_value)  # for what is inside documents
 
 
 def _of_subclass(value: Any) -> Any:
@@ -111,25 +114,39 @@ def is_wide(value: Any) -> bool:
 def _items(items: Sequence[Any]) -> list[Any]:
     classes = set(map(type, items))
     if classes == {str} or (classes == {int} and not is_wide(min(items)) and not is_wide(max(items))):
-        return list(items)                                   # long lists of identifiers
+        return list(items)  # long lists of identifiers
     return [bound_value(item) for item in items]
 
 
 _CONVERSIONS: dict[type, Callable[[Any], Any]] = {
     int: lambda value: Decimal(value) if is_wide(value) else value,
     datetime.timedelta: lambda value: Interval(0, value.days, value.seconds * 1_000_000 + value.microseconds),
-    bytearray: bytes, memoryview: bytes,
-    list: _items, tuple: _items}
+    bytearray: bytes,
+    memoryview: bytes,
+    list: _items,
+    tuple: _items,
+}
 
 
 def foreign(value: Any) -> str:
     """The words of an error for a value that cannot be a parameter, with the conversion that helps."""
     from enum import Enum
     from os import PathLike
+
     name = type(value).__name__
-    instead = "its value" if isinstance(value, Enum) else "str() of it" if isinstance(value, PathLike) else (
-        "a dict" if hasattr(value, "__dataclass_fields__") or hasattr(value, "model_dump") else
-        "list() of it" if hasattr(value, "__iter__") else "")
+    instead = (
+        "its value"
+        if isinstance(value, Enum)
+        else "str() of it"
+        if isinstance(value, PathLike)
+        else (
+            "a dict"
+            if hasattr(value, "__dataclass_fields__") or hasattr(value, "model_dump")
+            else "list() of it"
+            if hasattr(value, "__iter__")
+            else ""
+        )
+    )
     return f"a parameter of type {name}" + (f"; give {instead}" if instead else "")
 
 
@@ -151,7 +168,7 @@ def _of_numpy(value: Any) -> Any:
     if not hasattr(value, "tolist"):
         return value
     if value.dtype.kind in "Mm" and value.dtype.name.endswith(("[ns]", "[ps]", "[fs]", "[as]")):
-        value = value.astype(f"{value.dtype.kind}8[us]")     # Python has no unit below a microsecond
+        value = value.astype(f"{value.dtype.kind}8[us]")  # Python has no unit below a microsecond
     return own_value(value.tolist()) if value.dtype.kind == "O" else value.tolist()
 
 

@@ -6,6 +6,7 @@ Labels of enumerations, addresses, times with a zone and rows are texts whose or
     row, array     for each field or element 01 and its rank, or 02 for NULL; then 00
     others         as in keys (core/_ext/values/key_tuple.pyx), so that no rank is a prefix of another
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
@@ -40,8 +41,10 @@ def rank_of(type_: Type) -> Rank:
 
 
 def _joined(values: Iterable[Any], ranks: Iterable[Rank]) -> bytes:
-    return b"".join([b"\2" if value is None else b"\1" + rank(value)
-                     for value, rank in zip(values, ranks, strict=False)]) + b"\0"
+    return (
+        b"".join([b"\2" if value is None else b"\1" + rank(value) for value, rank in zip(values, ranks, strict=False)])
+        + b"\0"
+    )
 
 
 def _as_key(type_: Type) -> tuple[Kind, Callable[[Any], Any]]:

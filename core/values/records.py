@@ -1,5 +1,6 @@
 """Rows as single values. Such a value is the text that PostgreSQL writes for it, (1,"a b",), so that every executor,
 file and protocol can carry it; its Type has the names and types of the fields."""
+
 from __future__ import annotations
 
 from collections.abc import Iterable
@@ -16,11 +17,23 @@ _ESCAPED = pattern(r'(?s)\\(.)|"(")')
 
 def write_record(fields: Iterable[str | None]) -> str:
     """NULL is empty, and ambiguous values are quoted."""
-    return "(" + ",".join(["" if field is None else field if _PLAIN.fullmatch(field) else
-                           '"' + field.replace("\\", "\\\\").replace('"', '""') + '"' for field in fields]) + ")"
+    return (
+        "("
+        + ",".join(
+            [
+                ""
+                if field is None
+                else field
+                if _PLAIN.fullmatch(field)
+                else '"' + field.replace("\\", "\\\\").replace('"', '""') + '"'
+                for field in fields
+            ]
+        )
+        + ")"
+    )
 
 
-@lru_cache(maxsize=8)                    # a query asks for the fields of one value in a row
+@lru_cache(maxsize=8)  # a query asks for the fields of one value in a row
 def read_record(text: str) -> tuple[str | None, ...]:
     """The texts of the fields. May raise InvalidTextRepresentation."""
     inner, at, fields = text.strip(), 1, list[str | None]()

@@ -1,9 +1,10 @@
 """Time zones by name, for session settings, AT TIME ZONE and the texts of moments.
 
-    zone_named("us/pacific")     US/Pacific: a name of the IANA database, whatever its capitals
-    zone_named("<+07>-07")       seven hours ahead of UTC: in POSIX's own form positive is west of Greenwich
-    abbreviations()["IST"]       two hours ahead; not a zone, since its offset never changes
+zone_named("us/pacific")     US/Pacific: a name of the IANA database, whatever its capitals
+zone_named("<+07>-07")       seven hours ahead of UTC: in POSIX's own form positive is west of Greenwich
+abbreviations()["IST"]       two hours ahead; not a zone, since its offset never changes
 """
+
 from __future__ import annotations
 
 import re
@@ -39,14 +40,17 @@ _TABLE = """
 @cache
 def abbreviations() -> dict[str, tuple[timedelta, bool]]:
     """By name in capitals: the offset from UTC, and whether it is a summer time."""
-    return {name: (timedelta(minutes=int(minutes)), bool(summer))
-            for name, minutes, summer in re.findall(r"([A-Z]+)([+-]\d+)(d?)", _TABLE)}
+    return {
+        name: (timedelta(minutes=int(minutes)), bool(summer))
+        for name, minutes, summer in re.findall(r"([A-Z]+)([+-]\d+)(d?)", _TABLE)
+    }
 
 
 @cache
 def _names() -> dict[str, str]:
     """The IANA database's names, by the same names in small letters."""
     import zoneinfo
+
     return {name.lower(): name for name in zoneinfo.available_timezones()}
 
 
@@ -60,6 +64,7 @@ def zone_named(name: str) -> tzinfo:
             raise InvalidParameterValue(f'time zone "{name}" is a day or more away from UTC')
         return timezone(offset if sign == "-" else -offset, *[shown] if shown else [])
     import zoneinfo  # sessions in UTC never load it
+
     try:
         return zoneinfo.ZoneInfo(name)
     except (zoneinfo.ZoneInfoNotFoundError, ValueError, OSError):
@@ -78,8 +83,11 @@ def name_of_offset(ahead: timedelta) -> str:
     if abs(ahead) >= _DAY:
         raise InvalidParameterValue("a time zone is less than a day away from UTC")
     minutes, seconds = divmod(int(abs(ahead).total_seconds()), 60)
-    text = f"{minutes // 60:02}" + (f":{minutes % 60:02}" if minutes % 60 or seconds else "") + (
-        f":{seconds:02}" if seconds else "")
+    text = (
+        f"{minutes // 60:02}"
+        + (f":{minutes % 60:02}" if minutes % 60 or seconds else "")
+        + (f":{seconds:02}" if seconds else "")
+    )
     return f"<-{text}>+{text}" if ahead < timedelta() else f"<+{text}>-{text}"
 
 

@@ -3,6 +3,7 @@ transfers between groups, and comes back.
 
     python docs/examples/cluster.py [FOLDER] [--port N] [--ends]
 """
+
 from __future__ import annotations
 
 import argparse
@@ -22,7 +23,7 @@ from phantomdb.client.cluster import ask, nodes_at
 
 NODES = 5
 ACCOUNTS = 1000
-STEP = 10                                # between the ports of two servers
+STEP = 10  # between the ports of two servers
 
 
 class Server:
@@ -30,8 +31,19 @@ class Server:
 
     def __init__(self, folder: Path, port: int, join: int | None = None) -> None:
         self.port, self.address = port, f"127.0.0.1:{port + 1}"
-        self._command = [sys.executable, "-m", "phantomdb.cli", "serve", str(folder), "--port", str(port),
-                         "--node-port", str(port + 1), "--log-level", "error"]
+        self._command = [
+            sys.executable,
+            "-m",
+            "phantomdb.cli",
+            "serve",
+            str(folder),
+            "--port",
+            str(port),
+            "--node-port",
+            str(port + 1),
+            "--log-level",
+            "error",
+        ]
         if join is not None:
             self._command += ["--join", f"127.0.0.1:{join + 1}"]
         self.start()
@@ -39,7 +51,7 @@ class Server:
     def start(self) -> None:
         self.process = subprocess.Popen(self._command, stdout=subprocess.PIPE, text=True)
         assert self.process.stdout
-        if not self.process.stdout.readline():               # it prints its URL once it is ready
+        if not self.process.stdout.readline():  # it prints its URL once it is ready
             sys.exit(f"{' '.join(self._command[1:])} has ended")
 
 
@@ -61,8 +73,9 @@ def command(*words: str) -> None:
 def transfer(transaction: phantomdb.Transaction) -> None:
     """Most pairs of accounts lie in two groups."""
     for account, amount in zip(random.sample(range(ACCOUNTS), 2), (-1, 1), strict=True):
-        transaction.sql("UPDATE account SET money = money + ?, transfers = transfers + 1 WHERE id = ?",
-                        [amount, account])
+        transaction.sql(
+            "UPDATE account SET money = money + ?, transfers = transfers + 1 WHERE id = ?", [amount, account]
+        )
 
 
 def kill_a_node(servers: list[Server]) -> None:
@@ -93,9 +106,11 @@ def kill_a_node(servers: list[Server]) -> None:
         pause_s = max(later - earlier for earlier, later in zip(times, times[1:], strict=False))
         [(money, count)] = db.sql("SELECT sum(money), sum(transfers)::bigint / 2 FROM account").fetchall()
         [(flights,)] = db.sql("SELECT count(*) FROM flights").fetchall()
-        print(f"It waited for {pause_s:.1f} s and went on. Of {len(times):,} transfers that were acknowledged "
-              f"{count:,} are there.\nThe accounts had {100 * ACCOUNTS:,} and have {money:,}. Four nodes count "
-              f"{flights:,} flights.")
+        print(
+            f"It waited for {pause_s:.1f} s and went on. Of {len(times):,} transfers that were acknowledged "
+            f"{count:,} are there.\nThe accounts had {100 * ACCOUNTS:,} and have {money:,}. Four nodes count "
+            f"{flights:,} flights."
+        )
     victim.start()
     wait_for_all(servers[0])
     print("The killed node is back, and has caught up.")
@@ -114,13 +129,15 @@ def main() -> None:
     options.folder.mkdir(parents=True)
     with phantomdb.open(options.sample) as db:
         db.checkpoint(options.folder / "1")
-    with phantomdb.open(options.folder / "1") as db:         # without groups this only records the clause
+    with phantomdb.open(options.folder / "1") as db:  # without groups this only records the clause
         db.sql("ALTER TABLE flights PARTITION BY HASH (year, month, day)")
     servers = [Server(options.folder / "1", options.port)]
     try:
         print("Four servers join a fifth one, and copy its database ...", flush=True)
-        servers += [Server(options.folder / str(index + 1), options.port + index * STEP, options.port)
-                    for index in range(1, NODES)]
+        servers += [
+            Server(options.folder / str(index + 1), options.port + index * STEP, options.port)
+            for index in range(1, NODES)
+        ]
         wait_for_all(servers[0])
         command("cluster", "spread", servers[0].address)
         kill_a_node(servers)

@@ -13,6 +13,7 @@ and in GraphQL, one transaction in all three, and a server that notifies a clien
 
 Each line with a tick was checked against the source rows in this run; one that fails makes the exit status 1.
 """
+
 from __future__ import annotations
 
 import argparse
@@ -74,26 +75,34 @@ def bars(title: str, rows: list[tuple[str, float, str]]) -> None:
 
 
 def progress() -> Progress:
-    return Progress(TextColumn("  {task.description}"), BarColumn(BAR_COLUMNS), MofNCompleteColumn(),
-                    TimeElapsedColumn(), console=console)
+    return Progress(
+        TextColumn("  {task.description}"),
+        BarColumn(BAR_COLUMNS),
+        MofNCompleteColumn(),
+        TimeElapsedColumn(),
+        console=console,
+    )
 
 
 def load_and_kill(folder: str, batch_count: int, kill_at: int) -> int:
     """Loads in a child process and kills it after `kill_at` batches. Returns how many it had acknowledged."""
-    child = subprocess.Popen([sys.executable, str(Path(__file__).with_name("flights_load.py")), folder],
-                             stdout=subprocess.PIPE)
+    child = subprocess.Popen(
+        [sys.executable, str(Path(__file__).with_name("flights_load.py")), folder], stdout=subprocess.PIPE
+    )
     assert child.stdout is not None
     acknowledged, began = 0, 0.0
     with progress() as bar:
         task = bar.add_task("child process, batches", total=batch_count)
-        for line in child.stdout:                # also what was in the pipe when it died
+        for line in child.stdout:  # also what was in the pipe when it died
             acknowledged = int(line)
             began = began or time.perf_counter()
             bar.update(task, completed=acknowledged)
             if acknowledged == kill_at:
                 child.send_signal(signal.SIGKILL)
-    check(f"the child was killed by SIGKILL after it had acknowledged {acknowledged:,} of {batch_count:,} batches",
-          child.wait() == -signal.SIGKILL and kill_at <= acknowledged < batch_count)
+    check(
+        f"the child was killed by SIGKILL after it had acknowledged {acknowledged:,} of {batch_count:,} batches",
+        child.wait() == -signal.SIGKILL and kill_at <= acknowledged < batch_count,
+    )
     return acknowledged
 
 
@@ -104,10 +113,14 @@ def reopen(folder: str, work: list[list[Pair]], acknowledged: int) -> tuple[phan
     seconds = time.perf_counter() - began
     stored = dict(db.kv.scan())
     whole = sum(1 for batch in work if all(stored.get(key) == value for key, value in batch))
-    check(f"opened again in {seconds * 1000:.0f} ms; all {acknowledged * BATCH_ROWS:,} acknowledged rows are there",
-          all(stored.get(key) == value for batch in work[:acknowledged] for key, value in batch))
-    check(f"and no half transaction: {whole:,} whole batches, {len(stored):,} rows",
-          len(stored) == sum(map(len, work[:whole])) and whole - acknowledged in (0, 1))
+    check(
+        f"opened again in {seconds * 1000:.0f} ms; all {acknowledged * BATCH_ROWS:,} acknowledged rows are there",
+        all(stored.get(key) == value for batch in work[:acknowledged] for key, value in batch),
+    )
+    check(
+        f"and no half transaction: {whole:,} whole batches, {len(stored):,} rows",
+        len(stored) == sum(map(len, work[:whole])) and whole - acknowledged in (0, 1),
+    )
     return db, whole
 
 
@@ -120,10 +133,14 @@ def load_rest(db: phantomdb.Database, work: list[list[Pair]], start: int) -> Non
     rate(f"load, {BATCH_ROWS} rows a transaction, each synced", rows, time.perf_counter() - began, "rows")
     count = sum(1 for _ in db.kv.scan())
     check(f"{count:,} rows in the database, as many as in the source", count == sum(map(len, work)))
-    tables = {table.name: sum(1 for _ in db.kv.scan(start=table.name.encode(), stop=after(table.name.encode())))
-              for table in TABLES}
-    check(", ".join(f"{name} {rows:,}" for name, rows in tables.items()), sum(tables.values()) == count
-          and tables["flights"] == 336_776)
+    tables = {
+        table.name: sum(1 for _ in db.kv.scan(start=table.name.encode(), stop=after(table.name.encode())))
+        for table in TABLES
+    }
+    check(
+        ", ".join(f"{name} {rows:,}" for name, rows in tables.items()),
+        sum(tables.values()) == count and tables["flights"] == 336_776,
+    )
 
 
 def read_points(db: phantomdb.Database, source: dict[bytes, bytes]) -> None:
@@ -132,14 +149,16 @@ def read_points(db: phantomdb.Database, source: dict[bytes, bytes]) -> None:
     began = time.perf_counter()
     values = [get(key) for key in keys]
     rate("get", POINT_READS, time.perf_counter() - began, "keys")
-    check(f"{POINT_READS:,} random gets, each equal to its source row",
-          all(source[key] == value for key, value in zip(keys, values, strict=True)))
+    check(
+        f"{POINT_READS:,} random gets, each equal to its source row",
+        all(source[key] == value for key, value in zip(keys, values, strict=True)),
+    )
     began = time.perf_counter()
     missing = [get(key + b"!") for key in keys]
     rate("get of absent keys", POINT_READS, time.perf_counter() - began, "keys")
     check(f"{POINT_READS:,} gets of absent keys found nothing", not any(missing))
     began = time.perf_counter()
-    many = [value for start in range(0, POINT_READS, 100) for value in db.kv.multi_get(keys[start:start + 100])]
+    many = [value for start in range(0, POINT_READS, 100) for value in db.kv.multi_get(keys[start : start + 100])]
     rate("multi_get, 100 at a time", POINT_READS, time.perf_counter() - began, "keys")
     check("multi_get gives the same values", many == values)
 
@@ -147,23 +166,35 @@ def read_points(db: phantomdb.Database, source: dict[bytes, bytes]) -> None:
 def read_ranges(db: phantomdb.Database, source: dict[bytes, bytes]) -> None:
     prefix = b"flights/2013-02-14/JFK/"
     rows = list(db.kv.scan(start=prefix, stop=after(prefix)))
-    check(f"JFK on 2013-02-14: {len(rows)} flights in one range, in order of departure",
-          rows == sorted(pair for pair in source.items() if pair[0].startswith(prefix)))
+    check(
+        f"JFK on 2013-02-14: {len(rows)} flights in one range, in order of departure",
+        rows == sorted(pair for pair in source.items() if pair[0].startswith(prefix)),
+    )
     last = next(iter(db.kv.scan(start=prefix, stop=after(prefix), reverse=True, limit=1)))
     plane = json.loads(last[1])["tailnum"]
     details = json.loads(db.kv.get(f"planes/{plane}".encode()) or b"{}")
-    check(f"the last of them: {last[0].decode()}, plane {plane}"
-          + (f", a {details['manufacturer']} of {details['year']}" if details else ""), last == rows[-1])
+    check(
+        f"the last of them: {last[0].decode()}, plane {plane}"
+        + (f", a {details['manufacturer']} of {details['year']}" if details else ""),
+        last == rows[-1],
+    )
 
     began = time.perf_counter()
     count = sum(1 for _ in db.kv.scan(start=b"flights/", stop=b"flights0"))
     rate("scan of all flights", count, time.perf_counter() - began, "rows")
     delays = mean_delays(list(db.kv.scan(start=b"flights/", stop=b"flights0")))
-    check("mean departure delay by airline, from a scan, equals the one from the source",
-          delays == mean_delays(sorted(pair for pair in source.items() if pair[0].startswith(b"flights/"))))
+    check(
+        "mean departure delay by airline, from a scan, equals the one from the source",
+        delays == mean_delays(sorted(pair for pair in source.items() if pair[0].startswith(b"flights/"))),
+    )
     names = {carrier: json.loads(db.kv.get(f"airlines/{carrier}".encode()) or b"{}")["name"] for carrier in delays}
-    bars("\nMean departure delay, minutes", [(names[carrier], delay, f"{delay:5.1f}") for carrier, delay in
-                                             sorted(delays.items(), key=lambda item: -item[1])])
+    bars(
+        "\nMean departure delay, minutes",
+        [
+            (names[carrier], delay, f"{delay:5.1f}")
+            for carrier, delay in sorted(delays.items(), key=lambda item: -item[1])
+        ],
+    )
 
 
 def mean_delays(flights: list[Pair]) -> dict[str, float]:
@@ -195,10 +226,15 @@ def move_money(db: phantomdb.Database) -> None:
     expected = bank.ACCOUNTS * bank.START_CENTS
     outcome = bank.move(db)
     rate(f"transfers, {bank.THREADS} threads, each synced", outcome.transfers, outcome.seconds, "commits")
-    check(f"{outcome.transfers:,} transfers by {bank.THREADS} threads between {bank.ACCOUNTS} accounts; "
-          f"{outcome.attempts - outcome.transfers:,} conflicts, each run again", outcome.attempts >= outcome.transfers)
-    check(f"the sum is {outcome.total / 100:,.2f} as before, and was in each of {outcome.audits:,} audits meanwhile",
-          outcome.total == expected and set(outcome.audit_sums) == {expected})
+    check(
+        f"{outcome.transfers:,} transfers by {bank.THREADS} threads between {bank.ACCOUNTS} accounts; "
+        f"{outcome.attempts - outcome.transfers:,} conflicts, each run again",
+        outcome.attempts >= outcome.transfers,
+    )
+    check(
+        f"the sum is {outcome.total / 100:,.2f} as before, and was in each of {outcome.audits:,} audits meanwhile",
+        outcome.total == expected and set(outcome.audit_sums) == {expected},
+    )
     check("of two transactions that change one account at once, the second is refused", bank.collide(db))
 
 
@@ -222,8 +258,10 @@ def watch_feed(db: phantomdb.Database) -> None:
         if len(seen) == FEED_COMMITS:
             break
     writer.join()
-    check(f"the feed showed {len(seen)} commits, live, whole and in order",
-          [batch.timestamp for batch in seen] == committed and all(len(batch.changes) == 2 for batch in seen))
+    check(
+        f"the feed showed {len(seen)} commits, live, whole and in order",
+        [batch.timestamp for batch in seen] == committed and all(len(batch.changes) == 2 for batch in seen),
+    )
     again = next(iter(db.watch(seen[1].timestamp, timeout_s=5)))
     check("watched again from the token of the second, it goes on with the third", again == seen[2])
 
@@ -240,36 +278,58 @@ def report(db: phantomdb.Database, source: dict[bytes, bytes]) -> None:
     for row in rates:
         table.add_row(*row)
     console.print(table)
-    bars("\nThe tree after compaction", [
-        (f"level {level['level']}", level["bytes"],
-         f"{level['tables']} tables, {level['entries']:,} entries, {level['bytes'] / 1e6:.1f} MB")
-        for level in stats["levels"]])
+    bars(
+        "\nThe tree after compaction",
+        [
+            (
+                f"level {level['level']}",
+                level["bytes"],
+                f"{level['tables']} tables, {level['entries']:,} entries, {level['bytes'] / 1e6:.1f} MB",
+            )
+            for level in stats["levels"]
+        ],
+    )
     raw = sum(len(key) + len(value) for key, value in source.items())
-    console.print(f"  {raw / 1e6:.1f} MB of keys and values are {stats['table_bytes'] / 1e6:.1f} MB of tables; "
-                  f"compaction took {seconds:.2f} s; write amplification {stats['write_amplification']:.2f}, "
-                  f"read {stats['read_amplification']}, space {stats['space_amplification']:.2f}", highlight=False)
+    console.print(
+        f"  {raw / 1e6:.1f} MB of keys and values are {stats['table_bytes'] / 1e6:.1f} MB of tables; "
+        f"compaction took {seconds:.2f} s; write amplification {stats['write_amplification']:.2f}, "
+        f"read {stats['read_amplification']}, space {stats['space_amplification']:.2f}",
+        highlight=False,
+    )
     counts = db.verify()
     check(f"verify read {counts['bytes']:,} bytes of {counts['files']} files and found no damage", counts["files"] > 0)
-    check("after compaction the flights are still what the source says",
-          dict(db.kv.scan(start=b"flights/", stop=b"flights0"))
-          == {key: value for key, value in source.items() if key.startswith(b"flights/")})
+    check(
+        "after compaction the flights are still what the source says",
+        dict(db.kv.scan(start=b"flights/", stop=b"flights0"))
+        == {key: value for key, value in source.items() if key.startswith(b"flights/")},
+    )
 
 
 # ---------------------------------------------------------------- SQL
 
+
 def load_tables(db: phantomdb.Database, data: dict[str, Any]) -> None:
     count, seconds = sql.load(db, data)
-    console.print(f"  {count:,} rows in {seconds:.1f} s, {count / seconds:,.0f} rows/s, with keys, checks, foreign "
-                  "keys and two more indexes", highlight=False)
+    console.print(
+        f"  {count:,} rows in {seconds:.1f} s, {count / seconds:,.0f} rows/s, with keys, checks, foreign "
+        "keys and two more indexes",
+        highlight=False,
+    )
     counts = {name: db.sql(f"SELECT count(*) FROM {name}").scalar() for name in sql.ORDER}
-    check(", ".join(f"{name} {rows:,}" for name, rows in counts.items()),
-          counts == {name: data[name].num_rows for name in sql.ORDER})
+    check(
+        ", ".join(f"{name} {rows:,}" for name, rows in counts.items()),
+        counts == {name: data[name].num_rows for name in sql.ORDER},
+    )
     indexed = db.sql("SELECT count(*) FROM flights WHERE tailnum = 'N14228'").scalar()
-    check(f"plane N14228 flew {indexed} times, by the index", indexed == data["flights"]["tailnum"].to_pylist().count(
-        "N14228"))
+    check(
+        f"plane N14228 flew {indexed} times, by the index",
+        indexed == data["flights"]["tailnum"].to_pylist().count("N14228"),
+    )
     try:
-        db.sql("INSERT INTO flights (year, month, day, origin, sched_dep_time, carrier, flight, dest) "
-               "VALUES (2014, 1, 1, 'JFK', 600, 'XX', 1, 'LAX')")
+        db.sql(
+            "INSERT INTO flights (year, month, day, origin, sched_dep_time, carrier, flight, dest) "
+            "VALUES (2014, 1, 1, 'JFK', 600, 'XX', 1, 'LAX')"
+        )
         refused = False
     except phantomdb.PhantomError as error:
         refused = error.code == "foreign_key_violation"
@@ -284,8 +344,10 @@ def ask(db: phantomdb.Database, data: dict[str, Any]) -> None:
         rows = result.fetchall()
         seconds = time.perf_counter() - began
         show_rows(result.names, rows)
-        check(f"{number}. {question.text} [dim]{seconds * 1000:.0f} ms[/]",
-              sql.is_same(rows, question.answer(flights, data)))
+        check(
+            f"{number}. {question.text} [dim]{seconds * 1000:.0f} ms[/]",
+            sql.is_same(rows, question.answer(flights, data)),
+        )
 
 
 def show_rows(names: tuple[str, ...], rows: list[tuple[Any, ...]]) -> None:
@@ -294,8 +356,19 @@ def show_rows(names: tuple[str, ...], rows: list[tuple[Any, ...]]) -> None:
     for index, name in enumerate(names):
         table.add_column(name, justify="right" if rows and isinstance(rows[0][index], int | float) else "left")
     for row in rows[:SHOWN_ROWS]:
-        table.add_row("", *(f"{value:,.1f}" if isinstance(value, float) else "" if value is None else f"{value:,}"
-                            if isinstance(value, int) else str(value) for value in row))
+        table.add_row(
+            "",
+            *(
+                f"{value:,.1f}"
+                if isinstance(value, float)
+                else ""
+                if value is None
+                else f"{value:,}"
+                if isinstance(value, int)
+                else str(value)
+                for value in row
+            ),
+        )
     if len(rows) > SHOWN_ROWS:
         table.add_row("", f"... {len(rows)} rows")
     console.print()
@@ -303,8 +376,12 @@ def show_rows(names: tuple[str, ...], rows: list[tuple[Any, ...]]) -> None:
 
 
 def explain(db: phantomdb.Database) -> None:
-    lines = [row[0] for row in db.sql(
-        "EXPLAIN ANALYZE SELECT origin, dest, dep_delay FROM flights WHERE tailnum = 'N14228' AND dep_delay > 60")]
+    lines = [
+        row[0]
+        for row in db.sql(
+            "EXPLAIN ANALYZE SELECT origin, dest, dep_delay FROM flights WHERE tailnum = 'N14228' AND dep_delay > 60"
+        )
+    ]
     for line in lines:
         console.print(f"    {line}", style="dim", highlight=False, markup=False)
     check("EXPLAIN ANALYZE: the index on tailnum is used", any("flights_tailnum" in line for line in lines))
@@ -318,17 +395,24 @@ def interrupt_transfers(folder: str) -> None:
         acknowledged = int(line)
         if acknowledged == KILLED_TRANSFERS:
             child.send_signal(signal.SIGKILL)
-    check(f"a process was killed by SIGKILL in the middle of its transfers, after it had confirmed {acknowledged:,}",
-          child.wait() == -signal.SIGKILL and acknowledged >= KILLED_TRANSFERS)
+    check(
+        f"a process was killed by SIGKILL in the middle of its transfers, after it had confirmed {acknowledged:,}",
+        child.wait() == -signal.SIGKILL and acknowledged >= KILLED_TRANSFERS,
+    )
     with phantomdb.open(folder) as db:
         done, moved = db.sql("SELECT count(*), sum(amount) FROM journal").fetchall()[0]
         total = db.sql("SELECT sum(balance) FROM account").scalar()
         check(f"opened again: {done:,} transfers in the journal, {moved:,} moved", done - acknowledged in (0, 1))
-        check(f"the accounts still have {total:,}: money was neither lost nor made",
-              total == transfers.ACCOUNTS * transfers.START)
-        wrong = db.sql("""SELECT count(*) FROM account a WHERE balance <> ?
+        check(
+            f"the accounts still have {total:,}: money was neither lost nor made",
+            total == transfers.ACCOUNTS * transfers.START,
+        )
+        wrong = db.sql(
+            """SELECT count(*) FROM account a WHERE balance <> ?
             + (SELECT coalesce(sum(amount), 0) FROM journal WHERE target = a.id)
-            - (SELECT coalesce(sum(amount), 0) FROM journal WHERE source = a.id)""", [transfers.START]).scalar()
+            - (SELECT coalesce(sum(amount), 0) FROM journal WHERE source = a.id)""",
+            [transfers.START],
+        ).scalar()
         check("each balance is what the journal says", wrong == 0)
         before = db.sql("TABLE account ORDER BY id").fetchall()
         try:
@@ -336,8 +420,10 @@ def interrupt_transfers(folder: str) -> None:
             refused = False
         except phantomdb.PhantomError as error:
             refused = error.code == "check_violation"
-        check("a transfer of more than there is fails in the middle, and nothing of it stays",
-              refused and db.sql("TABLE account ORDER BY id").fetchall() == before)
+        check(
+            "a transfer of more than there is fails in the middle, and nothing of it stays",
+            refused and db.sql("TABLE account ORDER BY id").fetchall() == before,
+        )
 
 
 def look_back(db: phantomdb.Database) -> None:
@@ -346,22 +432,30 @@ def look_back(db: phantomdb.Database) -> None:
     deleted = db.sql("DELETE FROM flights WHERE carrier = 'UA' AND month = 12").row_count
     now = db.sql("SELECT count(*) FROM flights WHERE carrier = 'UA'").scalar()
     then = db.sql(f"SELECT count(*) FROM flights AS OF SYSTEM TIME {before} WHERE carrier = 'UA'").scalar()
-    check(f"{deleted:,} of {count:,} flights of UA deleted; AS OF SYSTEM TIME there are still {then:,}",
-          now == count - deleted and then == count and deleted > 0)
+    check(
+        f"{deleted:,} of {count:,} flights of UA deleted; AS OF SYSTEM TIME there are still {then:,}",
+        now == count - deleted and then == count and deleted > 0,
+    )
     db.sql(f"INSERT INTO flights SELECT * FROM flights AS OF SYSTEM TIME {before} WHERE carrier = 'UA' AND month = 12")
-    check("and INSERT ... SELECT from then puts them back",
-          db.sql("SELECT count(*) FROM flights WHERE carrier = 'UA'").scalar() == count)
+    check(
+        "and INSERT ... SELECT from then puts them back",
+        db.sql("SELECT count(*) FROM flights WHERE carrier = 'UA'").scalar() == count,
+    )
 
 
 def draw(db: phantomdb.Database, path: str) -> None:
     data = db.sql(sql.DELAYS_BY_HOUR).arrow()
     sql.plot(data, path)
     worst = max(data.to_pylist(), key=lambda row: row["minutes"])
-    check(f"delays by hour, {data.num_rows} points as Arrow, drawn to {path}; worst: {worst['origin']} at "
-          f"{worst['hour']}:00, {worst['minutes']:.0f} minutes", Path(path).read_bytes().startswith(b"\x89PNG"))
+    check(
+        f"delays by hour, {data.num_rows} points as Arrow, drawn to {path}; worst: {worst['origin']} at "
+        f"{worst['hour']}:00, {worst['minutes']:.0f} minutes",
+        Path(path).read_bytes().startswith(b"\x89PNG"),
+    )
 
 
 # ---------------------------------------------------------------- documents, GraphQL, a server
+
 
 def show_documents(db: phantomdb.Database) -> None:
     """Uses the database that has the flights as tables."""
@@ -371,8 +465,10 @@ def show_documents(db: phantomdb.Database) -> None:
     with progress() as bar:
         seconds = cities.load(db, countries, places, lambda starts: bar.track(starts, description="cities, batches"))
     count = db.collection("cities").count_documents({}) + db.collection("countries").count_documents({})
-    check(f"{count:,} documents in {seconds:.1f} s, {count / seconds:,.0f} a second",
-          count == len(countries) + len(places))
+    check(
+        f"{count:,} documents in {seconds:.1f} s, {count / seconds:,.0f} a second",
+        count == len(countries) + len(places),
+    )
     served = cities.connect(db, places)
     check(f"{served:,} airports, rows of a table, refer to a city, a document; each city to its country", served > 1000)
 
@@ -387,8 +483,9 @@ def show_documents(db: phantomdb.Database) -> None:
 
     console.rule("one transaction in three languages")
     seen, is_undone = cities.change_together(db)
-    check(f"a document was changed, by SQL a row from it, and GraphQL saw [i]{seen}[/]",
-          seen.startswith("New Amsterdam"))
+    check(
+        f"a document was changed, by SQL a row from it, and GraphQL saw [i]{seen}[/]", seen.startswith("New Amsterdam")
+    )
     check("a rollback undid all of it", is_undone)
 
     console.rule("a subscription")
@@ -397,8 +494,10 @@ def show_documents(db: phantomdb.Database) -> None:
     events = list(cities.subscribe(db, lambda: db.sql(change, [cities.NEW_YORK])))
     console.print(f"  {change}", style="dim", highlight=False, markup=False)
     (first, _), (then, milliseconds) = events
-    check(f"pushed over a WebSocket after {milliseconds:.0f} ms: {then}",
-          int(then["population"]) == int(first["population"]) + 1)
+    check(
+        f"pushed over a WebSocket after {milliseconds:.0f} ms: {then}",
+        int(then["population"]) == int(first["population"]) + 1,
+    )
 
 
 def show_sql(folder: str, plot_path: str) -> None:
@@ -446,16 +545,21 @@ def main(folder: str, plot_path: str) -> int:
         console.rule("report")
         report(db, source)
     show_sql(folder, plot_path)
-    console.print(f"\n{'Everything held' if not failed else f'{len(failed)} checks FAILED'}; "
-                  f"{time.perf_counter() - began:.0f} s in all.")
+    console.print(
+        f"\n{'Everything held' if not failed else f'{len(failed)} checks FAILED'}; "
+        f"{time.perf_counter() - began:.0f} s in all."
+    )
     return 1 if failed else 0
 
 
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
     parser.add_argument("--folder", help="where to create the databases, which are kept; default: a temporary folder")
-    parser.add_argument("--plot", default=str(Path(tempfile.gettempdir()) / "phantomdb-delays-by-hour.png"),
-                        help="the PNG of the plot; default: %(default)s")
+    parser.add_argument(
+        "--plot",
+        default=str(Path(tempfile.gettempdir()) / "phantomdb-delays-by-hour.png"),
+        help="the PNG of the plot; default: %(default)s",
+    )
     options = parser.parse_args()
     if options.folder:
         Path(options.folder).mkdir(parents=True, exist_ok=True)

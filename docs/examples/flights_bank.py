@@ -1,4 +1,5 @@
 """Several threads move money under serializable isolation, the default: none is lost, none is created."""
+
 from __future__ import annotations
 
 import random
@@ -19,9 +20,9 @@ class Outcome(NamedTuple):
     """What the threads did."""
 
     transfers: int
-    attempts: int                        # calls of the function, those that ended in a conflict included
+    attempts: int  # calls of the function, those that ended in a conflict included
     seconds: float
-    audit_sums: tuple[int, ...]          # distinct totals seen by audits that ran beside the transfers
+    audit_sums: tuple[int, ...]  # distinct totals seen by audits that ran beside the transfers
     audits: int
     total: int
 
@@ -50,8 +51,9 @@ def move(db: phantomdb.Database) -> Outcome:
                 source, target = generator.sample(range(ACCOUNTS), 2)
                 cents = generator.randrange(1, 500)
 
-                def transfer(txn: phantomdb.Transaction, source: int = source, target: int = target,
-                             cents: int = cents) -> None:
+                def transfer(
+                    txn: phantomdb.Transaction, source: int = source, target: int = target, cents: int = cents
+                ) -> None:
                     attempts[thread] += 1
                     left = int(txn.kv.get(account(source)) or 0) - cents
                     if left >= 0:
@@ -59,7 +61,7 @@ def move(db: phantomdb.Database) -> Outcome:
                         txn.kv.put(account(target), b"%d" % (int(txn.kv.get(account(target)) or 0) + cents))
 
                 db.run(transfer)
-        except Exception as error:       # noqa: BLE001 - raised by the main thread
+        except Exception as error:  # noqa: BLE001 - raised by the main thread
             errors.append(error)
 
     def audit() -> None:

@@ -5,6 +5,7 @@
 Each line of output is the number of batches whose commits have returned. Once it is printed, these rows survive
 whatever happens to this process (and, with durability "commit", to the machine).
 """
+
 from __future__ import annotations
 
 import os
@@ -15,12 +16,13 @@ from flights_tables import batches
 import phantomdb
 
 BATCH_ROWS = 500
-RETENTION_S = 3600.0                     # how far back as_of may look
+RETENTION_S = 3600.0  # how far back as_of may look
 
 
 def open_database(folder: str) -> phantomdb.Database:
-    return phantomdb.open(folder, durability="commit", memtable_bytes=32 << 20, block_cache_bytes=64 << 20,
-                          retention_s=RETENTION_S)
+    return phantomdb.open(
+        folder, durability="commit", memtable_bytes=32 << 20, block_cache_bytes=64 << 20, retention_s=RETENTION_S
+    )
 
 
 def load_batch(db: phantomdb.Database, batch: list[tuple[bytes, bytes]]) -> None:

@@ -1,7 +1,8 @@
 """The same flights as SQL tables: loaded as Arrow, ten questions, each answer computed again from the source in Python.
 
-    airlines <-- flights --> airports <-- weather          planes stand alone: 721 tail numbers have no plane
+airlines <-- flights --> airports <-- weather          planes stand alone: 721 tail numbers have no plane
 """
+
 from __future__ import annotations
 
 import datetime
@@ -38,7 +39,7 @@ CREATE TABLE flights (year integer, month integer, day integer, dep_time integer
 CREATE INDEX flights_tailnum ON flights (tailnum, time_hour);
 CREATE INDEX flights_dest ON flights (dest);
 """
-ORDER = ("airlines", "airports", "planes", "weather", "flights")         # a table after those it points to
+ORDER = ("airlines", "airports", "planes", "weather", "flights")  # a table after those it points to
 Row = tuple[Any, ...]
 Flights = list[dict[str, Any]]
 
@@ -68,6 +69,7 @@ def load(db: phantomdb.Database, data: dict[str, pa.Table]) -> tuple[int, float]
 
 # ---------------------------------------------------------------- ten questions
 
+
 class Question(NamedTuple):
     """A question, its SQL, and a function that computes the same answer from the source rows in plain Python."""
 
@@ -89,8 +91,11 @@ def _quantiles(flights: Flights, data: dict[str, pa.Table]) -> list[Row]:
     for flight in flights:
         if flight["dep_delay"] is not None:
             delays[flight["carrier"]].append(flight["dep_delay"])
-    rows = [(names[carrier], statistics.median(values), _percentile(values, 0.9)) for carrier, values in delays.items()
-            if len(values) > 10_000]
+    rows = [
+        (names[carrier], statistics.median(values), _percentile(values, 0.9))
+        for carrier, values in delays.items()
+        if len(values) > 10_000
+    ]
     return sorted(rows, key=lambda row: -row[2])[:5]
 
 
@@ -108,8 +113,10 @@ def _days(flights: Flights, _data: dict[str, pa.Table]) -> list[Row]:
         if flight["dep_delay"] is not None:
             delays[flight["month"], flight["day"]].append(flight["dep_delay"])
     means = {day: statistics.fmean(values) for day, values in delays.items()}
-    worst = [max(((month, day, mean) for (month, day), mean in means.items() if month == number),
-                 key=lambda row: row[2]) for number in range(1, 13)]
+    worst = [
+        max(((month, day, mean) for (month, day), mean in means.items() if month == number), key=lambda row: row[2])
+        for number in range(1, 13)
+    ]
     return sorted(worst, key=lambda row: -row[2])[:5]
 
 
@@ -118,8 +125,11 @@ def _turnarounds(flights: Flights, _data: dict[str, pa.Table]) -> list[Row]:
     for flight in flights:
         if flight["tailnum"] is not None:
             days[flight["tailnum"]].append(datetime.date(flight["year"], flight["month"], flight["day"]))
-    gaps = [(plane, (after - before).days) for plane, dates in days.items()
-            for before, after in itertools.pairwise(sorted(dates))]
+    gaps = [
+        (plane, (after - before).days)
+        for plane, dates in days.items()
+        for before, after in itertools.pairwise(sorted(dates))
+    ]
     return sorted(gaps, key=lambda row: (-row[1], row[0]))[:5]
 
 
@@ -130,9 +140,11 @@ def _rain(flights: Flights, data: dict[str, pa.Table]) -> list[Row]:
         precipitation = rain.get((flight["origin"], flight["time_hour"]))
         if precipitation is not None and flight["dep_delay"] is not None:
             delays["dry" if precipitation == 0 else "light rain" if precipitation < 0.1 else "heavy rain"].append(
-                flight["dep_delay"])
-    return sorted(((name, len(values), statistics.fmean(values)) for name, values in delays.items()),
-                  key=lambda row: row[2])
+                flight["dep_delay"]
+            )
+    return sorted(
+        ((name, len(values), statistics.fmean(values)) for name, values in delays.items()), key=lambda row: row[2]
+    )
 
 
 def _totals(flights: Flights, _data: dict[str, pa.Table]) -> list[Row]:
@@ -183,36 +195,62 @@ def _farthest(flights: Flights, _data: dict[str, pa.Table]) -> list[Row]:
 
 
 QUESTIONS = [
-    Question("Which routes are flown most?", """
+    Question(
+        "Which routes are flown most?",
+        """
         SELECT f.origin, a.name, count(*) AS flights FROM flights f JOIN airports a ON a.faa = f.dest
-        GROUP BY f.origin, a.name ORDER BY 3 DESC, 2 LIMIT 5""", _routes),
-    Question("Which of the large airlines are late most (median and 90th percentile, minutes)?", """
+        GROUP BY f.origin, a.name ORDER BY 3 DESC, 2 LIMIT 5""",
+        _routes,
+    ),
+    Question(
+        "Which of the large airlines are late most (median and 90th percentile, minutes)?",
+        """
         SELECT name, percentile_cont(0.5) WITHIN GROUP (ORDER BY dep_delay) AS median,
             percentile_cont(0.9) WITHIN GROUP (ORDER BY dep_delay) AS worst_tenth
         FROM flights JOIN airlines USING (carrier) GROUP BY name HAVING count(dep_delay) > 10000
-        ORDER BY worst_tenth DESC LIMIT 5""", _quantiles),
-    Question("What was the worst day of each month?", """
+        ORDER BY worst_tenth DESC LIMIT 5""",
+        _quantiles,
+    ),
+    Question(
+        "What was the worst day of each month?",
+        """
         SELECT month, day, mean FROM (
             SELECT month, day, avg(dep_delay::double precision) AS mean,
                 rank() OVER (PARTITION BY month ORDER BY avg(dep_delay::double precision) DESC) AS place
             FROM flights GROUP BY month, day) AS days
-        WHERE place = 1 ORDER BY mean DESC LIMIT 5""", _days),
-    Question("Which planes stayed away longest (days between two departures)?", """
+        WHERE place = 1 ORDER BY mean DESC LIMIT 5""",
+        _days,
+    ),
+    Question(
+        "Which planes stayed away longest (days between two departures)?",
+        """
         SELECT tailnum, days FROM (
             SELECT tailnum, day - lag(day) OVER (PARTITION BY tailnum ORDER BY day) AS days
             FROM (SELECT tailnum, make_date(year, month, day) AS day FROM flights) AS departures
             WHERE tailnum IS NOT NULL) AS gaps
-        WHERE days IS NOT NULL ORDER BY days DESC, tailnum LIMIT 5""", _turnarounds),
-    Question("How much does rain delay?", """
+        WHERE days IS NOT NULL ORDER BY days DESC, tailnum LIMIT 5""",
+        _turnarounds,
+    ),
+    Question(
+        "How much does rain delay?",
+        """
         SELECT CASE WHEN precip = 0 THEN 'dry' WHEN precip < 0.1 THEN 'light rain' ELSE 'heavy rain' END AS sky,
             count(*) AS flights, avg(dep_delay::double precision) AS minutes
         FROM flights JOIN weather USING (origin, time_hour) WHERE precip IS NOT NULL AND dep_delay IS NOT NULL
-        GROUP BY sky ORDER BY minutes""", _rain),
-    Question("How many flights by airport and quarter, with totals?", """
+        GROUP BY sky ORDER BY minutes""",
+        _rain,
+    ),
+    Question(
+        "How many flights by airport and quarter, with totals?",
+        """
         SELECT origin, (month + 2) / 3 AS quarter, count(*) AS flights FROM flights
         GROUP BY GROUPING SETS ((origin, quarter), (origin), ()) ORDER BY origin NULLS LAST, quarter NULLS LAST
-        """, _totals),
-    Question("Which plane was more than half an hour late most often in a row, in July?", """
+        """,
+        _totals,
+    ),
+    Question(
+        "Which plane was more than half an hour late most often in a row, in July?",
+        """
         WITH RECURSIVE legs AS (
             SELECT tailnum, coalesce(dep_delay, 0) > 30 AS is_late,
                 row_number() OVER (PARTITION BY tailnum ORDER BY time_hour, sched_dep_time, flight) AS leg
@@ -222,27 +260,44 @@ QUESTIONS = [
             UNION ALL
             SELECT r.tailnum, l.leg, r.length + 1
             FROM runs r JOIN legs l ON l.tailnum = r.tailnum AND l.leg = r.leg + 1 WHERE l.is_late)
-        SELECT tailnum, length FROM runs ORDER BY length DESC, tailnum LIMIT 1""", _chain),
-    Question("How many tail numbers belong to no known plane, and how often do they fly?", """
+        SELECT tailnum, length FROM runs ORDER BY length DESC, tailnum LIMIT 1""",
+        _chain,
+    ),
+    Question(
+        "How many tail numbers belong to no known plane, and how often do they fly?",
+        """
         SELECT count(DISTINCT tailnum) AS planes, count(*) AS flights FROM flights f
-        WHERE tailnum IS NOT NULL AND NOT EXISTS (SELECT FROM planes p WHERE p.tailnum = f.tailnum)""", _unknown),
-    Question("In which months are most flights cancelled?", """
+        WHERE tailnum IS NOT NULL AND NOT EXISTS (SELECT FROM planes p WHERE p.tailnum = f.tailnum)""",
+        _unknown,
+    ),
+    Question(
+        "In which months are most flights cancelled?",
+        """
         SELECT month, count(*) FILTER (WHERE dep_time IS NULL) AS cancelled,
             100.0::double precision * count(*) FILTER (WHERE dep_time IS NULL) / count(*) AS percent
-        FROM flights GROUP BY month ORDER BY percent DESC LIMIT 3""", _cancelled),
-    Question("What is the farthest destination from each airport?", """
+        FROM flights GROUP BY month ORDER BY percent DESC LIMIT 3""",
+        _cancelled,
+    ),
+    Question(
+        "What is the farthest destination from each airport?",
+        """
         SELECT DISTINCT ON (origin) origin, dest, distance FROM flights
-        ORDER BY origin, distance DESC, dest""", _farthest),
+        ORDER BY origin, distance DESC, dest""",
+        _farthest,
+    ),
 ]
 
 
 def is_same(actual: list[Row], expected: list[Row]) -> bool:
     """Compares rows; floats may differ in their last digits."""
     return len(actual) == len(expected) and all(
-        len(one) == len(other) and all(
+        len(one) == len(other)
+        and all(
             math.isclose(a, b, rel_tol=1e-9) if isinstance(a, float) or isinstance(b, float) else a == b
-            for a, b in zip(one, other, strict=True))
-        for one, other in zip(actual, expected, strict=True))
+            for a, b in zip(one, other, strict=True)
+        )
+        for one, other in zip(actual, expected, strict=True)
+    )
 
 
 # ---------------------------------------------------------------- a plot
@@ -257,7 +312,8 @@ def plot(data: pa.Table, path: str) -> None:
     import logging
 
     import matplotlib
-    logging.getLogger("matplotlib").setLevel(logging.ERROR)              # silence its font messages
+
+    logging.getLogger("matplotlib").setLevel(logging.ERROR)  # silence its font messages
     matplotlib.use("Agg")
     import pyarrow.compute as pc
     from matplotlib import pyplot

@@ -10,6 +10,7 @@ one day of one airport, or the weather of a month are ranges. Values are JSON.
 The files are read from the package's folder without importing it: its own import needs pandas and pkg_resources, and
 setuptools no longer brings the latter.
 """
+
 from __future__ import annotations
 
 import csv
@@ -23,9 +24,23 @@ from operator import itemgetter
 from pathlib import Path
 from typing import NamedTuple
 
-TEXT_COLUMNS = frozenset({
-    "carrier", "dest", "dst", "engine", "faa", "manufacturer", "model", "name", "origin", "tailnum", "time_hour",
-    "type", "tzone"})
+TEXT_COLUMNS = frozenset(
+    {
+        "carrier",
+        "dest",
+        "dst",
+        "engine",
+        "faa",
+        "manufacturer",
+        "model",
+        "name",
+        "origin",
+        "tailnum",
+        "time_hour",
+        "type",
+        "tzone",
+    }
+)
 
 
 class Table(NamedTuple):
@@ -33,7 +48,7 @@ class Table(NamedTuple):
 
     name: str
     file: str
-    key_columns: tuple[str, ...]         # the parts of the key, in order
+    key_columns: tuple[str, ...]  # the parts of the key, in order
     key_format: str
 
 
@@ -42,9 +57,12 @@ TABLES = (
     Table("airports", "airports.csv", ("faa",), "{}"),
     Table("planes", "planes.csv", ("tailnum",), "{}"),
     Table("weather", "weather.csv", ("origin", "time_hour"), "{}/{}"),
-    Table("flights", "flights.csv.zip",
-          ("year", "month", "day", "origin", "sched_dep_time", "carrier", "flight"),
-          "{}-{:0>2}-{:0>2}/{}/{:0>4}/{}/{:0>5}"),
+    Table(
+        "flights",
+        "flights.csv.zip",
+        ("year", "month", "day", "origin", "sched_dep_time", "carrier", "flight"),
+        "{}-{:0>2}-{:0>2}/{}/{:0>4}/{}/{:0>5}",
+    ),
 )
 
 
@@ -80,13 +98,18 @@ def pairs(table: Table) -> Iterator[tuple[bytes, bytes]]:
     numbers = _Numbers()
     rows = csv.reader(_lines(folder() / table.file))
     columns = next(rows)
-    key_of = itemgetter(*map(columns.index, table.key_columns), 0)       # the 0 makes it a tuple for one column, too
+    key_of = itemgetter(*map(columns.index, table.key_columns), 0)  # the 0 makes it a tuple for one column, too
     key_format = f"{table.name}/{table.key_format}".format
-    value_columns = [(index, column, column in TEXT_COLUMNS) for index, column in enumerate(columns)
-                     if column not in table.key_columns]
+    value_columns = [
+        (index, column, column in TEXT_COLUMNS)
+        for index, column in enumerate(columns)
+        if column not in table.key_columns
+    ]
     for fields in rows:
-        value = {column: (text if (text := fields[index]) not in ("", "NA") else None) if is_text else
-                 numbers[fields[index]] for index, column, is_text in value_columns}
+        value = {
+            column: (text if (text := fields[index]) not in ("", "NA") else None) if is_text else numbers[fields[index]]
+            for index, column, is_text in value_columns
+        }
         yield key_format(*key_of(fields)).encode(), encode(value).encode()
 
 

@@ -5,6 +5,7 @@
 The two updates of a transfer and its line in the journal are one transaction. Whenever the process dies, both accounts
 have changed or neither has, and each reported transfer is in the journal.
 """
+
 from __future__ import annotations
 
 import os

@@ -4,6 +4,7 @@
 
 The data is loaded once; the folder keeps it, and all that you change.
 """
+
 from __future__ import annotations
 
 import argparse
@@ -18,7 +19,7 @@ import phantomdb
 from phantomdb.server import ServerOptions
 from phantomdb.server.run import serve
 
-READY = "sample_is_loaded"               # the table that is created last
+READY = "sample_is_loaded"  # the table that is created last
 
 
 def load(folder: Path) -> None:
@@ -43,14 +44,17 @@ def is_loaded(folder: Path) -> bool:
 
 
 def show(url: str) -> None:
-    print(f"""
+    print(
+        f"""
 PhantomDB is at {url}
 
   curl {url}/catalog
   curl {url}/sql -H 'Content-Type: application/json' \\
        -d '{{"sql": "SELECT name, count(*) FROM flights JOIN airlines USING (carrier) GROUP BY 1 ORDER BY 2 DESC"}}'
 
-Ctrl-C ends it.""", flush=True)
+Ctrl-C ends it.""",
+        flush=True,
+    )
 
 
 def main() -> None:

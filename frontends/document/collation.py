@@ -6,6 +6,7 @@ DuckDB contains ICU, which turns a text into a key with one part for each streng
 replace the texts in filter, document and sort alike, and are compared like any text. Indexes do not contain them: the
 conditions without text find the documents, and the others are tested on the result.
 """
+
 from __future__ import annotations
 
 import itertools
@@ -28,21 +29,27 @@ if TYPE_CHECKING:
     from phantomdb.frontends.document.indexes.access import Sort
     from phantomdb.frontends.document.storage.documents import Documents, Match
 
-STRENGTH = 3                             # the default: case counts, too
-TEXTS_MAX = 100_000                      # texts whose keys are cached
-BATCH = 1000                             # documents whose texts get their keys in one call
+STRENGTH = 3  # the default: case counts, too
+TEXTS_MAX = 100_000  # texts whose keys are cached
+BATCH = 1000  # documents whose texts get their keys in one call
 # The supported values of each option; others would change the order.
-_OPTIONS = {"caseLevel": (False,), "caseFirst": ("off",), "alternate": ("non-ignorable",), "backwards": (False,),
-            "normalization": (False,), "maxVariable": ("punct", "space")}
-_NO_LANGUAGES = {"icu_noaccent", "nfc", "noaccent", "nocase"}            # collations of DuckDB alone
-_ALIASES = {"zh_Hant": "zh_TW", "sr_Latn": "hr", "bs_Cyrl": "sr"}        # DuckDB has the same order by that name
+_OPTIONS = {
+    "caseLevel": (False,),
+    "caseFirst": ("off",),
+    "alternate": ("non-ignorable",),
+    "backwards": (False,),
+    "normalization": (False,),
+    "maxVariable": ("punct", "space"),
+}
+_NO_LANGUAGES = {"icu_noaccent", "nfc", "noaccent", "nocase"}  # collations of DuckDB alone
+_ALIASES = {"zh_Hant": "zh_TW", "sr_Latn": "hr", "bs_Cyrl": "sr"}  # DuckDB has the same order by that name
 # German telephone books sort an umlaut as its two letters, with an accent that decides ties.
 _PHONEBOOK = str.maketrans({umlaut: f"{letter}e\u0308" for umlaut, letter in zip("äöüÄÖÜ", "aouAOU", strict=True)})
 _LEVEL_END = b"\1"
 _DIGITS = re.compile(r"0*(\d+)")
 _PATTERNS = {"$regex", "$options"}
-_AS_THEY_ARE = {"$type", "$comment"}     # their text is not compared with a document's
-_COMPARING = {"$addToSet", "$max", "$min", "$pull", "$pullAll", "$sort"}         # of updates
+_AS_THEY_ARE = {"$type", "$comment"}  # their text is not compared with a document's
+_COMPARING = {"$addToSet", "$max", "$min", "$pull", "$pullAll", "$sort"}  # of updates
 _COMPUTED = {"$expr", "$jsonSchema"}
 
 
@@ -72,19 +79,22 @@ class Collation:
         self._keys: dict[str, str] = {}
 
     def _learn(self, texts: Iterable[str]) -> None:
-        if len(self._keys) > TEXTS_MAX:                      # first: afterwards each of `texts` must have its key
+        if len(self._keys) > TEXTS_MAX:  # first: afterwards each of `texts` must have its key
             self._keys.clear()
         new = [text for text in set(texts) if text not in self._keys]
         if not new:
             return
-        shown = [_DIGITS.sub(lambda digits: f"{len(digits[1]):04}{digits[1]}", text) for text in new] if (
-            self._has_numbers) else new
+        shown = (
+            [_DIGITS.sub(lambda digits: f"{len(digits[1]):04}{digits[1]}", text) for text in new]
+            if (self._has_numbers)
+            else new
+        )
         if self._is_phonebook:
             shown = [unicodedata.normalize("NFC", text).translate(_PHONEBOOK) for text in shown]
         with _connection().cursor() as cursor:
             keys = cursor.execute("SELECT icu_sort_key(unnest(?::VARCHAR[]), ?)", [shown, self._locale]).fetchall()
         for text, (key,) in zip(new, keys, strict=True):
-            self._keys[text] = _LEVEL_END.join(bytes.fromhex(key).split(_LEVEL_END)[:self._strength]).hex()
+            self._keys[text] = _LEVEL_END.join(bytes.fromhex(key).split(_LEVEL_END)[: self._strength]).hex()
 
     def with_keys(self, value: Any) -> Any:
         """`value` with each text replaced by its sort key."""
@@ -104,8 +114,15 @@ class Collation:
             what = "array filters or a pipeline" if array_filters or not isinstance(update, Mapping) else min(compares)
             raise CommandNotSupported(f"collation: an update with {what} is not supported")
 
-    def find(self, documents: Documents, filter_: Mapping[str, Any] | None, variables: dict[str, Any], sort: Sort = (),
-             limit: int = 0, hint: Any = None) -> Iterator[Match]:
+    def find(
+        self,
+        documents: Documents,
+        filter_: Mapping[str, Any] | None,
+        variables: dict[str, Any],
+        sort: Sort = (),
+        limit: int = 0,
+        hint: Any = None,
+    ) -> Iterator[Match]:
         """Like Documents.find(). CommandNotSupported: the filter computes with texts."""
         plain, collated = _split(filter_ or {})
         if self._locale.lower() not in _locales():
@@ -120,7 +137,9 @@ class Collation:
         key, fields = compile_sort_key(sort), {path.partition(".")[0] for path, _ in sort}
         yield from documents.sorted(
             (match for match, _ in self._with_parts(matching, fields)),
-            lambda match: key(self.with_keys(_part(match.document, fields))), limit)
+            lambda match: key(self.with_keys(_part(match.document, fields))),
+            limit,
+        )
 
     def _with_parts(self, matches: Iterator[Match], fields: set[str]) -> Iterator[tuple[Match, Any]]:
         """Each match with these fields of its document, in which keys replace texts. ICU is asked once a batch."""
@@ -136,8 +155,15 @@ class Collation:
                 yield match
 
 
-def find_matches(documents: Documents, source: Mapping[str, Any] | None, filter_: Filter, collation: Collation | None,
-                 sort: Sort = (), limit: int = 0, hint: Any = None) -> Iterator[Match]:
+def find_matches(
+    documents: Documents,
+    source: Mapping[str, Any] | None,
+    filter_: Filter,
+    collation: Collation | None,
+    sort: Sort = (),
+    limit: int = 0,
+    hint: Any = None,
+) -> Iterator[Match]:
     """Documents.find(); `source`: what `filter_` was compiled from."""
     if collation is None:
         return documents.find(filter_, sort, limit, hint)
@@ -179,7 +205,7 @@ def _part(document: Document, fields: set[str]) -> Document:
 
 def _fields(filter_: Mapping[str, Any]) -> Iterator[str]:
     for name, condition in filter_.items():
-        if name.startswith("$"):                             # $or and others with several filters
+        if name.startswith("$"):  # $or and others with several filters
             for clause in condition if isinstance(condition, list) else ():
                 yield from _fields(clause)
         else:
@@ -193,8 +219,10 @@ def _split(filter_: Mapping[str, Any]) -> tuple[dict[str, Any], dict[str, Any]]:
     for name, condition in filter_.items():
         kinds = set(_kinds({name: condition}))
         if len(kinds) > 1:
-            raise CommandNotSupported("collation: a regular expression beside other conditions on text in one clause "
-                                      "is not supported; make it a clause of its own")
+            raise CommandNotSupported(
+                "collation: a regular expression beside other conditions on text in one clause "
+                "is not supported; make it a clause of its own"
+            )
         (collated if "text" in kinds else plain)[name] = condition
     return plain, collated
 
@@ -222,10 +250,11 @@ def _kinds(condition: Any) -> Iterator[str]:
 @cache
 def _connection() -> duckdb.DuckDBPyConnection:
     import duckdb
+
     return duckdb.connect(":memory:", config={"threads": 1})
 
 
 @cache
 def _locales() -> frozenset[str]:
     with _connection().cursor() as cursor:
-        return frozenset(name for name, in cursor.execute("PRAGMA collations").fetchall()) - _NO_LANGUAGES
+        return frozenset(name for (name,) in cursor.execute("PRAGMA collations").fetchall()) - _NO_LANGUAGES

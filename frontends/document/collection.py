@@ -5,6 +5,7 @@
 Each call is a transaction of its own, unless the thread's session has one open or `session` names one. After a conflict
 the call runs again. All threads may share a collection.
 """
+
 from __future__ import annotations
 
 import itertools
@@ -63,8 +64,8 @@ if TYPE_CHECKING:
 
 P = ParamSpec("P")
 T = TypeVar("T")
-FIRST_BATCH = 101                        # documents, as MongoDB has it
-MANY = 100                               # documents, for which insert_many() creates the collection beforehand
+FIRST_BATCH = 101  # documents, as MongoDB has it
+MANY = 100  # documents, for which insert_many() creates the collection beforehand
 
 
 class CollectionOwner(Protocol):
@@ -80,13 +81,15 @@ class CollectionOwner(Protocol):
 
 def _statement(method: Callable[Concatenate[Collection, P], T]) -> Callable[Concatenate[Collection, P], T]:
     """For a method that may take long: its call is shown, counted and logged, and can be cancelled."""
+
     @wraps(method)
     def run(self: Collection, /, *arguments: P.args, **named: P.kwargs) -> T:
         if arguments and type(first := arguments[0]) is dict and type(first.get(ID)) in (int, str, ObjectId):
-            return method(self, *arguments, **named)         # one document: the fast path stays as fast
+            return method(self, *arguments, **named)  # one document: the fast path stays as fast
         core = self._runner.session(cast("Transaction | None", named.get("session")))
-        return core.backend.run(core, "documents", f"{self.name}.{method.__name__}", partial(
-            method, self, *arguments, **named))
+        return core.backend.run(
+            core, "documents", f"{self.name}.{method.__name__}", partial(method, self, *arguments, **named)
+        )
 
     return run
 
@@ -117,17 +120,27 @@ class Collection:
 
     # ---------------------------------------------------------------- adding
 
-    def insert_one(self, document: Mapping[str, Any], bypass_document_validation: bool | None = None,
-                   session: Transaction | None = None, comment: Any = None) -> InsertOneResult:
+    def insert_one(
+        self,
+        document: Mapping[str, Any],
+        bypass_document_validation: bool | None = None,
+        session: Transaction | None = None,
+        comment: Any = None,
+    ) -> InsertOneResult:
         """Inserts a document. Without an _id it gets an ObjectId, which is also set in `document`.
         DuplicateKeyError."""
         insert = Insert(document, not bypass_document_validation)
         self._runner.write(session, insert.run, creates=True)
         return InsertOneResult(insert.identity, True)
 
-    def insert_many(self, documents: Iterable[Mapping[str, Any]], ordered: bool = True,
-                    bypass_document_validation: bool | None = None, session: Transaction | None = None,
-                    comment: Any = None) -> InsertManyResult:
+    def insert_many(
+        self,
+        documents: Iterable[Mapping[str, Any]],
+        ordered: bool = True,
+        bypass_document_validation: bool | None = None,
+        session: Transaction | None = None,
+        comment: Any = None,
+    ) -> InsertManyResult:
         """Inserts documents. BulkWriteError: some could not be inserted; bulk.py says what happens to the others."""
         added = [] if isinstance(documents, Mapping) else list(documents)
         if not added:
@@ -157,7 +170,7 @@ class Collection:
         if fast is not None and wanted and not arguments and not named:
             session = self._runner.session(None)
             if (document := fast.find_by_id(session, wanted)) is not STALE:
-                return document                              # type: ignore[no-any-return]
+                return document  # type: ignore[no-any-return]
             if (several := fast.find_by_index(session, wanted, 1)) is not STALE:
                 return several[0] if several else None
         with self.find(wanted, *arguments, **named).limit(-1) as cursor:
@@ -165,9 +178,18 @@ class Collection:
             return core.backend.run(core, "documents", f"{self.name}.find", next, cursor, None)
 
     @_statement
-    def count_documents(self, filter: FilterArgument, session: Transaction | None = None, comment: Any = None, *,
-                        skip: int = 0, limit: int = 0, hint: Any = None, collation: Any = None,
-                        maxTimeMS: int | None = None) -> int:                    # noqa: N803
+    def count_documents(
+        self,
+        filter: FilterArgument,
+        session: Transaction | None = None,
+        comment: Any = None,
+        *,
+        skip: int = 0,
+        limit: int = 0,
+        hint: Any = None,
+        collation: Any = None,
+        maxTimeMS: int | None = None,
+    ) -> int:  # noqa: N803
         compiled, compared = compile_filter(filter), collation_of(collation)
         with self._runner.read(session, maxTimeMS) as documents:
             if documents is None:
@@ -179,18 +201,25 @@ class Collection:
         count = max(count - skip, 0)
         return min(count, limit) if limit else count
 
-    def estimated_document_count(self, comment: Any = None, *, maxTimeMS: int | None = None) -> int:   # noqa: N803
+    def estimated_document_count(self, comment: Any = None, *, maxTimeMS: int | None = None) -> int:  # noqa: N803
         """The number of documents. For a large collection it is the last count, if few documents have changed since."""
         core = self._runner.session(None)
         table = find(core, core.catalog, self.name)
         if table is not None and (rights := core.limits(core.catalog)) is not None and not rights.sees_all(table):
-            return self.count_documents({}, maxTimeMS=maxTimeMS)         # the last count includes hidden documents
+            return self.count_documents({}, maxTimeMS=maxTimeMS)  # the last count includes hidden documents
         count = 0 if table is None else row_count(core.engine, table)
         return count if count > FEW_ROWS else self.count_documents({}, maxTimeMS=maxTimeMS)
 
     @_statement
-    def distinct(self, key: str, filter: FilterArgument | None = None, session: Transaction | None = None,
-                 comment: Any = None, hint: Any = None, collation: Any = None) -> list[Any]:
+    def distinct(
+        self,
+        key: str,
+        filter: FilterArgument | None = None,
+        session: Transaction | None = None,
+        comment: Any = None,
+        hint: Any = None,
+        collation: Any = None,
+    ) -> list[Any]:
         """The distinct values of a field. Each element of an array is a value."""
         if not isinstance(key, str):
             raise TypeError(f"key must be an instance of str, not {type(key).__name__}")
@@ -209,9 +238,19 @@ class Collection:
         return [by_key[order] for order in sorted(by_key)]
 
     @_statement
-    def aggregate(self, /, pipeline: Pipeline, session: Transaction | None = None, let: Mapping[str, Any] | None = None,
-                  comment: Any = None, *, hint: Any = None, collation: Any = None,
-                  maxTimeMS: int | None = None, **others: Any) -> CommandCursor:             # noqa: N803
+    def aggregate(
+        self,
+        /,
+        pipeline: Pipeline,
+        session: Transaction | None = None,
+        let: Mapping[str, Any] | None = None,
+        comment: Any = None,
+        *,
+        hint: Any = None,
+        collation: Any = None,
+        maxTimeMS: int | None = None,
+        **others: Any,
+    ) -> CommandCursor:  # noqa: N803
         """Runs a pipeline. It returns when the first documents are computed, or $out or $merge has written all."""
         refuse_collation("aggregate", collation)
         refuse_others("aggregate", others)
@@ -229,6 +268,7 @@ class Collection:
         def explain() -> Document:
             with self._runner.read_tables(session) as rows:
                 return Aggregation(core, self.name, pipeline, let).explain(rows, hint)
+
         documents = self._aggregated(session, aggregation, hint)
         first = list(itertools.islice(documents, FIRST_BATCH))
         return CommandCursor(first if len(first) < FIRST_BATCH else itertools.chain(first, documents), explain)
@@ -245,8 +285,14 @@ class Collection:
         try:
             database.create_collection(new.name, **target.options())
             if indexes:
-                new.create_indexes([IndexModel(index.pop("key"), **{
-                    option: value for option, value in index.items() if option != "v"}) for index in indexes])
+                new.create_indexes(
+                    [
+                        IndexModel(
+                            index.pop("key"), **{option: value for option, value in index.items() if option != "v"}
+                        )
+                        for index in indexes
+                    ]
+                )
             new.insert_many(documents)
             new.rename(name, dropTarget=True)
         except BaseException:
@@ -254,62 +300,145 @@ class Collection:
                 new.drop()
             raise
 
-    def watch(self, pipeline: Pipeline | None = None, full_document: str | None = None,
-              resume_after: Mapping[str, Any] | None = None, max_await_time_ms: int | None = None,
-              batch_size: int | None = None, collation: Any = None, start_at_operation_time: Any = None,
-              session: Transaction | None = None, start_after: Mapping[str, Any] | None = None, comment: Any = None,
-              full_document_before_change: str | None = None, show_expanded_events: bool | None = None
-              ) -> ChangeStream:
+    def watch(
+        self,
+        pipeline: Pipeline | None = None,
+        full_document: str | None = None,
+        resume_after: Mapping[str, Any] | None = None,
+        max_await_time_ms: int | None = None,
+        batch_size: int | None = None,
+        collation: Any = None,
+        start_at_operation_time: Any = None,
+        session: Transaction | None = None,
+        start_after: Mapping[str, Any] | None = None,
+        comment: Any = None,
+        full_document_before_change: str | None = None,
+        show_expanded_events: bool | None = None,
+    ) -> ChangeStream:
         """A change stream, as in PyMongo: the changes that are committed from now on, or after a token."""
         refuse_collation("watch", collation)
         core = self._runner.session(None)
         core.require_open()
         table = find(core, core.catalog, self.name)
-        return ChangeStream(core, self.name, None if table is None else table.id, pipeline, full_document,
-                            full_document_before_change, resume_after or start_after, start_at_operation_time,
-                            max_await_time_ms)
+        return ChangeStream(
+            core,
+            self.name,
+            None if table is None else table.id,
+            pipeline,
+            full_document,
+            full_document_before_change,
+            resume_after or start_after,
+            start_at_operation_time,
+            max_await_time_ms,
+        )
 
     # ---------------------------------------------------------------- changing
 
-    def update_one(self, filter: FilterArgument, update: Any, upsert: bool = False,
-                   bypass_document_validation: bool | None = None, collation: Any = None,
-                   array_filters: Sequence[Mapping[str, Any]] | None = None, hint: Any = None,
-                   session: Transaction | None = None, let: Mapping[str, Any] | None = None,
-                   sort: SortArgument | None = None, comment: Any = None) -> UpdateResult:
+    def update_one(
+        self,
+        filter: FilterArgument,
+        update: Any,
+        upsert: bool = False,
+        bypass_document_validation: bool | None = None,
+        collation: Any = None,
+        array_filters: Sequence[Mapping[str, Any]] | None = None,
+        hint: Any = None,
+        session: Transaction | None = None,
+        let: Mapping[str, Any] | None = None,
+        sort: SortArgument | None = None,
+        comment: Any = None,
+    ) -> UpdateResult:
         fast = self._runner.fast
         if fast is not None and filter and not (upsert or collation or array_filters or hint or session):
             change = fast_update(update)
-            if change is not None and (counts := fast.change_by_id(
-                    self._runner.session(None), filter, change.apply_plain)) is not None:
+            if (
+                change is not None
+                and (counts := fast.change_by_id(self._runner.session(None), filter, change.apply_plain)) is not None
+            ):
                 matched, modified = counts
-                return UpdateResult({"n": matched, "nModified": modified, "ok": 1.0, "updatedExisting": matched > 0},
-                                    True)
-        return self._update(session, Update(
-            filter, update, upsert=upsert, array_filters=array_filters, let=let, sort=sort, hint=hint,
-            collation=collation, validates=not bypass_document_validation))
+                return UpdateResult(
+                    {"n": matched, "nModified": modified, "ok": 1.0, "updatedExisting": matched > 0}, True
+                )
+        return self._update(
+            session,
+            Update(
+                filter,
+                update,
+                upsert=upsert,
+                array_filters=array_filters,
+                let=let,
+                sort=sort,
+                hint=hint,
+                collation=collation,
+                validates=not bypass_document_validation,
+            ),
+        )
 
     @_statement
-    def update_many(self, filter: FilterArgument, update: Any, upsert: bool = False,
-                    array_filters: Sequence[Mapping[str, Any]] | None = None,
-                    bypass_document_validation: bool | None = None, collation: Any = None, hint: Any = None,
-                    session: Transaction | None = None, let: Mapping[str, Any] | None = None, comment: Any = None
-                    ) -> UpdateResult:
-        return self._update(session, Update(
-            filter, update, is_many=True, upsert=upsert, array_filters=array_filters, let=let, hint=hint,
-            collation=collation, validates=not bypass_document_validation))
+    def update_many(
+        self,
+        filter: FilterArgument,
+        update: Any,
+        upsert: bool = False,
+        array_filters: Sequence[Mapping[str, Any]] | None = None,
+        bypass_document_validation: bool | None = None,
+        collation: Any = None,
+        hint: Any = None,
+        session: Transaction | None = None,
+        let: Mapping[str, Any] | None = None,
+        comment: Any = None,
+    ) -> UpdateResult:
+        return self._update(
+            session,
+            Update(
+                filter,
+                update,
+                is_many=True,
+                upsert=upsert,
+                array_filters=array_filters,
+                let=let,
+                hint=hint,
+                collation=collation,
+                validates=not bypass_document_validation,
+            ),
+        )
 
-    def replace_one(self, filter: FilterArgument, replacement: Mapping[str, Any], upsert: bool = False,
-                    bypass_document_validation: bool | None = None, collation: Any = None, hint: Any = None,
-                    session: Transaction | None = None, let: Mapping[str, Any] | None = None,
-                    sort: SortArgument | None = None, comment: Any = None) -> UpdateResult:
-        return self._update(session, Update(
-            filter, replacement, is_replacement=True, upsert=upsert, let=let, sort=sort, hint=hint,
-            collation=collation, validates=not bypass_document_validation))
+    def replace_one(
+        self,
+        filter: FilterArgument,
+        replacement: Mapping[str, Any],
+        upsert: bool = False,
+        bypass_document_validation: bool | None = None,
+        collation: Any = None,
+        hint: Any = None,
+        session: Transaction | None = None,
+        let: Mapping[str, Any] | None = None,
+        sort: SortArgument | None = None,
+        comment: Any = None,
+    ) -> UpdateResult:
+        return self._update(
+            session,
+            Update(
+                filter,
+                replacement,
+                is_replacement=True,
+                upsert=upsert,
+                let=let,
+                sort=sort,
+                hint=hint,
+                collation=collation,
+                validates=not bypass_document_validation,
+            ),
+        )
 
     def _update(self, session: Transaction | None, update: Update) -> UpdateResult:
         outcome = self._changed(session, update) or Outcome()
-        result = {"n": outcome.matched, "nModified": outcome.modified, "ok": 1.0,
-                  "updatedExisting": outcome.matched > 0}
+        result = {
+            "n": outcome.matched,
+            "nModified": outcome.modified,
+            "ok": 1.0,
+            "updatedExisting": outcome.matched > 0,
+        }
         if outcome.upserted is not MISSING:
             result |= {"n": 1, "upserted": outcome.upserted}
         return UpdateResult(result, True)
@@ -318,45 +447,108 @@ class Collection:
         try:
             return self._runner.write(session, operation.run, creates=operation.creates)
         except LimitExceeded:
-            if not operation.is_many or operation.collation is not None or (
-                    self._runner.session(session).rows is not None):
+            if (
+                not operation.is_many
+                or operation.collation is not None
+                or (self._runner.session(session).rows is not None)
+            ):
                 raise
             return parts.change_many(self._runner, operation)
 
-    def find_one_and_update(self, filter: FilterArgument, update: Any, projection: Projection = None,
-                            sort: SortArgument | None = None, upsert: bool = False, return_document: bool = False,
-                            array_filters: Sequence[Mapping[str, Any]] | None = None, hint: Any = None,
-                            session: Transaction | None = None, let: Mapping[str, Any] | None = None,
-                            comment: Any = None, *, collation: Any = None) -> Document | None:
+    def find_one_and_update(
+        self,
+        filter: FilterArgument,
+        update: Any,
+        projection: Projection = None,
+        sort: SortArgument | None = None,
+        upsert: bool = False,
+        return_document: bool = False,
+        array_filters: Sequence[Mapping[str, Any]] | None = None,
+        hint: Any = None,
+        session: Transaction | None = None,
+        let: Mapping[str, Any] | None = None,
+        comment: Any = None,
+        *,
+        collation: Any = None,
+    ) -> Document | None:
         """The document before the update, or with return_document=ReturnDocument.AFTER after it; None: none matches."""
-        return self._find_and_modify(session, Update(
-            filter, update, upsert=upsert, array_filters=array_filters, let=let, sort=sort, hint=hint,
-            collation=collation, projection=projection, gives_new=bool(return_document)))
+        return self._find_and_modify(
+            session,
+            Update(
+                filter,
+                update,
+                upsert=upsert,
+                array_filters=array_filters,
+                let=let,
+                sort=sort,
+                hint=hint,
+                collation=collation,
+                projection=projection,
+                gives_new=bool(return_document),
+            ),
+        )
 
-    def find_one_and_replace(self, filter: FilterArgument, replacement: Mapping[str, Any],
-                             projection: Projection = None, sort: SortArgument | None = None, upsert: bool = False,
-                             return_document: bool = False, hint: Any = None, session: Transaction | None = None,
-                             let: Mapping[str, Any] | None = None, comment: Any = None, *, collation: Any = None
-                             ) -> Document | None:
-        return self._find_and_modify(session, Update(
-            filter, replacement, is_replacement=True, upsert=upsert, let=let, sort=sort, hint=hint, collation=collation,
-            projection=projection, gives_new=bool(return_document)))
+    def find_one_and_replace(
+        self,
+        filter: FilterArgument,
+        replacement: Mapping[str, Any],
+        projection: Projection = None,
+        sort: SortArgument | None = None,
+        upsert: bool = False,
+        return_document: bool = False,
+        hint: Any = None,
+        session: Transaction | None = None,
+        let: Mapping[str, Any] | None = None,
+        comment: Any = None,
+        *,
+        collation: Any = None,
+    ) -> Document | None:
+        return self._find_and_modify(
+            session,
+            Update(
+                filter,
+                replacement,
+                is_replacement=True,
+                upsert=upsert,
+                let=let,
+                sort=sort,
+                hint=hint,
+                collation=collation,
+                projection=projection,
+                gives_new=bool(return_document),
+            ),
+        )
 
-    def find_one_and_delete(self, filter: FilterArgument, projection: Projection = None,
-                            sort: SortArgument | None = None, hint: Any = None, session: Transaction | None = None,
-                            let: Mapping[str, Any] | None = None, comment: Any = None, *, collation: Any = None
-                            ) -> Document | None:
-        return self._find_and_modify(session, Delete(
-            filter, let=let, sort=sort, hint=hint, collation=collation, projection=projection))
+    def find_one_and_delete(
+        self,
+        filter: FilterArgument,
+        projection: Projection = None,
+        sort: SortArgument | None = None,
+        hint: Any = None,
+        session: Transaction | None = None,
+        let: Mapping[str, Any] | None = None,
+        comment: Any = None,
+        *,
+        collation: Any = None,
+    ) -> Document | None:
+        return self._find_and_modify(
+            session, Delete(filter, let=let, sort=sort, hint=hint, collation=collation, projection=projection)
+        )
 
     def _find_and_modify(self, session: Transaction | None, operation: Update | Delete) -> Document | None:
         outcome = self._runner.write(session, operation.run, creates=operation.creates)
         return None if outcome is None else outcome.document
 
     @_statement
-    def bulk_write(self, requests: Sequence[Any], ordered: bool = True, bypass_document_validation: bool | None = None,
-                   session: Transaction | None = None, comment: Any = None, let: Mapping[str, Any] | None = None
-                   ) -> BulkWriteResult:
+    def bulk_write(
+        self,
+        requests: Sequence[Any],
+        ordered: bool = True,
+        bypass_document_validation: bool | None = None,
+        session: Transaction | None = None,
+        comment: Any = None,
+        let: Mapping[str, Any] | None = None,
+    ) -> BulkWriteResult:
         """Runs InsertOne, UpdateOne, ... of PyMongo in one call. BulkWriteError: see bulk.py."""
         gathered = bulk.Requests(not bypass_document_validation, let)
         for request in requests:
@@ -369,19 +561,35 @@ class Collection:
 
     # ---------------------------------------------------------------- removing
 
-    def delete_one(self, filter: FilterArgument, collation: Any = None, hint: Any = None,
-                   session: Transaction | None = None, let: Mapping[str, Any] | None = None, comment: Any = None
-                   ) -> DeleteResult:
+    def delete_one(
+        self,
+        filter: FilterArgument,
+        collation: Any = None,
+        hint: Any = None,
+        session: Transaction | None = None,
+        let: Mapping[str, Any] | None = None,
+        comment: Any = None,
+    ) -> DeleteResult:
         fast = self._runner.fast
-        if fast is not None and filter and not (collation or hint or session) and (
-                counts := fast.change_by_id(self._runner.session(None), filter, None)) is not None:
+        if (
+            fast is not None
+            and filter
+            and not (collation or hint or session)
+            and (counts := fast.change_by_id(self._runner.session(None), filter, None)) is not None
+        ):
             return DeleteResult({"n": counts[1], "ok": 1.0}, True)
         return self._delete(session, Delete(filter, let=let, hint=hint, collation=collation))
 
     @_statement
-    def delete_many(self, filter: FilterArgument, collation: Any = None, hint: Any = None,
-                    session: Transaction | None = None, let: Mapping[str, Any] | None = None, comment: Any = None
-                    ) -> DeleteResult:
+    def delete_many(
+        self,
+        filter: FilterArgument,
+        collation: Any = None,
+        hint: Any = None,
+        session: Transaction | None = None,
+        let: Mapping[str, Any] | None = None,
+        comment: Any = None,
+    ) -> DeleteResult:
         return self._delete(session, Delete(filter, is_many=True, let=let, hint=hint, collation=collation))
 
     def _delete(self, session: Transaction | None, delete: Delete) -> DeleteResult:
@@ -396,8 +604,9 @@ class Collection:
         return self.create_indexes([IndexModel(keys, **options)], session)[0]
 
     @_statement
-    def create_indexes(self, /, indexes: Sequence[IndexModel], session: Transaction | None = None, comment: Any = None,
-                       **others: Any) -> list[str]:
+    def create_indexes(
+        self, /, indexes: Sequence[IndexModel], session: Transaction | None = None, comment: Any = None, **others: Any
+    ) -> list[str]:
         """Creates indexes and returns their names. Writers need not wait for that. DuplicateKeyError: documents have
         the same key of a unique index."""
         refuse_others("createIndexes", others)
@@ -410,8 +619,12 @@ class Collection:
                 now = document_table(core.engine, rows.catalog.table(table.id))
                 if existing(now, index.document) is None:
                     new = definition(now, index.document)
-                    core.define(rows, lambda catalog, new=new: create_index(       # type: ignore[misc]
-                        catalog, table.id, new))
+                    core.define(
+                        rows,
+                        lambda catalog, new=new: create_index(  # type: ignore[misc]
+                            catalog, table.id, new
+                        ),
+                    )
             return [index.document["name"] for index in indexes]
 
         try:
@@ -420,8 +633,9 @@ class Collection:
             raise DuplicateKey(f"E11000 duplicate key error collection: {self.name}: {error}") from error
 
     @_statement
-    def drop_index(self, /, index_or_name: Any, session: Transaction | None = None, comment: Any = None, **others: Any
-                   ) -> None:
+    def drop_index(
+        self, /, index_or_name: Any, session: Transaction | None = None, comment: Any = None, **others: Any
+    ) -> None:
         """Drops an index, given its name or keys. OperationFailure: there is none."""
         refuse_others("dropIndexes", others)
         name = index_or_name if isinstance(index_or_name, str) else generated_name(sort_pairs(index_or_name))
@@ -437,8 +651,12 @@ class Collection:
             if not doomed and name != "*":
                 raise IndexNotFound(f"index not found with name [{name}]")
             for stored in doomed:
-                core.define(rows, lambda catalog, stored=stored: drop_index(       # type: ignore[misc]
-                    catalog, table.id, stored))
+                core.define(
+                    rows,
+                    lambda catalog, stored=stored: drop_index(  # type: ignore[misc]
+                        catalog, table.id, stored
+                    ),
+                )
             return True
 
         if self._runner.define(session, work) is None:
@@ -470,8 +688,9 @@ class Collection:
         return {}
 
     @_statement
-    def rename(self, new_name: str, session: Transaction | None = None, comment: Any = None, *,
-               dropTarget: bool = False) -> dict[str, Any]:                      # noqa: N803
+    def rename(
+        self, new_name: str, session: Transaction | None = None, comment: Any = None, *, dropTarget: bool = False
+    ) -> dict[str, Any]:  # noqa: N803
         """Renames the collection. OperationFailure: it does not exist, or the name is taken."""
         check_name(new_name)
 
@@ -491,8 +710,12 @@ class Collection:
     @_statement
     def drop(self, session: Transaction | None = None, comment: Any = None, encrypted_fields: Any = None) -> None:
         """Drops the collection; has no effect if it does not exist."""
-        self._runner.define(session, lambda core, rows, table: core.define(
-            rows, lambda catalog: drop_relations(catalog, [table.id], cascade=False)))
+        self._runner.define(
+            session,
+            lambda core, rows, table: core.define(
+                rows, lambda catalog: drop_relations(catalog, [table.id], cascade=False)
+            ),
+        )
 
 
 add_hints(Collection, COLLECTION)

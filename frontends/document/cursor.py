@@ -1,7 +1,8 @@
 """Cursors, which find() returns. A cursor reads nothing before its first document is requested.
 
 It reads one snapshot, which it keeps open until its end, so that it can read documents one by one, however many there
-are. Inside a transaction it reads the transaction's snapshot, with the writes made before the cursor started. """
+are. Inside a transaction it reads the transaction's snapshot, with the writes made before the cursor started."""
+
 from __future__ import annotations
 
 import itertools
@@ -28,8 +29,18 @@ if TYPE_CHECKING:
 
 SortArgument = str | Sequence[str | tuple[str, Any]] | Mapping[str, Any]
 # Arguments without effect: how servers keep and send results, and agree on an index.
-_WITHOUT_EFFECT = {"no_cursor_timeout", "allow_partial_results", "comment", "allow_disk_use", "batch_size",
-                   "allowDiskUse", "batchSize", "commitQuorum", "noCursorTimeout", "allowPartialResults"}
+_WITHOUT_EFFECT = {
+    "no_cursor_timeout",
+    "allow_partial_results",
+    "comment",
+    "allow_disk_use",
+    "batch_size",
+    "allowDiskUse",
+    "batchSize",
+    "commitQuorum",
+    "noCursorTimeout",
+    "allowPartialResults",
+}
 
 
 def sort_pairs(key: SortArgument, direction: Any = None) -> list[tuple[str, Any]]:
@@ -71,25 +82,39 @@ class CursorSource(Protocol):
 
     _runner: CollectionRunner
 
-    def distinct(self, key: str, filter: Mapping[str, Any] | None, *, session: Transaction | None, collation: Any
-                 ) -> list[Any]: ...
+    def distinct(
+        self, key: str, filter: Mapping[str, Any] | None, *, session: Transaction | None, collation: Any
+    ) -> list[Any]: ...
 
 
 class Cursor:
     """A cursor as PyMongo has it: iterate over it once."""
 
-    def __init__(self, collection: CursorSource, filter: Mapping[str, Any] | None = None,
-                 projection: Mapping[str, Any] | Iterable[str] | None = None, skip: int = 0, limit: int = 0,
-                 sort: SortArgument | None = None, hint: Any = None, max_time_ms: int | None = None,
-                 session: Transaction | None = None, let: Mapping[str, Any] | None = None, collation: Any = None,
-                 **others: Any) -> None:
+    def __init__(
+        self,
+        collection: CursorSource,
+        filter: Mapping[str, Any] | None = None,
+        projection: Mapping[str, Any] | Iterable[str] | None = None,
+        skip: int = 0,
+        limit: int = 0,
+        sort: SortArgument | None = None,
+        hint: Any = None,
+        max_time_ms: int | None = None,
+        session: Transaction | None = None,
+        let: Mapping[str, Any] | None = None,
+        collation: Any = None,
+        **others: Any,
+    ) -> None:
         if others:
             refuse_others("find", others)
         self.collection, self._session = collection, session
-        if filter is not None and not isinstance(filter, (dict, Mapping)):       # dict first: that test is fast
+        if filter is not None and not isinstance(filter, (dict, Mapping)):  # dict first: that test is fast
             raise TypeError(f"filter must be an instance of dict, not {type(filter).__name__}")
-        self._projection = None if projection is None else compile_projection(
-            projection if isinstance(projection, Mapping) else list(projection))
+        self._projection = (
+            None
+            if projection is None
+            else compile_projection(projection if isinstance(projection, Mapping) else list(projection))
+        )
         self._sort = None if sort is None else sort_pairs(sort)
         self._skip = _count("skip", skip)
         self._limit = abs(_count("limit", limit, -1 << 31))
@@ -143,9 +168,9 @@ class Cursor:
     def __iter__(self) -> Iterator[Document]:
         if self._documents is None:
             if (few := () if self._is_closed else self._few()) is not None:
-                self._documents = (document for document in few)         # a generator, which close() can end
+                self._documents = (document for document in few)  # a generator, which close() can end
             else:
-                running = Cursor.__new__(type(self))         # `self` would refer to itself, and keep the snapshot
+                running = Cursor.__new__(type(self))  # `self` would refer to itself, and keep the snapshot
                 running.__dict__ = self.__dict__.copy()
                 self._documents = running._run()
         return self._documents
@@ -161,8 +186,9 @@ class Cursor:
 
     def _few(self) -> list[Document] | None:
         """As find_few(); None: also when more than the filter matters."""
-        if self._projection is None and not (self._sort or self._skip or self._limit or self._hint or self._session or (
-                self._collation)):
+        if self._projection is None and not (
+            self._sort or self._skip or self._limit or self._hint or self._session or (self._collation)
+        ):
             return self.collection._runner.find_few(self._arguments["filter"])
         return None
 
@@ -175,16 +201,20 @@ class Cursor:
                 return
             if projection is not None and documents.check is not None:
                 projection.variables[CHECK] = documents.check
-            if projection is None and self._collation is None and (plain := documents.documents(
-                    filter_, sort, skipped, self._limit, self._hint)) is not None:
+            if (
+                projection is None
+                and self._collation is None
+                and (plain := documents.documents(filter_, sort, skipped, self._limit, self._hint)) is not None
+            ):
                 yield from plain
                 return
             limit = skipped + self._limit if self._limit else 0
             if self._collation is None and (planned := self._by_plan(documents, filter_, limit)) is not None:
                 yield from planned if projection is None else map(projection.apply, planned)
                 return
-            matches = find_matches(documents, self._arguments["filter"], filter_, self._collation, sort, limit,
-                                   self._hint)
+            matches = find_matches(
+                documents, self._arguments["filter"], filter_, self._collation, sort, limit, self._hint
+            )
             for match in itertools.islice(matches, skipped, limit or None):
                 document = match.document
                 yield document if projection is None else projection.apply(document, match.position)
@@ -192,15 +222,24 @@ class Cursor:
     def _by_plan(self, documents: Documents, filter_: Filter, limit: int) -> list[Document] | None:
         """The first documents in an order that no index has, by a plan. None: there is no plan, or another path is
         better."""
-        if not limit or not self._sort or self._hint or self._max_time_ms or self._arguments["let"] or (
-                self._projection is not None and self._projection.needs_position) or (
-                not documents.engine.has_vector or documents.access_path(filter_, self._sort, limit).is_sorted):
+        if (
+            not limit
+            or not self._sort
+            or self._hint
+            or self._max_time_ms
+            or self._arguments["let"]
+            or (self._projection is not None and self._projection.needs_position)
+            or (not documents.engine.has_vector or documents.access_path(filter_, self._sort, limit).is_sorted)
+        ):
             return None
-        pipeline: list[Document] = [{"$match": self._arguments["filter"] or {}}, {"$sort": dict(self._sort)},
-                                    {"$skip": self._skip}, {"$limit": self._limit}]
+        pipeline: list[Document] = [
+            {"$match": self._arguments["filter"] or {}},
+            {"$sort": dict(self._sort)},
+            {"$skip": self._skip},
+            {"$limit": self._limit},
+        ]
         with self.collection._runner.read_tables(self._session) as rows:
-            planned = plans.run(self.collection._runner.session(self._session), rows, documents.table.table,
-                                pipeline)
+            planned = plans.run(self.collection._runner.session(self._session), rows, documents.table.table, pipeline)
         return None if planned is None or planned[1].rest else planned[0]
 
     def explain(self) -> Document:
@@ -208,8 +247,9 @@ class Cursor:
         if self._collation is not None:
             raise CommandNotSupported("explain: collation is not supported; no index has its order")
         with self.collection._runner.read(self._session) as documents:
-            return {} if documents is None else documents.explain(self._filter, self._sort or (), self._limit,
-                                                                  self._hint)
+            return (
+                {} if documents is None else documents.explain(self._filter, self._sort or (), self._limit, self._hint)
+            )
 
     def close(self) -> None:
         """Releases the snapshot, as the end of the documents does."""
@@ -230,8 +270,16 @@ class Cursor:
 
     def clone(self) -> Cursor:
         """A new cursor with the same arguments."""
-        return type(self)(self.collection, **self._arguments, skip=self._skip, limit=self._limit, sort=self._sort,
-                          hint=self._hint, max_time_ms=self._max_time_ms, collation=self._collation)
+        return type(self)(
+            self.collection,
+            **self._arguments,
+            skip=self._skip,
+            limit=self._limit,
+            sort=self._sort,
+            hint=self._hint,
+            max_time_ms=self._max_time_ms,
+            collation=self._collation,
+        )
 
     __copy__ = clone
 
@@ -240,8 +288,9 @@ class Cursor:
 
     def distinct(self, key: str) -> list[Any]:
         """The values of a field in all documents that match the filter; sort, skip and limit have no effect."""
-        return self.collection.distinct(key, self._arguments["filter"], session=self._session,
-                                        collation=self._collation)
+        return self.collection.distinct(
+            key, self._arguments["filter"], session=self._session, collation=self._collation
+        )
 
     def __getitem__(self, index: int | slice) -> Any:
         """`cursor[5]`: the document there; `cursor[5:10]`: the cursor, with skip and limit."""
@@ -303,7 +352,7 @@ class CommandCursor(Iterator[Document]):
 
     def close(self) -> None:
         self.alive = False
-        self._documents = iter(())                           # dropping the last reference releases the snapshot
+        self._documents = iter(())  # dropping the last reference releases the snapshot
 
     def __enter__(self) -> Self:
         return self

@@ -2,6 +2,7 @@
 
 Calls run in the session of the thread that makes them, or in the transaction given as `session`.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
@@ -26,8 +27,13 @@ if TYPE_CHECKING:
 
 
 # Options of create_collection() that have their default value.
-_USUAL = (("capped", False), ("validationLevel", "strict"), ("validationAction", "error"),
-          ("changeStreamPreAndPostImages", {"enabled": True}), ("changeStreamPreAndPostImages", {"enabled": False}))
+_USUAL = (
+    ("capped", False),
+    ("validationLevel", "strict"),
+    ("validationAction", "error"),
+    ("changeStreamPreAndPostImages", {"enabled": True}),
+    ("changeStreamPreAndPostImages", {"enabled": False}),
+)
 
 
 class DocumentDatabase:
@@ -52,13 +58,15 @@ class DocumentDatabase:
 
     get_collection = __getitem__ = collection
 
-    def list_collection_names(self, session: Transaction | None = None, filter: Mapping[str, Any] | None = None,
-                              comment: Any = None) -> list[str]:
+    def list_collection_names(
+        self, session: Transaction | None = None, filter: Mapping[str, Any] | None = None, comment: Any = None
+    ) -> list[str]:
         """The names of collections and SQL tables."""
         return [description["name"] for description in self.list_collections(session, filter)]
 
-    def list_collections(self, session: Transaction | None = None, filter: Mapping[str, Any] | None = None,
-                         comment: Any = None) -> Iterator[dict[str, Any]]:
+    def list_collections(
+        self, session: Transaction | None = None, filter: Mapping[str, Any] | None = None, comment: Any = None
+    ) -> Iterator[dict[str, Any]]:
         core = self._core_session(session)
         wanted = compile_filter(filter)
         catalog = core.catalog
@@ -71,9 +79,16 @@ class DocumentDatabase:
                 names.setdefault(table.name, {"name": table.name, "type": "collection", "options": options})
         return iter([description for description in names.values() if wanted.matches(description)])
 
-    def create_collection(self, name: str, *, session: Transaction | None = None, check_exists: bool | None = True,
-                          validator: Mapping[str, Any] | None = None, shard_key: Mapping[str, Any] | None = None,
-                          **options: Any) -> Collection:
+    def create_collection(
+        self,
+        name: str,
+        *,
+        session: Transaction | None = None,
+        check_exists: bool | None = True,
+        validator: Mapping[str, Any] | None = None,
+        shard_key: Mapping[str, Any] | None = None,
+        **options: Any,
+    ) -> Collection:
         """Creates a collection. `validator`: a filter, mostly {"$jsonSchema": ...}, that all documents written from
         then on must match. `shard_key`: {"_id": "hashed"} spreads it over the groups of a cluster. NamespaceExists, a
         CollectionInvalid: the name is taken."""
@@ -92,8 +107,9 @@ class DocumentDatabase:
         core.run(work)
         return self.collection(name)
 
-    def command(self, command: str | Mapping[str, Any], value: Any = 1, session: Transaction | None = None,
-                **more: Any) -> dict[str, Any]:
+    def command(
+        self, command: str | Mapping[str, Any], value: Any = 1, session: Transaction | None = None, **more: Any
+    ) -> dict[str, Any]:
         """Runs collMod, which changes the validator of a collection, shardCollection, unshardCollection or ping.
         CommandNotSupported: another command."""
         document = {command: value, **more} if isinstance(command, str) else {**command, **more}
@@ -116,22 +132,44 @@ class DocumentDatabase:
         core.run(work)
         return {"ok": 1.0}
 
-    def drop_collection(self, name_or_collection: str | Collection, session: Transaction | None = None,
-                        comment: Any = None) -> None:
+    def drop_collection(
+        self, name_or_collection: str | Collection, session: Transaction | None = None, comment: Any = None
+    ) -> None:
         """Drops a collection; has no effect if there is none."""
         target = name_or_collection
         (self.collection(target) if isinstance(target, str) else target).drop(session)
 
-    def watch(self, pipeline: Pipeline | None = None, full_document: str | None = None,
-              resume_after: Mapping[str, Any] | None = None, max_await_time_ms: int | None = None,
-              batch_size: int | None = None, collation: Any = None, start_at_operation_time: Any = None,
-              session: Transaction | None = None, start_after: Mapping[str, Any] | None = None, comment: Any = None,
-              full_document_before_change: str | None = None, show_expanded_events: bool | None = None, *,
-              is_everywhere: bool = False) -> ChangeStream:
+    def watch(
+        self,
+        pipeline: Pipeline | None = None,
+        full_document: str | None = None,
+        resume_after: Mapping[str, Any] | None = None,
+        max_await_time_ms: int | None = None,
+        batch_size: int | None = None,
+        collation: Any = None,
+        start_at_operation_time: Any = None,
+        session: Transaction | None = None,
+        start_after: Mapping[str, Any] | None = None,
+        comment: Any = None,
+        full_document_before_change: str | None = None,
+        show_expanded_events: bool | None = None,
+        *,
+        is_everywhere: bool = False,
+    ) -> ChangeStream:
         """Collection.watch() for all collections of the database, or of every one."""
         refuse_collation("watch", collation)
-        return ChangeStream(self._core_session(None), None, None, pipeline, full_document, full_document_before_change,
-                            resume_after or start_after, start_at_operation_time, max_await_time_ms, is_everywhere)
+        return ChangeStream(
+            self._core_session(None),
+            None,
+            None,
+            pipeline,
+            full_document,
+            full_document_before_change,
+            resume_after or start_after,
+            start_at_operation_time,
+            max_await_time_ms,
+            is_everywhere,
+        )
 
     def _core_session(self, transaction: Transaction | None) -> Session:
         """The session in which a call runs."""

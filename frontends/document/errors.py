@@ -1,7 +1,8 @@
 """Errors of documents: each is both PyMongo's exception and ours, with MongoDB's number and name.
 
 Programs with PyMongo test `error.code`, which is MongoDB's number; `phantom_code` is our own stable code. `code_name`
-is MongoDB's name of the number, `details` the answer that a server would have sent. """
+is MongoDB's name of the number, `details` the answer that a server would have sent."""
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -23,12 +24,16 @@ class DocumentError(PhantomError, _pymongo.OperationFailure):
 
     def __init__(self, message: str | None = None, details: dict[str, Any] | None = None) -> None:
         text = message or self.advice
-        _pymongo.OperationFailure.__init__(self, text, self.number, details or {
-            "ok": 0.0, "errmsg": text, "code": self.number, "codeName": self.code_name})
+        _pymongo.OperationFailure.__init__(
+            self,
+            text,
+            self.number,
+            details or {"ok": 0.0, "errmsg": text, "code": self.number, "codeName": self.code_name},
+        )
         self.path = self.offset = self.errno = None
 
     @property
-    def code(self) -> int:                                  # type: ignore[override]
+    def code(self) -> int:  # type: ignore[override]
         """MongoDB's number."""
         return self.number
 
@@ -126,8 +131,8 @@ class ExpressionError(WriteFailure):
     code_name, phantom_code = "Location", "document_expression"
 
     def __init__(self, number: int, message: str) -> None:
-        self.number = number                                # type: ignore[misc]
-        self.code_name = f"Location{number}"                # type: ignore[misc]
+        self.number = number  # type: ignore[misc]
+        self.code_name = f"Location{number}"  # type: ignore[misc]
         super().__init__(message)
 
 
@@ -187,6 +192,7 @@ T = TypeVar("T")
 
 def of_some_depth(function: Callable[P, T]) -> Callable[P, T]:
     """Decorates a function that reads nested input: BadValue if it is too deep."""
+
     @wraps(function)
     def limited(*arguments: P.args, **named: P.kwargs) -> T:
         try:

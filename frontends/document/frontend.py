@@ -1,4 +1,5 @@
 """The document frontend: PyMongo's collections over the tables of a database."""
+
 from __future__ import annotations
 
 from collections.abc import Callable

@@ -1,4 +1,5 @@
 """Reads the operands that filters, schemas, expressions and stages share: whole numbers, patterns and types."""
+
 from __future__ import annotations
 
 import math
@@ -32,13 +33,14 @@ def whole(value: Any) -> int | None:
 
 # -------------------------------------------------------------------- regular expressions
 
+
 def compile_pattern(pattern: str, flags: int) -> RegularExpression:
     """A regular expression of PCRE, whose search has a time limit. InvalidRegex: it cannot be read."""
-    translated = re.sub(r"\(\?<(?![=!])", "(?P<", pattern)          # a named group
+    translated = re.sub(r"\(\?<(?![=!])", "(?P<", pattern)  # a named group
     translated = re.sub(r"(?<!\\)((?:\\\\)*)\\z", r"\1\\Z", translated)
-    leading = re.match(r"\(\*[A-Z_]+\)", translated)                # (*UCP) and the like: always so for str
+    leading = re.match(r"\(\*[A-Z_]+\)", translated)  # (*UCP) and the like: always so for str
     try:
-        return RegularExpression(translated[leading.end():] if leading else translated, flags & ~re.LOCALE, pattern)
+        return RegularExpression(translated[leading.end() :] if leading else translated, flags & ~re.LOCALE, pattern)
     except InvalidRegularExpression as error:
         raise InvalidRegex(f"Regular expression is invalid: {error}") from None
 
@@ -46,9 +48,28 @@ def compile_pattern(pattern: str, flags: int) -> RegularExpression:
 # -------------------------------------------------------------------- types by name and number
 
 TYPE_NUMBERS: dict[str, int] = {
-    "double": 1, "string": 2, "object": 3, "array": 4, "binData": 5, "undefined": 6, "objectId": 7, "bool": 8,
-    "date": 9, "null": 10, "regex": 11, "dbPointer": 12, "javascript": 13, "symbol": 14, "javascriptWithScope": 15,
-    "int": 16, "timestamp": 17, "long": 18, "decimal": 19, "minKey": -1, "maxKey": 127}
+    "double": 1,
+    "string": 2,
+    "object": 3,
+    "array": 4,
+    "binData": 5,
+    "undefined": 6,
+    "objectId": 7,
+    "bool": 8,
+    "date": 9,
+    "null": 10,
+    "regex": 11,
+    "dbPointer": 12,
+    "javascript": 13,
+    "symbol": 14,
+    "javascriptWithScope": 15,
+    "int": 16,
+    "timestamp": 17,
+    "long": 18,
+    "decimal": 19,
+    "minKey": -1,
+    "maxKey": 127,
+}
 
 
 def type_mask(value: Any, operator: str) -> int:

@@ -2,6 +2,7 @@
 
 Only the containers along the path are copied, and the original document stays as it is.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
@@ -10,11 +11,11 @@ from typing import Any, TypeAlias
 from phantomdb.frontends.document.errors import BadValue, PathNotViable
 from phantomdb.frontends.document.values import MISSING
 
-PADDING_MAX = 1_500_000                  # elements that setting one beyond the end may add, as in MongoDB
+PADDING_MAX = 1_500_000  # elements that setting one beyond the end may add, as in MongoDB
 
 # The elements of a document that `$[]` and `$[name]` stand for: positions, each with those chosen inside the element.
 ChosenElements: TypeAlias = dict[int, "ChosenElements"]
-Change = Callable[[Any], Any]            # old value or MISSING -> new value, or MISSING to remove it
+Change = Callable[[Any], Any]  # old value or MISSING -> new value, or MISSING to remove it
 
 
 def get(document: Any, steps: tuple[str, ...]) -> Any:
@@ -34,8 +35,13 @@ class Route:
     """The target of a change: steps, which may be `$[]` or `$[name]`, and the tests that choose elements for the
     latter. `is_lenient`: a step into a value without fields is no error, as for $unset."""
 
-    def __init__(self, steps: tuple[str, ...], chosen: Mapping[str, Callable[[Any], bool]], creates: bool,
-                 is_lenient: bool = False) -> None:
+    def __init__(
+        self,
+        steps: tuple[str, ...],
+        chosen: Mapping[str, Callable[[Any], bool]],
+        creates: bool,
+        is_lenient: bool = False,
+    ) -> None:
         self.steps, self.chosen, self.creates, self.is_lenient = steps, chosen, creates, is_lenient
         # the last step that chooses elements
         self._last = max((index for index, step in enumerate(steps) if step.startswith("$[")), default=-1)
@@ -53,8 +59,9 @@ class Route:
         if not isinstance(value, list):
             return {}
         test = self.chosen.get(step[2:-1])
-        return {position: self._picked(item, index + 1) for position, item in enumerate(value)
-                if test is None or test(item)}
+        return {
+            position: self._picked(item, index + 1) for position, item in enumerate(value) if test is None or test(item)
+        }
 
     def paths(self, picked: ChosenElements, index: int = 0) -> Iterator[tuple[str, ...]]:
         """The paths, with positions in place of the steps that choose elements."""
@@ -87,15 +94,18 @@ class Route:
         self._require_no_elements(index)
         if self.is_lenient:
             return value
-        raise PathNotViable(f"Cannot {'create' if self.creates else 'use'} field '{self.steps[index]}' in element "
-                            f"{{{self.steps[index - 1]}: {_shown(value)}}}")
+        raise PathNotViable(
+            f"Cannot {'create' if self.creates else 'use'} field '{self.steps[index]}' in element "
+            f"{{{self.steps[index - 1]}: {_shown(value)}}}"
+        )
 
     def _require_no_elements(self, missing: int) -> None:
         """BadValue: a step after the one that finds nothing chooses elements."""
         if missing < self._last:
             end = next(index for index in range(missing, self._last + 1) if self.steps[index].startswith("$["))
-            raise BadValue(f"The path '{'.'.join(self.steps[:end])}' must exist in the document in order to apply "
-                           "array updates.")
+            raise BadValue(
+                f"The path '{'.'.join(self.steps[:end])}' must exist in the document in order to apply array updates."
+            )
 
     def _member(self, value: dict[str, Any], name: str, index: int, picked: ChosenElements, change: Change) -> Any:
         old = value.get(name, MISSING)
@@ -135,13 +145,15 @@ class Route:
         if new is old:
             return value
         copy = list(value)
-        copy[position] = None if new is MISSING else new    # an array keeps its length
+        copy[position] = None if new is MISSING else new  # an array keeps its length
         return copy
 
     def _elements(self, value: Any, index: int, picked: ChosenElements, change: Change) -> Any:
         if not isinstance(value, list):
-            raise BadValue(f"Cannot apply array updates to non-array element {self.steps[index - 1] if index else ''}: "
-                           f"{_shown(value)}")
+            raise BadValue(
+                f"Cannot apply array updates to non-array element {self.steps[index - 1] if index else ''}: "
+                f"{_shown(value)}"
+            )
         copy: list[Any] | None = None
         for position, below in picked.items():
             old = value[position]

@@ -2,7 +2,8 @@
 
 The first stages run as a plan if they reduce many documents to few (plans.py). Otherwise an index serves the leading
 $match stages, as for find(), the scan itself computes a plain $group, and the other stages run over the documents. A
-pipeline reads all collections at one snapshot. $out and $merge write in the transaction that reads. """
+pipeline reads all collections at one snapshot. $out and $merge write in the transaction that reads."""
+
 from __future__ import annotations
 
 import itertools
@@ -44,8 +45,8 @@ if TYPE_CHECKING:
     from phantomdb.plugin.sessions import Session
 
 _WRITERS = ("$out", "$merge")
-LOOKUPS_WITHOUT_INDEX = 3                # then a $lookup reads the other collection once
-DOCUMENTS_PER_LOOKUP = 8                 # read in the time of one lookup by an index
+LOOKUPS_WITHOUT_INDEX = 3  # then a $lookup reads the other collection once
+DOCUMENTS_PER_LOOKUP = 8  # read in the time of one lookup by an index
 
 
 def writes(pipeline: Pipeline) -> bool:
@@ -55,8 +56,9 @@ def writes(pipeline: Pipeline) -> bool:
 class PlainGroup:
     """A $group by a field, with sums, averages and counts: the scan of the documents computes it."""
 
-    def __init__(self, key_path: list[str], names: list[str], paths: list[list[str] | None], averages: list[bool]
-                 ) -> None:
+    def __init__(
+        self, key_path: list[str], names: list[str], paths: list[list[str] | None], averages: list[bool]
+    ) -> None:
         self._key_path, self._names, self._paths, self._averages = key_path, names, paths, averages
 
     def run(self, documents: PlainDocuments, filter_: Filter, hint: Any) -> list[Document]:
@@ -89,10 +91,12 @@ def plain_group(stage: Mapping[str, Any]) -> PlainGroup | None:
             continue
         if not isinstance(accumulator, Mapping) or len(accumulator) != 1:
             return None
-        (operator, argument), = accumulator.items()
+        ((operator, argument),) = accumulator.items()
         path = _path(argument)
-        if operator not in ("$sum", "$avg", "$count") or (path is None and not (
-                (operator == "$sum" and type(argument) is int and argument == 1) or operator == "$count")):
+        if operator not in ("$sum", "$avg", "$count") or (
+            path is None
+            and not ((operator == "$sum" and type(argument) is int and argument == 1) or operator == "$count")
+        ):
             return None
         names.append(name)
         paths.append(path)
@@ -111,16 +115,23 @@ def _path(expression: Any) -> list[str] | None:
 class Aggregation:
     """One pipeline over the collection `name`, ready to run."""
 
-    def __init__(self, session: Session, name: str, pipeline: Pipeline, let: Mapping[str, Any] | None,
-                 max_time_ms: int | None = None) -> None:
+    def __init__(
+        self,
+        session: Session,
+        name: str,
+        pipeline: Pipeline,
+        let: Mapping[str, Any] | None,
+        max_time_ms: int | None = None,
+    ) -> None:
         self.session, self.name = session, name
         self._max_time_ms, self._check = max_time_ms, check_of(session, max_time_ms)
         self._rows: RowTransaction | None = None
         variables = stored({name: value for name, value in (let or {}).items() if name != CHECK})
         if self._check is not None:
             variables[CHECK] = self._check
-        self._context = Context(variables, self._find, self._out, self._merge, self._lookup_worth,
-                                session.engine.workspace, self._find)
+        self._context = Context(
+            variables, self._find, self._out, self._merge, self._lookup_worth, session.engine.workspace, self._find
+        )
         pipeline = reordered(pipeline)
         filter_, count = leading_filter(pipeline)
         self._filter = compile_filter(filter_, self._context.variables)
@@ -131,8 +142,9 @@ class Aggregation:
         # Each part reads the collection itself, so that none has to hold all documents.
         self._facets = {
             title: Aggregation(session, name, [*pipeline[:count], *part], self._context.variables, max_time_ms)
-            for title, part in first.get("$facet", {}).items()}
-        self._run_behind = compile_pipeline(pipeline[count + 1:], self._context)
+            for title, part in first.get("$facet", {}).items()
+        }
+        self._run_behind = compile_pipeline(pipeline[count + 1 :], self._context)
         # count() and find() are faster for these: they count without decoding, and an index may give the first ones.
         self._counted: str | None = first.get("$count") if len(pipeline) == count + 1 else None
         self._sort, self._limit = first_of_order(pipeline[count:])
@@ -156,7 +168,7 @@ class Aggregation:
         if self._group is not None and isinstance(documents, PlainDocuments):
             try:
                 return self._run_behind(self._group.run(documents, self._filter, hint))
-            except ValueError:                               # values that need the stage itself
+            except ValueError:  # values that need the stage itself
                 pass
         if documents is None:
             return self._run(())
@@ -168,13 +180,25 @@ class Aggregation:
     def _read_few(self, hint: Any) -> tuple[Iterator[Match], Document] | None:
         """(the few documents that the first stages need, the access path as explain() shows it). None: the stages need
         all, or it is not known which."""
-        if self._few is None or hint is not None or (documents := self._documents(self.name)) is None or (
-                access := self._few.access_path(documents, self._filter)) is None:
+        if (
+            self._few is None
+            or hint is not None
+            or (documents := self._documents(self.name)) is None
+            or (access := self._few.access_path(documents, self._filter)) is None
+        ):
             return None
         matches = self._few.read(documents, self._filter, access)
-        return None if matches is None else (matches, {
-            "queryPlanner": {"namespace": self.name, "winningPlan": self._few.stage(documents, access)},
-            "executionStats": {"totalDocsExamined": documents.examined_count}})
+        return (
+            None
+            if matches is None
+            else (
+                matches,
+                {
+                    "queryPlanner": {"namespace": self.name, "winningPlan": self._few.stage(documents, access)},
+                    "executionStats": {"totalDocsExamined": documents.examined_count},
+                },
+            )
+        )
 
     @staticmethod
     def _in_time(items: Iterable[Match], check: Callable[[], None]) -> Iterator[Document]:
@@ -185,19 +209,25 @@ class Aggregation:
 
     def _planned(self, rows: RowTransaction, hint: Any) -> tuple[list[Document], PipelinePlan] | None:
         """The result of a plan; None: there is a faster path, or no plan."""
-        if self._has_source or hint is not None or self._counted is not None or (
-                self._group is not None and not self.session.engine.has_vector):
+        if (
+            self._has_source
+            or hint is not None
+            or self._counted is not None
+            or (self._group is not None and not self.session.engine.has_vector)
+        ):
             return None
         table = table_in(self.session, rows, self.name)
-        if table is None or (self._sort and documents_of(self.session, rows, table).access_path(
-                self._filter, self._sort, self._limit).is_sorted):
+        if table is None or (
+            self._sort
+            and documents_of(self.session, rows, table).access_path(self._filter, self._sort, self._limit).is_sorted
+        ):
             return None
         try:
             with limited(self.session, self._max_time_ms):
                 return plans.run(self.session, rows, table, self._pipeline)
         except StatementTimeout:
             if self._check is not None:
-                self._check()                                # raises MaxTimeMSExpired if that was the limit
+                self._check()  # raises MaxTimeMSExpired if that was the limit
             raise
 
     def explain(self, rows: RowTransaction, hint: Any = None) -> Document:
@@ -205,21 +235,29 @@ class Aggregation:
         `$cursor` how find() serves the first ones. A plan is run."""
         self._rows = rows
         if (rights := self.session.limits(rows.catalog)) is not None:
-            rights.require_figures("explain", None if any("$lookup" in str(stage) or "$unionWith" in str(stage)
-                                                          for stage in self._pipeline)
-                                   else filter(None, [table_in(self.session, rows, self.name)]))
+            rights.require_figures(
+                "explain",
+                None
+                if any("$lookup" in str(stage) or "$unionWith" in str(stage) for stage in self._pipeline)
+                else filter(None, [table_in(self.session, rows, self.name)]),
+            )
         if self._facets:
             parts = {title: part.explain(rows, hint)["stages"] for title, part in self._facets.items()}
-            return {"stages": [{"$facet": parts}, *self._pipeline[self._matches + 1:]], "ok": 1.0}
+            return {"stages": [{"$facet": parts}, *self._pipeline[self._matches + 1 :]], "ok": 1.0}
         if (few := self._read_few(hint)) is not None:
-            return {"stages": [{"$cursor": few[1]}, *self._pipeline[self._matches:]], "ok": 1.0}
+            return {"stages": [{"$cursor": few[1]}, *self._pipeline[self._matches :]], "ok": 1.0}
         if (planned := self._planned(rows, hint)) is not None:
             return {"stages": [{"$plan": list(planned[1].stages)}, *planned[1].rest], "ok": 1.0}
         documents = None if self._has_source else self._documents(self.name)
         if documents is None:
             return {"stages": list(self._pipeline), "ok": 1.0}
-        return {"stages": [{"$cursor": documents.explain(self._filter, self._sort, self._limit, hint)},
-                           *self._pipeline[self._matches:]], "ok": 1.0}
+        return {
+            "stages": [
+                {"$cursor": documents.explain(self._filter, self._sort, self._limit, hint)},
+                *self._pipeline[self._matches :],
+            ],
+            "ok": 1.0,
+        }
 
     # ---- other collections
 
@@ -238,14 +276,23 @@ class Aggregation:
         if table is None:
             return -1
         of = document_table(self.session.engine, table)
-        is_indexed = any(of.index_keys(index)[0][0] == path for index in (None, *table.indexes)
-                         if index is None or (index.state is IndexState.PUBLIC and index.predicate is None))
+        is_indexed = any(
+            of.index_keys(index)[0][0] == path
+            for index in (None, *table.indexes)
+            if index is None or (index.state is IndexState.PUBLIC and index.predicate is None)
+        )
         if not is_indexed or not self._rows.sees_all(table):
             return LOOKUPS_WITHOUT_INDEX
         return LOOKUPS_WITHOUT_INDEX + int(self.session.engine.figures.of(table).row_count) // DOCUMENTS_PER_LOOKUP
 
-    def _find(self, name: str, filter_: Mapping[str, Any], variables: Mapping[str, Any] | None = None,
-              sort: Sort = (), limit: int = 0) -> Iterator[Document]:
+    def _find(
+        self,
+        name: str,
+        filter_: Mapping[str, Any],
+        variables: Mapping[str, Any] | None = None,
+        sort: Sort = (),
+        limit: int = 0,
+    ) -> Iterator[Document]:
         documents = self._documents(name)
         if documents is not None:
             matches = documents.find(compile_filter(filter_, variables), sort, limit)
@@ -262,17 +309,21 @@ class Aggregation:
         return documents_to_change(session, rows, table)
 
     def _out(self, target_name: Any, documents: Iterable[Document]) -> None:
-        kept = list(documents)                              # it may read the collection that it replaces
+        kept = list(documents)  # it may read the collection that it replaces
         target = self._target(target_name, "$out")
         assert self._rows is not None
         table, rights = target.table.table, self.session.limits(self._rows.catalog)
         if rights is not None and rights.has_policies(table):
-            raise InsufficientPrivilege(f"permission denied: $out would remove the documents of {table.name} that row "
-                                        "security hides; use $merge", table=table.name)
+            raise InsufficientPrivilege(
+                f"permission denied: $out would remove the documents of {table.name} that row "
+                "security hides; use $merge",
+                table=table.name,
+            )
         for user, _ in self._rows.catalog.referencing(table.id):
             if user.id != table.id:
-                raise CommandNotSupported(f"$out cannot replace {table.name}, which a foreign key of {user.name} "
-                                          "refers to; use $merge")
+                raise CommandNotSupported(
+                    f"$out cannot replace {table.name}, which a foreign key of {user.name} refers to; use $merge"
+                )
         self._rows.clear(target.table.layout)
         for document in kept:
             target.insert(document)
@@ -289,16 +340,20 @@ class Aggregation:
             if ID not in document and ID in paths:
                 document = {ID: ObjectId(), **document}
             self._merge_one(specification, paths, target, document)
-            target.finish()                                 # the next document may match this one
+            target.finish()  # the next document may match this one
 
-    def _merge_one(self, specification: Mapping[str, Any], paths: Sequence[str], target: RowDocuments,
-                   document: Document) -> None:
+    def _merge_one(
+        self, specification: Mapping[str, Any], paths: Sequence[str], target: RowDocuments, document: Document
+    ) -> None:
         matched, not_matched = specification["whenMatched"], specification["whenNotMatched"]
         match = next(target.find(_same(paths, document), limit=1), None)
         if match is None:
             if not_matched == "fail":
-                raise ExpressionError(13113, "$merge could not find a matching document in the target collection for "
-                                             "at least one document in the source collection")
+                raise ExpressionError(
+                    13113,
+                    "$merge could not find a matching document in the target collection for "
+                    "at least one document in the source collection",
+                )
             if not_matched == "insert":
                 target.insert(document)
         elif matched == "fail":
@@ -306,14 +361,19 @@ class Aggregation:
         elif matched == "replace":
             target.replace(match, target.table.with_key_of(match.document, {ID: match.document[ID], **document}))
         elif matched == "merge":
-            target.replace(match, {**match.document, **{
-                name: value for name, value in document.items() if name != ID}})
+            target.replace(match, {**match.document, **{name: value for name, value in document.items() if name != ID}})
         elif matched != "keepExisting":
             scope = self._context.scope(document)
-            variables = {name: compile_evaluate(part, scope)(document, scope)
-                         for name, part in specification.get("let", {"new": "$$ROOT"}).items()}
-            target.replace(match, target.table.with_key_of(
-                match.document, compile_update(matched, None, variables).apply(match.document)))
+            variables = {
+                name: compile_evaluate(part, scope)(document, scope)
+                for name, part in specification.get("let", {"new": "$$ROOT"}).items()
+            }
+            target.replace(
+                match,
+                target.table.with_key_of(
+                    match.document, compile_update(matched, None, variables).apply(match.document)
+                ),
+            )
 
 
 def _same(paths: Sequence[str], document: Document) -> Filter:
@@ -321,7 +381,8 @@ def _same(paths: Sequence[str], document: Document) -> Filter:
     for path in paths:
         value = get(document, tuple(path.split(".")))
         if value is MISSING or value is None or isinstance(value, list):
-            raise ExpressionError(51132, "$merge write error: 'on' field cannot be missing, null, undefined or an "
-                                         "array")
+            raise ExpressionError(
+                51132, "$merge write error: 'on' field cannot be missing, null, undefined or an array"
+            )
         wanted[path] = {"$eq": value}
     return compile_filter(wanted)

@@ -3,7 +3,8 @@
     compile_projection({"name": 1, "tags": {"$slice": 2}}).apply(document, position)
 
 A projection either includes fields or excludes them; only _id may differ. Expressions give computed fields. A tree
-applies to each object in an array as to a single object. """
+applies to each object in an array as to a single object."""
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -29,7 +30,7 @@ class Node(Struct):
     members: dict[str, Node] = field(default_factory=dict)
     action: str | None = None
     evaluate: Evaluate | None = None
-    is_computing: bool = False           # it or a member computes a value
+    is_computing: bool = False  # it or a member computes a value
 
     def add(self, path: str, leaf: Node) -> None:
         """Location31249, 31250: the path and another one exclude each other."""
@@ -37,8 +38,7 @@ class Node(Struct):
         node = self
         for index, step in enumerate(steps):
             if not step:
-                raise fail(40353 if index else 40352, "FieldPath must not end with or contain an empty name: "
-                                                      f"'{path}'")
+                raise fail(40353 if index else 40352, f"FieldPath must not end with or contain an empty name: '{path}'")
             if node.is_leaf():
                 raise fail(31249, f"Path collision at {path} remaining portion {'.'.join(steps[index:])}")
             node.is_computing |= leaf.evaluate is not None
@@ -115,8 +115,11 @@ def add_fields(value: Any, node: Node, document: Document, variables: Variables)
         return [add_fields(item, node, document, variables) for item in value]
     changed = dict(value) if isinstance(value, dict) else {}
     for name, member in node.members.items():
-        computed = (_computed(member.evaluate, document, variables) if member.evaluate is not None
-                    else add_fields(changed.get(name), member, document, variables))
+        computed = (
+            _computed(member.evaluate, document, variables)
+            if member.evaluate is not None
+            else add_fields(changed.get(name), member, document, variables)
+        )
         if computed is MISSING:
             changed.pop(name, None)
         else:
@@ -125,6 +128,7 @@ def add_fields(value: Any, node: Node, document: Document, variables: Variables)
 
 
 # -------------------------------------------------------------------- compiling
+
 
 def is_switch(value: Any) -> bool:
     return isinstance(value, bool) or values.is_number(value)
@@ -136,9 +140,9 @@ class Reader:
     def __init__(self, names: Iterable[str], is_find: bool) -> None:
         self.names, self.is_find = tuple(names), is_find
         self.kept, self.dropped, self.computed = list[str](), list[str](), list[tuple[str, Evaluate]]()
-        self.arrays: list[tuple[str, Callable[[Any], Any]]] = []     # $slice, $elemMatch of find
+        self.arrays: list[tuple[str, Callable[[Any], Any]]] = []  # $slice, $elemMatch of find
         self.positional: str | None = None
-        self.id: Any = None                                 # True, False or unset
+        self.id: Any = None  # True, False or unset
         self.has_match = False
 
     def read(self, specification: Mapping[str, Any], prefix: str = "") -> None:
@@ -151,14 +155,17 @@ class Reader:
             elif self.is_find and name.endswith(".$") and is_switch(value):
                 self.add_positional(path)
             elif name.startswith("$"):
-                raise fail(16410, f"FieldPath field names may not start with '$'. Consider using $getField or "
-                                  f"$setField ({path!r})")
+                raise fail(
+                    16410,
+                    f"FieldPath field names may not start with '$'. Consider using $getField or $setField ({path!r})",
+                )
             elif is_switch(value):
                 (self.kept if is_true(value) else self.dropped).append(path)
             elif isinstance(value, Mapping) and not next(iter(value), "").startswith("$"):
                 if not value:
-                    raise fail(51270, "An empty sub-projection is not a valid value. Found empty object at path "
-                                      f"{path!r}")
+                    raise fail(
+                        51270, f"An empty sub-projection is not a valid value. Found empty object at path {path!r}"
+                    )
                 self.read(value, path + ".")
             elif self.is_find and isinstance(value, Mapping) and self.add_array(path, value):
                 pass
@@ -179,15 +186,14 @@ class Reader:
             if "." in path:
                 raise fail(31275, "Cannot use $elemMatch projection on a nested field.")
             if not isinstance(argument, Mapping):
-                raise fail(31274, f"elemMatch: Invalid argument, object required, but got "
-                                  f"{values.type_name(argument)}")
+                raise fail(31274, f"elemMatch: Invalid argument, object required, but got {values.type_name(argument)}")
             test = compile_filter({"item": {"$elemMatch": argument}})
             self.arrays.append((path, lambda items: _first_match(items, test)))
             self.has_match = True
             return True
         if operator == "$slice" and not more:
             if isinstance(argument, list | tuple) and argument and whole(argument[0]) is None:
-                return False                                 # an expression, whose first argument is an array
+                return False  # an expression, whose first argument is an array
             skip, limit = _slice_bounds(argument)
             self.arrays.append((path, lambda items: _sliced(items, skip, limit)))
             return True
@@ -204,8 +210,9 @@ def _first_match(items: Any, test: Filter) -> Any:
 def _slice_bounds(argument: Any) -> tuple[int | None, int]:
     if isinstance(argument, list | tuple):
         if len(argument) != 2:
-            raise fail(28667, "Invalid $slice syntax. The given syntax did not match the find() syntax: "
-                              f"{argument!r:.60}")
+            raise fail(
+                28667, f"Invalid $slice syntax. The given syntax did not match the find() syntax: {argument!r:.60}"
+            )
         skip, limit = whole(argument[0]), whole(argument[1])
         if limit is None:
             raise fail(28724, "First argument to $slice must be an array, but is of type: int")
@@ -224,7 +231,7 @@ def _sliced(items: Any, skip: int | None, limit: int) -> Any:
     if skip is None:
         return items[:limit] if limit >= 0 else items[limit:]
     start = max(len(items) + skip, 0) if skip < 0 else skip
-    return items[start:start + limit]
+    return items[start : start + limit]
 
 
 def trees(reader: Reader) -> tuple[Node, bool]:
@@ -261,7 +268,7 @@ class Projection(Struct, frozen=True):
     tree: Node
     is_inclusive: bool
     arrays: tuple[tuple[str, Callable[[Any], Any]], ...]
-    positional: str | None               # the path before `.$`
+    positional: str | None  # the path before `.$`
     variables: Variables
 
     @property
@@ -284,8 +291,11 @@ def _chosen(items: Any, position: int | None) -> Any:
     if not isinstance(items, list):
         return items
     if position is None or not 0 <= position < len(items):
-        raise fail(51246, "Executor error during find command: positional operator '.$' couldn't find a matching "
-                          "element in the array")
+        raise fail(
+            51246,
+            "Executor error during find command: positional operator '.$' couldn't find a matching "
+            "element in the array",
+        )
     return [items[position]]
 
 
@@ -303,8 +313,9 @@ def _replace(value: Any, steps: list[str], change: Callable[[Any], Any]) -> Any:
 
 
 @of_some_depth
-def compile_projection(specification: Specification | None, variables: Mapping[str, Any] | None = None
-                       ) -> Projection | None:
+def compile_projection(
+    specification: Specification | None, variables: Mapping[str, Any] | None = None
+) -> Projection | None:
     """None: the whole document. A list of names includes these fields."""
     if not specification:
         return None

@@ -1,4 +1,5 @@
 """Collections that a cluster spreads over its groups: shard_key=, shardCollection and unshardCollection."""
+
 from __future__ import annotations
 
 from collections.abc import Mapping
@@ -36,7 +37,7 @@ def run_command(session: Session, document: Mapping[str, object]) -> dict[str, o
     command, target = next(iter(document.items()))
     options = {name: value for name, value in document.items() if name != command and name not in _WITHOUT_EFFECT}
     key = options.pop("key", None) if command == "shardCollection" else None
-    for option, value in options.items():                    # _id is unique anyway
+    for option, value in options.items():  # _id is unique anyway
         if option != "unique" and (option, value) != ("collation", {"locale": "simple"}):
             raise CommandNotSupported(f"{command}: the option {option} is not supported")
     if command == "enableSharding":

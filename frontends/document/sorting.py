@@ -1,7 +1,8 @@
 """Sorting documents as MongoDB does: by paths, up or down, in the order of all values.
 
 If a path leads to several values, the smallest counts in ascending order and the largest in descending order. An empty
-array comes before null, and a missing field counts as null. """
+array comes before null, and a missing field counts as null."""
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
@@ -15,7 +16,7 @@ from phantomdb.frontends.document.values import MISSING, Document, order_key
 
 SortSpecification = Mapping[str, Any] | Iterable[tuple[str, Any]]
 _NULL_KEY = order_key(None)
-_EMPTY_KEY = (0x0A,)                     # between MinKey and null
+_EMPTY_KEY = (0x0A,)  # between MinKey and null
 
 
 class Descending:
@@ -32,7 +33,7 @@ class Descending:
     def __eq__(self, other: object) -> bool:
         return isinstance(other, Descending) and bool(other.key == self.key)
 
-    __hash__ = None                      # type: ignore[assignment]
+    __hash__ = None  # type: ignore[assignment]
 
 
 def direction(value: Any) -> int:
@@ -65,12 +66,13 @@ def compile_sort_key(specification: SortSpecification) -> Callable[[Document], A
     """A function from a document to its key for sorted()."""
     fields = sort_fields(specification)
     if len(fields) == 1:
-        (path, sign), = fields
+        ((path, sign),) = fields
         if sign > 0:
             return lambda document: value_key(document, path, 1)
         return lambda document: Descending(value_key(document, path, -1))
-    return lambda document: [value_key(document, path, 1) if sign > 0 else Descending(value_key(document, path, -1))
-                             for path, sign in fields]
+    return lambda document: [
+        value_key(document, path, 1) if sign > 0 else Descending(value_key(document, path, -1)) for path, sign in fields
+    ]
 
 
 def compile_sort(specification: SortSpecification) -> Callable[[Iterable[Document]], list[Document]]:
@@ -86,6 +88,7 @@ def compile_element_sort(specification: SortSpecification) -> Callable[[list[Any
         found = [get(element, path) if isinstance(element, dict) else None for path, _ in fields]
         keys = [order_key(None if value is MISSING else value) for value in found]
         return [key if sign > 0 else Descending(key) for key, (_, sign) in zip(keys, fields, strict=True)]
+
     return lambda elements: sorted(elements, key=key)
 
 
@@ -94,8 +97,10 @@ def value_key(document: Any, path: tuple[str, ...], sign: int) -> tuple[Any, ...
         value = document.get(path[0])
         if not isinstance(value, list):
             return order_key(value)
-    keys = [_EMPTY_KEY if value is _EMPTY else order_key(None if value is MISSING else value)
-            for value in path_values(document, path)]
+    keys = [
+        _EMPTY_KEY if value is _EMPTY else order_key(None if value is MISSING else value)
+        for value in path_values(document, path)
+    ]
     if not keys:
         return _NULL_KEY
     return min(keys) if sign > 0 else max(keys)

@@ -11,6 +11,7 @@
 
 A Decimal is stored like a Decimal128: the reader decides about the class. Numbers of all kinds compare by value.
 """
+
 from __future__ import annotations
 
 import datetime
@@ -25,10 +26,36 @@ from phantomdb.plugin.documents import DECIMAL_CONTEXT, InvalidDocument, decode_
 from phantomdb.plugin.errors import CorruptionError
 from phantomdb.plugin.values import Interval, own_value
 
-__all__ = ["DECIMAL_CONTEXT", "MISSING", "Binary", "Code", "Decimal128", "Document", "Int64", "InvalidDocument",
-           "MaxKey", "MinKey", "Missing", "ObjectId", "Regex", "Timestamp", "decode", "decode_value", "encode", "equal",
-           "is_long", "is_number", "long", "number_of", "order_key", "pack", "stored", "to_decimal", "type_name",
-           "widened"]
+__all__ = [
+    "DECIMAL_CONTEXT",
+    "MISSING",
+    "Binary",
+    "Code",
+    "Decimal128",
+    "Document",
+    "Int64",
+    "InvalidDocument",
+    "MaxKey",
+    "MinKey",
+    "Missing",
+    "ObjectId",
+    "Regex",
+    "Timestamp",
+    "decode",
+    "decode_value",
+    "encode",
+    "equal",
+    "is_long",
+    "is_number",
+    "long",
+    "number_of",
+    "order_key",
+    "pack",
+    "stored",
+    "to_decimal",
+    "type_name",
+    "widened",
+]
 
 Document = dict[str, Any]
 
@@ -80,11 +107,32 @@ def decode(data: bytes) -> Document:
 # -------------------------------------------------------------------- types
 
 _TYPE_NAMES: dict[type, str] = {
-    Missing: "missing", type(None): "null", bool: "bool", float: "double", str: "string", dict: "object",
-    list: "array", tuple: "array", bytes: "binData", UUID: "binData", Binary: "binData", ObjectId: "objectId",
-    datetime.datetime: "date", Regex: "regex", re.Pattern: "regex", Code: "javascript", Timestamp: "timestamp",
-    Decimal128: "decimal", Decimal: "decimal", MinKey: "minKey", MaxKey: "maxKey", Int64: "long",
-    datetime.date: "date", datetime.time: "string", Interval: "string"}
+    Missing: "missing",
+    type(None): "null",
+    bool: "bool",
+    float: "double",
+    str: "string",
+    dict: "object",
+    list: "array",
+    tuple: "array",
+    bytes: "binData",
+    UUID: "binData",
+    Binary: "binData",
+    ObjectId: "objectId",
+    datetime.datetime: "date",
+    Regex: "regex",
+    re.Pattern: "regex",
+    Code: "javascript",
+    Timestamp: "timestamp",
+    Decimal128: "decimal",
+    Decimal: "decimal",
+    MinKey: "minKey",
+    MaxKey: "maxKey",
+    Int64: "long",
+    datetime.date: "date",
+    datetime.time: "string",
+    Interval: "string",
+}
 
 
 def type_name(value: object) -> str:
@@ -135,7 +183,19 @@ def to_decimal(value: Any) -> Decimal:
 
 # The classes of BSON's order: those of key tuples (docs/formats.md).
 _MISSING, _MIN_KEY, _NULL, _NUMBER, _TEXT, _OBJECT, _ARRAY, _BYTES, _BINARY, _UUID, _OBJECT_ID, _BOOL = (
-    0x0C, 0x08, 0x10, 0x20, 0x30, 0x40, 0x50, 0x60, 0x64, 0x68, 0x6C, 0x70)
+    0x0C,
+    0x08,
+    0x10,
+    0x20,
+    0x30,
+    0x40,
+    0x50,
+    0x60,
+    0x64,
+    0x68,
+    0x6C,
+    0x70,
+)
 _DATE, _MOMENT, _TIME, _INTERVAL, _TIMESTAMP, _REGEX, _CODE, _MAX_KEY = 0x78, 0x7A, 0x7B, 0x7C, 0x80, 0x88, 0x90, 0xF0
 
 
@@ -144,7 +204,7 @@ def order_key(value: Any) -> tuple[Any, ...]:
     member in their own order: class, name, value."""
     class_ = type(value)
     if class_ is str:
-        return (_TEXT, value)                              # by code point, as bytes of UTF-8 are
+        return (_TEXT, value)  # by code point, as bytes of UTF-8 are
     if class_ is int or class_ is Int64:
         return (_NUMBER, 1, value)
     if class_ is float:

@@ -7,7 +7,8 @@ timestamp and the position in the batch; another stream can continue just after 
 
 The feed has the old and the new document, but not the kind of change: a replacement is an "update", too. $match,
 $project and the other stages that MongoDB allows run over the events. All events of a commit have one clusterTime, its
-commit timestamp in another form. If the collection is renamed or dropped, the stream reports it and ends. """
+commit timestamp in another form. If the collection is renamed or dropped, the stream reports it and ends."""
+
 from __future__ import annotations
 
 import time
@@ -34,8 +35,8 @@ if TYPE_CHECKING:
 _STAGES = ("$addFields", "$match", "$project", "$replaceRoot", "$replaceWith", "$redact", "$set", "$unset")
 _WHEN_THERE = ("updateLookup", "whenAvailable", "required")
 _LOGICAL = (1 << LOGICAL_BITS) - 1
-_WHOLE = 0xFFFFFFFF                      # the position after all changes of a commit
-AWAIT_S = 1.0                            # try_next() without max_await_time_ms
+_WHOLE = 0xFFFFFFFF  # the position after all changes of a commit
+AWAIT_S = 1.0  # try_next() without max_await_time_ms
 
 
 class ChangeStream:
@@ -43,10 +44,19 @@ class ChangeStream:
     may use it, but any may close() it. `name`: of the collection; None: all collections of the session's database, or
     of every database with `is_everywhere`. Such a stream does not report renamed collections."""
 
-    def __init__(self, session: Session, name: str | None, table: int | None, pipeline: Pipeline | None = None,
-                 full_document: str | None = None, full_document_before_change: str | None = None,
-                 token: Mapping[str, Any] | None = None, start: Timestamp | None = None,
-                 max_await_time_ms: int | None = None, is_everywhere: bool = False) -> None:
+    def __init__(
+        self,
+        session: Session,
+        name: str | None,
+        table: int | None,
+        pipeline: Pipeline | None = None,
+        full_document: str | None = None,
+        full_document_before_change: str | None = None,
+        token: Mapping[str, Any] | None = None,
+        start: Timestamp | None = None,
+        max_await_time_ms: int | None = None,
+        is_everywhere: bool = False,
+    ) -> None:
         for stage in pipeline or ():
             if next(iter(stage), "") not in _STAGES:
                 raise CommandNotSupported(f"{next(iter(stage), '')} is not permitted in a $changeStream pipeline")
@@ -56,12 +66,12 @@ class ChangeStream:
             raise BadValue(f"no value of full_document_before_change: {full_document_before_change!r}")
         self._engine, self._database, self._name = session.engine, session.name, name
         self._is_everywhere = is_everywhere
-        self._databases: dict[int, str] = {}                 # by the ids of their schemas
+        self._databases: dict[int, str] = {}  # by the ids of their schemas
         self._run = compile_pipeline(pipeline or [], Context())
         self._gives_new, self._gives_old = full_document in _WHEN_THERE, full_document_before_change in _WHEN_THERE
         self._await_s = AWAIT_S if max_await_time_ms is None else max_await_time_ms / 1000
         self._events: deque[tuple[Document, Mapping[str, Any]]] = deque()
-        since, self._behind = None, (0, 0)                   # (timestamp, position) of the last event seen
+        since, self._behind = None, (0, 0)  # (timestamp, position) of the last event seen
         if token is not None:
             self._behind = _read_token(token)
             since = self._behind[0] - (self._behind[1] < _WHOLE)
@@ -102,7 +112,7 @@ class ChangeStream:
     def _poll(self, timeout_s: float | None) -> Document | None:
         """The next event, or None after so many seconds."""
         deadline = None if timeout_s is None else time.monotonic() + timeout_s
-        while not self._events:                              # the pipeline may drop all events of a batch
+        while not self._events:  # the pipeline may drop all events of a batch
             batch = self._rows.next(None if deadline is None else max(deadline - time.monotonic(), 0.0))
             if batch is None:
                 return None
@@ -127,16 +137,23 @@ class ChangeStream:
     def _take(self, batch: RowBatch) -> None:
         count, seen, is_dropped = len(batch.changes), 0, False
         if batch.timestamp == self._behind[0] and (self._behind[1] >= count or self._positions_hold):
-            seen = self._behind[1]                           # else all events come again: twice is better than never
+            seen = self._behind[1]  # else all events come again: twice is better than never
         for position, change in enumerate(batch.changes, 1):
             where = self._where(batch.timestamp, change.table)
             if position > seen and where is not None:
                 self._add(batch.timestamp, position if position < count else _WHOLE, where, self._events_of(change))
                 is_dropped |= self._name is None and change.key is None
-        if is_dropped and not self._is_everywhere and (
-                self._engine.tables.catalogs.as_of(0).database(self._database) is None):
-            self._add(batch.timestamp, _WHOLE, (self._database, ""), (
-                {"operationType": "dropDatabase", "ns": {"db": self._database}}, {"operationType": "invalidate"}))
+        if (
+            is_dropped
+            and not self._is_everywhere
+            and (self._engine.tables.catalogs.as_of(0).database(self._database) is None)
+        ):
+            self._add(
+                batch.timestamp,
+                _WHOLE,
+                (self._database, ""),
+                ({"operationType": "dropDatabase", "ns": {"db": self._database}}, {"operationType": "invalidate"}),
+            )
         if not batch.changes and self._table is not None:
             table = self._engine.tables.catalogs.as_of(0).get(self._table)
             if isinstance(table, Table) and table.name != self._name:
@@ -151,7 +168,7 @@ class ChangeStream:
         if (name := self._database_of(timestamp, table.schema)) != self._database and not self._is_everywhere:
             return None
         if self._name is not None:
-            self._table = table.id                           # it may not have existed at first
+            self._table = table.id  # it may not have existed at first
         return name, table.name
 
     def _database_of(self, timestamp: int, schema: int) -> str:
@@ -168,17 +185,25 @@ class ChangeStream:
         return name
 
     def _renamed(self, timestamp: int, name: str) -> None:
-        self._add(timestamp, 0, (self._database, self._name or ""), (
-            {"operationType": "rename", "to": {"db": self._database, "coll": name}}, {"operationType": "invalidate"}))
+        self._add(
+            timestamp,
+            0,
+            (self._database, self._name or ""),
+            ({"operationType": "rename", "to": {"db": self._database, "coll": name}}, {"operationType": "invalidate"}),
+        )
 
     def _add(self, timestamp: int, position: int, where: tuple[str, str], events: Iterable[Document]) -> None:
         """Adds the events of one change, with the fields that all events have."""
         token = _token(timestamp, position)
         for event in events:
             whole: Document = {
-                "_id": token, "operationType": event.pop("operationType"), "clusterTime": _cluster_time(timestamp),
+                "_id": token,
+                "operationType": event.pop("operationType"),
+                "clusterTime": _cluster_time(timestamp),
                 "wallTime": moment_of(timestamp).replace(tzinfo=None),
-                "ns": {"db": where[0], "coll": where[1]}, **event}
+                "ns": {"db": where[0], "coll": where[1]},
+                **event,
+            }
             self._events.extend((shown, token) for shown in self._run([whole]))
 
     def _events_of(self, change: RowChange) -> Iterator[Document]:

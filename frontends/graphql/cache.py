@@ -1,7 +1,8 @@
 """The cache between requests: schemas, the documents parsed with each schema, and persisted texts by their hash.
 
-    catalog + known fields + limits + resolvers  ->  CachedSchema  ->  text  ->  operations  ->  plans (operations.py)
+catalog + known fields + limits + resolvers  ->  CachedSchema  ->  text  ->  operations  ->  plans (operations.py)
 """
+
 from __future__ import annotations
 
 import threading
@@ -31,10 +32,10 @@ if TYPE_CHECKING:
     from phantomdb.plugin.rows import RowTransaction
     from phantomdb.plugin.sessions import QueryEngine, Session
 
-CACHED_TEXTS = 1000                      # documents of one schema; texts by their hash
-CACHED_CHARACTERS = 100_000              # of a document; longer ones are not cached: their syntax trees are large
-CACHED_VERSIONS = 4                      # of the schema of one audience: transactions may see different catalogs
-CACHED_SCHEMAS = 100                     # of all audiences
+CACHED_TEXTS = 1000  # documents of one schema; texts by their hash
+CACHED_CHARACTERS = 100_000  # of a document; longer ones are not cached: their syntax trees are large
+CACHED_VERSIONS = 4  # of the schema of one audience: transactions may see different catalogs
+CACHED_SCHEMAS = 100  # of all audiences
 
 
 class CachedSchema:
@@ -75,9 +76,9 @@ class GraphqlCache:
         self._fields = FieldTypes(engine)
         self._mutex = threading.Lock()
         self._schemas: Bounded[tuple[Audience, Hashable], CachedSchema] = Bounded(CACHED_SCHEMAS)
-        self._committed: Bounded[Audience, CachedSchema] = Bounded(CACHED_SCHEMAS)       # of the last catalog seen
+        self._committed: Bounded[Audience, CachedSchema] = Bounded(CACHED_SCHEMAS)  # of the last catalog seen
         self._resolvers: dict[tuple[str, str], Resolver] = {}
-        self._announced: Bounded[str, str] = Bounded(CACHED_TEXTS)           # by SHA-256: texts that came with theirs
+        self._announced: Bounded[str, str] = Bounded(CACHED_TEXTS)  # by SHA-256: texts that came with theirs
         self.stored = StoredOperations()
 
     # ---------------------------------------------------------------- schemas
@@ -98,17 +99,29 @@ class GraphqlCache:
         with self._mutex:
             fields = self._fields.version(catalog)
             if rows is not None and rows.transaction.core.write_count:
-                fields = fields, tuple(self._fields.of(table, rows.unguarded).version for table
-                                       in catalog.objects.values() if isinstance(table, Table) and table.is_flexible)
+                fields = (
+                    fields,
+                    tuple(
+                        self._fields.of(table, rows.unguarded).version
+                        for table in catalog.objects.values()
+                        if isinstance(table, Table) and table.is_flexible
+                    ),
+                )
             key = audience, fields
             cached = self._schemas.get(key)
             if cached is None:
-                before = next((item.schema for (other, _), item in reversed(self._schemas.items())
-                               if other == audience), None)
-                for old in [old for old in self._schemas if old[0] == audience][:1 - CACHED_VERSIONS]:
+                before = next(
+                    (item.schema for (other, _), item in reversed(self._schemas.items()) if other == audience), None
+                )
+                for old in [old for old in self._schemas if old[0] == audience][: 1 - CACHED_VERSIONS]:
                     del self._schemas[old]
-                schema = Schema(catalog, audience, partial(self._known, rights_of(catalog, audience.role), rows),
-                                list(self._resolvers.values()), before)
+                schema = Schema(
+                    catalog,
+                    audience,
+                    partial(self._known, rights_of(catalog, audience.role), rows),
+                    list(self._resolvers.values()),
+                    before,
+                )
                 cached = CachedSchema(schema)
             return self._schemas.put(key, cached)
 
@@ -138,13 +151,16 @@ class GraphqlCache:
             if (known := self._announced.get(digest)) is not None:
                 text, digest = known, None
         if text is None:
-            raise RequestError([GraphQLError("A request needs a query." if digest is None else
-                                             "PersistedQueryNotFound")], NOT_PERSISTED)
+            raise RequestError(
+                [GraphQLError("A request needs a query." if digest is None else "PersistedQueryNotFound")],
+                NOT_PERSISTED,
+            )
         if limits.persisted_only and not stored.has(text):
             raise RequestError([GraphQLError("Only persisted queries are run here.")], NOT_PERSISTED)
         if digest is not None:
             if digest != digest_of(text):
-                raise RequestError([GraphQLError("The query has another SHA-256 than the request says.")],
-                                   BAD_USER_INPUT)
+                raise RequestError(
+                    [GraphQLError("The query has another SHA-256 than the request says.")], BAD_USER_INPUT
+                )
             self._announced.put(digest, text)
         return text

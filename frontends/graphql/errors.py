@@ -5,6 +5,7 @@
 Programs rely on `code`, which is that of the PhantomError if there was one. Any exception other than PhantomError and
 GraphQLError is a defect of PhantomDB or of a resolver: the log has its text, the response says "internal error".
 """
+
 from __future__ import annotations
 
 import logging

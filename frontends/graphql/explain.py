@@ -4,6 +4,7 @@
 
 Each root field has one plan: the tree of the row executor's operators with their counts, or DuckDB's tree.
 """
+
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
@@ -19,16 +20,21 @@ if TYPE_CHECKING:
 EXPLAIN = GraphQLDirective("explain", [DirectiveLocation.QUERY], description="Adds the query plans to the response.")
 
 
-def explain_queries(session: Session, queries: Mapping[str, plan.Query], parameters: list[Any],
-                    profiles: Sequence[Profile]) -> dict[str, Any]:
+def explain_queries(
+    session: Session, queries: Mapping[str, plan.Query], parameters: list[Any], profiles: Sequence[Profile]
+) -> dict[str, Any]:
     """The extension for the queries of root fields, by response key. Queries that the vector executor has run are run
     again, to measure them."""
     plans: dict[str, Any] = {}
     for name, query in queries.items():
         profile = next((profile for profile in profiles if profile.query is query), None)
         if profile is None:
-            session.run(lambda rows, query=query: session.executor.profiled(  # type: ignore[misc]
-                query, rows, parameters), writes=False)
+            session.run(
+                lambda rows, query=query: session.executor.profiled(  # type: ignore[misc]
+                    query, rows, parameters
+                ),
+                writes=False,
+            )
             profile = (session.executor.profiles or [])[-1]
         plans[name] = _of_duckdb(profile.vector) if profile.summary is None else _of_rows(profile.summary)
     return {"explain": plans}

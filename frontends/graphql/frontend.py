@@ -5,6 +5,7 @@
 All fields of an operation read one snapshot, and those of a mutation are one transaction. The schema is that of the
 catalog in this transaction. A repeated request is neither parsed nor compiled again (cache.py).
 """
+
 from __future__ import annotations
 
 import time
@@ -39,7 +40,7 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 F = TypeVar("F", bound=Callable[..., Any])
-SHOWN_BYTES = 500                        # of a response in its repr
+SHOWN_BYTES = 500  # of a response in its repr
 
 
 class GraphqlResult(msgspec.Struct, eq=False):
@@ -59,20 +60,25 @@ class GraphqlResult(msgspec.Struct, eq=False):
 
     def __repr__(self) -> str:
         return f"<phantomdb GraphQL response {self.json[:SHOWN_BYTES].decode(errors='ignore')}" + (
-            "...>" if len(self.json) > SHOWN_BYTES else ">")
+            "...>" if len(self.json) > SHOWN_BYTES else ">"
+        )
 
 
 class GraphqlSubscription(Subscription[GraphqlResult]):
     """The results of a subscription, each a whole response. If an error ends it, that is the last result. `write`:
     turns results of `source` into responses; None: they are responses."""
 
-    def __init__(self, source: Subscription[Any], write: Callable[[Any], GraphqlResult] | None,
-                 refuse: Callable[[PhantomError], GraphqlResult]) -> None:
+    def __init__(
+        self,
+        source: Subscription[Any],
+        write: Callable[[Any], GraphqlResult] | None,
+        refuse: Callable[[PhantomError], GraphqlResult],
+    ) -> None:
         super().__init__(source._catch_up)
         self._source, self._write, self._refuse = source, write, refuse
         source._on_ready = self._wake
-        self.taken_s = 0.0                                   # how long the last _take() took
-        self.on_close: Callable[[], None] | None = None      # called once, in the thread that closes it
+        self.taken_s = 0.0  # how long the last _take() took
+        self.on_close: Callable[[], None] | None = None  # called once, in the thread that closes it
 
     def _take(self) -> GraphqlResult | None:
         started_s = time.monotonic()
@@ -109,7 +115,7 @@ class GraphqlSession:
         self.limits = Limits()
         self._cache = session.engine.shared(GraphqlCache, session.engine)
         self.stored = self._cache.stored
-        self._text: str | None = None                        # of the operation that runs
+        self._text: str | None = None  # of the operation that runs
         self._statement: ObservedStatement | None = None
         self._lifts = session.engine.shortcuts.are_on
 
@@ -123,9 +129,11 @@ class GraphqlSession:
     def field(self, type_name: str, *, roles: Iterable[str] = ()) -> Callable[[F], F]:
         """Decorator: a function that computes a field of the rows of a type. resolvers.py describes these functions.
         `roles`: of CREATE ROLE, which get a field of Query or Mutation."""
+
         def register(function: F) -> F:
             self._cache.add_resolver(resolver(type_name, function, roles))
             return function
+
         return register
 
     def query(self, function: F) -> F:
@@ -140,13 +148,18 @@ class GraphqlSession:
         """Stores a document and returns its SHA-256 in hexadecimal, which requests may send in its place."""
         try:
             return self.stored.add(text)
-        except GraphQLError:                                 # its requests will report that
+        except GraphQLError:  # its requests will report that
             return digest_of(text)
 
     # ---------------------------------------------------------------- requests
 
-    def execute(self, text: str | None, variables: Mapping[str, Any] | None = None, operation_name: str | None = None,
-                extensions: Mapping[str, Any] | None = None) -> GraphqlResult:
+    def execute(
+        self,
+        text: str | None,
+        variables: Mapping[str, Any] | None = None,
+        operation_name: str | None = None,
+        extensions: Mapping[str, Any] | None = None,
+    ) -> GraphqlResult:
         """Runs an operation. The result has the errors of the request, of its fields and of the schema. Without a text,
         `extensions` names a persisted one: {"persistedQuery": {"sha256Hash": ...}}."""
         result = self.begin(text, variables, operation_name, extensions)
@@ -155,14 +168,20 @@ class GraphqlSession:
         result.close()
         return _refused("A subscription has more than one result; begin() gives them.", NOT_SUBSCRIBED)
 
-    def begin(self, text: str | None, variables: Mapping[str, Any] | None = None, operation_name: str | None = None,
-              extensions: Mapping[str, Any] | None = None, *, may_change: bool = True
-              ) -> GraphqlResult | GraphqlSubscription:
+    def begin(
+        self,
+        text: str | None,
+        variables: Mapping[str, Any] | None = None,
+        operation_name: str | None = None,
+        extensions: Mapping[str, Any] | None = None,
+        *,
+        may_change: bool = True,
+    ) -> GraphqlResult | GraphqlSubscription:
         """Runs an operation as execute() does, or begins a subscription, which has a session of its own. Refuses
         mutations if `may_change` is false."""
         session, backend = self.session, self.session.backend
         if session.is_failed:
-            session.require_open()                           # raised, as by Transaction.graphql()
+            session.require_open()  # raised, as by Transaction.graphql()
         if backend.statement is not None:
             return self._begin(text, variables, operation_name, extensions, may_change)
         self._text = shown = text if isinstance(text, str) else operation_name or "(a persisted operation)"
@@ -180,8 +199,14 @@ class GraphqlSession:
             elif code:
                 backend.note_failure(session, "graphql", shown, code)
 
-    def _begin(self, text: str | None, variables: Mapping[str, Any] | None, operation_name: str | None,
-               extensions: Mapping[str, Any] | None, may_change: bool) -> GraphqlResult | GraphqlSubscription:
+    def _begin(
+        self,
+        text: str | None,
+        variables: Mapping[str, Any] | None,
+        operation_name: str | None,
+        extensions: Mapping[str, Any] | None,
+        may_change: bool,
+    ) -> GraphqlResult | GraphqlSubscription:
         is_new = False
         while True:
             try:
@@ -192,7 +217,7 @@ class GraphqlSession:
                 if lifted is not None and (may_change or not lifted[0].is_mutation):
                     return _with_locations(self._run(cached, *lifted), document)
                 operation = select_operation(cached.operations(document), operation_name)
-                if operation.introspects and not is_new:     # it may read no row, and so never notice
+                if operation.introspects and not is_new:  # it may read no row, and so never notice
                     raise StalePlan
                 if operation.is_subscription:
                     return self._subscribe(document, operation_name, variables or {})
@@ -204,9 +229,12 @@ class GraphqlSession:
             except FieldMismatch as error:
                 cached.read_any(error.label)
             except RequestError as error:
-                if not is_new and self.session.all_rows is None and (
-                        self._cache.of(self.session, self.limits, is_new=True) is not cached):
-                    continue                                 # the request may be valid for the tables as they are now
+                if (
+                    not is_new
+                    and self.session.all_rows is None
+                    and (self._cache.of(self.session, self.limits, is_new=True) is not cached)
+                ):
+                    continue  # the request may be valid for the tables as they are now
                 return _response(None, error.errors)
             except (PhantomError, GraphQLError) as error:
                 return _response(None, [field_error(error, (), ())])
@@ -225,18 +253,20 @@ class GraphqlSession:
             """Called again when the catalog has changed."""
             current, version = request()
             field = current.compiled.fields[0]
-            return BoundQuery(field.query, current.parameters, version, field.key,
-                              partial(_pushed_response, current.compiled))
+            return BoundQuery(
+                field.query, current.parameters, version, field.key, partial(_pushed_response, current.compiled)
+            )
 
         def refuse(error: PhantomError) -> GraphqlResult:
             return _response(None, error.errors if isinstance(error, RequestError) else [field_error(error, (), ())])
 
         first, _ = request()
         field = first.compiled.fields[0]
-        if field.query is not None:                          # subscribers of one query share its responses
+        if field.query is not None:  # subscribers of one query share its responses
             return GraphqlSubscription(LiveQuery(own.session, bind, has_steps=field.has_steps), None, refuse)
-        return GraphqlSubscription(field.stream(own.session, first.parameters),
-                                   partial(_pushed_response, first.compiled), refuse)
+        return GraphqlSubscription(
+            field.stream(own.session, first.parameters), partial(_pushed_response, first.compiled), refuse
+        )
 
     def _run(self, cached: CachedSchema, operation: Operation, request: Request) -> GraphqlResult:
         if operation.is_mutation:
@@ -251,8 +281,9 @@ class GraphqlSession:
             values = self._values(cached, operation, request, _unchanged)
         return _response_of(request.compiled, values, extensions)
 
-    def _explain(self, cached: CachedSchema, operation: Operation, request: Request
-                   ) -> tuple[list[Any], dict[str, Any]]:
+    def _explain(
+        self, cached: CachedSchema, operation: Operation, request: Request
+    ) -> tuple[list[Any], dict[str, Any]]:
         """(values, extension with the plans)"""
         executor = self.session.executor
         cached.schema.rights.require_figures("@explain")
@@ -275,7 +306,7 @@ class GraphqlSession:
                 if counter is not None:
                     counter.note(session, began_s, 0)
                 return use(fetched)
-        if self._text is not None and self._statement is None:               # only now: the fast path is not shown
+        if self._text is not None and self._statement is None:  # only now: the fast path is not shown
             self._statement = session.backend.begin(session, "graphql", self._text)
             session.backend.require_alive()
 
@@ -288,7 +319,7 @@ class GraphqlSession:
                     values.append(field.run(run))
                 except (RetryableConflict, StalePlan, FieldMismatch):
                     raise
-                except Exception as error:                   # noqa: BLE001 - a field may be a user's function
+                except Exception as error:  # noqa: BLE001 - a field may be a user's function
                     if operation.is_mutation:
                         raise _MutationFailed([field_error(error, field.nodes, (field.name,))]) from None
                     values.append(error)
@@ -315,14 +346,18 @@ class GraphqlSession:
             shortcuts.missed("graphql_transaction")
         elif len(fields) != 1 or fields[0].query is None or facts(fields[0].query.plan).traits & CONTEXT:
             shortcuts.missed("graphql_fields")
-        elif not shortcuts.are_on or session.statement_timeout_s is not None or self.limits.timeout_s is not None or (
-                session.only_executor is not None or session.executor.profiles is not None):
+        elif (
+            not shortcuts.are_on
+            or session.statement_timeout_s is not None
+            or self.limits.timeout_s is not None
+            or (session.only_executor is not None or session.executor.profiles is not None)
+        ):
             shortcuts.missed("graphql_setting")
         else:
             prepared = session.executor.prepared.of(fields[0].query, cached.schema.catalog)
             try:
                 rows = prepared.rows(None, request.parameters, version=cached.version_row)
-            except PhantomError:                             # the general path reports it
+            except PhantomError:  # the general path reports it
                 rows = None
             if rows is STALE:
                 raise StalePlan
@@ -353,8 +388,9 @@ class GraphqlSession:
             session.statement_timeout_s = before
 
 
-def _lift(cached: CachedSchema, text: str, variables: Mapping[str, Any], operation_name: str | None
-            ) -> tuple[Operation, Request] | None:
+def _lift(
+    cached: CachedSchema, text: str, variables: Mapping[str, Any], operation_name: str | None
+) -> tuple[Operation, Request] | None:
     """The operation and request for a text whose constants are lifted into variables; None: parse the text as it is."""
     key = text, operation_name
     if not variables and (cached_request := cached.requests.get(key)) is not None:
@@ -365,7 +401,7 @@ def _lift(cached: CachedSchema, text: str, variables: Mapping[str, Any], operati
     try:
         operation = select_operation(lifted.operations, operation_name)
         runnable = operation, operation.request({**variables, **lifted.variables})
-    except (PhantomError, GraphQLError):                     # parsing the text as it is reports it in its own terms
+    except (PhantomError, GraphQLError):  # parsing the text as it is reports it in its own terms
         return None
     if not variables and not operation.is_mutation and len(text) <= CACHED_CHARACTERS:
         cached.requests.put(key, runnable)
@@ -381,8 +417,9 @@ def _with_locations(result: GraphqlResult, text: str) -> GraphqlResult:
     if not result.errors:
         return result
     data = msgspec.json.decode(result.json, type=_Data).data
-    return _response(None if data is msgspec.UNSET else bytes(data), with_locations(result.errors, text),
-                     result.extensions)
+    return _response(
+        None if data is msgspec.UNSET else bytes(data), with_locations(result.errors, text), result.extensions
+    )
 
 
 class _MutationFailed(Exception):
@@ -409,12 +446,23 @@ def _unchanged(values: list[Any]) -> list[Any]:
 
 def _failing(compiled: CompiledOperation, values: list[Any]) -> ObjectShape:
     """The shape of `data` if the value of some fields is an error."""
+
     def raising(error: Exception) -> str:
         raise error
+
     failed = ValueShape(json_writer.WRITTEN, raising)
-    return ObjectShape([
-        (name, index, presence, failed if index >= 0 and isinstance(values[index], Exception) else shape, is_nullable)
-        for name, index, presence, shape, is_nullable in compiled.members])
+    return ObjectShape(
+        [
+            (
+                name,
+                index,
+                presence,
+                failed if index >= 0 and isinstance(values[index], Exception) else shape,
+                is_nullable,
+            )
+            for name, index, presence, shape, is_nullable in compiled.members
+        ]
+    )
 
 
 def _response_of(compiled: CompiledOperation, values: list[Any], extensions: dict[str, Any] | None) -> GraphqlResult:
@@ -426,8 +474,9 @@ def _response_of(compiled: CompiledOperation, values: list[Any], extensions: dic
     if not errors and extensions is None:
         return GraphqlResult(b'{"data":' + data + b"}")
     nodes = {field.name: field.nodes for field in compiled.fields}
-    return _response(data, [field_error(error, nodes.get(str(path[0]), ()), path) for path, error in errors],
-                     extensions)
+    return _response(
+        data, [field_error(error, nodes.get(str(path[0]), ()), path) for path, error in errors], extensions
+    )
 
 
 def _pushed_response(compiled: CompiledOperation, value: Any) -> GraphqlResult:

@@ -3,6 +3,7 @@
 Both versions are supported because other packages in an environment need 3.2 (Graphene, sgqlc, ariadne-codegen) or 3.3
 (gql, Strawberry).
 """
+
 from __future__ import annotations
 
 import re
@@ -20,18 +21,29 @@ if TYPE_CHECKING or version_info >= (3, 3):
         get_variable_values,
     )
 
-    def scalar_type(name: str, read: Callable[[Any], Any], read_literal: Callable[[ValueNode, Any], Any],
-                    description: str, url: str | None = None) -> GraphQLScalarType:
+    def scalar_type(
+        name: str,
+        read: Callable[[Any], Any],
+        read_literal: Callable[[ValueNode, Any], Any],
+        description: str,
+        url: str | None = None,
+    ) -> GraphQLScalarType:
         """`read_literal(node, variables)` reads a value in the text, which may contain variables."""
-        return GraphQLScalarType(name, coerce_input_value=read, coerce_input_literal=lambda node: read_literal(
-            node, None), description=description, specified_by_url=url)
+        return GraphQLScalarType(
+            name,
+            coerce_input_value=read,
+            coerce_input_literal=lambda node: read_literal(node, None),
+            description=description,
+            specified_by_url=url,
+        )
 
-    RULES = specified_rules                  # for validation
+    RULES = specified_rules  # for validation
 
     def argument(type_: Any, default: Any = None, description: str | None = None) -> GraphQLArgument:
         """`default`: as a request would write it; None: no default."""
-        return GraphQLArgument(type_, default=None if default is None else GraphQLDefaultInput(value=default),
-                               description=description)
+        return GraphQLArgument(
+            type_, default=None if default is None else GraphQLDefaultInput(value=default), description=description
+        )
 else:
     from graphql import ASTValidationRule, KnownTypeNamesRule, Undefined, coerce_input_value
     from graphql.execution import values
@@ -60,14 +72,28 @@ else:
         return values.get_directive_values(definition, node, variables.coerced)
 
     def scalar_type(name, read, read_literal, description, url=None):
-        return GraphQLScalarType(name, parse_value=read, description=description, specified_by_url=url,
-                                 parse_literal=lambda node, variables=None: read_literal(node, variables))
+        return GraphQLScalarType(
+            name,
+            parse_value=read,
+            description=description,
+            specified_by_url=url,
+            parse_literal=lambda node, variables=None: read_literal(node, variables),
+        )
 
     def argument(type_, default=None, description=None):
         return GraphQLArgument(type_, Undefined if default is None else coerce_input_value(default, type_), description)
 
-__all__ = ["RULES", "VariableValues", "argument", "get_argument_values", "get_directive_values", "get_variable_values",
-           "scalar_type", "without_suggestions"]
+
+__all__ = [
+    "RULES",
+    "VariableValues",
+    "argument",
+    "get_argument_values",
+    "get_directive_values",
+    "get_variable_values",
+    "scalar_type",
+    "without_suggestions",
+]
 
 
 def without_suggestions(errors: Collection[GraphQLError]) -> list[GraphQLError]:

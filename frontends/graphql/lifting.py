@@ -6,6 +6,7 @@ values share one plan.
 _ext/text/graphql_text.pyx finds the constants. A constant stays in the text if its value may decide about the plan or
 the cost. Which constants become variables, and of which types, is decided once for each shape of document.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
@@ -54,10 +55,10 @@ from phantomdb.plugin.plans import plan, walk
 from phantomdb.plugin.text import graphql_text
 from phantomdb.plugin.values import BIGINT, NUMERIC
 
-CACHED_SHAPES = 1000                     # of one schema; also the limit for documents with variables
-SHAPE_CHARACTERS = 100_000               # the syntax trees of longer documents are large
+CACHED_SHAPES = 1000  # of one schema; also the limit for documents with variables
+SHAPE_CHARACTERS = 100_000  # the syntax trees of longer documents are large
 
-Constant = str | list[str]               # as graphql_text.lift() returns it
+Constant = str | list[str]  # as graphql_text.lift() returns it
 # Arguments, and members of a where, whose value decides about the plan or the cost.
 _DECISIVE = frozenset({"limit", "path", "hasAll", "hasAny"})
 
@@ -74,7 +75,7 @@ class DocumentLifter:
 
     def __init__(self, schema: Schema) -> None:
         self._schema = schema
-        self._templates: Bounded[str, Template | None] = Bounded(CACHED_SHAPES)      # by shape; None: it came once
+        self._templates: Bounded[str, Template | None] = Bounded(CACHED_SHAPES)  # by shape; None: it came once
         # by shape and fixed constants
         self._operations: Bounded[Any, dict[str, Operation] | None] = Bounded(CACHED_SHAPES)
         self._decisive: frozenset[str] = frozenset()
@@ -123,9 +124,14 @@ class Template:
     def __init__(self, schema: Schema, shape: str, decisive: frozenset[str]) -> None:
         self._schema = schema
         lines = shape.splitlines(keepends=True)
-        self._numbers = {start: number for number, start in enumerate(
-            start for start, line in zip(accumulate(map(len, lines), initial=0), lines, strict=False)
-            if line[0] in '0"' or (line[0] == "[" and len(line) > 2))}
+        self._numbers = {
+            start: number
+            for number, start in enumerate(
+                start
+                for start, line in zip(accumulate(map(len, lines), initial=0), lines, strict=False)
+                if line[0] in '0"' or (line[0] == "[" and len(line) > 2)
+            )
+        }
         self.free: dict[int, tuple[str, Callable[[str], Any] | None]] = {}
         try:
             self._document = parse(shape)
@@ -135,20 +141,31 @@ class Template:
 
     def fixed(self, constants: Sequence[Constant]) -> tuple[Any, ...]:
         """The constants that stay in the text."""
-        return tuple([tuple(constant) if isinstance(constant, list) else constant
-                      for number, constant in enumerate(constants) if number not in self.free])
+        return tuple(
+            [
+                tuple(constant) if isinstance(constant, list) else constant
+                for number, constant in enumerate(constants)
+                if number not in self.free
+            ]
+        )
 
     def variables(self, constants: Sequence[Constant]) -> dict[str, Any]:
         """The constants that become variables, by name. ValueError: a number is too long."""
         by_name: dict[str, Any] = {}
         for number, (_, read) in self.free.items():
             constant = constants[number]
-            by_name[str(number)] = constant if read is None else read(constant) if isinstance(constant, str) else [
-                read(item) for item in constant]
+            by_name[str(number)] = (
+                constant
+                if read is None
+                else read(constant)
+                if isinstance(constant, str)
+                else [read(item) for item in constant]
+            )
         return by_name
 
     def operations(self, constants: Sequence[Constant]) -> dict[str, Operation] | None:
         """The operations with variables; None: parse the text as it is."""
+
         def value(number: int, node: ValueNode, _: Sequence[Any]) -> ValueNode:
             constant = constants[number]
             if number in self.free:
@@ -159,16 +176,28 @@ class Template:
             return ListValueNode(values=tuple([_literal(item, node.values[0]) for item in constant]))
 
         document = self._with(value)
-        variables = [VariableDefinitionNode(variable=_variable(number), type=parse_type(type_), directives=())
-                     for number, (type_, _) in self.free.items()]
-        definitions = tuple([_with_variables(item, variables) if isinstance(item, OperationDefinitionNode) else item
-                             for item in document.definitions])
+        variables = [
+            VariableDefinitionNode(variable=_variable(number), type=parse_type(type_), directives=())
+            for number, (type_, _) in self.free.items()
+        ]
+        definitions = tuple(
+            [
+                _with_variables(item, variables) if isinstance(item, OperationDefinitionNode) else item
+                for item in document.definitions
+            ]
+        )
         try:
             lifted = operations_of(self._schema, DocumentNode(definitions=definitions))
         except RequestError:
             return None
-        return None if any(operation.is_subscription or operation.is_explained or operation.introspects
-                           for operation in lifted.values()) else lifted
+        return (
+            None
+            if any(
+                operation.is_subscription or operation.is_explained or operation.introspects
+                for operation in lifted.values()
+            )
+            else lifted
+        )
 
     def _chosen(self, decisive: frozenset[str]) -> dict[int, tuple[str, Callable[[str], Any] | None]]:
         info = TypeInfo(self._schema.graphql)
@@ -180,10 +209,15 @@ class Template:
             type_ = info.get_parent_input_type() if is_list else info.get_input_type()
             scalar = get_named_type(type_)
             is_text = isinstance(node.values[0] if isinstance(node, ListValueNode) else node, StringValueNode)
-            if not isinstance(scalar, GraphQLScalarType) or not (is_text or scalar in _NUMBERS) or any(
-                    isinstance(item, VariableDefinitionNode) or (
-                        isinstance(item, ArgumentNode | ObjectFieldNode) and item.name.value in decisive)
-                    for item in around):
+            if (
+                not isinstance(scalar, GraphQLScalarType)
+                or not (is_text or scalar in _NUMBERS)
+                or any(
+                    isinstance(item, VariableDefinitionNode)
+                    or (isinstance(item, ArgumentNode | ObjectFieldNode) and item.name.value in decisive)
+                    for item in around
+                )
+            ):
                 return None
             if scalar is JSON_SCALAR:
                 in_json.add(str(number))
@@ -191,11 +225,15 @@ class Template:
             return _variable(number)
 
         by_value, written = uses(self._schema, self._with(variable, info).definitions)
-        return {number: item for number, item in variables.items()
-                if str(number) in written or str(number) not in by_value | in_json}
+        return {
+            number: item
+            for number, item in variables.items()
+            if str(number) in written or str(number) not in by_value | in_json
+        }
 
-    def _with(self, replaced: Callable[[int, Any, Sequence[Any]], ValueNode | None], info: TypeInfo | None = None
-              ) -> DocumentNode:
+    def _with(
+        self, replaced: Callable[[int, Any, Sequence[Any]], ValueNode | None], info: TypeInfo | None = None
+    ) -> DocumentNode:
         """The document with its constants replaced: (number, node, nodes around it) -> new node, or None to keep it."""
         numbers = self._numbers
 
@@ -216,8 +254,13 @@ def with_locations(errors: Sequence[GraphQLFormattedError], text: str) -> list[G
 
     def location(line: int) -> Any:
         return get_location(source, starts[line - 1]).formatted
-    return [{**error, "locations": [location(item["line"]) for item in error["locations"]]} if "locations" in error
-            else error for error in errors]
+
+    return [
+        {**error, "locations": [location(item["line"]) for item in error["locations"]]}
+        if "locations" in error
+        else error
+        for error in errors
+    ]
 
 
 def _string(text: str) -> str:
@@ -231,8 +274,12 @@ def _number(text: str) -> int | float:
 
 # How numbers of each scalar are read. BigInt and Decimal keep their digits.
 _NUMBERS: dict[Any, Callable[[str], Any] | None] = {
-    GraphQLInt: int, GraphQLFloat: float, JSON_SCALAR: _number, scalar_of(BIGINT).graphql: None,
-    scalar_of(NUMERIC).graphql: None}
+    GraphQLInt: int,
+    GraphQLFloat: float,
+    JSON_SCALAR: _number,
+    scalar_of(BIGINT).graphql: None,
+    scalar_of(NUMERIC).graphql: None,
+}
 
 
 def _literal(constant: str, node: ValueNode) -> ValueNode:
@@ -247,11 +294,17 @@ def _variable(number: int) -> VariableNode:
     return VariableNode(name=NameNode(value=str(number)))
 
 
-def _with_variables(node: OperationDefinitionNode, variables: Sequence[VariableDefinitionNode]
-                    ) -> OperationDefinitionNode:
+def _with_variables(
+    node: OperationDefinitionNode, variables: Sequence[VariableDefinitionNode]
+) -> OperationDefinitionNode:
     return OperationDefinitionNode(
-        operation=node.operation, name=node.name, directives=node.directives, selection_set=node.selection_set,
-        variable_definitions=(*(node.variable_definitions or ()), *variables), loc=node.loc)
+        operation=node.operation,
+        name=node.name,
+        directives=node.directives,
+        selection_set=node.selection_set,
+        variable_definitions=(*(node.variable_definitions or ()), *variables),
+        loc=node.loc,
+    )
 
 
 def _of_partial_indexes(schema: Schema) -> Iterator[str]:
@@ -265,5 +318,5 @@ def _of_partial_indexes(schema: Schema) -> Iterator[str]:
                 if isinstance(part, plan.Column):
                     paths.add((part.id, ()))
                 elif isinstance(part, plan.Field) and isinstance(part.document, plan.Column):
-                    paths.update((part.document.id, part.path[:length + 1]) for length in range(len(part.path)))
+                    paths.update((part.document.id, part.path[: length + 1]) for length in range(len(part.path)))
         yield from (name for name, item in entity.attributes.items() if (item.column, item.path) in paths)

@@ -3,7 +3,8 @@
     { airline { name  flight(limit: 10) { id } } }       depth 3, 4 fields, cost 1 + 100 + 100 + 100 * 10
 
 The cost is the greatest number of values in the response: a field counts once for each row it may be written for. A
-list without a limit counts as `ASSUMED_ROWS`. Nothing runs before the whole operation has been checked. """
+list without a limit counts as `ASSUMED_ROWS`. Nothing runs before the whole operation has been checked."""
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
@@ -22,16 +23,16 @@ PAGE_TOO_LARGE, TOO_MANY_ROWS = "page_too_large", "too_many_rows"
 class Limits(PublicStruct, frozen=True):
     """Of each request of a session; None: no limit. Set GraphqlSession.limits."""
 
-    text_bytes: int | None = 1 << 20         # of the document                         document_too_large
-    tokens: int | None = 20_000              # ... in it                               document_too_large
-    depth: int | None = 30                   # fields inside each other                query_too_deep
-    fields: int | None = 5_000               # response keys, aliases counted          too_many_fields
-    cost: int | None = None                  # values the response may have            query_too_costly
-    page_rows: int | None = None             # rows of one list                        page_too_large, too_many_rows
-    written_rows: int | None = 100_000       # rows that a request writes              too_many_rows
-    timeout_s: float | None = None           # of the whole request                    statement_timeout
-    introspection: bool = True               # whether requests may use __schema and __type
-    persisted_only: bool = False             # whether only documents run that persist() has stored
+    text_bytes: int | None = 1 << 20  # of the document                         document_too_large
+    tokens: int | None = 20_000  # ... in it                               document_too_large
+    depth: int | None = 30  # fields inside each other                query_too_deep
+    fields: int | None = 5_000  # response keys, aliases counted          too_many_fields
+    cost: int | None = None  # values the response may have            query_too_costly
+    page_rows: int | None = None  # rows of one list                        page_too_large, too_many_rows
+    written_rows: int | None = 100_000  # rows that a request writes              too_many_rows
+    timeout_s: float | None = None  # of the whole request                    statement_timeout
+    introspection: bool = True  # whether requests may use __schema and __type
+    persisted_only: bool = False  # whether only documents run that persist() has stored
 
 
 class Meter:
@@ -40,7 +41,7 @@ class Meter:
     def __init__(self, limits: Limits) -> None:
         self.limits = limits
         self._depth = self._fields = self._cost = 0
-        self._rows = 1                       # for how many rows the current fields may be written
+        self._rows = 1  # for how many rows the current fields may be written
 
     @contextmanager
     def field(self, arguments: Mapping[str, Any]) -> Iterator[None]:
@@ -78,9 +79,13 @@ class Meter:
 
         def check(rows: list[Any]) -> list[Any]:
             if len(rows) > most:
-                raise GraphQLError(f"there are more than {most} rows: ask for fewer with limit, and for the next ones "
-                                   "with offset, or use the connection", extensions={"code": TOO_MANY_ROWS})
+                raise GraphQLError(
+                    f"there are more than {most} rows: ask for fewer with limit, and for the next ones "
+                    "with offset, or use the connection",
+                    extensions={"code": TOO_MANY_ROWS},
+                )
             return rows
+
         return check
 
 

@@ -8,6 +8,7 @@
 Sometimes the plan depends on the value of a variable, not only on its form: in @skip and @include, as an enum, inside a
 JSON literal. The form then contains the value.
 """
+
 from __future__ import annotations
 
 from collections import Counter
@@ -65,7 +66,7 @@ from phantomdb.plugin.fast import RunCounter
 from phantomdb.plugin.frontend import Bounded
 from phantomdb.plugin.text import ConstantShape, JsonShape, ObjectShape
 
-CACHED_FORMS = 100                       # of one operation
+CACHED_FORMS = 100  # of one operation
 _RULES = tuple(map(lenient, RULES))
 _INTROSPECTION = ("__schema", "__type")
 
@@ -94,17 +95,19 @@ _NO_VARIABLES = VariableValues({}, {})
 class Operation:
     """An operation of a document that is valid for `schema`."""
 
-    def __init__(self, schema: Schema, definition: OperationDefinitionNode,
-                 fragments: dict[str, FragmentDefinitionNode]) -> None:
+    def __init__(
+        self, schema: Schema, definition: OperationDefinitionNode, fragments: dict[str, FragmentDefinitionNode]
+    ) -> None:
         self.schema, self.definition, self.fragments = schema, definition, fragments
         nodes = [definition, *fragments.values()]
-        self.introspects = any(isinstance(node, FieldNode) and node.name.value in _INTROSPECTION
-                               for root in nodes for node in _nodes(root))
+        self.introspects = any(
+            isinstance(node, FieldNode) and node.name.value in _INTROSPECTION for root in nodes for node in _nodes(root)
+        )
         if self.introspects and not schema.limits.introspection:
             raise RequestError([GraphQLError("Introspection is switched off here.")], INTROSPECTION_DISABLED)
         self._by_value, self._written = uses(schema, nodes)
         self._forms: Bounded[Any, CompiledOperation] = Bounded(CACHED_FORMS)
-        self.counter: RunCounter | None = None               # of its runs on the fast path
+        self.counter: RunCounter | None = None  # of its runs on the fast path
 
     @property
     def is_explained(self) -> bool:
@@ -146,10 +149,13 @@ class Operation:
             return _NO_VARIABLES, _NO_VARIABLES, (), []
         values = get_variable_values(self.schema.graphql, self.definition.variable_definitions, dict(inputs), 10)
         if isinstance(values, list):
-            raise RequestError(values if self.schema.limits.introspection else without_suggestions(values),
-                               BAD_USER_INPUT)
-        types = {node.variable.name.value: type_from_ast(self.schema.graphql, node.type)
-                 for node in self.definition.variable_definitions}
+            raise RequestError(
+                values if self.schema.limits.introspection else without_suggestions(values), BAD_USER_INPUT
+            )
+        types = {
+            node.variable.name.value: type_from_ast(self.schema.graphql, node.type)
+            for node in self.definition.variable_definitions
+        }
         parameters: list[Any] = []
         slotted, form = {}, []
         for name, value in values.coerced.items():
@@ -184,11 +190,18 @@ class Operation:
     def _introspect(self, nodes: list[FieldNode], inputs: Mapping[str, Any]) -> JsonShape:
         """The constant result of graphql-core's executor."""
         from graphql import SelectionSetNode
+
         definition = OperationDefinitionNode(
-            operation=self.definition.operation, variable_definitions=self.definition.variable_definitions,
-            directives=(), selection_set=SelectionSetNode(selections=tuple(nodes)))
-        result = execute_sync(self.schema.graphql, DocumentNode(definitions=(definition, *self.fragments.values())),
-                              variable_values=dict(inputs))
+            operation=self.definition.operation,
+            variable_definitions=self.definition.variable_definitions,
+            directives=(),
+            selection_set=SelectionSetNode(selections=tuple(nodes)),
+        )
+        result = execute_sync(
+            self.schema.graphql,
+            DocumentNode(definitions=(definition, *self.fragments.values())),
+            variable_values=dict(inputs),
+        )
         if result.errors or result.data is None:
             raise RequestError(result.errors or [GraphQLError("no introspection")], BAD_USER_INPUT)
         return ConstantShape(msgspec.json.encode(next(iter(result.data.values()))).decode())
@@ -219,8 +232,11 @@ def operations_of(schema: Schema, document: DocumentNode) -> dict[str, Operation
     if errors:
         raise RequestError(errors if schema.limits.introspection else without_suggestions(errors), VALIDATION_FAILED)
     fragments = {node.name.value: node for node in document.definitions if isinstance(node, FragmentDefinitionNode)}
-    return {node.name.value if node.name else "": Operation(schema, node, fragments)
-            for node in document.definitions if isinstance(node, OperationDefinitionNode)}
+    return {
+        node.name.value if node.name else "": Operation(schema, node, fragments)
+        for node in document.definitions
+        if isinstance(node, OperationDefinitionNode)
+    }
 
 
 def select_operation(operations: Mapping[str, Operation], name: str | None) -> Operation:
@@ -230,12 +246,21 @@ def select_operation(operations: Mapping[str, Operation], name: str | None) -> O
             raise RequestError([GraphQLError(f"Unknown operation named '{name}'.")], OPERATION_NOT_FOUND)
         return operations[name]
     if len(operations) != 1:
-        raise RequestError([GraphQLError("Must provide operation name if query contains multiple operations."
-                                         if operations else "Must provide an operation.")], OPERATION_NOT_FOUND)
+        raise RequestError(
+            [
+                GraphQLError(
+                    "Must provide operation name if query contains multiple operations."
+                    if operations
+                    else "Must provide an operation."
+                )
+            ],
+            OPERATION_NOT_FOUND,
+        )
     return next(iter(operations.values()))
 
 
 # -------------------------------------------------------------------- variables
+
 
 def _nodes(root: Node) -> list[Node]:
     """A node and all its descendants."""
@@ -260,18 +285,25 @@ def uses(schema: Schema, roots: Iterable[Any]) -> tuple[set[str], set[str]]:
 
     class Finder(Visitor):
         def enter(self, node: Node, *_: Any) -> None:
-            is_by_value = isinstance(node, DirectiveNode) or (
-                isinstance(node, ObjectValueNode | ListValueNode)
-                and isinstance(get_named_type(info.get_input_type()), GraphQLScalarType | None)) or (
-                isinstance(node, ArgumentNode) and (node.name.value in PAGE_ARGUMENTS
-                                                    or isinstance(_meaning(info), ComputedField)))
+            is_by_value = (
+                isinstance(node, DirectiveNode)
+                or (
+                    isinstance(node, ObjectValueNode | ListValueNode)
+                    and isinstance(get_named_type(info.get_input_type()), GraphQLScalarType | None)
+                )
+                or (
+                    isinstance(node, ArgumentNode)
+                    and (node.name.value in PAGE_ARGUMENTS or isinstance(_meaning(info), ComputedField))
+                )
+            )
             if is_by_value:
                 by_value.update(_variables(node))
             if isinstance(node, ArgumentNode):
                 used.update(_variables(node))
                 schema_field = _meaning(info)
                 if isinstance(schema_field, ResolverField) or (
-                        isinstance(schema_field, MutationField) and node.name.value in WRITTEN_ARGUMENTS):
+                    isinstance(schema_field, MutationField) and node.name.value in WRITTEN_ARGUMENTS
+                ):
                     written.update(_variables(node))
 
     for root in roots:

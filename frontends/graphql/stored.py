@@ -3,6 +3,7 @@
 A request names one by an id or its SHA-256, or sends its text. Clients rewrite texts: they send one operation of a
 document with its fragments, lay it out anew and add __typename. So operations are compared in a canonical form.
 """
+
 from __future__ import annotations
 
 from hashlib import sha256
@@ -23,8 +24,8 @@ from graphql import (
 
 from phantomdb.plugin.frontend import Bounded
 
-CACHED_TEXTS = 1000                      # that were found to be stored ones in another layout
-GROWTH_MAX = 10                          # a text that is so many times longer than any stored one is not even parsed
+CACHED_TEXTS = 1000  # that were found to be stored ones in another layout
+GROWTH_MAX = 10  # a text that is so many times longer than any stored one is not even parsed
 
 
 def digest_of(text: str) -> str:
@@ -76,6 +77,15 @@ class _WithoutTypename(Visitor):
 def _canonical(document: DocumentNode) -> list[str]:
     """A text for each operation: itself, then its fragments by name. Of definitions that share a name only one counts
     here; validation refuses such a document."""
-    return ["\n".join(map(print_ast, sorted(one.definitions, key=lambda node: (
-        node.name.value if isinstance(node, FragmentDefinitionNode) else ""))))
-        for one in separate_operations(visit(document, _WithoutTypename())).values()]
+    return [
+        "\n".join(
+            map(
+                print_ast,
+                sorted(
+                    one.definitions,
+                    key=lambda node: node.name.value if isinstance(node, FragmentDefinitionNode) else "",
+                ),
+            )
+        )
+        for one in separate_operations(visit(document, _WithoutTypename())).values()
+    ]

@@ -6,6 +6,7 @@
 The statements of one Query, or up to one Sync, are a transaction. After an error the rest of the Query is dropped, and
 so are all messages up to the Sync.
 """
+
 from __future__ import annotations
 
 import time
@@ -60,8 +61,8 @@ if TYPE_CHECKING:
     from phantomdb.plugin.frontend import Host
     from phantomdb.plugin.sessions import Result, Row, Session
 
-PORTION_ROWS = 500                       # converted at a time
-PARSED_MAX, PARSED_BYTES_MAX = 256, 20_000                   # unnamed statements that a session keeps, and of each
+PORTION_ROWS = 500  # converted at a time
+PARSED_MAX, PARSED_BYTES_MAX = 256, 20_000  # unnamed statements that a session keeps, and of each
 _QUERY, _FUNCTION_CALL, _SYNC, _FLUSH, _COPY_DATA, _COPY_DONE, _COPY_FAIL = b"QFSHdcf"
 _READY = {status: message(b"Z", status) for status in (b"I", b"T", b"E")}
 _FATAL = (DatabaseClosed, FeedLost, NotLeader, SessionTerminated)
@@ -81,13 +82,26 @@ class Backend:
         self._text_formats = TextFormats(self._sql)
         self.idle = IdleTimer(self._sql, host.wake)
         self.fast = FastCalls(host, self._sql, self._portals, self.idle.restart)
-        self._text, self._script = "", deque[Statement]()    # of the Query that runs, and what is left of it
+        self._text, self._script = "", deque[Statement]()  # of the Query that runs, and what is left of it
         self._incoming: copying.Incoming | None = None
         self._is_simple = self._is_skipping = self._is_last = False
-        self._is_idle = False                                # the last message has been ReadyForQuery
-        self._handlers: dict[int, Callable[[bytes], None]] = dict(zip(b"QPBDECSF", (
-            self._query, self._parse, self._bind, self._describe, self._execute, self._close, self._sync,
-            self._function_call), strict=True))
+        self._is_idle = False  # the last message has been ReadyForQuery
+        self._handlers: dict[int, Callable[[bytes], None]] = dict(
+            zip(
+                b"QPBDECSF",
+                (
+                    self._query,
+                    self._parse,
+                    self._bind,
+                    self._describe,
+                    self._execute,
+                    self._close,
+                    self._sync,
+                    self._function_call,
+                ),
+                strict=True,
+            )
+        )
         self._scope = self._sql.scope
         self._reports.settings()
 
@@ -99,7 +113,7 @@ class Backend:
             elif letter in self._handlers and (letter == _SYNC or not self._is_skipping):
                 self._is_simple, self._is_last, self._is_idle = letter in (_QUERY, _FUNCTION_CALL), is_last, False
                 self._handlers[letter](body)
-        except Exception as error:       # noqa: BLE001 - the host has logged it, if it is a fault of ours
+        except Exception as error:  # noqa: BLE001 - the host has logged it, if it is a fault of ours
             self._fail(error)
             if self._is_simple or letter == _SYNC:
                 self.ready()
@@ -117,7 +131,7 @@ class Backend:
                 return False
             self._reports.notices()
             self._output.put(request.out)
-        except Exception as error:       # noqa: BLE001 - as above
+        except Exception as error:  # noqa: BLE001 - as above
             self._output.put(request.out)
             self._fail(error)
         self.ready()
@@ -159,8 +173,11 @@ class Backend:
         if self._is_idle:
             self.idle.read_settings()
             self.idle.since_s = min(self.idle.since_s, time.monotonic())
-        self.fast.is_ready = self._is_idle and self._output.encoding == "utf-8" and not (
-            self._session.is_failed or self._has_waiting_portals)
+        self.fast.is_ready = (
+            self._is_idle
+            and self._output.encoding == "utf-8"
+            and not (self._session.is_failed or self._has_waiting_portals)
+        )
 
     def close(self) -> None:
         self.idle.close()
@@ -194,8 +211,11 @@ class Backend:
         if self._begin_copy(statement):
             return
         sql = self._sql
-        result = sql.run_text(self._text, statement) if is_whole else sql.run_part(
-            self._text, statement, is_last=self._is_last)
+        result = (
+            sql.run_text(self._text, statement)
+            if is_whole
+            else sql.run_part(self._text, statement, is_last=self._is_last)
+        )
         form = self._text_formats.of(statement, result, self._output.encoding)
         self._reports.notices()
         if has_rows := form.columns is not None:
@@ -243,8 +263,9 @@ class Backend:
     def _statement(self, name: str) -> Prepared:
         prepared = self._sql.prepared.get(name) if name else self.fast.unnamed
         if prepared is None:
-            raise UndefinedStatement(f'prepared statement "{name}" does not exist' if name else
-                                     "unnamed prepared statement does not exist")
+            raise UndefinedStatement(
+                f'prepared statement "{name}" does not exist' if name else "unnamed prepared statement does not exist"
+            )
         if not isinstance(prepared, Prepared):
             prepared = self._sql.prepared[name] = adopted(self._sql, prepared)
         return prepared
@@ -304,7 +325,8 @@ class Backend:
             prepared = self._statement(name)
             prepared.described(self._sql)
             return message(b"t", UINT16.pack(len(prepared.oids)) + b"".join(map(UINT32.pack, prepared.oids))) + (
-                prepared.row_format(self._sql, TEXT_FORMAT, self._output.encoding).head)
+                prepared.row_format(self._sql, TEXT_FORMAT, self._output.encoding).head
+            )
 
         self._output.put(self._host.run("describe", describe, "control"))
 
@@ -382,7 +404,7 @@ class Backend:
 
     def _request(self, statement: Statement, work: Callable[[], None]) -> None:
         if self._has_waiting_portals:
-            if statement.word in _ENDINGS:                   # ROLLBACK TO as well: they are younger than any savepoint
+            if statement.word in _ENDINGS:  # ROLLBACK TO as well: they are younger than any savepoint
                 for name in [name for name, portal in self._portals.items() if portal.awaits_cursor]:
                     del self._portals[name]
             elif not self._session.is_failed:
@@ -425,8 +447,16 @@ class Backend:
         if tag in ("COMMIT", "ROLLBACK") and not self._session.in_transaction:
             self._portals.clear()
         self._output.encoding = self._sql.encoding
-        self._output.texts(b"C", f"INSERT 0 {count}" if tag == "INSERT" else f"{tag} {max(count, 0)}" if tag in _COUNTED
-                           else "START TRANSACTION" if statement.word == "START" else tag)
+        self._output.texts(
+            b"C",
+            f"INSERT 0 {count}"
+            if tag == "INSERT"
+            else f"{tag} {max(count, 0)}"
+            if tag in _COUNTED
+            else "START TRANSACTION"
+            if statement.word == "START"
+            else tag,
+        )
 
     # ---------------------------------------------------------------- COPY
 
@@ -456,7 +486,7 @@ class Backend:
                 self._continue()
         elif letter == _COPY_FAIL:
             raise StatementCancelled(f"COPY from stdin failed: {Fields(body, self._output.encoding).text()}")
-        elif letter not in (_SYNC, _FLUSH):                  # libpq sends these without knowing that it is a COPY
+        elif letter not in (_SYNC, _FLUSH):  # libpq sends these without knowing that it is a COPY
             raise ProtocolViolation(f"unexpected message type 0x{letter:02X} during COPY from stdin")
 
     def _load(self, incoming: copying.Incoming) -> None:
@@ -467,6 +497,6 @@ class Backend:
 
     def _drop_copy(self) -> None:
         if self._incoming is not None:
-            with suppress(OSError, PhantomError):            # a full disk refuses the buffer's rest
+            with suppress(OSError, PhantomError):  # a full disk refuses the buffer's rest
                 self._incoming.file.close()
             self._incoming = None

@@ -1,4 +1,5 @@
 """One connection: its bytes become messages, first for the login and then for the backend."""
+
 from __future__ import annotations
 
 import math
@@ -59,7 +60,7 @@ class PostgresConversation:
     def _next(self) -> bool:
         """Handles the first message, if it is complete. An error ends the connection."""
         received, backend = self._received, self._backend
-        at = int(self._login.has_begun)                      # the first message has no letter
+        at = int(self._login.has_begun)  # the first message has no letter
         if len(received) < at + 4:
             return False
         letter, (size,) = received[0] if at else 0, INT32.unpack_from(received, at)
@@ -75,7 +76,7 @@ class PostgresConversation:
         if len(received) < end + (letter == _EXECUTE):
             return False
         with memoryview(received) as view:
-            body = bytes(view[at + 4:end])
+            body = bytes(view[at + 4 : end])
         del received[:end]
         if letter == _TERMINATE:
             self.is_open = False

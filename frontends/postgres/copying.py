@@ -1,4 +1,5 @@
 """COPY FROM STDIN and COPY TO STDOUT."""
+
 from __future__ import annotations
 
 import io
@@ -18,8 +19,10 @@ if TYPE_CHECKING:
 
 def response(stream: CopyStream) -> bytes:
     """CopyInResponse or CopyOutResponse."""
-    return message(b"G" if stream.is_read else b"H", bytes((stream.is_binary,)) + UINT16.pack(stream.width)
-                   + INT16.pack(stream.is_binary) * stream.width)
+    return message(
+        b"G" if stream.is_read else b"H",
+        bytes((stream.is_binary,)) + UINT16.pack(stream.width) + INT16.pack(stream.is_binary) * stream.width,
+    )
 
 
 class Incoming:
@@ -29,7 +32,7 @@ class Incoming:
     def __init__(self, statement: Statement, folder: str | None, bytes_max: int) -> None:
         self.statement, self._left, self._bytes_max = statement, bytes_max, bytes_max
         try:
-            self.file = tempfile.TemporaryFile(dir=folder)   # noqa: SIM115 - the backend closes it
+            self.file = tempfile.TemporaryFile(dir=folder)  # noqa: SIM115 - the backend closes it
         except OSError as error:
             raise StorageError("the data of COPY cannot be stored", path=folder, errno=error.errno) from None
 

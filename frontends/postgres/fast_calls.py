@@ -3,6 +3,7 @@
 The server's loop answers some of them itself, since a thread would cost several times as much as they do: reads and
 changes of a few rows, BEGIN, COMMIT and ROLLBACK. This module learns them; _ext/fast_queries.pyx runs them.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
@@ -26,8 +27,9 @@ TEXTS_MAX, TEXT_CHARACTERS_MAX = 1000, 4096
 _NO_ROWS = Result()
 
 
-def _suspended(prepared: Prepared, description: Description, form: RowFormat, formats: tuple[bytes, bytes],
-               result: Result) -> Portal:
+def _suspended(
+    prepared: Prepared, description: Description, form: RowFormat, formats: tuple[bytes, bytes], result: Result
+) -> Portal:
     portal = Portal(prepared, description, [], form, formats)
     portal.result = result
     return portal
@@ -41,8 +43,15 @@ class FastCalls(FastQueries):
     parsed: dict[bytes, Prepared]
 
     def __init__(self, host: Host, sql: Statements, portals: dict[str, Portal], answered: Callable[[], None]) -> None:
-        super().__init__(sql.session, sql.prepared, portals, Prepared, sql_text.lift, sql.context,
-                         partial(host.commit_after, done=answered))
+        super().__init__(
+            sql.session,
+            sql.prepared,
+            portals,
+            Prepared,
+            sql_text.lift,
+            sql.context,
+            partial(host.commit_after, done=answered),
+        )
         self._host, self._sql, self._answered = host, sql, answered
 
     def learn(self, portal: Portal, tag: str) -> None:
@@ -51,7 +60,8 @@ class FastCalls(FastQueries):
         key, description = formats + b"," + result_formats, portal.description
         known = prepared.known.get(key)
         if (known is not None and known.source is description and known.epoch == self.epoch) or (
-                description.parameters is not prepared.types or self._sql.encoding != "utf-8"):
+            description.parameters is not prepared.types or self._sql.encoding != "utf-8"
+        ):
             return
         shortcut = self._control(description.statement, tag) or self._sql.shortcut(description)
         if shortcut is not None:
@@ -79,8 +89,14 @@ class FastCalls(FastQueries):
             self.shapes[lifted[0]] = known
 
     def _known(self, shortcut: Shortcut, form: RowFormat, tag: str, needs_context: bool) -> Known:
-        return Known(*shortcut, None if form.columns is None else form.writer, form.head,
-                     b"INSERT 0" if tag == "INSERT" else tag.encode(), needs_context or form.needs_context, self.epoch)
+        return Known(
+            *shortcut,
+            None if form.columns is None else form.writer,
+            form.head,
+            b"INSERT 0" if tag == "INSERT" else tag.encode(),
+            needs_context or form.needs_context,
+            self.epoch,
+        )
 
     def _control(self, statement: Statement, tag: str) -> Shortcut | None:
         """That of BEGIN, COMMIT or ROLLBACK without options. The host counts the transactions of the loop."""

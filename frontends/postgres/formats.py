@@ -2,6 +2,7 @@
 
 The commonest are converted in _ext/fields.pyx, by their code. All others have the code CALL, and a function.
 """
+
 from __future__ import annotations
 
 import struct
@@ -33,15 +34,15 @@ from phantomdb.plugin.postgres import (
 )
 from phantomdb.plugin.values import JSON, TEXT, VOID, Kind, Type, array, caster, text_writer
 
-TEXT_FORMAT, BINARY_FORMAT = b"", b"\0\1"                    # as Bind says it for all values
+TEXT_FORMAT, BINARY_FORMAT = b"", b"\0\1"  # as Bind says it for all values
 _COLUMN = struct.Struct(">IhIhih")
-_INTEGERS = {20: 8, 21: 2, 23: 4}                            # bytes, by the id of the type
+_INTEGERS = {20: 8, 21: 2, 23: 4}  # bytes, by the id of the type
 _TEXTS = (19, 25, 1042, 1043)
 _ENUMERATION_BYTES = 4
 _MOST_DIMENSIONS = 6
 _BY_SETTINGS = (Kind.DATE, Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.ARRAY, Kind.ANY)
 
-Converter = tuple[int, int, Callable[[Any], Any]]            # code, bytes of an integer, function
+Converter = tuple[int, int, Callable[[Any], Any]]  # code, bytes of an integer, function
 
 
 def binary_flags(formats: bytes, count: int, what: str) -> list[bool]:
@@ -63,19 +64,33 @@ class RowFormat:
     """The rows of a statement as a client gets them. `head` is RowDescription, or NoData. May raise
     UntranslatableCharacter."""
 
-    def __init__(self, columns: Columns | None, formats: bytes, encoding: str,
-                 origins: Sequence[tuple[int, int]] | None = None) -> None:
+    def __init__(
+        self, columns: Columns | None, formats: bytes, encoding: str, origins: Sequence[tuple[int, int]] | None = None
+    ) -> None:
         self.columns = columns
         names, types = columns or ((), ())
         flags = binary_flags(formats if columns else TEXT_FORMAT, len(types), "result")
         self.oids = tuple(map(shown_oid, types))
         self.writer = RowWriter([_output(*column, encoding) for column in zip(types, self.oids, flags, strict=True)])
         self.needs_context = depends_on_settings(types)
-        self.head = NO_DATA if columns is None else message(b"T", UINT16.pack(len(names)) + b"".join([
-            encoded(name.replace("\0", ""), encoding) + b"\0" + _COLUMN.pack(
-                *origin, oid, _length(type_, oid), type_modifier(shown_type(type_)), is_binary)
-            for name, type_, oid, is_binary, origin in zip(
-                names, types, self.oids, flags, origins or [(0, 0)] * len(names), strict=True)]))
+        self.head = (
+            NO_DATA
+            if columns is None
+            else message(
+                b"T",
+                UINT16.pack(len(names))
+                + b"".join(
+                    [
+                        encoded(name.replace("\0", ""), encoding)
+                        + b"\0"
+                        + _COLUMN.pack(*origin, oid, _length(type_, oid), type_modifier(shown_type(type_)), is_binary)
+                        for name, type_, oid, is_binary, origin in zip(
+                            names, types, self.oids, flags, origins or [(0, 0)] * len(names), strict=True
+                        )
+                    ]
+                ),
+            )
+        )
 
 
 def _length(type_: Type, oid: int) -> int:
@@ -92,14 +107,19 @@ def _output(type_: Type, oid: int, is_binary: bool, encoding: str) -> Converter:
     return code, 0, lambda value: encoded(text(value), encoding)
 
 
-def value_reader(types: Sequence[Type], oids: Sequence[int], formats: bytes, encoding: str, *,
-                 keeps_types: bool = False) -> ValueReader:
+def value_reader(
+    types: Sequence[Type], oids: Sequence[int], formats: bytes, encoding: str, *, keeps_types: bool = False
+) -> ValueReader:
     """Reads the parameters of a statement. `oids`: of their types, as the client knows them. `keeps_types`: an array
     with other dimensions than its type is a ValueError."""
     flags = binary_flags(formats, len(types), "parameter")
     converters = [_input(*parameter, encoding) for parameter in zip(types, oids, flags, strict=True)]
-    return ValueReader([(code, size, partial(_of_type, type_, read) if keeps_types and type_.element else read)
-                        for type_, (code, size, read) in zip(types, converters, strict=True)])
+    return ValueReader(
+        [
+            (code, size, partial(_of_type, type_, read) if keeps_types and type_.element else read)
+            for type_, (code, size, read) in zip(types, converters, strict=True)
+        ]
+    )
 
 
 def _of_type(type_: Type, read: Callable[[bytes], object], data: bytes) -> object:
@@ -124,9 +144,10 @@ def _input(type_: Type, oid: int, is_binary: bool, encoding: str) -> Converter:
 
 def _array(text: str, type_: Type) -> Any:
     """An array with as many dimensions as its text has."""
-    opening = text[:len(text) - len(text.lstrip("{ \t\n"))]
-    return caster(TEXT, with_dimensions(type_, min(opening.count("{"), _MOST_DIMENSIONS)) if text.strip("{} \t\n")
-                  else type_)(text)
+    opening = text[: len(text) - len(text.lstrip("{ \t\n"))]
+    return caster(
+        TEXT, with_dimensions(type_, min(opening.count("{"), _MOST_DIMENSIONS)) if text.strip("{} \t\n") else type_
+    )(text)
 
 
 def with_dimensions(type_: Type, count: int) -> Type:

@@ -1,4 +1,5 @@
 """The entry in the group phantomdb.frontends. It loads the rest only when a client has come."""
+
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
@@ -10,8 +11,8 @@ if TYPE_CHECKING:
     from phantomdb.plugin.sessions import Session
 
 SSL_REQUEST, GSS_REQUEST = b"\0\0\0\x08\x04\xd2\x16\x2f", b"\0\0\0\x08\x04\xd2\x16\x30"
-_REQUESTS = b"\x04\xd2"                  # in place of a version
-_OLDEST, _NEWEST = 1, 9                  # major versions; all but 3 get an error in their own words
+_REQUESTS = b"\x04\xd2"  # in place of a version
+_OLDEST, _NEWEST = 1, 9  # major versions; all but 3 get an error in their own words
 
 
 class PostgresFrontend:
@@ -25,7 +26,8 @@ class PostgresFrontend:
         """A short length, then a version or a request."""
         version = first[4:6]
         return not any(first[:2]) and (
-            len(version) < 2 or version == _REQUESTS or _OLDEST <= int.from_bytes(version, "big") <= _NEWEST)
+            len(version) < 2 or version == _REQUESTS or _OLDEST <= int.from_bytes(version, "big") <= _NEWEST
+        )
 
     def greet(self, first: bytes, *, offers_tls: bool) -> Greeting | None:
         if first == SSL_REQUEST and offers_tls:
@@ -34,4 +36,5 @@ class PostgresFrontend:
 
     def converse(self, host: Host) -> Conversation:
         from phantomdb.frontends.postgres.conversation import PostgresConversation
+
         return PostgresConversation(host)

@@ -1,5 +1,6 @@
 """idle_in_transaction_session_timeout and idle_session_timeout: a client that says nothing for so long loses its
 connection, and with it its transaction and its locks."""
+
 from __future__ import annotations
 
 import math
@@ -13,7 +14,7 @@ from phantomdb.plugin.errors import QueryError
 if TYPE_CHECKING:
     from phantomdb.plugin.postgres import Statements
 
-SHORTEST_PAUSE_S = 0.02                  # between two looks at the clock
+SHORTEST_PAUSE_S = 0.02  # between two looks at the clock
 
 
 class IdleInTransaction(QueryError):
@@ -30,8 +31,8 @@ class IdleTimer:
 
     def __init__(self, sql: Statements, wake: Callable[[], None]) -> None:
         self._sql, self._wake = sql, wake
-        self.since_s = math.inf                              # of the client's last answer; inf: it waits for one
-        self._limits_s = (0.0, 0.0)                          # outside and inside a transaction; 0: none
+        self.since_s = math.inf  # of the client's last answer; inf: it waits for one
+        self._limits_s = (0.0, 0.0)  # outside and inside a transaction; 0: none
         self._stop: threading.Event | None = None
 
     def restart(self) -> None:
@@ -44,8 +45,12 @@ class IdleTimer:
             self._limits_s = limits_s
             if any(limits_s):
                 self._stop = threading.Event()
-                threading.Thread(target=self._watch, args=(self._stop, min(filter(None, limits_s))),
-                                 name="phantomdb-idle", daemon=True).start()
+                threading.Thread(
+                    target=self._watch,
+                    args=(self._stop, min(filter(None, limits_s))),
+                    name="phantomdb-idle",
+                    daemon=True,
+                ).start()
 
     def _left_s(self) -> float:
         limit_s = self._limits_s[self._sql.session.in_transaction]

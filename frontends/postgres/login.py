@@ -1,9 +1,10 @@
 """The beginning of a connection: the startup message, the key, and requests to cancel another connection's statement.
 
-    startup --> no keys on this server ------------------------------------------> session
-            '-> SASL: challenge, proof (SCRAM-SHA-256) ----------------------------^
-            '-> the key as a password, for keys that are older than SCRAM here ----^
+startup --> no keys on this server ------------------------------------------> session
+        '-> SASL: challenge, proof (SCRAM-SHA-256) ----------------------------^
+        '-> the key as a password, for keys that are older than SCRAM here ----^
 """
+
 from __future__ import annotations
 
 import hmac
@@ -29,7 +30,7 @@ _MAINTENANCE, _MAIN = "postgres", "main"
 # These programs do not run a transaction again after a conflict.
 _DEFAULTS = {"default_transaction_isolation": "read committed"}
 
-_cancellable: dict[bytes, tuple[bytes, Callable[[], None]]] = {}         # by process id: the secret, the function
+_cancellable: dict[bytes, tuple[bytes, Callable[[], None]]] = {}  # by process id: the secret, the function
 
 
 class InvalidAuthorization(QueryError):
@@ -62,11 +63,14 @@ class Login:
             self.is_over = True
             return None
         if version >> 16 != MAJOR_VERSION:
-            raise FeatureNotSupported(f"unsupported frontend protocol {version >> 16}.{version & 0xFFFF}: server "
-                                      "supports 3.0 to 3.0")
-        if self._host.is_exposed:                            # before it sends its key
-            raise InvalidAuthorization("PostgreSQL's protocol needs TLS for other machines: phantomdb serve "
-                                       "--certificate, and sslmode=require in the client")
+            raise FeatureNotSupported(
+                f"unsupported frontend protocol {version >> 16}.{version & 0xFFFF}: server supports 3.0 to 3.0"
+            )
+        if self._host.is_exposed:  # before it sends its key
+            raise InvalidAuthorization(
+                "PostgreSQL's protocol needs TLS for other machines: phantomdb serve "
+                "--certificate, and sslmode=require in the client"
+            )
         while name := fields.text():
             self._options[name] = fields.text()
         fields.end()
@@ -112,8 +116,9 @@ class Login:
         self._request(_OK)
         if options.pop("replication", "off").lower() not in ("off", "false", "no", "0"):
             raise FeatureNotSupported("PostgreSQL's replication; phantomdb backup copies a database")
-        backend = Backend(self._host, self._output, session,
-                          _DEFAULTS | settings_in(options.pop("options", "")) | options)
+        backend = Backend(
+            self._host, self._output, session, _DEFAULTS | settings_in(options.pop("options", "")) | options
+        )
         self._number, secret = INT32.pack(session.backend.number), secrets.token_bytes(4)
         _cancellable[self._number] = secret, self._host.interrupt
         self._output.put(message(b"K", self._number + secret))

@@ -1,4 +1,5 @@
 """The fields of messages. A message is a letter, its length with these four bytes, and a body."""
+
 from __future__ import annotations
 
 import struct
@@ -27,7 +28,8 @@ def message(letter: bytes, body: bytes = b"") -> bytes:
 
 
 PARSE_COMPLETE, BIND_COMPLETE, CLOSE_COMPLETE, NO_DATA, SUSPENDED, EMPTY_QUERY, COPY_DONE = (
-    message(bytes((letter,))) for letter in b"123nsIc")
+    message(bytes((letter,))) for letter in b"123nsIc"
+)
 
 
 class Fields:
@@ -40,7 +42,7 @@ class Fields:
         if not 0 <= size <= len(self._body) - self._at:
             raise ProtocolViolation("insufficient data left in message")
         self._at += size
-        return self._body[self._at - size:self._at]
+        return self._body[self._at - size : self._at]
 
     def number(self, form: struct.Struct) -> int:
         number: int = form.unpack(self.take(form.size))[0]
@@ -63,15 +65,45 @@ def error_response(error: Exception, severity: str, encoding: str, schema: str |
         state, text, code = _STATES.get(error.code) or sqlstate_of(error), str(error), error.code
     else:
         state, text, code = "XX000", f"{type(error).__name__}: {error}", PhantomError.code
-    more = {letter: getattr(error, name, None) for letter, name in (
-        ("D", "detail"), ("H", "hint"), ("P", "position"), ("t", "table"), ("c", "column"), ("n", "constraint"))}
-    return _report(b"E", {"S": severity, "V": severity, "C": state, "M": text, "s": schema, **more,
-                          "R": getattr(error, "routine", code)}, encoding)
+    more = {
+        letter: getattr(error, name, None)
+        for letter, name in (
+            ("D", "detail"),
+            ("H", "hint"),
+            ("P", "position"),
+            ("t", "table"),
+            ("c", "column"),
+            ("n", "constraint"),
+        )
+    }
+    return _report(
+        b"E",
+        {
+            "S": severity,
+            "V": severity,
+            "C": state,
+            "M": text,
+            "s": schema,
+            **more,
+            "R": getattr(error, "routine", code),
+        },
+        encoding,
+    )
 
 
 def notice_response(notice: Notice, encoding: str) -> bytes:
-    return _report(b"N", {"S": notice.severity, "V": notice.severity, "C": notice.sqlstate, "M": notice,
-                          "D": notice.detail, "H": notice.hint}, encoding)
+    return _report(
+        b"N",
+        {
+            "S": notice.severity,
+            "V": notice.severity,
+            "C": notice.sqlstate,
+            "M": notice,
+            "D": notice.detail,
+            "H": notice.hint,
+        },
+        encoding,
+    )
 
 
 def _report(letter: bytes, fields: dict[str, object], encoding: str) -> bytes:

@@ -1,4 +1,5 @@
 """What goes to a client. It is collected, and sent when its messages have been answered or when it has grown large."""
+
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
@@ -8,7 +9,7 @@ from phantomdb.frontends.postgres.messages import error_response, message
 if TYPE_CHECKING:
     from phantomdb.plugin.frontend import Host
 
-SENT_BYTES = 1 << 17                     # at a time, of a long answer
+SENT_BYTES = 1 << 17  # at a time, of a long answer
 
 
 class Output:

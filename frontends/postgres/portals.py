@@ -4,6 +4,7 @@
 
 Named statements are those of PREPARE, too. A named portal of a query is a cursor, as DECLARE makes it.
 """
+
 from __future__ import annotations
 
 from collections.abc import Sequence
@@ -26,8 +27,8 @@ if TYPE_CHECKING:
     from phantomdb.frontends.postgres._ext.fields import ValueReader
     from phantomdb.plugin.sessions import Result
 
-FORMATS_MAX = 16                         # kept for a statement
-PLANS_MAX = 256                          # whose formats a session keeps for simple queries
+FORMATS_MAX = 16  # kept for a statement
+PLANS_MAX = 256  # whose formats a session keeps for simple queries
 
 
 class Prepared(PreparedStatement):
@@ -39,15 +40,17 @@ class Prepared(PreparedStatement):
         types = [sql.type_of(oid) for oid in declared]
         statement, found = (statement, ()) if self.is_empty else sql.prepare(statement, types)
         super().__init__(statement, found)
-        self.oids = [declared[index] if index < len(types) and types[index] is not None else shown_oid(type_)
-                     for index, type_ in enumerate(self.types)]
+        self.oids = [
+            declared[index] if index < len(types) and types[index] is not None else shown_oid(type_)
+            for index, type_ in enumerate(self.types)
+        ]
         self.needs_context = depends_on_settings(self.types)
         self._made_in = sql.session.catalog.version, sql.scope
         self._has_arrays = any(type_.kind is Kind.ARRAY for type_ in self.types)
         self._description = Description(statement, (), None) if self.is_empty else sql.describe(statement, self.types)
         self._readers: dict[tuple[bytes, str], ValueReader] = {}
         self._formats: dict[tuple[bytes, str], RowFormat] = {}
-        self.known: dict[bytes, Known] = {}                  # by the formats of Bind (fast_calls.py)
+        self.known: dict[bytes, Known] = {}  # by the formats of Bind (fast_calls.py)
 
     def described(self, sql: Statements) -> Description:
         """The statement as it would run now. ResultTypeChanged: the client has been told other columns."""
@@ -66,7 +69,7 @@ class Prepared(PreparedStatement):
         """Whether parsing its text again would give the same."""
         try:
             return self._made_in == (sql.session.catalog.version, sql.scope) and bool(self.described(sql))
-        except ResultTypeChanged:                            # a collection has other fields now
+        except ResultTypeChanged:  # a collection has other fields now
             return False
 
     def for_values(self, sql: Statements, values: Sequence[Any]) -> Description | None:
@@ -78,8 +81,9 @@ class Prepared(PreparedStatement):
 
     def reader(self, formats: bytes, count: int, encoding: str) -> ValueReader:
         if count != len(self.types):
-            raise ProtocolViolation(f"bind message supplies {count} parameters, but the prepared statement requires "
-                                    f"{len(self.types)}")
+            raise ProtocolViolation(
+                f"bind message supplies {count} parameters, but the prepared statement requires {len(self.types)}"
+            )
         if (reader := self._readers.get((formats, encoding))) is None:
             if len(self._readers) == FORMATS_MAX:
                 self._readers.clear()
@@ -97,7 +101,8 @@ class Prepared(PreparedStatement):
                 self._formats.clear()
             columns = self._description.columns
             form = self._formats[formats, encoding] = RowFormat(
-                columns, formats, encoding, None if columns is None else sql.origins(columns[0]))
+                columns, formats, encoding, None if columns is None else sql.origins(columns[0])
+            )
         return form
 
 
@@ -119,12 +124,23 @@ def require_types(form: RowFormat, types: Sequence[Type]) -> None:
 class Portal:
     """A statement with its values. `result` is set when it has run."""
 
-    def __init__(self, prepared: Prepared, description: Description, values: list[Any], form: RowFormat,
-                 formats: tuple[bytes, bytes]) -> None:
+    def __init__(
+        self,
+        prepared: Prepared,
+        description: Description,
+        values: list[Any],
+        form: RowFormat,
+        formats: tuple[bytes, bytes],
+    ) -> None:
         self.prepared, self.description, self.values, self.form, self.formats = (
-            prepared, description, values, form, formats)
+            prepared,
+            description,
+            values,
+            form,
+            formats,
+        )
         self.result: Result | None = None
-        self.awaits_cursor = False                           # it is a named query that has not run yet
+        self.awaits_cursor = False  # it is a named query that has not run yet
         self.cursor: Cursor | None = None
 
 
@@ -134,7 +150,7 @@ class TextFormats:
     def __init__(self, sql: Statements) -> None:
         self._sql = sql
         self._no_rows = RowFormat(None, TEXT_FORMAT, "utf-8")
-        self._known: dict[tuple[int, str], RowFormat] = {}   # each keeps its names alive
+        self._known: dict[tuple[int, str], RowFormat] = {}  # each keeps its names alive
 
     def of(self, statement: Statement, result: Result, encoding: str) -> RowFormat:
         sql, columns, key = self._sql, (result.names, result.types), (id(result.names), encoding)

@@ -1,4 +1,5 @@
 """What a session tells its client unasked: notices, changed settings and notifications."""
+
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
@@ -11,17 +12,29 @@ if TYPE_CHECKING:
     from phantomdb.plugin.postgres import Statements
     from phantomdb.plugin.sessions import Listener
 
-REPORTED = ("application_name", "client_encoding", "DateStyle", "default_transaction_read_only", "in_hot_standby",
-            "integer_datetimes", "IntervalStyle", "is_superuser", "server_encoding", "server_version",
-            "session_authorization", "standard_conforming_strings", "TimeZone")
+REPORTED = (
+    "application_name",
+    "client_encoding",
+    "DateStyle",
+    "default_transaction_read_only",
+    "in_hot_standby",
+    "integer_datetimes",
+    "IntervalStyle",
+    "is_superuser",
+    "server_encoding",
+    "server_version",
+    "session_authorization",
+    "standard_conforming_strings",
+    "TimeZone",
+)
 
-NOTIFIED_BYTES = 1 << 20                 # at a time, so that the rest waits for a client that does not read
+NOTIFIED_BYTES = 1 << 20  # at a time, so that the rest waits for a client that does not read
 
 
 class Reports:
     def __init__(self, sql: Statements, output: Output) -> None:
         self._sql, self._session, self._output = sql, sql.session, output
-        self._seen: tuple[object, ...] = ()                  # what the reported values were computed from
+        self._seen: tuple[object, ...] = ()  # what the reported values were computed from
         self._reported: dict[str, str] = {}
 
     def notices(self) -> None:
@@ -66,5 +79,6 @@ class Reports:
         if waits and self._session.channels:
             listener.catch_up()
         for channel, payload, sender, _ in listener.take_all(NOTIFIED_BYTES):
-            self._output.put(message(b"A", INT32.pack(sender) + f"{channel}\0{payload}\0".encode(
-                self._output.encoding, "replace")))
+            self._output.put(
+                message(b"A", INT32.pack(sender) + f"{channel}\0{payload}\0".encode(self._output.encoding, "replace"))
+            )

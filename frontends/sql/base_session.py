@@ -3,6 +3,7 @@
 Utility statements and blocks run other statements through this class. `SqlSession` (frontend.py) implements it, and
 dispatches to their modules.
 """
+
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
@@ -57,10 +58,10 @@ class BaseSqlSession(ABC):
         self.session = session
         session.configuration = self.configuration = SessionConfiguration(session)
         self.prepared: dict[str, PreparedStatement] = self.configuration.prepared
-        self.notices = session.notices                       # of the last execute()
+        self.notices = session.notices  # of the last execute()
         self._plans = session.engine.shared(PlanCache, session.engine.shortcuts.are_on)
-        self._sent = ""                                      # the text whose constants have just been lifted
-        self._scope: Any = None                              # of the session when _fast was chosen
+        self._sent = ""  # the text whose constants have just been lifted
+        self._scope: Any = None  # of the session when _fast was chosen
         self._fast: FastStatements = Bounded(0)
 
     # ---------------------------------------------------------------- running
@@ -71,8 +72,9 @@ class BaseSqlSession(ABC):
         in the text."""
 
     @abstractmethod
-    def run(self, statement: parse.Statement, parameters: Parameters = (), key: tuple[Any, ...] | None = None
-            ) -> Result:
+    def run(
+        self, statement: parse.Statement, parameters: Parameters = (), key: tuple[Any, ...] | None = None
+    ) -> Result:
         """Runs one statement; `key`: its fast_key, if it is the whole text."""
 
     @abstractmethod
@@ -83,8 +85,13 @@ class BaseSqlSession(ABC):
     def call_procedure(self, procedure: Function, arguments: Sequence[Any]) -> Sequence[Any]:
         """Runs a procedure; returns the values of its outputs."""
 
-    def stream(self, statement: str | parse.Statement, use: Callable[[RowStream], T], parameters: Parameters = (),
-               rewrite: Callable[[plan.Query], plan.Query] | None = None) -> T:
+    def stream(
+        self,
+        statement: str | parse.Statement,
+        use: Callable[[RowStream], T],
+        parameters: Parameters = (),
+        rewrite: Callable[[plan.Query], plan.Query] | None = None,
+    ) -> T:
         """Runs one statement and calls `use` with its rows, which may be more than memory holds. `rewrite` may change
         the plan of a query. FeatureNotSupported: it gives no rows. Raises the errors of the statement, and those of
         `use`."""
@@ -94,6 +101,7 @@ class BaseSqlSession(ABC):
                 raise SyntaxFailure("one statement is expected here")
             statement = statements[0]
         if statement.kind == "SelectStmt" and not statement.is_select_into:
+
             def counted(rows: RowStream) -> T:
                 outcome = use(rows)
                 self.session.backend.note_rows(getattr(rows, "row_count", 0))
@@ -108,8 +116,9 @@ class BaseSqlSession(ABC):
                 result = self.session.execute(bound.statement, values, bound.tag, bound.used, bound.version)
                 return counted(_with_rows(result))
 
-            return self.session.backend.run(self.session, "sql", self._sent or statement.text, self.bound, statement,
-                                            parameters, work)
+            return self.session.backend.run(
+                self.session, "sql", self._sent or statement.text, self.bound, statement, parameters, work
+            )
         return use(_with_rows(self.run(statement, parameters)))
 
     def _learn(self, key: tuple[Any, ...] | None, bound: BoundStatement, parameters: Parameters) -> None:
@@ -137,8 +146,10 @@ class BaseSqlSession(ABC):
 
     def bindings(self, statement: parse.Statement, parameters: Parameters) -> tuple[list[Any], list[Type]]:
         """(values, types) of $1, $2, ..."""
-        return (parameter_values(statement.parameters, parameters),
-                parameter_types(statement.parameters, *passed_types(parameters)))
+        return (
+            parameter_values(statement.parameters, parameters),
+            parameter_types(statement.parameters, *passed_types(parameters)),
+        )
 
     def bound(self, statement: parse.Statement, parameters: Parameters, use: Callable[[BoundStatement], T]) -> T:
         """Calls `use` with the plan; again with a new one when the catalog has changed before it could run, or a field
@@ -156,8 +167,12 @@ class BaseSqlSession(ABC):
             except FieldMismatch as error:
                 mismatches[error.label] += 1
 
-    def bind(self, statement: parse.Statement, parameters: Parameters = (),
-             mismatches: Mapping[tuple[str, ...], int] | None = None) -> BoundStatement:
+    def bind(
+        self,
+        statement: parse.Statement,
+        parameters: Parameters = (),
+        mismatches: Mapping[tuple[str, ...], int] | None = None,
+    ) -> BoundStatement:
         """The plan of a query or change, from the cache if it is there. `mismatches`: how often a run has met a field
         of a collection with another type than the known one."""
         try:
@@ -166,8 +181,9 @@ class BaseSqlSession(ABC):
             statement.placed(error)
             raise
 
-    def _bind(self, statement: parse.Statement, parameters: Parameters, mismatches: Mapping[tuple[str, ...], int] | None
-              ) -> BoundStatement:
+    def _bind(
+        self, statement: parse.Statement, parameters: Parameters, mismatches: Mapping[tuple[str, ...], int] | None
+    ) -> BoundStatement:
         catalog = self.session.catalog
         types, names = passed_types(parameters)
         key: tuple[Any, ...] = (statement.text, types, names, catalog.version, self.session.name, self.session.scope)
@@ -186,12 +202,17 @@ class BaseSqlSession(ABC):
         queries.builder.same_parameters, queries.past = same, self.names_then(past, queries.names.fields)
         try:
             with self.binding(queries.names):
-                entry = self.planned(queries, queries.statement(statement.node), CHANGES.get(statement.kind, "SELECT"),
-                                     statement.parameters, is_typed=is_typed)
+                entry = self.planned(
+                    queries,
+                    queries.statement(statement.node),
+                    CHANGES.get(statement.kind, "SELECT"),
+                    statement.parameters,
+                    is_typed=is_typed,
+                )
         except (GroupingError, InvalidColumnReference):
             if same or not equal_parameters(statement.parameters, parameters):
                 raise
-            self._plans.bound.put(key, None)                 # a later f(?) means that of the SELECT list
+            self._plans.bound.put(key, None)  # a later f(?) means that of the SELECT list
             return self._bind(statement, parameters, mismatches)
         if entry.fast is not None:
             entry.fast.text = statement.text[:TEXT_MAX]
@@ -201,17 +222,28 @@ class BaseSqlSession(ABC):
     def has_known_fields(self, bound: BoundStatement) -> bool:
         """Whether the collections of a plan still have the fields that it was bound with."""
         session = self.session
-        return all(session.known_fields(session.catalog.table(table)).version == version
-                   for table, version in bound.fields.items())
+        return all(
+            session.known_fields(session.catalog.table(table)).version == version
+            for table, version in bound.fields.items()
+        )
 
-    def binder(self, statement: parse.Statement, types: Sequence[Type],
-               mismatches: Mapping[tuple[str, ...], int] | None = None, catalog: Catalog | None = None) -> QueryBinder:
+    def binder(
+        self,
+        statement: parse.Statement,
+        types: Sequence[Type],
+        mismatches: Mapping[tuple[str, ...], int] | None = None,
+        catalog: Catalog | None = None,
+    ) -> QueryBinder:
         """The binder of a statement whose plan will be kept. `types`: of its parameters."""
         session, builder = self.session, Builder(types)
         builder.mismatches, builder.is_kept = dict(mismatches or {}), True
         fields = CollectionFields(session.known_fields)
-        queries = QueryBinder(builder, Names(catalog or session.catalog, session.name, session.search_path, fields),
-                              statement.as_of, may_have_steps=True)
+        queries = QueryBinder(
+            builder,
+            Names(catalog or session.catalog, session.name, session.search_path, fields),
+            statement.as_of,
+            may_have_steps=True,
+        )
         queries.names.rights = session.limits(queries.names.catalog)
         queries.names.keeps_views = queries.names.rights is not None
         queries.asks_system_columns = statement.asks_system_columns
@@ -219,16 +251,30 @@ class BaseSqlSession(ABC):
 
     def binding(self, names: Names) -> context.use:
         """The context while a statement is bound: for constants that are moments without a zone, or relations."""
-        return context.use(context.StatementContext(timezone=self.session.scope[1], database=names.database.name,
-                                                    search_path=names.search_path, catalog=names.catalog,
-                                                    role=self.session.role))
+        return context.use(
+            context.StatementContext(
+                timezone=self.session.scope[1],
+                database=names.database.name,
+                search_path=names.search_path,
+                catalog=names.catalog,
+                role=self.session.role,
+            )
+        )
 
-    def planned(self, queries: BaseQueryBinder, tree: plan.Query | plan.Change, tag: str,
-                keys: tuple[int | str, ...] = (), *, is_typed: bool = False) -> BoundStatement:
+    def planned(
+        self,
+        queries: BaseQueryBinder,
+        tree: plan.Query | plan.Change,
+        tag: str,
+        keys: tuple[int | str, ...] = (),
+        *,
+        is_typed: bool = False,
+    ) -> BoundStatement:
         """Makes a statement that `queries` has bound ready to run. `is_typed`: its parameters are TypedValues."""
         queries.require_moments_used()
         if queries.calls_routines:
             from phantomdb.frontends.sql.routines.inlining import prepared
+
             tree = prepared(queries, tree)
         bound = plan.Steps(tuple(queries.steps), tree) if queries.steps else tree
         catalog, fields, used = queries.names.catalog, queries.names.fields, tuple(sorted(queries.names.used))
@@ -237,13 +283,19 @@ class BaseSqlSession(ABC):
         obstacle: Reason | None
         if not self.session.engine.shortcuts.are_on:
             obstacle = "switched_off"
-        elif fields.versions and fields.are_decisive:        # a fast statement would not notice new fields
+        elif fields.versions and fields.are_decisive:  # a fast statement would not notice new fields
             obstacle = "sql_collection_fields"
-        elif queries.builder.same_parameters:                # or that other parameters are equal
+        elif queries.builder.same_parameters:  # or that other parameters are equal
             obstacle = "sql_parameter_types"
         else:
-            fast = prepare_fast(bound, self.session.executor.prepared, catalog, tag, used,
-                           is_typed=is_typed or queries.variables is not None)
+            fast = prepare_fast(
+                bound,
+                self.session.executor.prepared,
+                catalog,
+                tag,
+                used,
+                is_typed=is_typed or queries.variables is not None,
+            )
             obstacle = fast_paths.obstacle_in(bound) if fast is None else None
         if isinstance(tree, plan.Query):
             self._plans.queries.put(id(tree.names), tree)
@@ -254,16 +306,23 @@ class BaseSqlSession(ABC):
         return self._plans.queries.get(id(names))
 
     def names_then(self, past: Mapping[int, Catalog], fields: CollectionFields) -> dict[int, Names]:
-        return {location: Names(then, self.session.name, self.session.search_path, fields)
-                for location, then in past.items()}
+        return {
+            location: Names(then, self.session.name, self.session.search_path, fields)
+            for location, then in past.items()
+        }
 
     def past_catalogs(self, statement: parse.Statement, parameters: Parameters) -> dict[int, Catalog]:
         """The catalogs of the moments in AS OF; empty without the values of the parameters."""
         if not statement.as_of or len(parameters) < len(statement.parameters):
             return {}
         from phantomdb.frontends.sql.binding import past
-        return past.catalogs(self.session, statement, parameter_types(statement.parameters, *passed_types(parameters)),
-                             parameter_values(statement.parameters, parameters))
+
+        return past.catalogs(
+            self.session,
+            statement,
+            parameter_types(statement.parameters, *passed_types(parameters)),
+            parameter_values(statement.parameters, parameters),
+        )
 
 
 def _with_rows(result: Result) -> Result:

@@ -5,6 +5,7 @@
 A parameter without a declared type gets the type to which the binder first converts it, or else text. The statement is
 then bound with exactly these types, so its plan and its columns do not depend on the values of a run.
 """
+
 from __future__ import annotations
 
 from collections.abc import Sequence
@@ -29,8 +30,8 @@ if TYPE_CHECKING:
     from phantomdb.frontends.sql.base_session import BaseSqlSession
     from phantomdb.frontends.sql.plan_cache import BoundStatement
 
-Columns = tuple[tuple[str, ...], tuple[Type, ...]]           # names and types
-_WRAPPERS = ("ExplainStmt", "DeclareCursorStmt", "CreateTableAsStmt")        # their "query" is a statement
+Columns = tuple[tuple[str, ...], tuple[Type, ...]]  # names and types
+_WRAPPERS = ("ExplainStmt", "DeclareCursorStmt", "CreateTableAsStmt")  # their "query" is a statement
 
 
 class Description(Struct, frozen=True):
@@ -44,16 +45,20 @@ class Description(Struct, frozen=True):
     scope: object = None
 
 
-def parameters_of(sql: BaseSqlSession, statement: Statement, declared: Sequence[Type | None], *,
-                  takes_marks: bool = False) -> tuple[Type, ...]:
+def parameters_of(
+    sql: BaseSqlSession, statement: Statement, declared: Sequence[Type | None], *, takes_marks: bool = False
+) -> tuple[Type, ...]:
     """The types of $1, $2, ...; `declared` may have gaps, and be too short. IndeterminateDatatype: a number is neither
     declared nor used. SyntaxFailure: the statement has ? or :name, and not `takes_marks`. Raises the errors of
     binding."""
     keys = statement.parameters if statement.kind != "PrepareStmt" else ()
     if keys and not takes_marks:
         data = statement.text.encode()
-        numbers = {int(data[start + 1:stop] or b"0") - 1 for kind, start, stop in sql_text.tokens(statement.text)
-                   if kind == sql_text.PARAMETER}
+        numbers = {
+            int(data[start + 1 : stop] or b"0") - 1
+            for kind, start, stop in sql_text.tokens(statement.text)
+            if kind == sql_text.PARAMETER
+        }
         if numbers != set(keys):
             raise SyntaxFailure("syntax error: parameters are written $1, $2, ... here, not ? or :name")
     count = max([key + 1 for key in keys if isinstance(key, int)], default=0)
@@ -91,6 +96,7 @@ def _asked_types(sql: BaseSqlSession, statement: Statement, types: Sequence[Type
         with sql.binding(queries.names):
             if kind == "CallStmt":
                 from phantomdb.frontends.sql.routines.calls import bind_procedure
+
                 bind_procedure(ExpressionBinder(queries, Scope(), clauses.SELECT), node["funccall"])
             elif kind == "SelectStmt" or kind in CHANGES:
                 queries.statement(_plain(statement).node)
@@ -104,8 +110,11 @@ def _asked_types(sql: BaseSqlSession, statement: Statement, types: Sequence[Type
 def _plain(statement: Statement) -> Statement:
     """A query or change without what its plan does not have: INTO, and WHERE CURRENT OF."""
     kind, node = part(statement.node)
-    left_out = "intoClause" if "intoClause" in node else (
-        "whereClause" if "CurrentOfExpr" in node.get("whereClause", ()) else None)
+    left_out = (
+        "intoClause"
+        if "intoClause" in node
+        else ("whereClause" if "CurrentOfExpr" in node.get("whereClause", ()) else None)
+    )
     if left_out is None:
         return statement
     return statement.inner({kind: {name: value for name, value in node.items() if name != left_out}})
@@ -124,7 +133,7 @@ def describe(sql: BaseSqlSession, statement: Statement, parameters: tuple[Type, 
     if statement.is_select_into or not (kind == "SelectStmt" or kind in CHANGES):
         return Description(statement, parameters, _columns_of_utility(sql, bare))
     try:
-        if _plain(statement) is not statement or statement.as_of:        # each run has a plan of its own
+        if _plain(statement) is not statement or statement.as_of:  # each run has a plan of its own
             queries = sql.binder(statement, parameter_types(statement.parameters, typed(bare, ()).types, ()))
             with sql.binding(queries.names):
                 return Description(statement, parameters, _columns(queries.statement(_plain(statement).node)))
@@ -139,10 +148,20 @@ def describe(sql: BaseSqlSession, statement: Statement, parameters: tuple[Type, 
 def origins(query: plan.Query) -> list[tuple[int, int]]:
     """For each column of a query, the oid of its table and its number there; zeros if it is computed."""
     parts = list(walk(query.plan))
-    stored = {item.column.id: (oid(scan.table), item.source) for scan in parts if isinstance(scan, plan.Scan)
-              for item in scan.columns if isinstance(item.source, int) and item.source > 0}
-    renamed = {item.column.id: item.expression.id for project in parts if isinstance(project, plan.Project)
-               for item in project.items if isinstance(item.expression, plan.Column)}
+    stored = {
+        item.column.id: (oid(scan.table), item.source)
+        for scan in parts
+        if isinstance(scan, plan.Scan)
+        for item in scan.columns
+        if isinstance(item.source, int) and item.source > 0
+    }
+    renamed = {
+        item.column.id: item.expression.id
+        for project in parts
+        if isinstance(project, plan.Project)
+        for item in project.items
+        if isinstance(item.expression, plan.Column)
+    }
 
     def origin(number: int) -> tuple[int, int]:
         for _ in renamed:
@@ -180,6 +199,7 @@ def _columns_of_utility(sql: BaseSqlSession, description: Description) -> Column
         return describe(sql, prepared.statement, parameters_of(sql, prepared.statement, prepared.types)).columns
     if kind == "CallStmt":
         from phantomdb.frontends.sql.routines.calls import bind_procedure
+
         queries = sql.binder(statement, parameter_types(statement.parameters, typed(description, ()).types, ()))
         with sql.binding(queries.names):
             invocation, _ = bind_procedure(ExpressionBinder(queries, Scope(), clauses.SELECT), node["funccall"])

@@ -1,4 +1,5 @@
 """Which fast statement (core/query/fast) runs a statement, or why none does: for EXPLAIN and for stats()."""
+
 from __future__ import annotations
 
 from collections.abc import Mapping
@@ -27,8 +28,9 @@ def obstacle_in(statement: plan.Statement) -> Reason:
     return "sql_parameter_types"
 
 
-def obstacle_to_run(session: Session, bound: BoundStatement, key: tuple[Any, ...] | None, parameters: Parameters
-                    ) -> Reason | None:
+def obstacle_to_run(
+    session: Session, bound: BoundStatement, key: tuple[Any, ...] | None, parameters: Parameters
+) -> Reason | None:
     """Why the next such call cannot take a fast path; None: it can. `key`: its fast_key, if it is the whole text."""
     if bound.fast is None:
         return bound.obstacle
@@ -37,7 +39,8 @@ def obstacle_to_run(session: Session, bound: BoundStatement, key: tuple[Any, ...
     if key is None:
         return "sql_named_parameters" if isinstance(parameters, Mapping) else "sql_indirect"
     if bound.keys != tuple(range(len(bound.keys))) or not (
-            bound.fast.is_exact or (are_among(PLAIN, key[1:]) and not any(map(is_wide, parameters)))):
+        bound.fast.is_exact or (are_among(PLAIN, key[1:]) and not any(map(is_wide, parameters)))
+    ):
         return "sql_parameter_types"
     return None
 
@@ -73,5 +76,6 @@ def described(session: Session, bound: BoundStatement, parameters: Parameters, i
     if isinstance(fast, FastQuery | FastChange):
         return "none (sql_many_rows)" if not is_for_rows else "query" if isinstance(fast, FastQuery) else "change"
     from phantomdb.plugin.fast import SessionChange  # it loads the modules for tables
+
     assert isinstance(fast, SessionChange)
     return "change in the session" if fast.needs_session else "change, or in the session if its triggers need one"

@@ -7,6 +7,7 @@
 The cache (plan_cache.py) finds plans by text, types of the parameters, catalog and search path: a repeated statement is
 neither parsed nor bound again. base_session.py binds the statements that are not in it.
 """
+
 from __future__ import annotations
 
 from collections import Counter
@@ -117,9 +118,10 @@ class SqlSession(KnownTexts, BaseSqlSession):
         """Runs the INSERT of one row for each. None: a default could tell that from one statement for all."""
         if self.session.catalog.has_functions:
             from phantomdb.plugin.rows import stable_defaults
+
             try:
                 statement = self.bind(self._plans.statements(text, rows[0])[0], rows[0]).statement
-            except QueryError:                               # the whole text will raise it, with its position
+            except QueryError:  # the whole text will raise it, with its position
                 return None
             if isinstance(statement, plan.Insert) and stable_defaults(self.session.catalog, statement.table):
                 return None
@@ -130,7 +132,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
         templates = self._plans.templates
         template = templates.get(shape)
         if template is None:
-            if shape not in templates:                       # analysing a shape pays from its second use on
+            if shape not in templates:  # analysing a shape pays from its second use on
                 templates.put(shape, None)
                 return None
             template = self._template(text, len(constants))
@@ -154,7 +156,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
             statements = self._plans.statements(text, parameters)
             if len(statements) > 1 and not parameters:
                 for statement in statements:
-                    statement.require_syntax()               # a syntax error in one keeps all from running
+                    statement.require_syntax()  # a syntax error in one keeps all from running
         except QueryError as error:
             self.session.backend.note_failure(self.session, "sql", text, error.code)
             raise
@@ -170,8 +172,13 @@ class SqlSession(KnownTexts, BaseSqlSession):
         if len(statements) != 1 or "current_query" in text:
             return Template(count, ())
         names = self.names()
-        predicates = [index.predicate.bound for schema in names.path() for table in names.catalog.tables(schema)
-                      for index in table.indexes if index.predicate is not None]
+        predicates = [
+            index.predicate.bound
+            for schema in names.path()
+            for table in names.catalog.tables(schema)
+            for index in table.indexes
+            if index.predicate is not None
+        ]
         fixed = {part.name for part in walk(tuple(predicates)) if isinstance(part, plan.Column)}
         return template_of(statements[0], count, fixed)
 
@@ -179,10 +186,12 @@ class SqlSession(KnownTexts, BaseSqlSession):
         """Parses, binds and runs the text."""
         if not isinstance(text, str):
             raise TypeError(f"a statement is a str, not {type(text).__name__}")
-        untyped: object = parameters                         # programs need not be typed
+        untyped: object = parameters  # programs need not be typed
         if not isinstance(untyped, Sequence | Mapping) or isinstance(untyped, str | bytes):
-            raise TypeError(f"parameters are a sequence or a mapping, not {type(untyped).__name__}; one alone stands "
-                            "in a list: [value]")
+            raise TypeError(
+                f"parameters are a sequence or a mapping, not {type(untyped).__name__}; one alone stands "
+                "in a list: [value]"
+            )
         parameters = own_values(parameters)
         self.configuration.text = text
         key = None if self.session.only_executor else fast_key(text, parameters)
@@ -194,6 +203,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
         if parameters:
             raise SyntaxFailure("parameters go with one statement at a time")
         from phantomdb.frontends.sql import texts
+
         return texts.run(self, statements)
 
     def execute_many(self, text: str, rows: Sequence[Parameters]) -> int:
@@ -210,7 +220,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
         fast = None if key is None else self._fast.get(text) or self._fast.get(key)
         if isinstance(fast, FastChange):
             began_s = fast.start_clock()
-            if (changed := fast.run_many(self.session, rows)) is not None:                 # type: ignore[arg-type]
+            if (changed := fast.run_many(self.session, rows)) is not None:  # type: ignore[arg-type]
                 fast.note(self.session, began_s, changed)
                 return changed
 
@@ -226,11 +236,13 @@ class SqlSession(KnownTexts, BaseSqlSession):
             rows = [own_values(row) for row in rows]
             typical = representative(rows)
         if typical is not None:
+
             def work(bound: BoundStatement) -> int:
                 assert not isinstance(bound.statement, plan.Query)
                 self._learn(key, bound, typical)
-                return self.session.execute_many(bound.statement, [parameter_values(bound.keys, row) for row in rows],
-                                                 bound.version)
+                return self.session.execute_many(
+                    bound.statement, [parameter_values(bound.keys, row) for row in rows], bound.version
+                )
 
             return self.bound(statement, typical, work)
         is_alone = not self.session.in_transaction
@@ -246,13 +258,25 @@ class SqlSession(KnownTexts, BaseSqlSession):
             raise
         return count
 
-    def call(self, function: Function, arguments: Sequence[Any], columns: Sequence[Type] | None,
-             attempt: Attempt | None = None) -> Any:
+    def call(
+        self,
+        function: Function,
+        arguments: Sequence[Any],
+        columns: Sequence[Type] | None,
+        attempt: Attempt | None = None,
+    ) -> Any:
         """The value or the rows of a user's function, for the core."""
         return _routines().call(self, function, arguments, columns, attempt)
 
-    def fire(self, table: Table, trigger: Trigger, operation: str, new: Row | None, old: Row | None,
-             attempt: Attempt | None = None) -> Any:
+    def fire(
+        self,
+        table: Table,
+        trigger: Trigger,
+        operation: str,
+        new: Row | None,
+        old: Row | None,
+        attempt: Attempt | None = None,
+    ) -> Any:
         """The row that a trigger's function returns, for the core."""
         return _routines().fire(self, table, trigger, operation, new, old, attempt)
 
@@ -262,10 +286,12 @@ class SqlSession(KnownTexts, BaseSqlSession):
 
     def define(self, statement: parse.Statement, variables: Callable[[Builder], Variables]) -> Result:
         from phantomdb.frontends.sql.definitions import statements as definitions
+
         return definitions.run(self, statement, (), variables)
 
-    def run(self, statement: parse.Statement, parameters: Parameters = (), key: tuple[Any, ...] | None = None
-            ) -> Result:
+    def run(
+        self, statement: parse.Statement, parameters: Parameters = (), key: tuple[Any, ...] | None = None
+    ) -> Result:
         session = self.session
         if session.backend.statement is not None:
             return self._run(statement, parameters, key)
@@ -276,30 +302,35 @@ class SqlSession(KnownTexts, BaseSqlSession):
             kind = statement.kind
             if statement.word in DEFINITIONS or statement.is_select_into:
                 from phantomdb.frontends.sql.definitions import statements as definitions
+
                 if self.session.depth:
                     self.session.backend.note_inner_definition(statement.text)
-                self._plans.templates.clear()                # a new partial index may fix other constants
+                self._plans.templates.clear()  # a new partial index may fix other constants
                 return definitions.run(self, statement, parameters)
             if kind in CHANGES and "CurrentOfExpr" in statement.node[kind].get("whereClause", ()):
                 from phantomdb.frontends.sql.utility import cursors
+
                 return self.run(*cursors.at_current(self, statement, parameters))
             if kind == "SelectStmt" or kind in CHANGES:
+
                 def work(bound: BoundStatement) -> Result:
                     self._learn(key, bound, parameters)
-                    return self.session.execute(bound.statement, parameter_values(bound.keys, parameters), bound.tag,
-                                                bound.used, bound.version)
+                    return self.session.execute(
+                        bound.statement, parameter_values(bound.keys, parameters), bound.tag, bound.used, bound.version
+                    )
 
                 return self.bound(statement, parameters, work)
             if key is not None and statement.word in CONTROL_TAGS and statement.text.strip().upper() == statement.word:
                 self._fast.put(key[0], Control(statement.word, statement.text))
             from phantomdb.frontends.sql.utility import statements as utility
+
             return utility.run(self, statement, parameters)
         except QueryError as error:
             statement.placed(error)
             raise
         except RecursionError:
             raise StatementTooComplex from None
-        except UnicodeEncodeError as error:                  # of a parameter; the text was checked before
+        except UnicodeEncodeError as error:  # of a parameter; the text was checked before
             raise CharacterNotInRepertoire(f"half a surrogate pair is not a character: {error.reason}") from None
 
     def run_with(self, text: str, parameters: Parameters, use: Callable[[RowStream], T]) -> T:
@@ -312,8 +343,13 @@ class SqlSession(KnownTexts, BaseSqlSession):
         parameters = own_values(parameters)
         if not parameters and self.session.only_executor is None and (lifted := _lifted(text)) is not None:
             shape, constants, rows = lifted
-            outcome = None if rows is not None or not constants else self._generally(
-                text, shape, constants, lambda general, values: (self._run_with(general, values, use),))
+            outcome = (
+                None
+                if rows is not None or not constants
+                else self._generally(
+                    text, shape, constants, lambda general, values: (self._run_with(general, values, use),)
+                )
+            )
             if outcome is not None:
                 return outcome[0]
         return self._run_with(text, parameters, use)
@@ -350,6 +386,7 @@ class SqlSession(KnownTexts, BaseSqlSession):
 def _routines() -> ModuleType:
     """Loaded by the first call, and not looked for again by each row."""
     from phantomdb.frontends.sql.routines import run
+
     return run
 
 

@@ -1,4 +1,5 @@
 """The parameters of a statement: their types for binding, and their values for a run."""
+
 from __future__ import annotations
 
 import datetime
@@ -38,8 +39,9 @@ def parameter_types(keys: Sequence[int | str], types: Sequence[Type], names: Seq
                 raise UndefinedParameter(f'no value was given for parameter ":{key}"')
             result.append(types[names.index(key)])
         elif key >= len(types) or names:
-            raise UndefinedParameter(f"there is no parameter ${key + 1}: {len(types)} values were given"
-                                     f"{_row_hint(types)}")
+            raise UndefinedParameter(
+                f"there is no parameter ${key + 1}: {len(types)} values were given{_row_hint(types)}"
+            )
         else:
             result.append(types[key])
     if not names and len(types) > (used := max([key + 1 for key in keys if isinstance(key, int)], default=0)):
@@ -50,9 +52,15 @@ def parameter_types(keys: Sequence[int | str], types: Sequence[Type], names: Seq
 def equal_parameters(keys: Sequence[int | str], parameters: Parameters) -> dict[int, int]:
     """Numbers of parameters -> the first one with the same value."""
     values = parameter_values(keys, parameters)
-    return {index: first for index, value in enumerate(values) if value is not None
-            and (first := next(i for i, other in enumerate(values) if other.__class__ is value.__class__
-                               and other == value)) < index}
+    return {
+        index: first
+        for index, value in enumerate(values)
+        if value is not None
+        and (
+            first := next(i for i, other in enumerate(values) if other.__class__ is value.__class__ and other == value)
+        )
+        < index
+    }
 
 
 def _row_hint(types: Sequence[Type]) -> str:
@@ -93,10 +101,10 @@ def _typical(values: Sequence[Any]) -> Any:
         if len(types) > 1 and not types.keys() <= {array(INT), array(BIGINT)}:
             return _MIXED
         return types[max(types, key=lambda type_: type_ == array(BIGINT))]
-    if classes == {datetime.datetime}:                       # with a zone it has another type
+    if classes == {datetime.datetime}:  # with a zone it has another type
         return there[0] if len({value.tzinfo is None for value in there}) == 1 else _MIXED
     if classes == {datetime.time} and any(value.tzinfo for value in there):
-        return _MIXED                                        # own_values() turns them into texts
+        return _MIXED  # own_values() turns them into texts
     if classes != {int}:
         return there[0]
     widest = max(there, key=lambda value: value if value >= 0 else ~value)

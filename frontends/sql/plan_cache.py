@@ -1,4 +1,5 @@
 """The caches that all SQL sessions of a database share: parsed texts, plans, fast statements and templates."""
+
 from __future__ import annotations
 
 from collections.abc import Mapping
@@ -21,7 +22,7 @@ if TYPE_CHECKING:
 
 CACHED_TEXTS = 1000
 CACHED_PATHS = 100
-CACHED_CHARACTERS = 100_000              # of a text; longer ones are not kept, since their trees are large
+CACHED_CHARACTERS = 100_000  # of a text; longer ones are not kept, since their trees are large
 
 # The key is the text, or (text, class of each parameter) if the statement fits only those classes.
 FastStatements = Bounded[Any, FastStatement]
@@ -31,13 +32,13 @@ class BoundStatement(Struct, frozen=True):
     """A statement ready to run."""
 
     statement: plan.Statement
-    keys: tuple[int | str, ...]          # indexes or names of the user's parameters for $1, $2, ...
+    keys: tuple[int | str, ...]  # indexes or names of the user's parameters for $1, $2, ...
     tag: str
-    used: tuple[int, ...]                # ids of the relations it names, views among them
-    fast: FastStatement | None           # the fast path, if it has one
-    obstacle: Reason | None              # why it has none
-    version: int                         # of the catalog it was bound with
-    fields: Mapping[int, int]            # versions of the known fields of collections that it was bound with
+    used: tuple[int, ...]  # ids of the relations it names, views among them
+    fast: FastStatement | None  # the fast path, if it has one
+    obstacle: Reason | None  # why it has none
+    version: int  # of the catalog it was bound with
+    fields: Mapping[int, int]  # versions of the known fields of collections that it was bound with
 
 
 class PlanCache:
@@ -52,7 +53,7 @@ class PlanCache:
         self.bound: Bounded[Any, BoundStatement | None] = Bounded(CACHED_TEXTS)
         # By the identity of their `names`, which their results have, too, whichever way they have run.
         self.queries: Bounded[int, plan.Query] = Bounded(2 * CACHED_TEXTS)
-        self.templates: Bounded[str, Template | None] = Bounded(self._room)            # by shape; None: seen once
+        self.templates: Bounded[str, Template | None] = Bounded(self._room)  # by shape; None: seen once
 
     def fast(self, session: Session) -> FastStatements:
         """The fast statements that this session shares with those that look up names in the same schemas. A session
@@ -65,7 +66,7 @@ class PlanCache:
 
     def statements(self, text: str, parameters: object = ()) -> list[parse.Statement]:
         if "[" in text and isinstance(parameters, Mapping):
-            with suppress(UnicodeEncodeError):               # split() names it
+            with suppress(UnicodeEncodeError):  # split() names it
                 text = with_named_subscripts(text, parameters)
         statements = self._texts.get(text)
         if statements is None:

@@ -5,6 +5,7 @@
 A value is text, as PostgreSQL shows it. SET of an undeclared name is an error, except with a dot (`app.user`): such
 names belong to the program. Some settings accept only their own value: clients send such statements when they connect.
 """
+
 from __future__ import annotations
 
 import re
@@ -41,17 +42,25 @@ Check = Callable[[str], str]
 Effect = Callable[["Session", str], None]
 
 LEVELS: dict[str, Isolation] = {
-    "serializable": "serializable", "repeatable read": "snapshot", "snapshot": "snapshot",
-    "read committed": "read committed", "read uncommitted": "read committed"}
-SHOWN_LEVELS: dict[Isolation, str] = {"serializable": "serializable", "snapshot": "repeatable read",
-                                      "read committed": "read committed"}
-_UNCOMMITTED = "read uncommitted"        # it is "read committed", and only shown as it was set
+    "serializable": "serializable",
+    "repeatable read": "snapshot",
+    "snapshot": "snapshot",
+    "read committed": "read committed",
+    "read uncommitted": "read committed",
+}
+SHOWN_LEVELS: dict[Isolation, str] = {
+    "serializable": "serializable",
+    "snapshot": "repeatable read",
+    "read committed": "read committed",
+}
+_UNCOMMITTED = "read uncommitted"  # it is "read committed", and only shown as it was set
 
 _TRUE, _FALSE = {"on", "true", "yes", "1", "t", "y"}, {"off", "false", "no", "0", "f", "n"}
 _MILLISECONDS = {"us": 0.001, "ms": 1, "s": 1000, "min": 60_000, "h": 3_600_000, "d": 86_400_000}
 
 
 # -------------------------------------------------------------------- checks
+
 
 def is_true(text: str, name: str) -> bool:
     """As PostgreSQL reads a boolean setting. May raise InvalidParameterValue."""
@@ -93,7 +102,7 @@ def milliseconds(text: str) -> int:
     """'250', '5s', '1min'. InvalidParameterValue."""
     text = text.strip()
     digits = text.rstrip("abcdefghijklmnopqrstuvwxyz ")
-    factor = _MILLISECONDS.get(text[len(digits):].strip() or "ms")
+    factor = _MILLISECONDS.get(text[len(digits) :].strip() or "ms")
     try:
         number = float(digits) * (factor or 0)
     except ValueError:
@@ -129,6 +138,7 @@ def _level(text: str) -> str:
 
 def _encoding(text: str) -> str:
     from phantomdb.frontends.sql.encodings import encoding_name
+
     return encoding_name(text)
 
 
@@ -141,8 +151,9 @@ def _no_oids(text: str) -> str:
 def _origin(text: str) -> str:
     role = _one_of("session_replication_role", ("origin", "local", "replica"), text)
     if role == "replica":
-        raise FeatureNotSupported("session_replication_role = replica is not supported; use ALTER TABLE ... DISABLE "
-                                  "TRIGGER")
+        raise FeatureNotSupported(
+            "session_replication_role = replica is not supported; use ALTER TABLE ... DISABLE TRIGGER"
+        )
     return role
 
 
@@ -154,6 +165,7 @@ def _date_style(text: str) -> str:
 
 
 # -------------------------------------------------------------------- effects
+
 
 def _search_path(session: Session, value: str) -> None:
     session.search_path = tuple(name for name in split_names(value) if name)
@@ -201,12 +213,13 @@ def _default_isolation(session: Session, value: str) -> None:
 
 # -------------------------------------------------------------------- the table
 
+
 class Setting(Struct, frozen=True):
     default: str
     check: Check
     meaning: str
     effect: Effect | None = None
-    is_fixed: bool = False               # SET is an error, whatever the value
+    is_fixed: bool = False  # SET is an error, whatever the value
 
 
 def _fixed(value: str, meaning: str) -> Setting:
@@ -230,12 +243,19 @@ SETTINGS: dict[str, Setting] = {
     "bytea_output": _only("bytea_output", "hex", "how bytea is shown"),
     "check_function_bodies": _switch("check_function_bodies", "on", "off: what a function names may come later"),
     "client_encoding": Setting("UTF8", _encoding, "encoding of text in PostgreSQL's protocol"),
-    "client_min_messages": Setting("notice", partial(_one_of, "client_min_messages", (
-        "debug5", "debug4", "debug3", "debug2", "debug1", "log", "notice", "warning", "error")),
-        "least level of notices that PostgreSQL's protocol sends"),
+    "client_min_messages": Setting(
+        "notice",
+        partial(
+            _one_of,
+            "client_min_messages",
+            ("debug5", "debug4", "debug3", "debug2", "debug1", "log", "notice", "warning", "error"),
+        ),
+        "least level of notices that PostgreSQL's protocol sends",
+    ),
     "datestyle": Setting("ISO, MDY", _date_style, "how dates are shown"),
-    "default_table_access_method": _only("default_table_access_method", "heap",
-                                         "no effect: there is one kind of table"),
+    "default_table_access_method": _only(
+        "default_table_access_method", "heap", "no effect: there is one kind of table"
+    ),
     "default_tablespace": _only("default_tablespace", "", "no effect: there are no tablespaces"),
     "default_transaction_deferrable": _switch("default_transaction_deferrable", "off", "no effect"),
     "default_transaction_isolation": Setting("serializable", _level, "isolation of transactions", _default_isolation),
@@ -243,7 +263,8 @@ SETTINGS: dict[str, Setting] = {
     "default_with_oids": Setting("off", _no_oids, "rows have no oids"),
     "extra_float_digits": Setting("1", partial(_whole, "extra_float_digits", -15, 3), "no effect: floats are exact"),
     "idle_in_transaction_session_timeout": Setting(
-        "0", _time_shown, "time one of PostgreSQL's clients may be silent in a transaction, in ms; 0 is no limit"),
+        "0", _time_shown, "time one of PostgreSQL's clients may be silent in a transaction, in ms; 0 is no limit"
+    ),
     "idle_session_timeout": Setting("0", _time_shown, "the same outside a transaction"),
     "in_hot_standby": _fixed("off", "a node that takes a session takes its writes, too"),
     "integer_datetimes": _fixed("on", "moments are whole microseconds"),
@@ -251,18 +272,23 @@ SETTINGS: dict[str, Setting] = {
     "is_superuser": _fixed("on", "whether the user may do everything"),
     "jit": _switch("jit", "off", "no effect"),
     "lc_messages": _only("lc_messages", "C", "language of messages"),
-    "lock_timeout": Setting("0", _time_shown, "time a statement waits for a lock, in ms; 0 is ten seconds",
-                            _lock_timeout),
+    "lock_timeout": Setting(
+        "0", _time_shown, "time a statement waits for a lock, in ms; 0 is ten seconds", _lock_timeout
+    ),
     "max_identifier_length": _fixed("63", "bytes of a name"),
     "max_index_keys": _fixed("32", "columns of an index"),
     "max_prepared_transactions": _fixed("0", "there is no PREPARE TRANSACTION"),
-    "phantomdb.executor": Setting("auto", partial(_one_of, "phantomdb.executor", ("auto", "row", "vector")),
-                                  "which executor runs queries; row refuses those that it cannot run",
-                                  _executor),
+    "phantomdb.executor": Setting(
+        "auto",
+        partial(_one_of, "phantomdb.executor", ("auto", "row", "vector")),
+        "which executor runs queries; row refuses those that it cannot run",
+        _executor,
+    ),
     "password_encryption": _only("password_encryption", "scram-sha-256", "no effect: clients log in by keys"),
     "role": Setting("none", _anything, "the role whose rights apply; none: that of the user", _role),
-    "row_security": Setting("on", partial(_boolean, "row_security"),
-                            "off: a statement to which policies would apply is an error", _scope),
+    "row_security": Setting(
+        "on", partial(_boolean, "row_security"), "off: a statement to which policies would apply is an error", _scope
+    ),
     "search_path": Setting("public", _anything, "schemas in which names are looked up", _search_path),
     "server_encoding": _fixed("UTF8", "encoding of stored text"),
     "server_version": _fixed(_server_version(), "version, as PostgreSQL's"),
@@ -295,8 +321,11 @@ def value_of(session: Session, name: str) -> str:
     if name == "transaction_deferrable":
         return session.settings.get(name) or value_of(session, f"default_{name}")
     if name == "transaction_read_only":
-        return value_of(session, f"default_{name}") if not session.in_transaction else (
-            "on" if session.is_read_only else "off")
+        return (
+            value_of(session, f"default_{name}")
+            if not session.in_transaction
+            else ("on" if session.is_read_only else "off")
+        )
     if name == "session_authorization":
         return session.session_user
     if name == "is_superuser":
@@ -304,8 +333,11 @@ def value_of(session: Session, name: str) -> str:
     if name in session.settings:
         return session.settings[name]
     if name not in SETTINGS:
-        hint = "; PostgreSQL's SQL has: SELECT table_name FROM information_schema.tables" if name in (
-            "tables", "databases", "schemas") else ""
+        hint = (
+            "; PostgreSQL's SQL has: SELECT table_name FROM information_schema.tables"
+            if name in ("tables", "databases", "schemas")
+            else ""
+        )
         raise UndefinedObject(f'unrecognized configuration parameter "{name}"{hint}')
     return SETTINGS[name].default
 
@@ -354,7 +386,7 @@ def overridden(session: Session, settings: Sequence[tuple[str, str]]) -> Iterato
     finally:
         for name, old in before:
             set_value(session, name, old, is_local=True)
-            if name == "search_path":                        # a program may have set it without SET
+            if name == "search_path":  # a program may have set it without SET
                 session.search_path = path
 
 
@@ -414,8 +446,8 @@ class SessionConfiguration:
         self.text = ""
         self.chance: Random | None = None
         self.prepared: dict[str, PreparedStatement] = {}
-        self.defaults: dict[str, str] = {}                   # what a client has set when it connected
-        self.converts_text = False                           # whether its protocol heeds client_encoding
+        self.defaults: dict[str, str] = {}  # what a client has set when it connected
+        self.converts_text = False  # whether its protocol heeds client_encoding
 
     def show(self, name: str) -> str | None:
         try:
@@ -425,9 +457,10 @@ class SessionConfiguration:
 
     def all(self) -> list[tuple[str, str, str]]:
         own = sorted(self._session.settings.items())
-        return [(_SHOWN.get(name, name), value_of(self._session, name), setting.meaning)
-                for name, setting in SETTINGS.items()] + [
-            (name, value, "") for name, value in own if name not in SETTINGS]
+        return [
+            (_SHOWN.get(name, name), value_of(self._session, name), setting.meaning)
+            for name, setting in SETTINGS.items()
+        ] + [(name, value, "") for name, value in own if name not in SETTINGS]
 
     def change(self, name: str, value: str, is_local: bool) -> str:
         set_value(self._session, name, value, is_local=is_local)
@@ -435,22 +468,34 @@ class SessionConfiguration:
 
     def listed(self, table: str) -> list[dict[str, object]]:
         from phantomdb.plugin.postgres import type_row
+
         if table == "pg_cursors":
-            return [{"name": name, **cursor.listed()} for name, cursor in self._session.cursors.items()
-                    if hasattr(cursor, "listed")]
-        return [{"name": name, "statement": item.statement.text, "parameter_types": [
-            type_row(type_).shown for type_ in item.types], "prepare_time": datetime.fromtimestamp(item.created_s, UTC),
-            "from_sql": item.statement.text[:7].upper() == "PREPARE"} for name, item in self.prepared.items()]
+            return [
+                {"name": name, **cursor.listed()}
+                for name, cursor in self._session.cursors.items()
+                if hasattr(cursor, "listed")
+            ]
+        return [
+            {
+                "name": name,
+                "statement": item.statement.text,
+                "parameter_types": [type_row(type_).shown for type_ in item.types],
+                "prepare_time": datetime.fromtimestamp(item.created_s, UTC),
+                "from_sql": item.statement.text[:7].upper() == "PREPARE",
+            }
+            for name, item in self.prepared.items()
+        ]
 
     def resolved(self, owner: CatalogObject, expression: str | None = None) -> str:
         from phantomdb.frontends.sql.stored_texts import resolved
+
         return resolved(owner, expression)
 
 
 # -------------------------------------------------------------------- the statements
 
 _WRITTEN = {"Integer": "ival", "Float": "fval", "Boolean": "boolval", "String": "sval"}
-_NOTHING = {"ival": "0", "boolval": "off", "sval": ""}           # zeros are left out of nodes
+_NOTHING = {"ival": "0", "boolval": "off", "sval": ""}  # zeros are left out of nodes
 
 
 def text_of_constant(node: Node) -> str:
@@ -478,6 +523,7 @@ def options_of(nodes: list[Node], known: Container[str], statement: str) -> dict
 
 def _outside_transaction(what: str) -> str:
     from phantomdb.plugin.sessions import warning
+
     return warning(f"{what} can only be used in transaction blocks", "25P01")
 
 
@@ -494,8 +540,12 @@ def run_set(session: Session, node: Node, notices: list[str]) -> Result:
         is_local = node.get("is_local", False)
         if is_local and not session.in_transaction:
             notices.append(_outside_transaction("SET LOCAL"))
-        set_value(session, name.lower(), _written_value(name, node["args"]) if kind == "VAR_SET_VALUE" else None,
-                  is_local=is_local)
+        set_value(
+            session,
+            name.lower(),
+            _written_value(name, node["args"]) if kind == "VAR_SET_VALUE" else None,
+            is_local=is_local,
+        )
     return Result(tag="RESET" if kind.startswith("VAR_RESET") else "SET")
 
 
@@ -519,18 +569,22 @@ def begin(session: Session, modes: list[Node]) -> None:
     """Begins a transaction with the modes of BEGIN."""
     options = options_of(modes, SETTINGS, "transaction")
     level, read_only = options.get("transaction_isolation"), options.get("transaction_read_only")
-    session.begin(None if level is None else LEVELS[level],
-                  read_only=None if read_only is None else is_true(read_only, "transaction_read_only"))
+    session.begin(
+        None if level is None else LEVELS[level],
+        read_only=None if read_only is None else is_true(read_only, "transaction_read_only"),
+    )
     for name in options.keys() - {"transaction_read_only"}:
         _show_as(session, name, SETTINGS[name].check(options[name]))
 
 
 def _written_value(name: str, nodes: list[Node]) -> str:
-    if "TypeCast" in nodes[0]:                               # TIME ZONE INTERVAL '-02:30' HOUR TO MINUTE
+    if "TypeCast" in nodes[0]:  # TIME ZONE INTERVAL '-02:30' HOUR TO MINUTE
         from phantomdb.plugin.values import read_interval, zone_of_interval
+
         ahead = zone_of_interval(read_interval(text_of_constant(nodes[0]["TypeCast"]["arg"]))).utcoffset(None)
         return name_of_offset(ahead or timedelta())
     from phantomdb.plugin.text import quote_ident
+
     texts = map(text_of_constant, nodes)
     return ", ".join(map(quote_ident, texts) if name.lower() == "search_path" else texts)
 

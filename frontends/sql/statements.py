@@ -7,6 +7,7 @@ Other frontends get its classes from phantomdb.plugin.postgres (docs/frontends.m
     description = statements.describe(*statements.prepare(statement))
     result = statements.run(description, [7])
 """
+
 from __future__ import annotations
 
 import copy
@@ -44,8 +45,14 @@ __all__ = ["Columns", "CopyStream", "Cursor", "Description", "PreparedStatement"
 
 _Control = Literal["", "begin", "end", "savepoint", "rollback to", "alone"]
 _CONTROLS: dict[str, _Control] = {
-    "TRANS_STMT_BEGIN": "begin", "TRANS_STMT_START": "begin", "TRANS_STMT_COMMIT": "end", "TRANS_STMT_ROLLBACK": "end",
-    "TRANS_STMT_SAVEPOINT": "savepoint", "TRANS_STMT_RELEASE": "savepoint", "TRANS_STMT_ROLLBACK_TO": "rollback to"}
+    "TRANS_STMT_BEGIN": "begin",
+    "TRANS_STMT_START": "begin",
+    "TRANS_STMT_COMMIT": "end",
+    "TRANS_STMT_ROLLBACK": "end",
+    "TRANS_STMT_SAVEPOINT": "savepoint",
+    "TRANS_STMT_RELEASE": "savepoint",
+    "TRANS_STMT_ROLLBACK_TO": "rollback to",
+}
 _PLAIN_CONTROLS = {"BEGIN": "BEGIN", "COMMIT": "COMMIT", "END": "COMMIT", "ROLLBACK": "ROLLBACK"}
 _UNKNOWN = 705
 
@@ -80,7 +87,7 @@ class Statements:
     def __init__(self, session: Session) -> None:
         self.session = session
         self._sql: SqlSession = session.frontend("sql")
-        self.prepared: dict[str, PreparedStatement] = self._sql.prepared     # those of PREPARE, too
+        self.prepared: dict[str, PreparedStatement] = self._sql.prepared  # those of PREPARE, too
         self.is_implicit = False
         self._scope: tuple[object, object] = None, None
 
@@ -173,8 +180,13 @@ class Statements:
         """The schema of the table that an error names; None if several have such a table."""
         catalog = self.session.catalog
         database = catalog.database(self.session.name)
-        found = [] if database is None else [
-            schema.name for schema in catalog.schemas(database.id) if catalog.find([schema.id], table) is not None]
+        found = (
+            []
+            if database is None
+            else [
+                schema.name for schema in catalog.schemas(database.id) if catalog.find([schema.id], table) is not None
+            ]
+        )
         return found[0] if len(found) == 1 else None
 
     def _require_usable(self, statement: Statement) -> None:
@@ -210,8 +222,12 @@ class Statements:
         self._sql.configuration.text = statement.text
 
         def work() -> Result:
-            if bound is not None and bound.fast is not None and session.only_executor is None and (
-                    description.scope == session.scope):
+            if (
+                bound is not None
+                and bound.fast is not None
+                and session.only_executor is None
+                and (description.scope == session.scope)
+            ):
                 result = bound.fast.counted(session, [values[int(key)] for key in bound.keys])
                 if result is not None:
                     return result
@@ -266,7 +282,7 @@ class Statements:
         statement = description.statement
         self.begin()
         query = statement.inner(statement.node)
-        query.text += " "                                    # plans are found by text, and a cursor's has more columns
+        query.text += " "  # plans are found by text, and a cursor's has more columns
         return cursors.declare(self._sql, name, query, descriptions.typed(description, values))
 
     def cursor(self, name: str) -> Cursor | None:
@@ -283,6 +299,7 @@ class Statements:
         if statement.word != "COPY":
             return None
         from phantomdb.frontends.sql.utility.copy import stream_of
+
         self._require_usable(statement)
         stream = stream_of(self._sql, statement)
         return None if stream is None else CopyStream(*stream)
@@ -297,8 +314,11 @@ class Statements:
         """It holds while `scope` is the same."""
         bound = description.bound
         shortcut = None if bound is None else self._shortcut(bound.fast, bound.keys)
-        if shortcut is None or description.columns is not None or sorted(shortcut.places) != list(
-                range(len(description.parameters))):
+        if (
+            shortcut is None
+            or description.columns is not None
+            or sorted(shortcut.places) != list(range(len(description.parameters)))
+        ):
             return shortcut
         # The client has been told nothing that a new plan could change, so this never needs to give up.
         order = sorted(range(len(shortcut.places)), key=shortcut.places.__getitem__)
@@ -323,8 +343,12 @@ class Statements:
         if isinstance(fast, FastRead) and isinstance(read := fast.read, RangeQuery):
             at_once = few = copy.copy(fast)
             few.read = read.few
-        return Shortcut(fast.counted, None if at_once is None else at_once.counted, isinstance(fast, FastChange),
-                        tuple(map(int, places)))
+        return Shortcut(
+            fast.counted,
+            None if at_once is None else at_once.counted,
+            isinstance(fast, FastChange),
+            tuple(map(int, places)),
+        )
 
     @property
     def scope(self) -> object:
@@ -349,8 +373,16 @@ class _Conversion:
 
     def __getattr__(self, name: str) -> object:
         session = self._session
-        return getattr(context.StatementContext(timezone=self.timezone, database=session.name, role=session.role,
-                                                search_path=self.search_path, catalog=session.catalog), name)
+        return getattr(
+            context.StatementContext(
+                timezone=self.timezone,
+                database=session.name,
+                role=session.role,
+                search_path=self.search_path,
+                catalog=session.catalog,
+            ),
+            name,
+        )
 
 
 def _control(statement: Statement) -> _Control:

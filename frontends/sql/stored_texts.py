@@ -7,6 +7,7 @@ made up for in FROM, which leaves the rest of the text as it is:
     SELECT a FROM t     after RENAME a TO b     SELECT a FROM public.t t(a)
     SELECT * FROM t     after ADD COLUMN c      SELECT a, b FROM public.t
 """
+
 from __future__ import annotations
 
 from bisect import bisect_left
@@ -28,9 +29,22 @@ from phantomdb.plugin.text import parse_ident, quote_ident, string_text
 from phantomdb.plugin.values import Composite, Enumeration
 
 _Named = Table | View | SequenceObject | Enumeration | Composite | Domain | Function
-_Edit = tuple[int, int, str]             # start, stop, new text
-_AFTER_TARGETS = {",", "FROM", "WHERE", "GROUP", "HAVING", "WINDOW", "UNION", "INTERSECT", "EXCEPT", "ORDER", "LIMIT",
-                  "OFFSET", "FETCH"}
+_Edit = tuple[int, int, str]  # start, stop, new text
+_AFTER_TARGETS = {
+    ",",
+    "FROM",
+    "WHERE",
+    "GROUP",
+    "HAVING",
+    "WINDOW",
+    "UNION",
+    "INTERSECT",
+    "EXCEPT",
+    "ORDER",
+    "LIMIT",
+    "OFFSET",
+    "FETCH",
+}
 
 
 def _nodes(tree: object, kind: str) -> Iterator[Node]:
@@ -53,8 +67,11 @@ class _Text:
         self.starts = [start for _, start, _ in self.statement.tokens]
         own = catalog.schema_by_id(owner.schema)
         self.schemas = sorted(catalog.schemas(own.database), key=lambda item: (item != own, item.name != "public"))
-        self.used = set(owner.depends_on) | set(map(plan.called_routine, parts_of(owner.query))) if isinstance(
-            owner, View) else None
+        self.used = (
+            set(owner.depends_on) | set(map(plan.called_routine, parts_of(owner.query)))
+            if isinstance(owner, View)
+            else None
+        )
 
     def span(self, location: int, count: int) -> tuple[int, int]:
         """Of a name with `count` parts."""
@@ -80,23 +97,33 @@ class _Text:
         for node in _nodes(tree, "TypeName"):
             path = names_of(node["names"])
             where = [] if is_built_in(node) else self._schemas(path)
-            if item := (catalog.find_enumeration(where, path[-1]) or catalog.find_domain(where, path[-1])
-                        or catalog.find_composite(where, path[-1])):
+            if item := (
+                catalog.find_enumeration(where, path[-1])
+                or catalog.find_domain(where, path[-1])
+                or catalog.find_composite(where, path[-1])
+            ):
                 yield self.span(node["location"], len(path)), item
         for node in _nodes(tree, "FuncCall"):
             path = names_of(node["funcname"])
             found = (function for schema in self._schemas(path) for function in catalog.functions(schema, path[-1]))
-            called = [item for item in found if (item.id in self.used if self.used else not overloads(item.name))
-                      or not item.language]
+            called = [
+                item
+                for item in found
+                if (item.id in self.used if self.used else not overloads(item.name)) or not item.language
+            ]
             if called:
                 yield self.span(node["location"], len(path)), called[0]
 
     def quoted(self) -> Iterator[tuple[tuple[int, int], _Named]]:
         """Relations in constants: 'item'::regclass, nextval('item_id_seq')."""
         tree = self.statement.node
-        constants = [node["arg"] for node in _nodes(tree, "TypeCast") if names_of(node["typeName"]["names"])[-1] == (
-            "regclass")] + [node["args"][0] for node in _nodes(tree, "FuncCall")
-                            if names_of(node["funcname"])[-1] in ("nextval", "currval") and "args" in node]
+        constants = [
+            node["arg"] for node in _nodes(tree, "TypeCast") if names_of(node["typeName"]["names"])[-1] == ("regclass")
+        ] + [
+            node["args"][0]
+            for node in _nodes(tree, "FuncCall")
+            if names_of(node["funcname"])[-1] in ("nextval", "currval") and "args" in node
+        ]
         for constant in (node.get("A_Const", {}) for node in constants):
             with suppress(QueryError):
                 if "sval" in constant and (item := self._relation(parse_ident(constant["sval"].get("sval", "")))):
@@ -113,8 +140,9 @@ class _Text:
         return self.schemas[0].name
 
 
-def _relation_edits(text: _Text, node: Node, span: tuple[int, int], name: str, needs_alias: bool,
-                    columns: Sequence[str] = ()) -> Iterator[_Edit]:
+def _relation_edits(
+    text: _Text, node: Node, span: tuple[int, int], name: str, needs_alias: bool, columns: Sequence[str] = ()
+) -> Iterator[_Edit]:
     """Puts `name` in the place of a relation, which the rest of the text goes on calling as before."""
     listed = f"({', '.join(map(quote_ident, columns))})" if columns else ""
     if "alias" not in node:
@@ -123,12 +151,13 @@ def _relation_edits(text: _Text, node: Node, span: tuple[int, int], name: str, n
         return
     yield *span, name
     if columns and "colnames" not in node["alias"]:
-        after = text.statement.tokens[bisect_left(text.starts, span[1]):]
+        after = text.statement.tokens[bisect_left(text.starts, span[1]) :]
         stop = after[after[0][0].upper() == "AS"][2]
         yield stop, stop, listed
 
 
 # -------------------------------------------------------------------- when a text is shown
+
 
 def resolved(owner: CatalogObject, expression: str | None = None) -> str:
     """The query of a view, or an expression of another object, for the catalog and search path of the statement."""
@@ -143,9 +172,12 @@ def _resolved(catalog: Catalog, owner: _Named, written: str) -> str:
     edits = [(*span, name_of(catalog, item)) for span, item in text.others()]
     edits += [(*span, string_text(name_of(catalog, item))) for span, item in text.quoted()]
     if "public" not in context.current().search_path:
-        edits += [(node["location"], node["location"], "public.") for node in _nodes(text.statement.node, "FuncCall")
-                  if ".".join(names_of(node["funcname"])) in EXTENSION_OF
-                  and all(start != node["location"] for start, _, _ in edits)]
+        edits += [
+            (node["location"], node["location"], "public.")
+            for node in _nodes(text.statement.node, "FuncCall")
+            if ".".join(names_of(node["funcname"])) in EXTENSION_OF
+            and all(start != node["location"] for start, _, _ in edits)
+        ]
     for node, span, item in text.relations():
         edits += _with_old_columns(text, node, span, item)
     return text.statement.with_replaced(set(edits))
@@ -163,16 +195,19 @@ def _with_old_columns(text: _Text, node: Node, span: tuple[int, int], item: _Nam
     kept = [column for column in item.columns if column.id in old]
     if added and stars and len(list(_nodes(tree, "RangeVar"))) == 1 == len(list(_nodes(tree, "SelectStmt"))):
         for star in stars:
-            yield *text.span(star["location"], len(star["fields"])), ", ".join(quote_ident(old[each.id])
-                                                                               for each in kept)
+            yield (
+                *text.span(star["location"], len(star["fields"])),
+                ", ".join(quote_ident(old[each.id]) for each in kept),
+            )
     elif added and (stars or any("isNatural" in join for join in _nodes(tree, "JoinExpr"))):
         listed = ", ".join(f"{quote_ident(column.name)} AS {quote_ident(old[column.id])}" for column in kept)
         yield from _relation_edits(text, node, span, f"(SELECT {listed} FROM {name})", True)
         return
     words = {word.strip('"') if word.startswith('"') else word.lower() for word in text.statement.words()}
     shown = [old.get(column.id) or column.name + "_1" * (column.name in words) for column in item.columns]
-    yield from _relation_edits(text, node, span, name, False,
-                               () if shown == [column.name for column in item.columns] else shown)
+    yield from _relation_edits(
+        text, node, span, name, False, () if shown == [column.name for column in item.columns] else shown
+    )
 
 
 def _with_output_names(written: str, names: Sequence[str]) -> str:
@@ -182,12 +217,14 @@ def _with_output_names(written: str, names: Sequence[str]) -> str:
     while "larg" in select:
         select = select["larg"]
     targets = [item["ResTarget"] for item in select.get("targetList", ())]
-    if len(targets) == len(names) and not any("A_Star" in ref["fields"][-1] for target in targets
-                                              for ref in [target["val"].get("ColumnRef")] if ref):
+    if len(targets) == len(names) and not any(
+        "A_Star" in ref["fields"][-1] for target in targets for ref in [target["val"].get("ColumnRef")] if ref
+    ):
         return statement.with_replaced(
             (*_place_of_name(statement, target), f" AS {quote_ident(name)}")
             for target, name in zip(targets, names, strict=True)
-            if target.get("name", output_name(target["val"])) != name)
+            if target.get("name", output_name(target["val"])) != name
+        )
     if targets and _output_names(written) == tuple(names):
         return written
     return f"SELECT * FROM ({written}) AS query({', '.join(map(quote_ident, names))})"
@@ -197,10 +234,14 @@ def _output_names(written: str) -> tuple[str, ...]:
     from phantomdb.frontends.sql.binding.names import Names
     from phantomdb.frontends.sql.binding.queries import QueryBinder
     from phantomdb.plugin.plans import Builder
+
     statement, now = Statement(written), context.current()
     try:
-        return QueryBinder(Builder(), Names(current_catalog(), now.database, now.search_path), statement.as_of).bind(
-            statement.node).names
+        return (
+            QueryBinder(Builder(), Names(current_catalog(), now.database, now.search_path), statement.as_of)
+            .bind(statement.node)
+            .names
+        )
     except QueryError:
         return ()
 
@@ -209,11 +250,14 @@ def _place_of_name(statement: Statement, target: Node) -> tuple[int, int]:
     """Where the name of an item of a SELECT list stands, or would stand."""
     tokens, depth = statement.tokens, 0
     last = bisect_left([start for _, start, _ in tokens], location_of(target) or 0)
-    for last in range(last, len(tokens) + 1):                # noqa: B020
+    for last in range(last, len(tokens) + 1):  # noqa: B020
         word = tokens[last][0].upper() if last < len(tokens) else ")"
         depth += (word in ("(", "[")) - (word in (")", "]"))
-        if depth < 0 or (depth == 0 and word in _AFTER_TARGETS and tokens[last - 1][0].upper() not in (
-                "DISTINCT", "WITHIN", "AS", ".")):
+        if depth < 0 or (
+            depth == 0
+            and word in _AFTER_TARGETS
+            and tokens[last - 1][0].upper() not in ("DISTINCT", "WITHIN", "AS", ".")
+        ):
             break
     first = last if "name" not in target else last - 1 - (tokens[last - 2][0].upper() == "AS")
     return tokens[first - 1][2], tokens[last - 1][2]
@@ -221,8 +265,10 @@ def _place_of_name(statement: Statement, target: Node) -> tuple[int, int]:
 
 # -------------------------------------------------------------------- when a name changes
 
+
 def with_new_names(before: Catalog, after: Catalog) -> Catalog:
     """After RENAME or SET SCHEMA: the texts of views and policies name the objects as they are called now."""
+
     def whole_name(catalog: Catalog, item: _Named) -> str:
         now = catalog.get(item.id)
         return with_schema(catalog, now.schema, now.name) if isinstance(now, _Named) else ""
@@ -233,30 +279,49 @@ def with_new_names(before: Catalog, after: Catalog) -> Catalog:
         text = _Text(before, owner, written)
         edits = [(*span, whole_name(after, item)) for span, item in text.others() if item.name in changed]
         relations = list(text.relations())
-        edits += [edit for node, span, item in relations if item.name in changed for edit in _relation_edits(
-            text, node, span, whole_name(after, item), after.objects[item.id].name != item.name)]
+        edits += [
+            edit
+            for node, span, item in relations
+            if item.name in changed
+            for edit in _relation_edits(
+                text, node, span, whole_name(after, item), after.objects[item.id].name != item.name
+            )
+        ]
         old = before.objects[owner.id].name
         if isinstance(owner, Table) and all(node["relname"] != old or "alias" in node for node, _, _ in relations):
-            edits += [(*text.span(node["location"], len(node["fields"]) - 1), quote_ident(owner.name))
-                      for node in _nodes(text.statement.node, "ColumnRef") if names_of(node["fields"])[-2:-1] == [old]]
+            edits += [
+                (*text.span(node["location"], len(node["fields"]) - 1), quote_ident(owner.name))
+                for node in _nodes(text.statement.node, "ColumnRef")
+                if names_of(node["fields"])[-2:-1] == [old]
+            ]
         return text.statement.with_replaced(set(edits))
 
     def condition(owner: Table, stored: StoredExpression | None) -> StoredExpression | None:
         return stored and replace(stored, text=renamed(owner, f"SELECT {stored.text}").removeprefix("SELECT "))
 
-    changed = {item.name for item in before.objects.values()
-               if isinstance(item, _Named) and whole_name(before, item) != whole_name(after, item)}
+    changed = {
+        item.name
+        for item in before.objects.values()
+        if isinstance(item, _Named) and whole_name(before, item) != whole_name(after, item)
+    }
     for item in list(after.objects.values()) if changed else ():
         new = item
         if isinstance(item, View) and item.partition is None:
             new = replace(item, text=renamed(item, item.text))
         elif isinstance(item, Table) and item.materialized is not None:
-            new = replace(item, materialized=replace(item.materialized,
-                                                     text=renamed(item.materialized, item.materialized.text)))
+            new = replace(
+                item, materialized=replace(item.materialized, text=renamed(item.materialized, item.materialized.text))
+            )
         elif isinstance(item, Table) and item.policies:
-            new = replace(item, policies=tuple([replace(policy, using=condition(item, policy.using),
-                                                        check=condition(item, policy.check))
-                                                for policy in item.policies]))
+            new = replace(
+                item,
+                policies=tuple(
+                    [
+                        replace(policy, using=condition(item, policy.using), check=condition(item, policy.check))
+                        for policy in item.policies
+                    ]
+                ),
+            )
         if new is not item and new != item:
             after = after.with_object(new)
     return after

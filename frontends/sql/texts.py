@@ -6,6 +6,7 @@
 
 A statement that cannot run inside a transaction, such as VACUUM, ends the one before it and runs alone.
 """
+
 from __future__ import annotations
 
 from collections.abc import Sequence
@@ -19,7 +20,7 @@ from phantomdb.plugin.sessions import RETRY_TIMEOUT_S, Result, Tries
 
 _BEGINNINGS = ("TRANS_STMT_BEGIN", "TRANS_STMT_START")
 _ENDINGS = ("TRANS_STMT_COMMIT", "TRANS_STMT_ROLLBACK")
-_TOO_MUCH = "write_set_bytes"            # in the message of a transaction that writes more than one may
+_TOO_MUCH = "write_set_bytes"  # in the message of a transaction that writes more than one may
 
 _ONE_BY_ONE = "the text writes more than a transaction may: its statements are committed one by one"
 
@@ -58,19 +59,23 @@ def _kind_of(statement: Statement) -> str:
 
 def _stands_alone(statement: Statement) -> bool:
     kind, node = part(statement.node)
-    return kind == "DiscardStmt" or (kind == "VacuumStmt" and "is_vacuumcmd" in node) or (
-        _kind_of(statement) in _BEGINNINGS + _ENDINGS)
+    return (
+        kind == "DiscardStmt"
+        or (kind == "VacuumStmt" and "is_vacuumcmd" in node)
+        or (_kind_of(statement) in _BEGINNINGS + _ENDINGS)
+    )
 
 
-def run_together(sql: BaseSqlSession, statements: Sequence[Statement], *, is_kept: bool, is_undone: bool,
-                 parameters: Parameters = ()) -> Result:
+def run_together(
+    sql: BaseSqlSession, statements: Sequence[Statement], *, is_kept: bool, is_undone: bool, parameters: Parameters = ()
+) -> Result:
     """Runs all statements or none; tries again after a conflict, as for a single statement. `is_kept`: BEGIN comes
     next, and continues the transaction. `is_undone`: ROLLBACK comes next."""
     session, notices = sql.session, list(sql.notices)
     tries = Tries(RETRY_TIMEOUT_S, session.lock_timeout_s)
     session.has_row_work = False
     while True:
-        holds = session.has_row_work and not is_kept         # as for a single definition, the writers then wait
+        holds = session.has_row_work and not is_kept  # as for a single definition, the writers then wait
         session.begin("serializable" if holds else None)
         assert session.all_rows is not None
         transaction = session.all_rows.transaction

@@ -2,6 +2,7 @@
 
 JDBC's CallableStatement sends one for each value that it expects back: SELECT * FROM f($1, $2), with $1 declared void.
 """
+
 from __future__ import annotations
 
 from collections.abc import Sequence

@@ -20,6 +20,7 @@
 
 Exit status: 0 done, 1 an error (one line on stderr, with the error's code), 2 wrong usage.
 """
+
 from __future__ import annotations
 
 import contextlib
@@ -38,15 +39,15 @@ def main() -> None:
 
     hold_standard_files()
     for name in ("stdin", "stdout", "stderr"):
-        if getattr(sys, name) is None:                       # the parent process has closed it
-            setattr(sys, name, open(os.devnull, "r+", encoding="utf-8"))                 # noqa: SIM115 - for good
-    with contextlib.suppress(AttributeError, OSError):       # escape characters that the terminal cannot show
-        sys.stdout.reconfigure(errors="backslashreplace")    # type: ignore[union-attr]
+        if getattr(sys, name) is None:  # the parent process has closed it
+            setattr(sys, name, open(os.devnull, "r+", encoding="utf-8"))  # noqa: SIM115 - for good
+    with contextlib.suppress(AttributeError, OSError):  # escape characters that the terminal cannot show
+        sys.stdout.reconfigure(errors="backslashreplace")  # type: ignore[union-attr]
     try:
         app()
     except PhantomError as error:
         sys.exit(fail(f"{error} [{error.code}]"))
-    except BrokenPipeError:             # the reader of our output has left, as `head` does
+    except BrokenPipeError:  # the reader of our output has left, as `head` does
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
         sys.exit(EXIT_FAILED)
     except OSError as error:

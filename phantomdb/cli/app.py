@@ -1,4 +1,5 @@
 """The commands: each parses its arguments, makes one call and prints the result."""
+
 from __future__ import annotations
 
 import sys
@@ -24,12 +25,18 @@ class EverydayFirst(typer.core.TyperGroup):
 
 
 app = typer.Typer(
-    name="phantomdb", cls=EverydayFirst, help="Use a PhantomDB database, look into it, check it, repair it.",
-    no_args_is_help=True, add_completion=False, pretty_exceptions_enable=False,
-    context_settings={"help_option_names": ["--help", "-h"]})
+    name="phantomdb",
+    cls=EverydayFirst,
+    help="Use a PhantomDB database, look into it, check it, repair it.",
+    no_args_is_help=True,
+    add_completion=False,
+    pretty_exceptions_enable=False,
+    context_settings={"help_option_names": ["--help", "-h"]},
+)
 
-Directory = Annotated[Path, typer.Argument(
-    metavar="DIR", help="The folder of a database.", exists=True, file_okay=False)]
+Directory = Annotated[
+    Path, typer.Argument(metavar="DIR", help="The folder of a database.", exists=True, file_okay=False)
+]
 AsJson = Annotated[bool, typer.Option("--json", help="For programs: one JSON document.")]
 
 
@@ -40,15 +47,19 @@ def _show_version(is_wanted: bool) -> None:
 
 
 @app.callback()
-def _everywhere(_version: Annotated[bool, typer.Option(
-        "--version", is_eager=True, callback=_show_version, help="Print PhantomDB's version.")] = False) -> None:
+def _everywhere(
+    _version: Annotated[
+        bool, typer.Option("--version", is_eager=True, callback=_show_version, help="Print PhantomDB's version.")
+    ] = False,
+) -> None:
     pass
 
 
 @app.command()
 def inspect(
-    path: Annotated[Path, typer.Argument(
-        metavar="PATH", help="The folder of a database, or one of its files.", exists=True)],
+    path: Annotated[
+        Path, typer.Argument(metavar="PATH", help="The folder of a database, or one of its files.", exists=True)
+    ],
     limit: Annotated[int, typer.Option(help="Rows to show of a file's entries or of the list of tables.", min=0)] = 20,
     tables: Annotated[bool, typer.Option("--tables", help="For a folder: each table, not only each level.")] = False,
     as_json: AsJson = False,
@@ -58,6 +69,7 @@ def inspect(
     Reads only, takes no lock: the database may be open elsewhere.
     """
     from phantomdb.cli import inspection
+
     if path.is_dir():
         inspection.show_database(path, limit=limit, tables=tables, as_json=as_json)
     else:
@@ -68,6 +80,7 @@ def inspect(
 def stats(directory: Directory, as_json: AsJson = False) -> None:
     """Open the database and print its statistics."""
     from phantomdb.cli import maintenance
+
     maintenance.stats(directory, as_json=as_json)
 
 
@@ -75,6 +88,7 @@ def stats(directory: Directory, as_json: AsJson = False) -> None:
 def verify(directory: Directory, as_json: AsJson = False) -> None:
     """Read every byte of a database that is not open, and check it. Damage found is exit status 1."""
     from phantomdb.cli import maintenance
+
     maintenance.verify(directory, as_json=as_json)
 
 
@@ -86,6 +100,7 @@ def repair(
 ) -> None:
     """Salvage what can be salvaged of a damaged database, in place, and say what is lost. Work on a copy."""
     from phantomdb.cli import maintenance
+
     if not yes and sys.stdin.isatty():
         typer.confirm(f"Rewrite {directory}? Do you have a copy?", abort=True)
     maintenance.repair(directory, as_json=as_json)
@@ -95,20 +110,30 @@ def repair(
 def compact(directory: Directory) -> None:
     """Merge everything down to the last level: smallest files, fastest reads."""
     from phantomdb.cli import maintenance
+
     maintenance.compact(directory)
 
 
 @app.command()
 def restore(
     backup: Annotated[str, typer.Argument(metavar="BACKUP", help="The folder of a backup, or what --backup-to names.")],
-    target: Annotated[str, typer.Argument(
-        metavar="DIR|URL", help="A new folder for the database; or a node of a new cluster, which reads BACKUP on its "
-        "own machine.")],
-    moment: Annotated[str | None, typer.Option(
-        "--at", metavar="TIME", help="Restore as of this time: 2026-12-24T18:30:00 (UTC).", show_default=False)] = None,
+    target: Annotated[
+        str,
+        typer.Argument(
+            metavar="DIR|URL",
+            help="A new folder for the database; or a node of a new cluster, which reads BACKUP on its own machine.",
+        ),
+    ],
+    moment: Annotated[
+        str | None,
+        typer.Option(
+            "--at", metavar="TIME", help="Restore as of this time: 2026-12-24T18:30:00 (UTC).", show_default=False
+        ),
+    ] = None,
 ) -> None:
     """Create a database from a backup, which stays unchanged. DIR is never overwritten."""
     from phantomdb.cli import backups, maintenance
+
     if backups.is_archive(backup):
         backups.restore(backup, target, None if moment is None else maintenance.time_of(moment))
     elif "://" in target:
@@ -124,52 +149,74 @@ def list_backups(
 ) -> None:
     """Show the scheduled backups in a folder or bucket, and the moments that they can restore."""
     from phantomdb.cli import backups
+
     backups.show(place, as_json=as_json)
 
 
-Target = Annotated[str, typer.Argument(
-    metavar="DIR|URL", help="The folder of a database, created if there is none; or a server's URL, "
-                            "phantomdb://[KEY@]host:port/name.")]
+Target = Annotated[
+    str,
+    typer.Argument(
+        metavar="DIR|URL",
+        help="The folder of a database, created if there is none; or a server's URL, phantomdb://[KEY@]host:port/name.",
+    ),
+]
 
 
 @app.command()
 def backup(
     target: Target,
     folder: Annotated[Path, typer.Argument(metavar="BACKUP", help="A new folder; for a URL, on the server.")],
-    since: Annotated[Path | None, typer.Option(
-        metavar="EARLIER", help="An earlier backup: unchanged files are shared with it, even on a different disk "
-        "from the database's.", show_default=False)] = None,
+    since: Annotated[
+        Path | None,
+        typer.Option(
+            metavar="EARLIER",
+            help="An earlier backup: unchanged files are shared with it, even on a different disk from the database's.",
+            show_default=False,
+        ),
+    ] = None,
 ) -> None:
     """Copy a database as it is now, while others use it, and check that the copy opens. In a cluster a follower makes
     the copy."""
     from phantomdb.cli import maintenance
+
     maintenance.copy(target, folder, since)
 
 
 @app.command()
 def shell(
     target: Target,
-    command: Annotated[list[str] | None, typer.Option(
-        "--command", "-c", help="Run this and exit; may be repeated.", show_default=False)] = None,
-    format_name: Annotated[str, typer.Option(
-        "--format", help="How results are written: table, csv, jsonl, markdown.")] = "table",
+    command: Annotated[
+        list[str] | None,
+        typer.Option("--command", "-c", help="Run this and exit; may be repeated.", show_default=False),
+    ] = None,
+    format_name: Annotated[
+        str, typer.Option("--format", help="How results are written: table, csv, jsonl, markdown.")
+    ] = "table",
     read_only: Annotated[bool, typer.Option("--read-only", help="Refuse statements that change something.")] = False,
 ) -> None:
     """Run SQL: from the keyboard, from a pipe, or from --command. \\? lists its commands."""
     from phantomdb.cli.shell import checked_format, run_shell
 
-    raise typer.Exit(run_shell(target, commands=command or (), format_name=checked_format(format_name),
-                               read_only=read_only))
+    raise typer.Exit(
+        run_shell(target, commands=command or (), format_name=checked_format(format_name), read_only=read_only)
+    )
 
 
-FileFormatName = Annotated[str | None, typer.Option(
-    "--format", help="csv, jsonl, parquet, arrow, excel or text; default: by file extension.", show_default=False)]
+FileFormatName = Annotated[
+    str | None,
+    typer.Option(
+        "--format", help="csv, jsonl, parquet, arrow, excel or text; default: by file extension.", show_default=False
+    ),
+]
 Delimiter = Annotated[str | None, typer.Option(help="Between fields: , in csv, a tab in text.", show_default=False)]
-Null = Annotated[str | None, typer.Option(
-    help="What stands for NULL: nothing in csv, \\N in text.", show_default=False)]
+Null = Annotated[
+    str | None, typer.Option(help="What stands for NULL: nothing in csv, \\N in text.", show_default=False)
+]
 Quote = Annotated[str, typer.Option(help="Around fields of csv.")]
-Header = Annotated[bool | None, typer.Option(
-    "--header/--no-header", help="Names in the first line; the default for csv.", show_default=False)]
+Header = Annotated[
+    bool | None,
+    typer.Option("--header/--no-header", help="Names in the first line; the default for csv.", show_default=False),
+]
 Encoding = Annotated[str, typer.Option(help="The encoding of csv and text.")]
 
 
@@ -177,34 +224,51 @@ Encoding = Annotated[str, typer.Option(help="The encoding of csv and text.")]
 def import_(
     target: Target,
     file: Annotated[str, typer.Argument(metavar="FILE", help="What to read; - is standard input.")],
-    table: Annotated[str | None, typer.Option(
-        help="The table, optionally with its schema; default: the file's name.", show_default=False)] = None,
-    format_name: Annotated[str | None, typer.Option(
-        "--format", help="csv, jsonl, parquet, arrow, excel, or text as COPY has it.", show_default=False)] = None,
-    create: Annotated[bool, typer.Option(
-        "--create", help="Create the table; columns and types are detected from the file.")] = False,
+    table: Annotated[
+        str | None,
+        typer.Option(help="The table, optionally with its schema; default: the file's name.", show_default=False),
+    ] = None,
+    format_name: Annotated[
+        str | None,
+        typer.Option("--format", help="csv, jsonl, parquet, arrow, excel, or text as COPY has it.", show_default=False),
+    ] = None,
+    create: Annotated[
+        bool, typer.Option("--create", help="Create the table; columns and types are detected from the file.")
+    ] = False,
     append: Annotated[bool, typer.Option("--append", help="Add to the table.")] = False,
     replace: Annotated[bool, typer.Option("--replace", help="Replace the table's rows.")] = False,
-    columns: Annotated[str | None, typer.Option(
-        help="a,b,c: the table's columns in the order of the file.", show_default=False)] = None,
-    type_: Annotated[list[str] | None, typer.Option(
-        "--type", help="NAME=TYPE of a column of a new table; may be repeated.", show_default=False)] = None,
+    columns: Annotated[
+        str | None, typer.Option(help="a,b,c: the table's columns in the order of the file.", show_default=False)
+    ] = None,
+    type_: Annotated[
+        list[str] | None,
+        typer.Option("--type", help="NAME=TYPE of a column of a new table; may be repeated.", show_default=False),
+    ] = None,
     primary_key: Annotated[str | None, typer.Option(help="a,b: the key of a new table.", show_default=False)] = None,
-    batch: Annotated[int | None, typer.Option(
-        min=1, help="Commit after this many rows and skip refused ones; default: all or nothing.",
-        show_default=False)] = None,
+    batch: Annotated[
+        int | None,
+        typer.Option(
+            min=1,
+            help="Commit after this many rows and skip refused ones; default: all or nothing.",
+            show_default=False,
+        ),
+    ] = None,
     dry_run: Annotated[bool, typer.Option("--dry-run", help="Change nothing; show types and first rows.")] = False,
     delimiter: Annotated[str | None, typer.Option(help="Between cells of csv.", show_default=False)] = None,
     null: Annotated[str | None, typer.Option(help="The only text that means NULL.", show_default=False)] = None,
     quote: Annotated[str | None, typer.Option(help="Around cells of csv.", show_default=False)] = None,
-    header: Annotated[bool | None, typer.Option(
-        "--header/--no-header", help="Whether the first row has names.", show_default=False)] = None,
+    header: Annotated[
+        bool | None, typer.Option("--header/--no-header", help="Whether the first row has names.", show_default=False)
+    ] = None,
     encoding: Annotated[str | None, typer.Option(help="The encoding of a text file.", show_default=False)] = None,
     decimal: Annotated[str | None, typer.Option(help=". or , in numbers.", show_default=False)] = None,
-    dates: Annotated[str | None, typer.Option(
-        help="dmy or mdy: how to read 01/02/2024.", show_default=False)] = None,
-    skip: Annotated[int | None, typer.Option(
-        help="Lines to skip above the table; 0 reads all as rows, even empty ones.", min=0, show_default=False)] = None,
+    dates: Annotated[str | None, typer.Option(help="dmy or mdy: how to read 01/02/2024.", show_default=False)] = None,
+    skip: Annotated[
+        int | None,
+        typer.Option(
+            help="Lines to skip above the table; 0 reads all as rows, even empty ones.", min=0, show_default=False
+        ),
+    ] = None,
     sheet: Annotated[str | None, typer.Option(help="The sheet of a workbook.", show_default=False)] = None,
 ) -> None:
     """Load a file into a table. Without --create, --append or --replace the table must not exist yet.
@@ -222,12 +286,34 @@ def import_(
         raise InvalidArgument("give only one of --create, --append and --replace")
     if table is None and file == "-":
         raise InvalidArgument("standard input has no name: use --table")
-    form = Form(format_name, transfer.mark_of(delimiter), transfer.mark_of(quote), null, header, encoding, skip,
-                decimal, dates, sheet)
-    transfer.import_file(target, Import(
-        file, form, Name.parse(table) if table else Name("public", transfer.table_name(file)),
-        modes[0] if modes else None, _names(columns), type_ or (), _names(primary_key), batch, Path(file).name,
-        dry_run), is_named=table is not None)
+    form = Form(
+        format_name,
+        transfer.mark_of(delimiter),
+        transfer.mark_of(quote),
+        null,
+        header,
+        encoding,
+        skip,
+        decimal,
+        dates,
+        sheet,
+    )
+    transfer.import_file(
+        target,
+        Import(
+            file,
+            form,
+            Name.parse(table) if table else Name("public", transfer.table_name(file)),
+            modes[0] if modes else None,
+            _names(columns),
+            type_ or (),
+            _names(primary_key),
+            batch,
+            Path(file).name,
+            dry_run,
+        ),
+        is_named=table is not None,
+    )
 
 
 def _names(text: str | None) -> list[str]:
@@ -239,48 +325,97 @@ def export(
     target: Target,
     what: Annotated[str, typer.Argument(metavar="TABLE|QUERY", help="A table, optionally with schema, or a query.")],
     file: Annotated[str, typer.Argument(metavar="FILE", help="Where to write; - is standard output.")],
-    format_name: FileFormatName = None, delimiter: Delimiter = None, null: Null = None, quote: Quote = '"',
-    header: Header = None, encoding: Encoding = "utf-8",
+    format_name: FileFormatName = None,
+    delimiter: Delimiter = None,
+    null: Null = None,
+    quote: Quote = '"',
+    header: Header = None,
+    encoding: Encoding = "utf-8",
 ) -> None:
     """Write a table or the rows of a query to a file."""
     from phantomdb.cli import transfer
 
-    form = transfer.format_of(file, format_name or ("csv" if file == "-" else None), delimiter=delimiter, null=null,
-                              quote=quote, header=header, encoding=encoding)
+    form = transfer.format_of(
+        file,
+        format_name or ("csv" if file == "-" else None),
+        delimiter=delimiter,
+        null=null,
+        quote=quote,
+        header=header,
+        encoding=encoding,
+    )
     transfer.export(target, what, file, form)
 
 
 @app.command(cls=BriefCommand)
 @with_options(("allow_origin",), limits=ServerOptions, database=Options)
 def serve(
-    directory: Annotated[Path, typer.Argument(
-        metavar="DIR", help="The folder of a database; created if there is none.", file_okay=False)],
+    directory: Annotated[
+        Path, typer.Argument(metavar="DIR", help="The folder of a database; created if there is none.", file_okay=False)
+    ],
     host: Annotated[str, typer.Option(metavar="ADDRESS", help="Where to listen.")] = "127.0.0.1",
     port: Annotated[int, typer.Option(metavar="PORT", help="0 picks a free one.", min=0, max=65535)] = 8642,
-    certificate: Annotated[Path | None, typer.Option(
-        metavar="FILE", help="TLS: a PEM file.", show_default=False)] = None,
-    certificate_key: Annotated[Path | None, typer.Option(
-        metavar="FILE", help="TLS: its key, a PEM file.", show_default=False)] = None,
-    listen: Annotated[list[str] | None, typer.Option(
-        metavar="NAME[=PORT]", help="Also speak the protocol of this frontend.", show_default=False)] = None,
-    node_port: Annotated[int | None, typer.Option(
-        metavar="PORT", help="Serve phantomdb.connect(), too; usually on 8643.", min=0, max=65535,
-        show_default=False)] = None,
-    postgres_port: Annotated[int | None, typer.Option(
-        metavar="PORT", help="A port for PostgreSQL's clients alone; the node port answers them, too.", min=0,
-        max=65535, show_default=False, hidden=True)] = None,
-    flight_port: Annotated[int | None, typer.Option(
-        metavar="PORT", help="Serve Arrow Flight SQL, for Spark and ADBC.", min=0, max=65535,
-        show_default=False)] = None,
-    peer_port: Annotated[int | None, typer.Option(
-        metavar="PORT", help="For the other nodes of its cluster; default: the one after --node-port.", min=1,
-        max=65535, show_default=False, hidden=True)] = None,
-    join: Annotated[str | None, typer.Option(
-        metavar="HOST:PORT", help="Become a node of a cluster: the --node-port of one, or of several with commas; or a "
-        "URL.", show_default=False)] = None,
+    certificate: Annotated[
+        Path | None, typer.Option(metavar="FILE", help="TLS: a PEM file.", show_default=False)
+    ] = None,
+    certificate_key: Annotated[
+        Path | None, typer.Option(metavar="FILE", help="TLS: its key, a PEM file.", show_default=False)
+    ] = None,
+    listen: Annotated[
+        list[str] | None,
+        typer.Option(metavar="NAME[=PORT]", help="Also speak the protocol of this frontend.", show_default=False),
+    ] = None,
+    node_port: Annotated[
+        int | None,
+        typer.Option(
+            metavar="PORT",
+            help="Serve phantomdb.connect(), too; usually on 8643.",
+            min=0,
+            max=65535,
+            show_default=False,
+        ),
+    ] = None,
+    postgres_port: Annotated[
+        int | None,
+        typer.Option(
+            metavar="PORT",
+            help="A port for PostgreSQL's clients alone; the node port answers them, too.",
+            min=0,
+            max=65535,
+            show_default=False,
+            hidden=True,
+        ),
+    ] = None,
+    flight_port: Annotated[
+        int | None,
+        typer.Option(
+            metavar="PORT", help="Serve Arrow Flight SQL, for Spark and ADBC.", min=0, max=65535, show_default=False
+        ),
+    ] = None,
+    peer_port: Annotated[
+        int | None,
+        typer.Option(
+            metavar="PORT",
+            help="For the other nodes of its cluster; default: the one after --node-port.",
+            min=1,
+            max=65535,
+            show_default=False,
+            hidden=True,
+        ),
+    ] = None,
+    join: Annotated[
+        str | None,
+        typer.Option(
+            metavar="HOST:PORT",
+            help="Become a node of a cluster: the --node-port of one, or of several with commas; or a URL.",
+            show_default=False,
+        ),
+    ] = None,
     log_level: Annotated[str, typer.Option(metavar="LEVEL", help="debug, info, warning or error.")] = "info",
     help_all: AllHelp = False,
-    *, limits: ServerOptions, database: Options,
+    *,
+    limits: ServerOptions,
+    database: Options,
 ) -> None:
     """Offer a database over HTTP, until Ctrl-C or SIGTERM."""
     from phantomdb.server.ending import leave_if_told
@@ -293,10 +428,23 @@ def serve(
             raise typer.BadParameter(f"{number} is not a port", param_hint="--listen")
         protocols[name] = int(number) if number else None
     try:
-        run(directory, host, port, limits, database, protocols=protocols, log_level=log_level, certificate=certificate,
-            certificate_key=certificate_key, node_port=node_port, peer_port=peer_port, join=join,
-            flight_port=flight_port, started=lambda url: typer.echo(f"{directory} is served at {url}"))
-    except SystemExit as end:                                # by SIGTERM
+        run(
+            directory,
+            host,
+            port,
+            limits,
+            database,
+            protocols=protocols,
+            log_level=log_level,
+            certificate=certificate,
+            certificate_key=certificate_key,
+            node_port=node_port,
+            peer_port=peer_port,
+            join=join,
+            flight_port=flight_port,
+            started=lambda url: typer.echo(f"{directory} is served at {url}"),
+        )
+    except SystemExit as end:  # by SIGTERM
         if end.code:
             raise
     leave_if_told()
@@ -310,18 +458,23 @@ KeyName = Annotated[str, typer.Argument(metavar="NAME", help="The program or per
 
 @keys.command("add")
 def add_key(
-    directory: Directory, name: KeyName,
-    role: Annotated[str, typer.Option(
-        help="reader, writer (rows), admin (definitions, files too), or a role of CREATE ROLE.")] = "reader",
+    directory: Directory,
+    name: KeyName,
+    role: Annotated[
+        str, typer.Option(help="reader, writer (rows), admin (definitions, files too), or a role of CREATE ROLE.")
+    ] = "reader",
 ) -> None:
     """Create a key and print it, once. A running server accepts it at once."""
     from phantomdb.core.roles import role_named
     from phantomdb.server.keys import add
 
     typer.echo(add(directory, name, chosen := role_named(role)))
-    if isinstance(chosen, str):                              # a running server has the catalog, so it is not asked
-        typer.echo(f'note: "{role}" is none of reader, writer and admin; the key may do what is granted to the role of '
-                   "that name, and nothing while there is none", err=True)
+    if isinstance(chosen, str):  # a running server has the catalog, so it is not asked
+        typer.echo(
+            f'note: "{role}" is none of reader, writer and admin; the key may do what is granted to the role of '
+            "that name, and nothing while there is none",
+            err=True,
+        )
 
 
 @keys.command("list")
@@ -330,8 +483,11 @@ def list_keys(directory: Directory) -> None:
     from phantomdb.cli.output import print_table
     from phantomdb.server.keys import FILE_NAME, read
 
-    print_table("", ["name", "role", "id", "made"], [
-        [key.name, key.role, key.id, f"{key.created:%Y-%m-%d %H:%M}"] for key in read(directory / FILE_NAME)])
+    print_table(
+        "",
+        ["name", "role", "id", "made"],
+        [[key.name, key.role, key.id, f"{key.created:%Y-%m-%d %H:%M}"] for key in read(directory / FILE_NAME)],
+    )
 
 
 @keys.command("remove")

@@ -1,4 +1,5 @@
 """`phantomdb backups`, and `phantomdb restore` from what `serve --backup-to` writes."""
+
 from __future__ import annotations
 
 from datetime import datetime
@@ -27,18 +28,24 @@ def show(where: str, *, as_json: bool) -> None:
         raise InvalidArgument(f"there is no finished backup of `serve --backup-to` in {place.name}")
     spans, bases = contents.spans(), contents.whole_bases
     if as_json:
-        print_json({"spans": [{"first": shown(first), "last": shown(last)} for first, last in spans],
-                    "bases": [{"taken": shown(base.end), "bytes": contents.size(base)} for base in bases]})
+        print_json(
+            {
+                "spans": [{"first": shown(first), "last": shown(last)} for first, last in spans],
+                "bases": [{"taken": shown(base.end), "bytes": contents.size(base)} for base in bases],
+            }
+        )
     else:
         print_table("can be restored", ["from", "to"], [[shown(first), shown(last)] for first, last in spans])
-        print_table("\nbase backups", ["taken", "size>"],
-                    [[shown(base.end), size(contents.size(base))] for base in bases])
+        print_table(
+            "\nbase backups", ["taken", "size>"], [[shown(base.end), size(contents.size(base))] for base in bases]
+        )
 
 
 def restore(where: str, target: str, as_of: datetime | None) -> None:
     if "://" in target:
-        raise InvalidArgument("scheduled backups need a folder: restore into one, and then that folder into the "
-                              "cluster")
+        raise InvalidArgument(
+            "scheduled backups need a folder: restore into one, and then that folder into the cluster"
+        )
     place = place_at(where)
     with progress("restoring") as report:
         moment = restore_archive(place, target, as_of, report)

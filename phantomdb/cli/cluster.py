@@ -1,4 +1,5 @@
 """The cluster commands. All but `recover` ask a running node, which redirects to the leader if needed."""
+
 from __future__ import annotations
 
 import time
@@ -11,24 +12,27 @@ import typer
 from phantomdb.cli.exit_status import EXIT_FAILED
 
 PAUSE_S = 0.1
-nodes = typer.Typer(help="Look at a cluster's nodes, spread tables over them, move their data, take one out.",
-                    no_args_is_help=True)
+nodes = typer.Typer(
+    help="Look at a cluster's nodes, spread tables over them, move their data, take one out.", no_args_is_help=True
+)
 Url = Annotated[str, typer.Argument(metavar="URL", help="Any node: phantomdb://[KEY@]HOST:PORT, or HOST:PORT.")]
 Node = Annotated[int, typer.Argument(metavar="NODE", help="Its number, as status shows it.")]
 PROBLEMS = {
     "catching_up": "takes no new commits yet: it is catching up",
     "went_back": "has lost commits, as if its folder was put back from a copy, and gets them again",
     "differs": "has other data than the majority; it serves nobody until it has a copy of theirs",
-    "disagrees": "is among nodes whose data differs, and none has a majority: see phantomdb cluster verify"}
+    "disagrees": "is among nodes whose data differs, and none has a majority: see phantomdb cluster verify",
+}
 REPLICA_MARKS = {"leader": "leads", "follower": "holds", "joining": "joins", "leaving": "leaves"}
 REPLICA_PROBLEMS = {"silent": "silent", "catching_up": "catches up", "lost": "lost", "differs": "differs"}
 OTHER = "something else"
-PATIENCE_S = 60.0                        # for a leader, while tables are spread or move
+PATIENCE_S = 60.0  # for a leader, while tables are spread or move
 
 
 @nodes.command()
 def status(
-    url: Url, as_json: Annotated[bool, typer.Option("--json", help="For programs: one JSON document.")] = False,
+    url: Url,
+    as_json: Annotated[bool, typer.Option("--json", help="For programs: one JSON document.")] = False,
 ) -> None:
     """Show who leads, how far the others are behind, and how many failures the cluster survives."""
     from phantomdb.cli.output import print_json, print_table
@@ -37,15 +41,34 @@ def status(
     if as_json:
         print_json(cluster)
         return
-    spread = cluster.get("spread")                           # older servers have none
+    spread = cluster.get("spread")  # older servers have none
     has_zones = any(node.get("zone") for node in cluster["nodes"])
-    print_table("", ["node", "address", *["zone"] * has_zones, "role", "answers", "behind",
-                     *(["groups>", "leads>", "their bytes>", "requests/s>"] if spread else [])], [
-        [str(node["node"]), node["address"] or "?", *[node.get("zone") or ""] * has_zones, node["role"],
-         _answers(node), _behind(node), *(_share(node["node"], spread) if spread else [])]
-        for node in cluster["nodes"]])
+    print_table(
+        "",
+        [
+            "node",
+            "address",
+            *["zone"] * has_zones,
+            "role",
+            "answers",
+            "behind",
+            *(["groups>", "leads>", "their bytes>", "requests/s>"] if spread else []),
+        ],
+        [
+            [
+                str(node["node"]),
+                node["address"] or "?",
+                *[node.get("zone") or ""] * has_zones,
+                node["role"],
+                _answers(node),
+                _behind(node),
+                *(_share(node["node"], spread) if spread else []),
+            ]
+            for node in cluster["nodes"]
+        ],
+    )
     for node in cluster["nodes"]:
-        if problem := PROBLEMS.get(node.get("problem")):     # older servers name none
+        if problem := PROBLEMS.get(node.get("problem")):  # older servers name none
             typer.echo(f"Node {node['node']} {problem}.")
     typer.echo(_verdict(cluster))
     if all((node["format"] or 0) > cluster["format"] for node in cluster["nodes"]):
@@ -69,8 +92,11 @@ def _stopped_without(zone: str, cluster: dict[str, Any]) -> str:
     lost = {node["node"] for node in cluster["nodes"] if node.get("zone") == zone}
     if loses_majority(cluster["nodes"], "learner"):
         return "the whole cluster"
-    groups = [str(group["group"]) for group in (cluster.get("spread") or {}).get("groups", ())
-              if loses_majority(group["replicas"], "joining")]
+    groups = [
+        str(group["group"])
+        for group in (cluster.get("spread") or {}).get("groups", ())
+        if loses_majority(group["replicas"], "joining")
+    ]
     return f"group{'s' if len(groups) > 1 else ''} {', '.join(groups)}" if groups else ""
 
 
@@ -78,9 +104,12 @@ def _share(node: int, spread: dict[str, Any]) -> list[str]:
     from phantomdb.cli.output import size
 
     held = _held(node, spread)
-    return [str(len(held)), str(sum(replica["role"] == "leader" for replica in held)),
-            size(sum(replica["bytes"] or 0 for replica in held)),
-            f"{sum(replica['requests_per_s'] for replica in held):,.0f}"]
+    return [
+        str(len(held)),
+        str(sum(replica["role"] == "leader" for replica in held)),
+        size(sum(replica["bytes"] or 0 for replica in held)),
+        f"{sum(replica['requests_per_s'] for replica in held):,.0f}",
+    ]
 
 
 def _print_groups(spread: dict[str, Any], members: list[int]) -> None:
@@ -90,19 +119,29 @@ def _print_groups(spread: dict[str, Any], members: list[int]) -> None:
     rows = []
     for group in spread["groups"]:
         replicas = group["replicas"]
-        marks = {replica["node"]: REPLICA_PROBLEMS.get(replica["problem"]) or REPLICA_MARKS[replica["role"]]
-                 for replica in sorted(replicas, key=lambda replica: replica["role"] != "leaving")}
-        rows.append([str(group["group"]), size(max(replica["bytes"] or 0 for replica in replicas)),
-                     f"{sum(replica['requests_per_s'] for replica in replicas):,.0f}",
-                     *(marks.get(number, "") for number in numbers)])
+        marks = {
+            replica["node"]: REPLICA_PROBLEMS.get(replica["problem"]) or REPLICA_MARKS[replica["role"]]
+            for replica in sorted(replicas, key=lambda replica: replica["role"] != "leaving")
+        }
+        rows.append(
+            [
+                str(group["group"]),
+                size(max(replica["bytes"] or 0 for replica in replicas)),
+                f"{sum(replica['requests_per_s'] for replica in replicas):,.0f}",
+                *(marks.get(number, "") for number in numbers),
+            ]
+        )
     typer.echo()
     print_table("", ["group", "bytes>", "requests/s>", *(f"node {number}" for number in numbers)], rows)
     typer.echo(_spread_verdict(spread))
     balance = spread["balance"]
     for node in balance["draining"]:
         held = len(_held(node, spread))
-        typer.echo(f"Node {node} is being drained; groups left: {held}." if held else
-                   f"Node {node} is drained, and can be removed.")
+        typer.echo(
+            f"Node {node} is being drained; groups left: {held}."
+            if held
+            else f"Node {node} is drained, and can be removed."
+        )
     for one in balance["moves"]:
         typer.echo(f"{_upper_first(_move_text(one))}.")
     for one in balance["splits"]:
@@ -120,14 +159,17 @@ def _upper_first(text: str) -> str:
 def _move_text(move: dict[str, Any]) -> str:
     from phantomdb.cli.output import size
 
-    return (f"{'moving' if move['target'] else 'removing'} group {move['group']}"
-            + (f" from node {move['source']}" if move["source"] else "")
-            + (f" to node {move['target']}, {size(move['copied'])} of {size(move['bytes'])}" if move["target"] else ""))
+    return (
+        f"{'moving' if move['target'] else 'removing'} group {move['group']}"
+        + (f" from node {move['source']}" if move["source"] else "")
+        + (f" to node {move['target']}, {size(move['copied'])} of {size(move['bytes'])}" if move["target"] else "")
+    )
 
 
 def _split_text(split: dict[str, Any]) -> str:
-    return (f"splitting group {split['group']} into {split['group']} and {split['new_group']}"
-            + (", which elects its leader" if split["step"] == "electing" else ""))
+    return f"splitting group {split['group']} into {split['group']} and {split['new_group']}" + (
+        ", which elects its leader" if split["step"] == "electing" else ""
+    )
 
 
 def _spread_verdict(spread: dict[str, Any]) -> str:
@@ -135,8 +177,10 @@ def _spread_verdict(spread: dict[str, Any]) -> str:
     if spread["phase"] != "spread":
         return "The tables are being spread: phantomdb cluster spread shows how far that is."
     if stopped := [str(group["group"]) for group in spread["groups"] if group["leader"] is None]:
-        return (f"No leader in group{'s' if len(stopped) > 1 else ''} {', '.join(stopped)}: the rows there are out of "
-                "reach until most of their nodes answer. All other rows go on.")
+        return (
+            f"No leader in group{'s' if len(stopped) > 1 else ''} {', '.join(stopped)}: the rows there are out of "
+            "reach until most of their nodes answer. All other rows go on."
+        )
     if survives is None or survives < 0:
         return "Commits to spread tables wait."
     if survives == 0:
@@ -175,9 +219,17 @@ def _verdict(cluster: dict[str, Any]) -> str:
 
 
 @nodes.command()
-def spread(url: Url, replicas: Annotated[int | None, typer.Option(
-        metavar="3|5", help="Copies of each row: 3 survive the failure of one node, 5 of two.  [default: 3]",
-        show_default=False)] = None) -> None:
+def spread(
+    url: Url,
+    replicas: Annotated[
+        int | None,
+        typer.Option(
+            metavar="3|5",
+            help="Copies of each row: 3 survive the failure of one node, 5 of two.  [default: 3]",
+            show_default=False,
+        ),
+    ] = None,
+) -> None:
     """Once: divide the tables that have PARTITION BY HASH among the nodes, now and in future.
 
     The cluster finishes by itself, also if this command is interrupted; run it again to see how far it is."""
@@ -187,22 +239,30 @@ def spread(url: Url, replicas: Annotated[int | None, typer.Option(
     problem = ""
     with step_progress() as report:
         while (progress := ask(nodes_at(url), "spread", replicas, timeout_s=PATIENCE_S))["phase"] != "spread":
-            report("making groups" if progress["phase"] == "founding" else f"moving {progress['table']}",
-                   progress["done"], progress["total"])
+            report(
+                "making groups" if progress["phase"] == "founding" else f"moving {progress['table']}",
+                progress["done"],
+                progress["total"],
+            )
             if progress["problem"] not in ("", problem):
                 problem = progress["problem"]
                 typer.echo(f"It waits, and tries again: {problem}", err=True)
             time.sleep(PAUSE_S)
-    typer.echo(f"tables with PARTITION BY HASH are spread over {progress['groups']} groups of {progress['copies']} "
-               "replicas")
+    typer.echo(
+        f"tables with PARTITION BY HASH are spread over {progress['groups']} groups of {progress['copies']} replicas"
+    )
 
 
 @nodes.command()
-def drain(url: Url, node: Node, cancel: Annotated[bool, typer.Option(
-        "--cancel", help="Let the node take its share again.")] = False) -> None:
+def drain(
+    url: Url,
+    node: Node,
+    cancel: Annotated[bool, typer.Option("--cancel", help="Let the node take its share again.")] = False,
+) -> None:
     """Move a node's groups of spread tables to the others, so that it can be removed.
 
     The cluster finishes by itself, also if this command is interrupted; run it again to see how far it is."""
+
     def left(spread: dict[str, Any]) -> int:
         held = len(_held(node, spread))
         if held and node not in spread["balance"]["draining"]:
@@ -219,11 +279,13 @@ def drain(url: Url, node: Node, cancel: Annotated[bool, typer.Option(
 
 @nodes.command()
 def move(
-    url: Url, group: Annotated[int, typer.Argument(metavar="GROUP", help="Its number, as status shows it.")],
+    url: Url,
+    group: Annotated[int, typer.Argument(metavar="GROUP", help="Its number, as status shows it.")],
     source: Annotated[int, typer.Argument(metavar="FROM", help="The node that gives its replica up.")],
     target: Annotated[int, typer.Argument(metavar="TO", help="The node that gets one.")],
 ) -> None:
     """Move one replica of a group. Unless balancing is paused, the cluster may move it back."""
+
     def left(spread: dict[str, Any]) -> int:
         roles = {replica["node"]: replica["role"] for replica in _group(group, spread)["replicas"]}
         if target not in roles:
@@ -237,12 +299,22 @@ def move(
 @nodes.command()
 def balance(
     url: Url,
-    pause: Annotated[bool | None, typer.Option(
-        "--pause/--resume", help="Stop splitting and evening out, or go on. Drains and repairs never pause.",
-        show_default=False)] = None,
-    replace_after_s: Annotated[float | None, typer.Option(
-        metavar="SECONDS", help="How long a node may be silent before its replicas are made anew on others.  "
-        "[at first: 300]", show_default=False)] = None,
+    pause: Annotated[
+        bool | None,
+        typer.Option(
+            "--pause/--resume",
+            help="Stop splitting and evening out, or go on. Drains and repairs never pause.",
+            show_default=False,
+        ),
+    ] = None,
+    replace_after_s: Annotated[
+        float | None,
+        typer.Option(
+            metavar="SECONDS",
+            help="How long a node may be silent before its replicas are made anew on others.  [at first: 300]",
+            show_default=False,
+        ),
+    ] = None,
 ) -> None:
     """Wait until groups have split and their bytes and leaders have evened out by themselves; or change that."""
     _ask(url, "balance", pause, replace_after_s)
@@ -250,12 +322,17 @@ def balance(
         found = _follow(url, lambda spread: spread["balance"]["steps"] or not spread["balance"]["is_at_rest"])
         if any(len(group["replicas"]) < found["copies"] for group in found["groups"]):
             _fail(f"Some groups have fewer than {found['copies']} replicas, and no node is free to take one.")
-        typer.echo("nothing moves, and balancing is paused" if found["balance"]["is_paused"] else
-                   "the groups are as even as they can be")
+        typer.echo(
+            "nothing moves, and balancing is paused"
+            if found["balance"]["is_paused"]
+            else "the groups are as even as they can be"
+        )
     else:
         found = _ask(url, "status")["spread"]["balance"]
-        typer.echo(f"balancing is {'paused' if found['is_paused'] else 'on'}; a silent node is replaced after "
-                   f"{found['replace_after_s']:g} s")
+        typer.echo(
+            f"balancing is {'paused' if found['is_paused'] else 'on'}; a silent node is replaced after "
+            f"{found['replace_after_s']:g} s"
+        )
 
 
 def _group(number: int, spread: dict[str, Any]) -> dict[str, Any]:
@@ -311,7 +388,7 @@ def remove(url: Url, node: Node) -> None:
     target.servers.learn((one["address"], None) for one in before["nodes"] if one["address"])
     try:
         ask(target, "remove", node)
-    except InvalidArgument:                                  # for a second attempt there is no such node
+    except InvalidArgument:  # for a second attempt there is no such node
         if not has_node(before) or has_node(ask(target, "status")):
             raise
     typer.echo(f"node {node} does not belong to the cluster any more")
@@ -321,19 +398,34 @@ def remove(url: Url, node: Node) -> None:
 
 def _warn_after_removal(node: int, left: int, spread: dict[str, Any]) -> None:
     if left < spread["copies"]:
-        typer.echo(f"Each group should have {spread['copies']} replicas, and the cluster is down to {_nodes(left)}: "
-                   "let another join.", err=True)
+        typer.echo(
+            f"Each group should have {spread['copies']} replicas, and the cluster is down to {_nodes(left)}: "
+            "let another join.",
+            err=True,
+        )
     elif _held(node, spread) or spread["balance"]["moves"]:
-        typer.echo("Some groups lack a replica until it is copied: let phantomdb cluster balance return before you "
-                   "stop or remove another node.", err=True)
+        typer.echo(
+            "Some groups lack a replica until it is copied: let phantomdb cluster balance return before you "
+            "stop or remove another node.",
+            err=True,
+        )
 
 
 @nodes.command()
 def transfer(
-    url: Url, node: Annotated[int | None, typer.Argument(
-        metavar="[NODE]", help="Its number; without one, the node that is least behind.", show_default=False)] = None,
-    group: Annotated[int | None, typer.Option(
-        "--group", metavar="GROUP", help="Lead this group of spread tables, not the root.", show_default=False)] = None,
+    url: Url,
+    node: Annotated[
+        int | None,
+        typer.Argument(
+            metavar="[NODE]", help="Its number; without one, the node that is least behind.", show_default=False
+        ),
+    ] = None,
+    group: Annotated[
+        int | None,
+        typer.Option(
+            "--group", metavar="GROUP", help="Lead this group of spread tables, not the root.", show_default=False
+        ),
+    ] = None,
 ) -> None:
     """Let another node lead, before this one is stopped."""
     if group is None:
@@ -345,8 +437,10 @@ def transfer(
     def left(spread: dict[str, Any]) -> int:
         found = _group(group, spread)
         if node not in (found["leader"], found["planned_leader"]):
-            _fail(f"The cluster gives the group to node {found['planned_leader']} to even out: run phantomdb cluster "
-                  "balance --pause first.")
+            _fail(
+                f"The cluster gives the group to node {found['planned_leader']} to even out: run phantomdb cluster "
+                "balance --pause first."
+            )
         return int(found["leader"] != node)
 
     _ask(url, "lead", group, node)
@@ -364,19 +458,25 @@ def verify(url: Url) -> None:
     print_table("", ["node", "has"], [[str(node), verdict] for node, verdict in root.items()])
     if groups:
         typer.echo()
-        print_table("", ["group", *(f"node {node}" for node in root)],
-                    [[str(group), *(verdicts.get(node, "") for node in root)] for group, verdicts in groups.items()])
+        print_table(
+            "",
+            ["group", *(f"node {node}" for node in root)],
+            [[str(group), *(verdicts.get(node, "") for node in root)] for group, verdicts in groups.items()],
+        )
     if any(OTHER in verdicts.values() for verdicts in (root, *groups.values())):
-        typer.echo("They differ. A node that is outvoted gets rebuilt by itself; to replace one now, start a new node "
-                   "with --join, then remove the old one.")
+        typer.echo(
+            "They differ. A node that is outvoted gets rebuilt by itself; to replace one now, start a new node "
+            "with --join, then remove the old one."
+        )
         raise typer.Exit(EXIT_FAILED)
 
 
 def _verdicts(digests: dict[int, str | None]) -> dict[int, str]:
     answers = [digest for digest in digests.values() if digest]
     usual = max(answers, key=answers.count, default=None)
-    return {node: "?" if digest is None else "the same" if digest == usual else OTHER
-            for node, digest in digests.items()}
+    return {
+        node: "?" if digest is None else "the same" if digest == usual else OTHER for node, digest in digests.items()
+    }
 
 
 @nodes.command()
@@ -386,9 +486,13 @@ def finalize(url: Url) -> None:
 
 
 @nodes.command("renew-keys")
-def renew_keys(url: Url, timeout_s: Annotated[float, typer.Option(
-        metavar="SECONDS", help="How long to wait for all nodes; the renewal goes on after that.", min=0)] = 15
-               ) -> None:
+def renew_keys(
+    url: Url,
+    timeout_s: Annotated[
+        float,
+        typer.Option(metavar="SECONDS", help="How long to wait for all nodes; the renewal goes on after that.", min=0),
+    ] = 15,
+) -> None:
     """Replace the keys that encrypt the traffic between nodes, while the cluster runs."""
     deadline = time.monotonic() + timeout_s
     generation, is_done, waiting_for = _ask(url, "renew", 0)
@@ -397,24 +501,48 @@ def renew_keys(url: Url, timeout_s: Annotated[float, typer.Option(
         generation, is_done, waiting_for = _ask(url, "renew", generation)
     if not is_done:
         whom = f"node {', '.join(map(str, waiting_for))}" if waiting_for else "the leader"
-        typer.echo(f"The renewal waits for {whom}, and the old keys may still be accepted. It finishes by itself once "
-                   "each node runs this version, or is removed.", err=True)
+        typer.echo(
+            f"The renewal waits for {whom}, and the old keys may still be accepted. It finishes by itself once "
+            "each node runs this version, or is removed.",
+            err=True,
+        )
         raise typer.Exit(EXIT_FAILED)
     typer.echo("all nodes use new keys, and accept the old ones no more")
 
 
 @nodes.command()
 def recover(
-    directory: Annotated[Path, typer.Argument(metavar="DIR", help="The folder of a surviving node, whose server is "
-                                              "stopped.", exists=True, file_okay=False)],
-    without: Annotated[str | None, typer.Option(
-        metavar="N,N", help="The nodes that are lost for good. Unless a majority is left, all others.",
-        show_default=False)] = None,
-    others: Annotated[list[Path] | None, typer.Option(
-        "--with", metavar="DIR", help="The folder of another survivor, or a copy of it, for its groups of spread "
-        "tables. May be repeated.", exists=True, file_okay=False, show_default=False)] = None,
-    empty: Annotated[str, typer.Option(
-        metavar="N,N", help="Groups of which nothing is left: they go on without any rows.", show_default=False)] = "",
+    directory: Annotated[
+        Path,
+        typer.Argument(
+            metavar="DIR", help="The folder of a surviving node, whose server is stopped.", exists=True, file_okay=False
+        ),
+    ],
+    without: Annotated[
+        str | None,
+        typer.Option(
+            metavar="N,N",
+            help="The nodes that are lost for good. Unless a majority is left, all others.",
+            show_default=False,
+        ),
+    ] = None,
+    others: Annotated[
+        list[Path] | None,
+        typer.Option(
+            "--with",
+            metavar="DIR",
+            help="The folder of another survivor, or a copy of it, for its groups of spread tables. May be repeated.",
+            exists=True,
+            file_okay=False,
+            show_default=False,
+        ),
+    ] = None,
+    empty: Annotated[
+        str,
+        typer.Option(
+            metavar="N,N", help="Groups of which nothing is left: they go on without any rows.", show_default=False
+        ),
+    ] = "",
 ) -> None:
     """When more than half of the voters, or of a group's nodes, are lost for good: continue with a surviving node.
 
@@ -425,23 +553,40 @@ def recover(
     if without is None:
         survivor = recovery.look(str(directory))
         lost = _listed(survivor.others)
-        print_facts({"node": survivor.node, "other nodes": lost or "none", "term": survivor.term,
-                     "newest commit": time_of(survivor.entry)}
-                    | {f"group {group}": f"term {found.term}, {time_of(found.entry)}"
-                       for group, found in sorted(survivor.groups.items())})
-        typer.echo("\nWhat the others have committed after that would be lost. If several nodes are left, continue "
-                   "with the one that has the highest term, then the newest commit; the rest join with new folders."
-                   f"\nOnly if the others never come back: phantomdb cluster recover {directory} --without {lost}")
+        print_facts(
+            {
+                "node": survivor.node,
+                "other nodes": lost or "none",
+                "term": survivor.term,
+                "newest commit": time_of(survivor.entry),
+            }
+            | {
+                f"group {group}": f"term {found.term}, {time_of(found.entry)}"
+                for group, found in sorted(survivor.groups.items())
+            }
+        )
+        typer.echo(
+            "\nWhat the others have committed after that would be lost. If several nodes are left, continue "
+            "with the one that has the highest term, then the newest commit; the rest join with new folders."
+            f"\nOnly if the others never come back: phantomdb cluster recover {directory} --without {lost}"
+        )
         raise typer.Exit(EXIT_FAILED)
-    survivor = recovery.recover(str(directory), _numbers(without, "--without takes numbers of nodes"),
-                                [str(other) for other in others or ()],
-                                _numbers(empty, "--empty takes numbers of groups"))
+    survivor = recovery.recover(
+        str(directory),
+        _numbers(without, "--without takes numbers of nodes"),
+        [str(other) for other in others or ()],
+        _numbers(empty, "--empty takes numbers of groups"),
+    )
     if survivor.is_alone:
-        typer.echo(f"{directory} is a cluster of its own, with all commits up to {time_of(survivor.entry)}. Start it; "
-                   "others join with new folders. Never start the lost nodes again.")
+        typer.echo(
+            f"{directory} is a cluster of its own, with all commits up to {time_of(survivor.entry)}. Start it; "
+            "others join with new folders. Never start the lost nodes again."
+        )
     else:
-        typer.echo(f"{directory} now has the only replica of the groups {_listed(survivor.groups)}. Start it, and take "
-                   "the lost nodes out with phantomdb cluster remove. Never start them again.")
+        typer.echo(
+            f"{directory} now has the only replica of the groups {_listed(survivor.groups)}. Start it, and take "
+            "the lost nodes out with phantomdb cluster remove. Never start them again."
+        )
     if survivor.groups:
         typer.echo("The last transactions over several groups may be there in part: check the data.")
 
@@ -452,6 +597,7 @@ def _listed(numbers: Iterable[int]) -> str:
 
 def _numbers(text: str, rule: str) -> set[int]:
     from phantomdb.core.errors import InvalidArgument
+
     try:
         return {int(number) for number in text.split(",") if number}
     except ValueError:
@@ -460,4 +606,5 @@ def _numbers(text: str, rule: str) -> set[int]:
 
 def _ask(url: str, what: str, *arguments: Any) -> Any:
     from phantomdb.client.cluster import ask, nodes_at
+
     return ask(nodes_at(url), what, *arguments)

@@ -1,4 +1,5 @@
 """The shell's backslash commands: a table of them, and what each does."""
+
 from __future__ import annotations
 
 import re
@@ -13,11 +14,13 @@ from phantomdb.cli.words import HELP
 if TYPE_CHECKING:
     from phantomdb.cli.catalog import Description, Query
 
-_COPY = re.compile(r"(?P<what>.*?)\s+(?P<direction>from|to)\s+(?P<path>'(?:[^']|'')*'|[^\s']\S*)(?P<rest>.*)",
-                   re.IGNORECASE | re.DOTALL)
+_COPY = re.compile(
+    r"(?P<what>.*?)\s+(?P<direction>from|to)\s+(?P<path>'(?:[^']|'')*'|[^\s']\S*)(?P<rest>.*)",
+    re.IGNORECASE | re.DOTALL,
+)
 
 
-_OF_DUMPS = ("\\restrict", "\\unrestrict")                  # pg_dump writes these to disable psql's commands
+_OF_DUMPS = ("\\restrict", "\\unrestrict")  # pg_dump writes these to disable psql's commands
 
 
 class Command(NamedTuple):
@@ -37,7 +40,7 @@ def run_command(shell: ShellState, line: str) -> None:
     if command is None:
         raise CommandError(f"there is no command {name}; \\? lists them")
     argument = rest.strip()
-    if name != "\\explain":                                  # tolerate a trailing semicolon
+    if name != "\\explain":  # tolerate a trailing semicolon
         argument = argument.removesuffix(";").rstrip()
     if argument and not command.argument:
         raise CommandError(f"{name} takes no argument")
@@ -45,6 +48,7 @@ def run_command(shell: ShellState, line: str) -> None:
 
 
 # -------------------------------------------------------------------- the catalog
+
 
 def _describe(shell: ShellState, pattern: str) -> None:
     if not pattern:
@@ -69,6 +73,7 @@ def _listing(rows: Callable[[Query, str], Rows]) -> Callable[[ShellState, str], 
 
 # -------------------------------------------------------------------- switches
 
+
 def _switch(name: str, label: str) -> Callable[[ShellState, str], None]:
     def run(shell: ShellState, argument: str) -> None:
         if argument.lower() not in ("", "on", "off"):
@@ -76,6 +81,7 @@ def _switch(name: str, label: str) -> Callable[[ShellState, str], None]:
         value = not getattr(shell, name) if not argument else argument.lower() == "on"
         setattr(shell, name, value)
         shell.write(f"{label} is {'on' if value else 'off'}.")
+
     return run
 
 
@@ -88,6 +94,7 @@ def _format(shell: ShellState, argument: str) -> None:
 
 
 # -------------------------------------------------------------------- statements and files
+
 
 def _explain(shell: ShellState, argument: str) -> None:
     """Explains the argument, or else the unfinished statement, or else the last one."""
@@ -121,6 +128,7 @@ def _unquoted(path: str) -> str:
 def _copy(shell: ShellState, argument: str) -> None:
     """COPY, with ~ in the path, which needs no quotes. stdin and stdout are what they are in COPY."""
     from pathlib import Path
+
     start = _end_of_query(argument) if argument.startswith("(") else 0
     match = _COPY.fullmatch(argument, start)
     if match is None:
@@ -134,6 +142,7 @@ def _copy(shell: ShellState, argument: str) -> None:
 def _end_of_query(text: str) -> int:
     """The position after the parenthesis that closes the first one."""
     from phantomdb.core._ext.text import sql_text
+
     data, depth = text.encode(), 0
     for _, start, stop in sql_text.tokens(text):
         depth += {b"(": 1, b")": -1}.get(data[start:stop], 0)
@@ -144,10 +153,17 @@ def _end_of_query(text: str) -> int:
 
 # -------------------------------------------------------------------- help
 
+
 def _help(shell: ShellState, _argument: str) -> None:
     width = max(len(f"{name} {command.argument}") for name, command in COMMANDS.items())
-    shell.write("\n".join(["SQL ends with a semicolon. Commands:", *(
-        f"  {f'{name} {command.argument}':{width}}  {command.help}" for name, command in COMMANDS.items())]))
+    shell.write(
+        "\n".join(
+            [
+                "SQL ends with a semicolon. Commands:",
+                *(f"  {f'{name} {command.argument}':{width}}  {command.help}" for name, command in COMMANDS.items()),
+            ]
+        )
+    )
 
 
 def _statement_help(shell: ShellState, argument: str) -> None:
@@ -167,8 +183,11 @@ def _leave(_shell: ShellState, _argument: str) -> NoReturn:
 
 COMMANDS = {
     "\\d": Command("[NAME]", "tables, views and sequences; or one with columns, indexes, constraints", _describe),
-    "\\dt": Command("[PATTERN]", "tables (* stands for any characters, ? for one)",
-                    _listing(lambda query, pattern: catalog.relations(query, "r", pattern))),
+    "\\dt": Command(
+        "[PATTERN]",
+        "tables (* stands for any characters, ? for one)",
+        _listing(lambda query, pattern: catalog.relations(query, "r", pattern)),
+    ),
     "\\di": Command("[PATTERN]", "indexes", _listing(catalog.indexes)),
     "\\dv": Command("[PATTERN]", "views", _listing(lambda query, pattern: catalog.relations(query, "v", pattern))),
     "\\ds": Command("[PATTERN]", "sequences", _listing(catalog.sequences)),

@@ -1,16 +1,17 @@
 """COPY FROM STDIN and TO STDOUT in the shell: the core takes their files as parameters.
 
-    COPY t FROM STDIN;       COPY t FROM $1   with the lines that follow as a file, up to `\\.` or the end of the input
-    1   apple
-    \\.
+COPY t FROM STDIN;       COPY t FROM $1   with the lines that follow as a file, up to `\\.` or the end of the input
+1   apple
+\\.
 """
+
 from __future__ import annotations
 
 import tempfile
 from itertools import pairwise
 from typing import IO, NamedTuple
 
-MEMORY_BYTES = 4 << 20                   # of data in memory; more goes to a temporary file
+MEMORY_BYTES = 4 << 20  # of data in memory; more goes to a temporary file
 
 
 class StandardCopy(NamedTuple):
@@ -25,6 +26,7 @@ def standard_copy(text: str) -> StandardCopy | None:
     if "std" not in text.lower():
         return None
     from phantomdb.core._ext.text import sql_text
+
     try:
         data, tokens = text.encode(), sql_text.tokens(text)
     except UnicodeEncodeError:

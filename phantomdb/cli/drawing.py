@@ -2,6 +2,7 @@
 
 A value is written as a client of PostgreSQL sees it. Characters that would move the cursor of a terminal are escaped.
 """
+
 from __future__ import annotations
 
 import io
@@ -17,7 +18,7 @@ from phantomdb.core.values.casts import output_text
 FORMATS = ("table", "csv", "jsonl", "markdown")
 NULL = "NULL"
 _NUMBERS = {Kind.INT, Kind.FLOAT, Kind.DECIMAL}
-_MARKUP = re.compile(r"[\\`*_{}\[\]<>&|~]")               # Markdown's special characters, escaped with a backslash
+_MARKUP = re.compile(r"[\\`*_{}\[\]<>&|~]")  # Markdown's special characters, escaped with a backslash
 _CONTROL = re.compile(r"[\x00-\x09\x0b-\x1f\x7f-\x9f]")
 
 
@@ -32,8 +33,10 @@ class Rows:
     def texts(self, null: str = NULL) -> list[list[str]]:
         """Each row as texts."""
         writers = [partial(output_text, type_=type_) for type_ in self.types]
-        return [[null if value is None else shown(write(value)) for value, write in zip(row, writers, strict=True)]
-                for row in self.rows]
+        return [
+            [null if value is None else shown(write(value)) for value, write in zip(row, writers, strict=True)]
+            for row in self.rows
+        ]
 
     @property
     def rights(self) -> list[bool]:
@@ -45,10 +48,10 @@ class Rows:
 class Frame:
     """The characters that a table's rules and rows are drawn with."""
 
-    top: str                             # four characters each; "" leaves the line out
+    top: str  # four characters each; "" leaves the line out
     middle: str
     bottom: str
-    row: str                             # left, between, right
+    row: str  # left, between, right
 
 
 PLAIN = Frame("", " -+ ", "", " | ")
@@ -65,6 +68,7 @@ def width_of(text: str) -> int:
     if text.isascii():
         return len(text)
     from rich.cells import cell_len
+
     return cell_len(text)
 
 
@@ -77,8 +81,10 @@ def table(result: Rows, frame: Frame = PLAIN, *, is_counted: bool = True) -> str
     """The rows as a table, followed by their count."""
     cells = result.texts()
     heads = [shown(name) for name in result.names]
-    widths = [max(width_of(head), *(width_of(line) for row in cells for line in row[column].split("\n")), 0)
-              for column, head in enumerate(heads)]
+    widths = [
+        max(width_of(head), *(width_of(line) for row in cells for line in row[column].split("\n")), 0)
+        for column, head in enumerate(heads)
+    ]
     lines = [_rule(frame.top, widths), *_row(frame, heads, widths, [False] * len(heads)), _rule(frame.middle, widths)]
     rights = result.rights
     for row in cells:
@@ -100,8 +106,10 @@ def _row(frame: Frame, cells: Sequence[str], widths: Sequence[int], rights: Sequ
     parts = [cell.split("\n") for cell in cells]
     lines = []
     for number in range(max(map(len, parts))):
-        texts = [padded(part[number] if number < len(part) else "", width, is_right)
-                 for part, width, is_right in zip(parts, widths, rights, strict=True)]
+        texts = [
+            padded(part[number] if number < len(part) else "", width, is_right)
+            for part, width, is_right in zip(parts, widths, rights, strict=True)
+        ]
         line = left + between.join(f" {text} " for text in texts) + right
         lines.append(line[1:].rstrip() if left == " " else line)
     return lines
@@ -129,17 +137,22 @@ def markdown(result: Rows) -> str:
         return "| " + " | ".join(_MARKUP.sub(r"\\\g<0>", cell).replace("\n", "<br>") for cell in cells) + " |"
 
     rules = ["---:" if is_right else "---" for is_right in result.rights]
-    return "\n".join([line([shown(name) for name in result.names]), "|" + "|".join(rules) + "|",
-                      *map(line, result.texts())])
+    return "\n".join(
+        [line([shown(name) for name in result.names]), "|" + "|".join(rules) + "|", *map(line, result.texts())]
+    )
 
 
 def _file(kind: str, result: Rows) -> str:
     from phantomdb.core.files.export import write
     from phantomdb.core.files.files import FileFormat
     from phantomdb.core.query.result import result_of
+
     file = io.BytesIO()
-    write(result_of(result.names, result.types, list(map(tuple, result.rows))), file,
-          FileFormat(kind, ",", "", has_header=True))
+    write(
+        result_of(result.names, result.types, list(map(tuple, result.rows))),
+        file,
+        FileFormat(kind, ",", "", has_header=True),
+    )
     return file.getvalue().decode().removesuffix("\n")
 
 

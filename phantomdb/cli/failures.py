@@ -1,10 +1,11 @@
 """An error as the shell shows it: where in the statement, and what may be meant.
 
-    ERROR:  function uper(unknown) does not exist  [undefined_function, 42883]
-    LINE 1: select uper('x')
-                   ^
-    HINT:  did you mean upper?
+ERROR:  function uper(unknown) does not exist  [undefined_function, 42883]
+LINE 1: select uper('x')
+               ^
+HINT:  did you mean upper?
 """
+
 from __future__ import annotations
 
 import difflib
@@ -22,12 +23,14 @@ from phantomdb.core.errors.statements import (
     UndefinedTable,
 )
 
-LINE_COLUMNS = 100                       # how much of a long line is shown, around the position
+LINE_COLUMNS = 100  # how much of a long line is shown, around the position
 _FUNCTION = re.compile(r"function (\w+)")
 # The command that lists the objects an error is about.
 _LISTED: dict[type[QueryError], str] = {
-    UndefinedTable: "\\d lists what is there", UndefinedColumn: "\\d NAME shows the columns of a table",
-    UndefinedFunction: "\\df NAME* lists functions"}
+    UndefinedTable: "\\d lists what is there",
+    UndefinedColumn: "\\d NAME shows the columns of a table",
+    UndefinedFunction: "\\df NAME* lists functions",
+}
 
 
 def described(error: PhantomError, text: str, functions: Iterable[str] = ()) -> str:
@@ -53,7 +56,7 @@ def placed(text: str, position: int) -> list[str]:
     column = at - start
     if len(line) > LINE_COLUMNS:
         cut = max(0, min(column - LINE_COLUMNS // 2, len(line) - LINE_COLUMNS))
-        line, column = ("..." if cut else "") + line[cut:cut + LINE_COLUMNS], column - cut + (3 if cut else 0)
+        line, column = ("..." if cut else "") + line[cut : cut + LINE_COLUMNS], column - cut + (3 if cut else 0)
     head = f"LINE {text.count(chr(10), 0, at) + 1}: "
     before = width_of(head) + width_of(shown(line[:column]))
     return [head + shown(line), " " * before + "^"]
@@ -80,8 +83,8 @@ def _misspelt(error: SyntaxFailure, text: str) -> str:
     """The word at the position, or the one before it, may be a misspelt keyword."""
     if error.position is None:
         return ""
-    before = re.findall(r"\w+", text[:error.position - 1])[-1:]
-    here = re.findall(r"\w+", text[error.position - 1:])[:1]
+    before = re.findall(r"\w+", text[: error.position - 1])[-1:]
+    here = re.findall(r"\w+", text[error.position - 1 :])[:1]
     for word in (*here, *before):
         near = difflib.get_close_matches(word.upper(), KEYWORDS, 1, 0.75)
         if near and near[0] != word.upper() and word.upper() not in KEYWORDS:

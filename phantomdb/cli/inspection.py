@@ -3,6 +3,7 @@
 Every subject is first gathered into plain values, which `--json` prints as they are, and then shown as tables. Files
 are only read and no lock is taken, so for a database that is open elsewhere this shows the current manifest.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
@@ -33,6 +34,7 @@ KINDS = {KIND_PUT: "put", KIND_DELETE: "delete", KIND_POINTER: "pointer", KIND_R
 
 # ---------------------------------------------------------------- a database
 
+
 def describe_level(depth: int, tables: Iterable[TableMeta]) -> Facts:
     """One level of one partition, summed over its tables."""
     tables = list(tables)
@@ -50,9 +52,15 @@ def describe_level(depth: int, tables: Iterable[TableMeta]) -> Facts:
 
 def describe_table_meta(table: TableMeta) -> Facts:
     return {
-        "number": table.number, "partition": table.partition, "level": table.level, "bytes": table.file_size,
-        "entries": table.entry_count, "smallest": text_of(table.smallest), "largest": text_of(table.largest),
-        "min_ts": table.min_ts, "max_ts": table.max_ts,
+        "number": table.number,
+        "partition": table.partition,
+        "level": table.level,
+        "bytes": table.file_size,
+        "entries": table.entry_count,
+        "smallest": text_of(table.smallest),
+        "largest": text_of(table.largest),
+        "min_ts": table.min_ts,
+        "max_ts": table.max_ts,
     }
 
 
@@ -74,11 +82,14 @@ def describe_database(directory: Path) -> Facts:
         "last_ts": tree.last_ts,
         "gc_floor_ts": tree.gc_floor_ts,
         "first_log_segment": tree.first_log_segment,
-        "partitions": [[describe_level(depth, level) for depth, level in enumerate(levels)]
-                       for levels in tree.partitions],
+        "partitions": [
+            [describe_level(depth, level) for depth, level in enumerate(levels)] for levels in tree.partitions
+        ],
         "tables": [describe_table_meta(table) for table in tree.tables()],
-        "value_files": [{"number": file.number, "bytes": file.total_bytes, "garbage_bytes": file.garbage_bytes}
-                        for file in tree.value_files],
+        "value_files": [
+            {"number": file.number, "bytes": file.total_bytes, "garbage_bytes": file.garbage_bytes}
+            for file in tree.value_files
+        ],
         "log_segments": describe_folder(directory, ".log"),
     }
 
@@ -88,33 +99,71 @@ def show_database(directory: Path, *, limit: int, tables: bool, as_json: bool) -
     if as_json:
         print_json(facts)
         return
-    print_facts({"database": facts["path"], "last commit in tables": time_of(facts["last_ts"]),
-                 "history reaches back to": time_of(facts["gc_floor_ts"])})
+    print_facts(
+        {
+            "database": facts["path"],
+            "last commit in tables": time_of(facts["last_ts"]),
+            "history reaches back to": time_of(facts["gc_floor_ts"]),
+        }
+    )
     for number, levels in enumerate(facts["partitions"]):
         title = f"\nTree of partition {number}" if len(facts["partitions"]) > 1 else "\nTree"
-        total = {key: sum(level[key] for level in levels) for key in ("tables", "bytes", "entries", "deletes",
-                                                                      "raw_bytes")}
+        total = {
+            key: sum(level[key] for level in levels) for key in ("tables", "bytes", "entries", "deletes", "raw_bytes")
+        }
         rows = [level_row(str(level["level"]), level) for level in levels if level["tables"]]
-        print_table(title, ["level", "tables>", "size>", "entries>", "deletes>", "of raw>", "first key", "last key"],
-                    [*rows, level_row("all", total)])
+        print_table(
+            title,
+            ["level", "tables>", "size>", "entries>", "deletes>", "of raw>", "first key", "last key"],
+            [*rows, level_row("all", total)],
+        )
     if tables:
-        rows = [[str(table["number"]), str(table["partition"]), str(table["level"]), size(table["bytes"]),
-                 f"{table['entries']:,}", short(table["smallest"]), short(table["largest"]), time_of(table["max_ts"])]
-                for table in facts["tables"][:limit]]
-        print_table("\nTables", ["number>", "partition>", "level>", "size>", "entries>", "first key", "last key",
-                                 "newest version"], rows, note=cut_note(len(rows), len(facts["tables"])))
-    print_table("\nLog segments", ["file", "size>"],
-                [[segment["name"], size(segment["bytes"])] for segment in facts["log_segments"]])
+        rows = [
+            [
+                str(table["number"]),
+                str(table["partition"]),
+                str(table["level"]),
+                size(table["bytes"]),
+                f"{table['entries']:,}",
+                short(table["smallest"]),
+                short(table["largest"]),
+                time_of(table["max_ts"]),
+            ]
+            for table in facts["tables"][:limit]
+        ]
+        print_table(
+            "\nTables",
+            ["number>", "partition>", "level>", "size>", "entries>", "first key", "last key", "newest version"],
+            rows,
+            note=cut_note(len(rows), len(facts["tables"])),
+        )
+    print_table(
+        "\nLog segments",
+        ["file", "size>"],
+        [[segment["name"], size(segment["bytes"])] for segment in facts["log_segments"]],
+    )
     if facts["value_files"]:
-        print_table("\nValue files", ["number>", "size>", "garbage>"],
-                    [[str(file["number"]), size(file["bytes"]), share(file["garbage_bytes"], file["bytes"])]
-                     for file in facts["value_files"]])
+        print_table(
+            "\nValue files",
+            ["number>", "size>", "garbage>"],
+            [
+                [str(file["number"]), size(file["bytes"]), share(file["garbage_bytes"], file["bytes"])]
+                for file in facts["value_files"]
+            ],
+        )
 
 
 def level_row(label: str, level: Facts) -> list[str]:
-    return [label, f"{level['tables']:,}", size(level["bytes"]), f"{level['entries']:,}", f"{level['deletes']:,}",
-            share(level["bytes"], level["raw_bytes"]), short(level.get("smallest") or ""),
-            short(level.get("largest") or "")]
+    return [
+        label,
+        f"{level['tables']:,}",
+        size(level["bytes"]),
+        f"{level['entries']:,}",
+        f"{level['deletes']:,}",
+        share(level["bytes"], level["raw_bytes"]),
+        short(level.get("smallest") or ""),
+        short(level.get("largest") or ""),
+    ]
 
 
 def share(part: int, whole: int) -> str:
@@ -127,6 +176,7 @@ def cut_note(shown: int, total: int) -> str:
 
 # ---------------------------------------------------------------- one file
 
+
 def describe_table(path: Path, limit: int) -> Facts:
     from phantomdb.core._ext.storage.sstable.file import TableFile
 
@@ -136,8 +186,10 @@ def describe_table(path: Path, limit: int) -> Facts:
         "range_deletes": [{"start": start, "stop": stop, "ts": ts} for start, stop, ts in file.tombstones[:limit]],
         "blocks_in_all": file.block_count,
         "blocks": file.blocks()[:limit],
-        "entries": [{"key": key, "ts": ts, "kind": kind_name(kind), "value": value_of(kind, value)}
-                    for key, ts, kind, value in islice(file, limit)],
+        "entries": [
+            {"key": key, "ts": ts, "kind": kind_name(kind), "value": value_of(kind, value)}
+            for key, ts, kind, value in islice(file, limit)
+        ],
     }
 
 
@@ -156,22 +208,42 @@ def describe_log(path: Path, limit: int) -> Facts:
     from phantomdb.core.storage.verification import operations_of
 
     segment = LogSegment(PosixFileSystem(), str(path))
-    facts = {"number": segment.number, "start_lsn": segment.start_lsn, "durable_lsn": segment.durable_lsn,
-             "header": "valid" if segment.header_valid else "none: prepared for later use, or damaged"}
+    facts = {
+        "number": segment.number,
+        "start_lsn": segment.start_lsn,
+        "durable_lsn": segment.durable_lsn,
+        "header": "valid" if segment.header_valid else "none: prepared for later use, or damaged",
+    }
     records: list[Facts] = []
     operations: list[Facts] = []
     count = operation_count = 0
     for offset, lsn, commit_ts, durable_lsn, payload in segment:
-        decoded = [{"kind": kind_name(kind), "slot": slot, "key": key, "value": value_of(kind, value)}
-                   for kind, slot, key, value in operations_of(commit_ts, payload)]
+        decoded = [
+            {"kind": kind_name(kind), "slot": slot, "key": key, "value": value_of(kind, value)}
+            for kind, slot, key, value in operations_of(commit_ts, payload)
+        ]
         count, operation_count = count + 1, operation_count + len(decoded)
         if len(records) < limit:
-            records.append({"offset": offset, "lsn": lsn, "commit_ts": commit_ts, "durable_lsn": durable_lsn,
-                            "payload_bytes": len(payload), "operations": len(decoded)})
-        operations += [{"record": offset, **operation} for operation in decoded[:limit - len(operations)]]
-    return {**facts, "records_in_all": count, "operations_in_all": operation_count,
-            "ends_at": segment.end_offset, "ends_with": segment.end_reason, "records": records,
-            "operations": operations}
+            records.append(
+                {
+                    "offset": offset,
+                    "lsn": lsn,
+                    "commit_ts": commit_ts,
+                    "durable_lsn": durable_lsn,
+                    "payload_bytes": len(payload),
+                    "operations": len(decoded),
+                }
+            )
+        operations += [{"record": offset, **operation} for operation in decoded[: limit - len(operations)]]
+    return {
+        **facts,
+        "records_in_all": count,
+        "operations_in_all": operation_count,
+        "ends_at": segment.end_offset,
+        "ends_with": segment.end_reason,
+        "records": records,
+        "operations": operations,
+    }
 
 
 def kind_name(kind: int) -> str:
@@ -183,16 +255,20 @@ def describe_values(path: Path, limit: int) -> Facts:
 
     file = ValueFile(PosixFileSystem(), str(path))
     try:
-        records = [{"offset": offset, "key": key, "value_bytes": value_bytes, "checksum": "right" if right else "wrong"}
-                   for offset, key, value_bytes, right in islice(file.records(), limit)]
+        records = [
+            {"offset": offset, "key": key, "value_bytes": value_bytes, "checksum": "right" if right else "wrong"}
+            for offset, key, value_bytes, right in islice(file.records(), limit)
+        ]
         return {"number": file.number, "torn_offset": file.torn_offset, "records": records}
     finally:
         file.close()
 
 
 def describe_manifest(path: Path, limit: int) -> Facts:
-    records = [{"offset": offset, "bytes": end - offset, **describe_edit(content)}
-               for offset, end, content in read_records(path.read_bytes(), str(path))]
+    records = [
+        {"offset": offset, "bytes": end - offset, **describe_edit(content)}
+        for offset, end, content in read_records(path.read_bytes(), str(path))
+    ]
     return {"records_in_all": len(records), "records": records[-limit:] if limit else []}
 
 
@@ -212,7 +288,10 @@ def describe_edit(content: Facts) -> Facts:
 
 
 DESCRIBERS: dict[str, Callable[[Path, int], Facts]] = {
-    ".table": describe_table, ".log": describe_log, ".values": describe_values}
+    ".table": describe_table,
+    ".log": describe_log,
+    ".values": describe_values,
+}
 
 
 def describe_file(path: Path, limit: int) -> Facts:
@@ -244,5 +323,8 @@ def show_rows(name: str, rows: list[Facts]) -> None:
         print_facts({name: "none"})
         return
     numeric = {column for column, value in rows[0].items() if isinstance(value, int) and not is_timestamp(column)}
-    print_table(f"\n{name.replace('_', ' ')}", [column + ">" * (column in numeric) for column in rows[0]],
-                [[cell(column, value) for column, value in row.items()] for row in rows])
+    print_table(
+        f"\n{name.replace('_', ' ')}",
+        [column + ">" * (column in numeric) for column in rows[0]],
+        [[cell(column, value) for column, value in row.items()] for row in rows],
+    )

@@ -1,4 +1,5 @@
 """`phantomdb stats | verify | repair | compact`: one call each, with a bar while it runs and a report after."""
+
 from __future__ import annotations
 
 import time
@@ -22,7 +23,7 @@ from phantomdb.cli.output import (
 )
 from phantomdb.core.errors import InvalidArgument, PhantomError
 
-KEPT_S = 3.2e9                           # a hundred years
+KEPT_S = 3.2e9  # a hundred years
 
 
 def stats(directory: Path, *, as_json: bool) -> None:
@@ -39,8 +40,15 @@ def verify(directory: Path, *, as_json: bool) -> None:
     with progress("verifying") as report:
         counts: Facts = dict(verify_database(directory, progress=report, problems=problems))
     if as_json:
-        print_json({**counts, "problems": [{"code": error.code, "message": str(error), "path": error.path,
-                                           "offset": error.offset} for error in problems]})
+        print_json(
+            {
+                **counts,
+                "problems": [
+                    {"code": error.code, "message": str(error), "path": error.path, "offset": error.offset}
+                    for error in problems
+                ],
+            }
+        )
     else:
         show(counts, as_json=False)
         outcome = f"damage in {len({error.path for error in problems})} files" if problems else "no damage"
@@ -70,8 +78,11 @@ def show(facts: Facts, *, as_json: bool) -> None:
     print_facts({name: cell(name, value) for name, value in facts.items() if not isinstance(value, list | dict)})
     for name, value in facts.items():
         if isinstance(value, list) and value and isinstance(value[0], dict):
-            print_table(f"\n{name.replace('_', ' ')}", [f"{column}>" for column in value[0]],
-                        [[cell(column, part) for column, part in row.items()] for row in value])
+            print_table(
+                f"\n{name.replace('_', ' ')}",
+                [f"{column}>" for column in value[0]],
+                [[cell(column, part) for column, part in row.items()] for row in value],
+            )
         elif isinstance(value, list):
             print_table(f"\n{name.replace('_', ' ')}", [""], [[str(item)] for item in value] or [["none"]])
         elif isinstance(value, dict):
@@ -88,17 +99,19 @@ def compact(directory: Path) -> None:
 
 def copy(target: str, folder: Path, since: Path | None = None) -> None:
     from phantomdb.cli.targets import opened
+
     path, where, name = folder.absolute(), "", target
     if "://" in target:
         from phantomdb.client.cluster import follower_of
         from phantomdb.protocol.servers import without_key
+
         name = without_key(target)
         if (follower := follower_of(target)) is not None:
             node, target = follower
             where = f" by node {node}, on its machine"
     with opened(target, create=False) as db:
         db.checkpoint(path, since and since.absolute())
-    if path.exists():                                        # on this machine
+    if path.exists():  # on this machine
         _open_backup(path).close()
     console().print(f"{name} is copied to {path}{where}", markup=False)
 
@@ -124,6 +137,7 @@ def restore(backup: Path, folder: Path, moment: str | None) -> None:
         console().print(f"{backup} is copied to {folder.absolute()}", markup=False)
         return
     from phantomdb.core.backups.point_in_time import restore_as_of
+
     as_of = time_of(moment)
     with _open_backup(backup) as db:
         restore_as_of(db, folder.absolute(), as_of)
@@ -136,6 +150,7 @@ def restore_into_cluster(backup: Path, url: str, moment: str | None) -> None:
 
     from phantomdb.client.cluster import ask, ask_once, nodes_at
     from phantomdb.protocol.servers import without_key
+
     if moment is not None:
         raise InvalidArgument("--at needs a folder: restore into one, and then that folder into the cluster")
     ask(nodes_at(url), "restored")

@@ -1,4 +1,5 @@
 """Formatting of keys, sizes and times; tables and progress bars that turn plain without a terminal."""
+
 from __future__ import annotations
 
 import json
@@ -23,11 +24,11 @@ from rich.table import Table
 
 from phantomdb.cli.drawing import shown
 
-SHOWN_BYTES = 48                     # of a key or value in a table; JSON has all of it
-PLAIN_COLUMNS = 160                  # the width without a terminal
+SHOWN_BYTES = 48  # of a key or value in a table; JSON has all of it
+PLAIN_COLUMNS = 160  # the width without a terminal
 
 Facts = dict[str, Any]
-Report = Callable[[str, int, int], None]      # what is being done, bytes done, bytes in all
+Report = Callable[[str, int, int], None]  # what is being done, bytes done, bytes in all
 
 
 def console() -> Console:
@@ -42,7 +43,7 @@ def text_of(data: bytes) -> str:
 
 def short(data: bytes | str) -> str:
     text = data if isinstance(data, str) else text_of(data)
-    return text if len(text) <= SHOWN_BYTES else text[:SHOWN_BYTES - 3] + "..."
+    return text if len(text) <= SHOWN_BYTES else text[: SHOWN_BYTES - 3] + "..."
 
 
 def size(count: float) -> str:
@@ -57,6 +58,7 @@ def size(count: float) -> str:
 def time_of(timestamp: int) -> str:
     """A commit timestamp as UTC time, and the count within its microsecond."""
     from phantomdb.core.storage.timestamps import COUNTER_BITS, moment_of
+
     if not timestamp:
         return "-"
     try:
@@ -97,11 +99,19 @@ def print_json(value: Any) -> None:
 
 def print_table(title: str, columns: list[str], rows: list[list[str]], *, note: str = "") -> None:
     """Columns whose heading ends with ">" are right-aligned."""
-    table = Table(title=title, title_justify="left", title_style="bold", caption=note or None, caption_justify="left",
-                  box=None, pad_edge=False)
+    table = Table(
+        title=title,
+        title_justify="left",
+        title_style="bold",
+        caption=note or None,
+        caption_justify="left",
+        box=None,
+        pad_edge=False,
+    )
     for column in columns:
-        table.add_column(shown(column.rstrip(">")), justify="right" if column.endswith(">") else "left",
-                         overflow="fold")
+        table.add_column(
+            shown(column.rstrip(">")), justify="right" if column.endswith(">") else "left", overflow="fold"
+        )
     for row in rows:
         # Square brackets in keys are not markup.
         table.add_row(*(shown(cell).replace("[", "\\[") for cell in row))
@@ -119,15 +129,16 @@ def _bar(*columns: ProgressColumn) -> Iterator[Progress]:
     """On stderr where that is a terminal; otherwise nothing."""
     is_shown = sys.stderr.isatty()
     bar = Progress(*columns, console=Console(stderr=True), transient=True, disable=not is_shown)
-    with bar if is_shown else nullcontext():     # Rich before 14.1 ends a bar that is not shown with an empty line
+    with bar if is_shown else nullcontext():  # Rich before 14.1 ends a bar that is not shown with an empty line
         yield bar
 
 
 @contextmanager
 def progress(label: str) -> Iterator[Report]:
     """A bar on stderr where that is a terminal; otherwise nothing."""
-    with _bar(TextColumn("{task.description}"), BarColumn(), DownloadColumn(binary_units=True),
-              TimeRemainingColumn()) as bar:
+    with _bar(
+        TextColumn("{task.description}"), BarColumn(), DownloadColumn(binary_units=True), TimeRemainingColumn()
+    ) as bar:
         task = bar.add_task(label, total=None)
 
         def report(what: str, done: int, total: int) -> None:
@@ -163,8 +174,11 @@ class RowProgress:
 @contextmanager
 def row_progress(label: str, total_bytes: int | None = None) -> Iterator[RowProgress]:
     """A bar with rows and MB/s on stderr where that is a terminal; otherwise nothing. Without a total a moving bar."""
-    columns: list[ProgressColumn] = [TextColumn("{task.description}"), BarColumn(),
-                                     TextColumn("{task.fields[rows]:,} rows")]
+    columns: list[ProgressColumn] = [
+        TextColumn("{task.description}"),
+        BarColumn(),
+        TextColumn("{task.fields[rows]:,} rows"),
+    ]
     if total_bytes is not None:
         columns += [DownloadColumn(), TransferSpeedColumn(), TimeRemainingColumn()]
     with _bar(*columns) as bar:

@@ -1,4 +1,5 @@
 """The keyboard side of the shell without prompt_toolkit: a prompt, and what Python's readline gives."""
+
 from __future__ import annotations
 
 import contextlib
@@ -10,7 +11,7 @@ if TYPE_CHECKING:
     from phantomdb.cli.shell_state import ShellState
 
 HINT = "pip install 'phantomdb[cli]' brings completion, colours and a history that lasts."
-WORDS = {"help": "\\?", "quit": "\\q", "exit": "\\q"}         # only at the start of a statement
+WORDS = {"help": "\\?", "quit": "\\q", "exit": "\\q"}  # only at the start of a statement
 
 
 class PlainTerminal:

@@ -1,4 +1,5 @@
 """Grants and policies in scripts. pg_dump writes these, but not the roles that they name."""
+
 from __future__ import annotations
 
 import re
@@ -14,6 +15,7 @@ def grantees_of(text: str) -> list[str]:
     """The roles to which a statement gives privileges on objects or a policy, or from which it takes them.
     SyntaxFailure."""
     from phantomdb.frontends.sql.syntax.parse import Statement, part
+
     kind, node = part(Statement(text).node)
     node = node.get("action", node)
     roles = node.get("roles", ()) if kind == "CreatePolicyStmt" else node.get("grantees", ())

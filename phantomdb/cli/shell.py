@@ -6,6 +6,7 @@
 A line that begins with a backslash is a command (commands.py). Anything else is SQL up to a semicolon, or data of a
 COPY FROM STDIN (copying.py). shell_state.py runs the statements and shows their results.
 """
+
 from __future__ import annotations
 
 import io
@@ -27,7 +28,7 @@ if TYPE_CHECKING:
     from phantomdb.cli.plain_terminal import PlainTerminal
     from phantomdb.cli.terminal import Terminal
 
-INCLUDES_MAX = 50                        # depth of nested \i
+INCLUDES_MAX = 50  # depth of nested \i
 
 
 class Shell(ShellState):
@@ -41,6 +42,7 @@ class Shell(ShellState):
             return
         if line.lstrip().startswith("\\") and not self.scanner.is_quoted:
             from phantomdb.cli.commands import run_command
+
             run_command(self, line.strip())
             return
         try:
@@ -63,6 +65,7 @@ class Shell(ShellState):
         if self.include_depth >= INCLUDES_MAX:
             raise CommandError(f"\\i: more than {INCLUDES_MAX} nested files")
         from phantomdb.core.files.scripts import opened_script
+
         before = self.scanner, self.data, self.is_script
         self.scanner, self.data, self.is_script = StatementScanner(), None, True
         self.include_depth += 1
@@ -80,13 +83,20 @@ class Shell(ShellState):
 
 # -------------------------------------------------------------------- running it
 
+
 def run_shell(target: str, *, commands: Sequence[str], format_name: str, read_only: bool) -> int:
     """The exit status."""
     with opened(target) as db:
         is_interactive = not commands and sys.stdin.isatty() and sys.stdout.isatty()
         terminal = keyboard() if is_interactive else None
-        shell = Shell(db, sys.stdout, sys.stderr, format_name=format_name, is_interactive=is_interactive,
-                      data=sys.stdin.buffer if commands else None)
+        shell = Shell(
+            db,
+            sys.stdout,
+            sys.stderr,
+            format_name=format_name,
+            is_interactive=is_interactive,
+            data=sys.stdin.buffer if commands else None,
+        )
         if read_only:
             shell.sql.execute("SET default_transaction_read_only = on")
         try:
@@ -101,12 +111,13 @@ def run_shell(target: str, *, commands: Sequence[str], format_name: str, read_on
 def piped_lines() -> Iterator[str]:
     """Standard input as it arrives. Raises CommandError if it is not UTF-8, or UTF-16 as PowerShell writes it."""
     from phantomdb.core.files.detection.encodings import wide_encoding
+
     peek = getattr(getattr(sys.stdin, "buffer", None), "peek", None)
     if peek is not None and (encoding := wide_encoding(peek(4096))) and isinstance(sys.stdin, io.TextIOWrapper):
         sys.stdin.reconfigure(encoding=encoding, errors="strict")
     try:
         for line in sys.stdin:
-            line.encode()                                    # depending on the locale, wrong bytes get this far
+            line.encode()  # depending on the locale, wrong bytes get this far
             yield line
     except UnicodeError:
         raise CommandError("the input is not UTF-8; \\i FILE and `phantomdb import` read other encodings") from None
@@ -115,9 +126,11 @@ def piped_lines() -> Iterator[str]:
 def keyboard() -> Terminal | PlainTerminal:
     try:
         from phantomdb.cli.terminal import Terminal
+
         return Terminal()
     except ImportError:
         from phantomdb.cli.plain_terminal import HINT, PlainTerminal
+
         print(HINT, file=sys.stderr)
         return PlainTerminal()
 
@@ -127,7 +140,7 @@ def read_all(shell: Shell, texts: Iterable[Iterable[str]]) -> int:
     try:
         for text in texts:
             for number, line in enumerate(text):
-                shell.feed(line if number else line.removeprefix("\ufeff"))             # a BOM from Windows
+                shell.feed(line if number else line.removeprefix("\ufeff"))  # a BOM from Windows
             shell.finish()
     except Leave:
         return 0
@@ -164,7 +177,7 @@ def converse(shell: Shell, terminal: Terminal | PlainTerminal) -> int:
         except KeyboardInterrupt:
             shell.scanner.clear()
             shell.forget_data()
-        except Exception:                # noqa: BLE001 - a bug of ours must not end the user's session
+        except Exception:  # noqa: BLE001 - a bug of ours must not end the user's session
             traceback.print_exc(file=shell.errors)
 
 
@@ -185,6 +198,7 @@ def complain_of(shell: Shell, error: Exception) -> None:
 
 def checked_format(name: str) -> str:
     from phantomdb.cli.drawing import FORMATS
+
     if name not in FORMATS:
         raise InvalidArgument(f"there is no format {name}: use one of {', '.join(FORMATS)}")
     return name

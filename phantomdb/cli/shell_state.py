@@ -2,6 +2,7 @@
 
 Each statement runs in a thread of its own, so that Ctrl-C reaches the main thread, which interrupts the session.
 """
+
 from __future__ import annotations
 
 import contextlib
@@ -33,13 +34,16 @@ if TYPE_CHECKING:
     from phantomdb.client.database import RemoteDatabase
 
 T = TypeVar("T")
-INTERRUPT_INTERVAL_S = 0.1               # between checks for Ctrl-C
+INTERRUPT_INTERVAL_S = 0.1  # between checks for Ctrl-C
 # These statements may change which names exist.
 _DEFINING = ("CREATE", "ALTER", "DROP", "SET", "ROLLBACK", "IMPORT")
 _ENCODING = re.compile(r"\s*(?:--[^\n]*\n\s*)*SET client_encoding = '\w+';")
 # Server-side programs, which a PostgreSQL dump defines before the rows.
-_PROGRAMS = re.compile(r"\s*(?:--[^\n]*\n\s*)*((?:CREATE|ALTER)\s+(?:OR\s+REPLACE\s+)?(?:CONSTRAINT\s+|EVENT\s+)?"
-                       r"(?:FUNCTION|PROCEDURE|TRIGGER|AGGREGATE|RULE|POLICY))\b", re.IGNORECASE)
+_PROGRAMS = re.compile(
+    r"\s*(?:--[^\n]*\n\s*)*((?:CREATE|ALTER)\s+(?:OR\s+REPLACE\s+)?(?:CONSTRAINT\s+|EVENT\s+)?"
+    r"(?:FUNCTION|PROCEDURE|TRIGGER|AGGREGATE|RULE|POLICY))\b",
+    re.IGNORECASE,
+)
 
 
 class Leave(Exception):
@@ -56,19 +60,27 @@ class ShellState:
     """The state of one shell. Results go to `output`, errors and notices to `errors`. COPY FROM STDIN reads `data`, or
     if that is None, the lines that follow it."""
 
-    def __init__(self, db: phantomdb.Database | RemoteDatabase, output: TextIO, errors: TextIO, *,
-                 format_name: str = "table", is_interactive: bool = False, data: IO[bytes] | None = None) -> None:
+    def __init__(
+        self,
+        db: phantomdb.Database | RemoteDatabase,
+        output: TextIO,
+        errors: TextIO,
+        *,
+        format_name: str = "table",
+        is_interactive: bool = False,
+        data: IO[bytes] | None = None,
+    ) -> None:
         self.db, self.errors, self.is_interactive, self.data = db, errors, is_interactive, data
         self.sql = sql_session(db)
         self.standard_output = self.output = output
         self.format_name = format_name
         self.is_timed = self.is_expanded = False
         self.scanner = StatementScanner()
-        self.last = ""                                       # statement, for \explain
+        self.last = ""  # statement, for \explain
         self.include_depth = 0
         self.is_script = not is_interactive and data is None
-        self.collected: Collected | None = None              # while a COPY FROM STDIN gets its lines
-        self._names: Names | None = None                     # for cached_names()
+        self.collected: Collected | None = None  # while a COPY FROM STDIN gets its lines
+        self._names: Names | None = None  # for cached_names()
 
     def include(self, path: str) -> None:
         """Run the lines of a file. Shell implements it, because they may have commands."""
@@ -104,12 +116,14 @@ class ShellState:
         raised."""
         self.last = text
         if self.is_script and (owner := script_rights.OWNER.match(text)):
-            self.complain(f"NOTICE:  {owner[1].upper()} has no effect in a script: the admin owns all objects; SET "
-                          "ROLE takes the rights of a role")
+            self.complain(
+                f"NOTICE:  {owner[1].upper()} has no effect in a script: the admin owns all objects; SET "
+                "ROLE takes the rights of a role"
+            )
             return
         if self.is_script and script_rights.RIGHTS.match(text):
             text = self._with_roles(text)
-        if self.is_script and _ENCODING.match(text):         # the script has been decoded already
+        if self.is_script and _ENCODING.match(text):  # the script has been decoded already
             return
         copy = standard_copy(text)
         files: list[Any] = []
@@ -120,15 +134,18 @@ class ShellState:
         try:
             tag, result, count, notices = self.run(lambda: self._executed(copy.text if copy else text, files))
         except PhantomError as error:
-            if self.is_script and not self.sql.session.is_failed and (
-                    isinstance(error, FeatureNotSupported | UndefinedFunction) or 'role "pg_' in str(error)) and (
-                    match := _PROGRAMS.match(text) or script_rights.RIGHTS.match(text)) and (
-                    script_rights.may_be_skipped(text)):
+            if (
+                self.is_script
+                and not self.sql.session.is_failed
+                and (isinstance(error, FeatureNotSupported | UndefinedFunction) or 'role "pg_' in str(error))
+                and (match := _PROGRAMS.match(text) or script_rights.RIGHTS.match(text))
+                and (script_rights.may_be_skipped(text))
+            ):
                 self.complain(f"WARNING:  {' '.join(match[1].upper().split())} is skipped: {error}")
                 return
             names = self.names() if isinstance(error, UndefinedFunction) else None
             self.complain(described(error, text, names.functions if names else ()))
-            error.is_described = True                        # type: ignore[attr-defined]
+            error.is_described = True  # type: ignore[attr-defined]
             raise
         finally:
             elapsed_ms = (time.perf_counter() - started) * 1000
@@ -145,10 +162,11 @@ class ShellState:
 
     def _with_roles(self, text: str) -> str:
         """Creates the roles that a grant or policy of a script names; returns the statement as it can run here."""
-        with suppress(PhantomError):                         # the statement itself reports what is wrong
+        with suppress(PhantomError):  # the statement itself reports what is wrong
             for name in script_rights.grantees_of(text):
                 if not self.query("SELECT 1 FROM pg_catalog.pg_roles WHERE rolname = ?", [name]).rows and (
-                        not name.startswith("pg_")):
+                    not name.startswith("pg_")
+                ):
                     self.run(partial(self.sql.execute, f"CREATE ROLE {quote_ident(name)}"))
                     self.complain(f'NOTICE:  role "{name}" is created; nobody has it until a key or a token names it')
         text, count = script_rights.GRANT_OPTION.subn("", text)
@@ -178,14 +196,14 @@ class ShellState:
         def work() -> None:
             try:
                 values.append(function())
-            except BaseException as error:   # noqa: BLE001 - raised below
+            except BaseException as error:  # noqa: BLE001 - raised below
                 failures.append(error)
             ended.set()
 
         with _interrupts() as pressed:
             threading.Thread(target=work, name="phantomdb-shell-statement", daemon=True).start()
             while not ended.wait(INTERRUPT_INTERVAL_S):
-                if pressed.is_set():                         # repeatedly, as the statement may not have begun
+                if pressed.is_set():  # repeatedly, as the statement may not have begun
                     self.sql.session.interrupt()
         if failures:
             raise failures[0]
@@ -194,6 +212,7 @@ class ShellState:
     def names(self) -> Names | None:
         """The names of tables, columns and functions, for completion and hints; None if they cannot be read now."""
         from phantomdb.cli.catalog import names
+
         with contextlib.suppress(PhantomError):
             return names(self.query)
         return None
@@ -247,7 +266,7 @@ class ShellState:
 def _interrupts() -> Iterator[threading.Event]:
     """Ctrl-C sets the event and raises nothing."""
     pressed = threading.Event()
-    if threading.current_thread() is not threading.main_thread():        # only that one gets signals
+    if threading.current_thread() is not threading.main_thread():  # only that one gets signals
         yield pressed
         return
     before = signal.signal(signal.SIGINT, lambda _number, _frame: pressed.set())
@@ -266,6 +285,7 @@ def _is_long(text: str) -> bool:
 def page(text: str, output: TextIO) -> None:
     """Through $PAGER, or `less` without folded lines; straight out where there is none."""
     import os
+
     command = shlex.split(os.environ.get("PAGER", "")) or ["less", "-SRFX"]
     if shutil.which(command[0]) is None:
         output.write(text + "\n")
@@ -277,6 +297,8 @@ def page(text: str, output: TextIO) -> None:
 def sql_session(db: phantomdb.Database | RemoteDatabase) -> Any:
     if isinstance(db, phantomdb.Database):
         from phantomdb.core.frontends import frontend
+
         return frontend("sql").session(db.session())
     from phantomdb.client.session import RemoteSession
+
     return RemoteSession(db._pool, "serializable")

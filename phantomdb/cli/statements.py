@@ -6,6 +6,7 @@
 The scanner knows only this much of SQL's grammar: '...' with '' in it, E'...' with backslashes, "...", $tag$...$tag$,
 -- to the end of the line, and nested /* ... */.
 """
+
 from __future__ import annotations
 
 import re
@@ -24,10 +25,10 @@ class StatementScanner:
 
     def clear(self) -> None:
         """Forgets the unfinished statement."""
-        self._parts: list[str] = []      # of the unfinished statement
-        self._closing: re.Pattern[str] | None = None         # ends the quote or comment that is open
-        self._is_escaping = False        # it is a quote with backslashes
-        self._depth = 0                  # of block comments
+        self._parts: list[str] = []  # of the unfinished statement
+        self._closing: re.Pattern[str] | None = None  # ends the quote or comment that is open
+        self._is_escaping = False  # it is a quote with backslashes
+        self._depth = 0  # of block comments
 
     @property
     def pending(self) -> str:
@@ -78,7 +79,7 @@ class StatementScanner:
         mark, start = opening[0], opening.start()
         self._is_escaping = False
         if mark == "'":
-            before = text[max(start - 2, 0):start]
+            before = text[max(start - 2, 0) : start]
             self._is_escaping = before[-1:] in ("e", "E") and not (before[:-1].isalnum() or before[:-1] in ("_", "$"))
             self._closing = _ESCAPED_QUOTE if self._is_escaping else _QUOTE
         elif mark == '"':
@@ -87,7 +88,7 @@ class StatementScanner:
             self._closing = _LINE_END
         elif mark == "/*":
             self._closing, self._depth = _COMMENT, 1
-        elif not (start and (text[start - 1].isalnum() or text[start - 1] == "_")):      # a dollar inside of a name
+        elif not (start and (text[start - 1].isalnum() or text[start - 1] == "_")):  # a dollar inside of a name
             self._closing = re.compile(re.escape(mark))
 
     def _close(self, text: str, at: int) -> int:

@@ -1,4 +1,5 @@
 """Databases as the command line names them: a folder, or a server's URL."""
+
 from __future__ import annotations
 
 import phantomdb

@@ -3,6 +3,7 @@
 Return ends the input when it is a command or its last statement has its semicolon; else it begins a new line. What was
 typed is kept in `$XDG_STATE_HOME/phantomdb/history`.
 """
+
 from __future__ import annotations
 
 import os
@@ -30,10 +31,14 @@ if TYPE_CHECKING:
 _WORD = re.compile(r"\w*$")
 _QUALIFIED = re.compile(r"(\w+)\.(\w*)$")
 # Keywords that precede a table name.
-_BEFORE_TABLE = re.compile(r"\b(from|join|into|update|table|truncate|analyze|references|copy|index\s(\w+\s+)?on)"
-                           r"\s+\w*$", re.IGNORECASE)
-_ALIASED = re.compile(r"\b(?:from|join|update|into)\s+(\w+)(?:\s+(?:as\s+)?(\w+))?|,\s*(\w+)(?:\s+(?:as\s+)?(\w+))?",
-                      re.IGNORECASE)
+_BEFORE_TABLE = re.compile(
+    r"\b(from|join|into|update|table|truncate|analyze|references|copy|index\s(\w+\s+)?on)"
+    r"\s+\w*$",
+    re.IGNORECASE,
+)
+_ALIASED = re.compile(
+    r"\b(?:from|join|update|into)\s+(\w+)(?:\s+(?:as\s+)?(\w+))?|,\s*(\w+)(?:\s+(?:as\s+)?(\w+))?", re.IGNORECASE
+)
 _RELATION_COMMANDS = ("\\d", "\\dt", "\\di", "\\dv", "\\ds", "\\copy")
 _PATH_COMMANDS = ("\\i", "\\o")
 
@@ -51,9 +56,16 @@ class Terminal:
     def __init__(self, **options: Any) -> None:
         self.completer = SqlCompleter()
         self.session: PromptSession[str] = PromptSession(
-            history=FileHistory(str(history_path())), completer=self.completer,
-            lexer=PygmentsLexer(PostgresLexer), multiline=True, complete_while_typing=False,
-            key_bindings=_bindings(), prompt_continuation=_continuation, enable_open_in_editor=True, **options)
+            history=FileHistory(str(history_path())),
+            completer=self.completer,
+            lexer=PygmentsLexer(PostgresLexer),
+            multiline=True,
+            complete_while_typing=False,
+            key_bindings=_bindings(),
+            prompt_continuation=_continuation,
+            enable_open_in_editor=True,
+            **options,
+        )
 
     def read(self, shell: ShellState) -> str | None:
         """The next input; None at its end (Ctrl-D). Raises KeyboardInterrupt."""
@@ -81,7 +93,7 @@ def _bindings() -> KeyBindings:
 
     @bindings.add("enter", filter=has_completions & completion_is_selected)
     def _take(event: KeyPressEvent) -> None:
-        event.current_buffer.complete_state = None           # the completion is already inserted
+        event.current_buffer.complete_state = None  # the completion is already inserted
 
     return bindings
 
@@ -119,10 +131,14 @@ class SqlCompleter(Completer):
 
     def _of_command(self, text: str, event: CompleteEvent) -> Iterator[Completion]:
         from phantomdb.cli.commands import COMMANDS
+
         name, blank, argument = text.partition(" ")
         if not blank:
-            yield from (Completion(command, -len(text), display_meta=entry.help) for command, entry in COMMANDS.items()
-                        if command.startswith(text))
+            yield from (
+                Completion(command, -len(text), display_meta=entry.help)
+                for command, entry in COMMANDS.items()
+                if command.startswith(text)
+            )
         elif name in _PATH_COMMANDS:
             yield from self._paths.get_completions(Document(argument, len(argument)), event)
         elif name == "\\h":

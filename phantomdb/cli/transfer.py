@@ -2,6 +2,7 @@
 
 The work is done where the database is: here, or at a server, which gets the file first.
 """
+
 from __future__ import annotations
 
 import os
@@ -30,16 +31,35 @@ if TYPE_CHECKING:
     from phantomdb.client.database import RemoteDatabase
 
 KINDS = ("csv", "jsonl", "parquet", "arrow", "excel", "text")
-_SUFFIXES = {".csv": "csv", ".tsv": "csv", ".jsonl": "jsonl", ".ndjson": "jsonl", ".parquet": "parquet",
-             ".arrow": "arrow", ".feather": "arrow", ".ipc": "arrow", ".xlsx": "excel", ".json": "jsonl"}
+_SUFFIXES = {
+    ".csv": "csv",
+    ".tsv": "csv",
+    ".jsonl": "jsonl",
+    ".ndjson": "jsonl",
+    ".parquet": "parquet",
+    ".arrow": "arrow",
+    ".feather": "arrow",
+    ".ipc": "arrow",
+    ".xlsx": "excel",
+    ".json": "jsonl",
+}
 SHOWN_REFUSALS = 20
-RATED_ROWS = 1000                        # with fewer rows, start-up time distorts the rate
+RATED_ROWS = 1000  # with fewer rows, start-up time distorts the rate
 
 
-def format_of(path: str, kind: str | None, *, delimiter: str | None = None, null: str | None = None,
-              quote: str = '"', header: bool | None = None, encoding: str = "utf-8") -> FileFormat:
+def format_of(
+    path: str,
+    kind: str | None,
+    *,
+    delimiter: str | None = None,
+    null: str | None = None,
+    quote: str = '"',
+    header: bool | None = None,
+    encoding: str = "utf-8",
+) -> FileFormat:
     """The file's format, from the options or else from its extension. Raises InvalidArgument."""
     from phantomdb.core.files.files import encoding_named
+
     packed = Path(path).suffix.lower() in PACKED
     suffix = Path(Path(path).stem if packed else path).suffix.lower()
     name = kind or _SUFFIXES.get(suffix)
@@ -56,8 +76,15 @@ def format_of(path: str, kind: str | None, *, delimiter: str | None = None, null
         delimiter = "\t" if name == "text" or suffix == ".tsv" else ","
     if null is None:
         null = "\\N" if name == "text" else ""
-    return FileFormat(name, mark_of(delimiter) or ",", null, mark_of(quote) or '"',
-                      header if header is not None else name == "csv", False, encoding_named(encoding, is_any=True))
+    return FileFormat(
+        name,
+        mark_of(delimiter) or ",",
+        null,
+        mark_of(quote) or '"',
+        header if header is not None else name == "csv",
+        False,
+        encoding_named(encoding, is_any=True),
+    )
 
 
 def mark_of(text: str | None) -> str | None:
@@ -78,23 +105,33 @@ def pace(rows: int, size_bytes: int, seconds: float) -> str:
 def table_name(path: str) -> str:
     """A table name from a file name: my flights-2013.csv.gz becomes my_flights_2013."""
     from phantomdb.core.files.detection.recognition import COMPRESSED
+
     stem = Path(path).stem if Path(path).suffix.lower() in COMPRESSED else path
     return re.sub(r"\W+", "_", Path(stem).stem.lower()).strip("_") or "imported"
 
 
 # -------------------------------------------------------------------- import
 
+
 def import_file(target: str, job: Import, *, is_named: bool = True) -> None:
     """Exits with status 1 if rows were refused. `is_named`: whether the user has named the table."""
     if not is_named and Path(job.path).is_file() and (tables := _tables_of(job)):
         for name in tables:
-            import_file(target, replace(job, form=replace(job.form, sheet=name), name=Name("public", name.lower()),
-                                        tables=() if job.form.sheet else tables))
+            import_file(
+                target,
+                replace(
+                    job,
+                    form=replace(job.form, sheet=name),
+                    name=Name("public", name.lower()),
+                    tables=() if job.form.sheet else tables,
+                ),
+            )
         return
     import typer
 
     from phantomdb.core.files.detection.recognition import kind_of
     from phantomdb.core.files.files import opened as opened_file
+
     if Path(target).is_file() and not Path(job.path).is_file() and job.path != "-":
         raise InvalidArgument(f"{target} is a file, and the database comes first: phantomdb import {job.path} {target}")
     with _spooled(job.path) as job.path, opened_file(job.path) as file, opened(_target(target, job)) as db:
@@ -106,10 +143,13 @@ def import_file(target: str, job: Import, *, is_named: bool = True) -> None:
             done = Importer(db.frontend("sql"), job, row_progress).run()
         else:
             from phantomdb.client.files import import_
+
             log = Path(f"{job.path}-wal")
-            if log.exists() and log.stat().st_size:          # only the file itself is sent
-                raise InvalidArgument(f"the latest changes are in {log.name}: end the program that uses it, or run "
-                                      "sqlite3 FILE 'PRAGMA wal_checkpoint(TRUNCATE)'")
+            if log.exists() and log.stat().st_size:  # only the file itself is sent
+                raise InvalidArgument(
+                    f"the latest changes are in {log.name}: end the program that uses it, or run "
+                    "sqlite3 FILE 'PRAGMA wal_checkpoint(TRUNCATE)'"
+                )
             with row_progress("sending", Path(job.path).stat().st_size) as progress:
                 done = db._source.run(import_, file, job, progress.set_bytes)
         for note in done.notes:
@@ -118,15 +158,18 @@ def import_file(target: str, job: Import, *, is_named: bool = True) -> None:
             print(shown(done.created))
         if job.is_dry_run:
             if done.shown:
-                print_table("", list(done.shown[0]), [["" if cell is None else cell for cell in row]
-                                                      for row in done.shown[1:]])
+                print_table(
+                    "", list(done.shown[0]), [["" if cell is None else cell for cell in row] for row in done.shown[1:]]
+                )
             return
         for text in done.refused[:SHOWN_REFUSALS]:
             fail(text)
         if len(done.refused) > SHOWN_REFUSALS:
             fail(f"and {len(done.refused) - SHOWN_REFUSALS:,} more")
-        print(f"{rows_text(done.rows)} imported into {shown(str(job.name))} in "
-              f"{pace(done.rows, done.bytes, done.seconds)}")
+        print(
+            f"{rows_text(done.rows)} imported into {shown(str(job.name))} in "
+            f"{pace(done.rows, done.bytes, done.seconds)}"
+        )
         if done.refused:
             fail(f"{rows_text(len(done.refused))} refused: fix the rows named above, and import them with --append")
             raise typer.Exit(EXIT_FAILED)
@@ -135,6 +178,7 @@ def import_file(target: str, job: Import, *, is_named: bool = True) -> None:
 def _tables_of(job: Import) -> list[str]:
     """The tables to import from a SQLite database, each under its own name; empty for other files."""
     from phantomdb.core.files.sqlite import tables as sqlite_files
+
     with open(job.path, "rb") as file:
         if file.read(len(sqlite_files.MAGIC)) != sqlite_files.MAGIC:
             return []
@@ -152,6 +196,7 @@ def _run_script(db: phantomdb.Database | RemoteDatabase, job: Import) -> int:
     """Run a SQL script, such as pg_dump writes; return the exit status."""
     from phantomdb.cli.shell import Shell, read_all
     from phantomdb.core.files.scripts import opened_script
+
     if job.is_dry_run:
         print("This is a script of SQL: its statements are run one after the other.")
         return 0
@@ -173,11 +218,12 @@ def _run_script(db: phantomdb.Database | RemoteDatabase, job: Import) -> int:
 def _spooled(path: str) -> AbstractContextManager[str]:
     from phantomdb.core.files.files import opened as opened_file
     from phantomdb.core.files.files import spooled
+
     if path == "-":
         return spooled(sys.stdin.buffer)
     if not os.path.exists(path) or os.path.isfile(path) or os.path.isdir(path):
         return nullcontext(path)
-    return _piped(opened_file(path), spooled)                # as in `phantomdb import DIR <(curl ...)`
+    return _piped(opened_file(path), spooled)  # as in `phantomdb import DIR <(curl ...)`
 
 
 @contextmanager
@@ -188,16 +234,22 @@ def _piped(file: IO[bytes], spooled: Callable[[IO[bytes]], AbstractContextManage
 
 # -------------------------------------------------------------------- export
 
+
 def export(source: str, what: str, target: str, form: FileFormat) -> None:
     """Export a table, given by name, or a query."""
     started = time.perf_counter()
     is_file = target != "-"
-    with opened(source, create=False) as db, row_progress("exporting") as progress, \
-            appearing(target) if is_file else nullcontext(sys.stdout.buffer) as plain, packing(target, plain) as file:
+    with (
+        opened(source, create=False) as db,
+        row_progress("exporting") as progress,
+        appearing(target) if is_file else nullcontext(sys.stdout.buffer) as plain,
+        packing(target, plain) as file,
+    ):
         if isinstance(db, phantomdb.Database):
             count = write_named(db.frontend("sql"), what, file, form, progress.set_rows)
         else:
             from phantomdb.client.files import export as export_from
+
             count = db._source.run(export_from, what, file, form)
         file.flush()
     if is_file:

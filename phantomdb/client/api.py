@@ -1,4 +1,5 @@
 """The methods that the blocking and the awaited API have in common. Their Source decides whether they wait."""
+
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, NoReturn
@@ -18,18 +19,20 @@ INSTEAD = {
     "queries": "sql(), graphql() and collection() ask the server's engine",
     "frontend": "sql(), graphql() and documents are available; other frontends are in the server's process",
     "trace": "statements run in the server, which makes spans with `phantomdb serve --traces`",
-    "ingest": "load() adds rows, and kv.write() keys"}
+    "ingest": "load() adds rows, and kv.write() keys",
+}
 
 
 class QueryMethods(Api, Resource):
     """Of a database and of a transaction."""
 
     _pool: Pool
-    __iter__ = None                      # or Python would iterate by db[0], db[1], ...
+    __iter__ = None  # or Python would iterate by db[0], db[1], ...
 
     sql, graphql = method(statements.sql), method(statements.graphql)
 
-    if not TYPE_CHECKING:                # else a type checker would accept any name
+    if not TYPE_CHECKING:  # else a type checker would accept any name
+
         def __getattr__(self, name: str) -> NoReturn:
             if name in INSTEAD:
                 raise EmbeddedOnly(f"{name} is for the process that has the database open; here, {INSTEAD[name]}")

@@ -1,4 +1,5 @@
 """What tools do with the nodes of a cluster: find a follower, compare replicas."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -22,7 +23,7 @@ def follower_of(url: str) -> tuple[int, str] | None:
         return None
     try:
         nodes = ask(nodes_at(url), "status")["nodes"]
-    except InvalidArgument:                                  # a standalone server
+    except InvalidArgument:  # a standalone server
         return None
     ready = [node for node in nodes if node["role"] != "leader" and node["is_alive"] and node["lag_s"] is not None]
     if not ready:
@@ -67,13 +68,15 @@ def compared_groups(url: str) -> dict[int, dict[int, str | None]]:
     if not status.get("spread"):
         return {}
     moments = ask(nodes_at(text), "group_moments")
-    found: dict[int, dict[int, str | None]] = {group["group"]: {replica["node"]: None for replica in group["replicas"]}
-                                               for group in status["spread"]["groups"]}
+    found: dict[int, dict[int, str | None]] = {
+        group["group"]: {replica["node"]: None for replica in group["replicas"]} for group in status["spread"]["groups"]
+    }
 
     def add_digests(node: dict[str, Any]) -> None:
         with suppress(ConnectionLost, NotLeader):
-            for group, digest in ask_once(nodes_at(with_address(parts, node["address"])), "group_digests", moments,
-                                          is_patient=True):
+            for group, digest in ask_once(
+                nodes_at(with_address(parts, node["address"])), "group_digests", moments, is_patient=True
+            ):
                 found[group][node["node"]] = digest
 
     with ThreadPoolExecutor(len(status["nodes"])) as pool:

@@ -5,6 +5,7 @@ under the same number, and takes effect once. What cannot continue, such as a tr
 
 The coroutines here await only their driver, so the same code serves threads, greenlets and asyncio.
 """
+
 from __future__ import annotations
 
 import contextlib
@@ -33,18 +34,34 @@ from phantomdb.protocol.errors import (
 from phantomdb.protocol.transport import Patience, Transport, within
 
 T = TypeVar("T")
-RETRY_TIMEOUT_S = 30.0                   # for a server that was lost in the middle of a call
-LOSSES_MAX = 5                           # retries of one call, which may be what kills the server
+RETRY_TIMEOUT_S = 30.0  # for a server that was lost in the middle of a call
+LOSSES_MAX = 5  # retries of one call, which may be what kills the server
 PAUSE_S, LONGEST_PAUSE_S = 0.05, 0.5
-STOP_TIMEOUT_S = 1.0                     # the wait for a cancelled call to stop; then the next call waits for it
+STOP_TIMEOUT_S = 1.0  # the wait for a cancelled call to stop; then the next call waits for it
 SESSION_BYTES = 16
 
-IDLE, CALLING, CLOSED, FORKED = ConnectionState              # a global is quicker than a member
-Message = list[Any]                      # an answer with its call's number; protocol/answers.py names the fields
+IDLE, CALLING, CLOSED, FORKED = ConnectionState  # a global is quicker than a member
+Message = list[Any]  # an answer with its call's number; protocol/answers.py names the fields
 _FAILURE, _NEW_ROUTES = Failure.status, int(State.NEW_ROUTES)
-_OF_THE_SOCKET = frozenset(("next", "item", "snapshot"))     # these name what has ended with it
-_READING = frozenset(("find", "explain", "timestamp", "subscribe", "outcome", "begin", "isolation", "database",
-                      "upload", "download", "export", "written", "route", "collection_route"))
+_OF_THE_SOCKET = frozenset(("next", "item", "snapshot"))  # these name what has ended with it
+_READING = frozenset(
+    (
+        "find",
+        "explain",
+        "timestamp",
+        "subscribe",
+        "outcome",
+        "begin",
+        "isolation",
+        "database",
+        "upload",
+        "download",
+        "export",
+        "written",
+        "route",
+        "collection_route",
+    )
+)
 _CONTROL = (Effect.BEGINS, Effect.COMMITS, Effect.ROLLS_BACK)
 _ISOLATION = "default_transaction_isolation"
 
@@ -63,8 +80,14 @@ class Routing(Protocol):
     are_used: bool
 
     def renew(self) -> None: ...
-    async def run(self, operation: Callable[..., Awaitable[T]], home: Connection, subject: str | tuple[str],
-                  values: Sequence[Any], *arguments: Any) -> T: ...
+    async def run(
+        self,
+        operation: Callable[..., Awaitable[T]],
+        home: Connection,
+        subject: str | tuple[str],
+        values: Sequence[Any],
+        *arguments: Any,
+    ) -> T: ...
 
 
 class Connection:
@@ -74,22 +97,22 @@ class Connection:
     def __init__(self, dialer: Dialer, driver: Driver, routes: Routing, *, is_routed: bool = False) -> None:
         """`is_routed`: its calls were sent to it by their route."""
         self._routes, self.routes = routes, None if is_routed else routes
-        self.delegate: Connection | None = None              # runs this session's call at another node
+        self.delegate: Connection | None = None  # runs this session's call at another node
         self._dialer, self.driver, self.turn = dialer, driver, driver.new_turn()
         self.state, self.session = IDLE, SessionState()
         self.identity = os.urandom(SESSION_BYTES)
         self.transport: Transport | None = None
-        self._patience: Patience = within(None)              # open() sets the real one
-        self.version = 0                                     # of the protocol, as agreed with the server
+        self._patience: Patience = within(None)  # open() sets the real one
+        self.version = 0  # of the protocol, as agreed with the server
         self.statements: dict[str, Statement] = {}
-        self.notices: Sequence[str] = ()                     # of the last SQL
-        self.results: dict[int, Any] = {}                    # weak references to the readers of unread pages
-        self._forgotten: list[int] = []                      # results that were dropped before their end
-        self.keys: tuple[Any, ...] = ("kv",)                 # how calls of keys begin; a snapshot has its own
-        self.number = 0                                      # of the last call
-        self._interrupted = -1                               # the number of the last call whose caller stopped waiting
-        self._abandoned: list[int] = []                      # calls whose answers are yet to be read, for their state
-        self._is_in_doubt = False                            # a call of an earlier socket may still be running
+        self.notices: Sequence[str] = ()  # of the last SQL
+        self.results: dict[int, Any] = {}  # weak references to the readers of unread pages
+        self._forgotten: list[int] = []  # results that were dropped before their end
+        self.keys: tuple[Any, ...] = ("kv",)  # how calls of keys begin; a snapshot has its own
+        self.number = 0  # of the last call
+        self._interrupted = -1  # the number of the last call whose caller stopped waiting
+        self._abandoned: list[int] = []  # calls whose answers are yet to be read, for their state
+        self._is_in_doubt = False  # a call of an earlier socket may still be running
 
     @property
     def is_open(self) -> bool:
@@ -140,17 +163,18 @@ class Connection:
         self.statements.clear()
         if not self.is_open:
             raise DatabaseClosed
-        transport, self._welcome = await self._dialer.dial(self.driver, {
-            "session": self.identity, "settings": session.settings, "arrow": True, "resumes": resumes})
+        transport, self._welcome = await self._dialer.dial(
+            self.driver, {"session": self.identity, "settings": session.settings, "arrow": True, "resumes": resumes}
+        )
         self.transport, self.version = transport, self._welcome.version
         self._patience = Watch(self._dialer, self.driver, self._welcome).wait
         session.reported = 0
         if self._welcome.is_spread and not self._routes.are_used:
             self._routes.renew()
         try:
-            if not self.is_open:                             # another thread has closed it meanwhile
+            if not self.is_open:  # another thread has closed it meanwhile
                 raise DatabaseClosed
-            if session.isolation is not None and _ISOLATION not in session.settings:     # a SET came later
+            if session.isolation is not None and _ISOLATION not in session.settings:  # a SET came later
                 transport.send([0, "isolation", session.isolation])
                 self._checked(await transport.answer(0, self._patience))
         except BaseException:
@@ -216,14 +240,15 @@ class Connection:
             return ForkedProcess("this belongs to the parent process, and continues there: begin a new one here")
         if self.state is CLOSED:
             return ConnectionLost("the connection is closed")
-        return InvalidArgument("a signal handler has interrupted a call, and cannot make another one in the same "
-                               "transaction or session")
+        return InvalidArgument(
+            "a signal handler has interrupted a call, and cannot make another one in the same transaction or session"
+        )
 
     async def _ask(self, transport: Transport, number: int, call: tuple[Any, ...]) -> Message:
         """One attempt."""
         try:
             while self._forgotten:
-                transport.send([0, "forget", self._forgotten.pop()])      # nobody reads the answer
+                transport.send([0, "forget", self._forgotten.pop()])  # nobody reads the answer
             if self._abandoned:
                 transport.send([number, *call])
                 await self._catch_up(transport, self._patience)
@@ -232,13 +257,13 @@ class Connection:
                 answer = transport.exchange(number, call) or await transport.answer(number, self._patience)
         except ConnectionLost:
             self._dialer.target.servers.avoid(transport.address)
-            transport.close()                                # close() leaves that to the reader
+            transport.close()  # close() leaves that to the reader
             self._disconnect()
             raise
         except BaseException as error:
             if transport.last_sent == number:
                 await self._stop(transport, error, number, call)
-            raise                                            # otherwise nothing was sent: it could not be encoded, say
+            raise  # otherwise nothing was sent: it could not be encoded, say
         return self._checked(answer) if answer[1] == _FAILURE else answer
 
     def _checked(self, answer: Message) -> Message:
@@ -274,20 +299,24 @@ class Connection:
         self._interrupted = self.number
         session, (name, *arguments) = self.session, self._as_text(call)
         effects = session.effects(name, arguments)
-        self.statements.clear()                              # the answer may have new columns for one
-        if isinstance(error, PhantomError) or transport.unsent or not transport.is_whole or (
-                transport.last_answered == number):
+        self.statements.clear()  # the answer may have new columns for one
+        if (
+            isinstance(error, PhantomError)
+            or transport.unsent
+            or not transport.is_whole
+            or (transport.last_answered == number)
+        ):
             self._is_in_doubt = True
-            self._disconnect()                               # the two sides may be out of step
-            if Effect.COMMITS in effects:                    # it may be committed, so it is not known to be lost
+            self._disconnect()  # the two sides may be out of step
+            if Effect.COMMITS in effects:  # it may be committed, so it is not known to be lost
                 session.end_transaction()
             return
         self._abandoned.append(number)
-        with contextlib.suppress(ConnectionLost):            # the next call finds out
+        with contextlib.suppress(ConnectionLost):  # the next call finds out
             if effects[0] is not Effect.ROLLS_BACK:
                 transport.send([0, "cancel", number])
             if Effect.BEGINS in effects and session.transaction is NONE:
-                self.post("sql", "ROLLBACK", ())             # the program does not know that it has a transaction
+                self.post("sql", "ROLLBACK", ())  # the program does not know that it has a transaction
             if not isinstance(error, GeneratorExit):
                 try:
                     await self._catch_up(transport, within(STOP_TIMEOUT_S))
@@ -295,7 +324,7 @@ class Connection:
                     self._require_whole(transport)
 
     def _require_whole(self, transport: Transport) -> None:
-        if not transport.is_whole:                           # a second signal
+        if not transport.is_whole:  # a second signal
             self._disconnect()
 
     async def _catch_up(self, transport: Transport, patience: Patience) -> None:
@@ -319,7 +348,7 @@ class Connection:
     def post(self, *call: Any) -> None:
         """Sends a call without waiting. It runs before any later one, or the connection is lost."""
         if self.transport is not None and self.is_open:
-            if self.running and not self.was_interrupted:    # another task waits, and skips this answer
+            if self.running and not self.was_interrupted:  # another task waits, and skips this answer
                 number = 0
             else:
                 number = self.number = self._interrupted = self.number + 1
@@ -372,10 +401,10 @@ class Connection:
                 try:
                     timestamp = await self._committed(lost, number)
                 except TransactionLost:
-                    if effects[0] is not Effect.COMMITS:     # as if a statement before the COMMIT had failed
+                    if effects[0] is not Effect.COMMITS:  # as if a statement before the COMMIT had failed
                         session.transaction, session.is_lost = LOST_BLOCK, True
                     raise
-                if leaves_state:                             # the next call says that it is gone
+                if leaves_state:  # the next call says that it is gone
                     session.is_lost = session.holds_state = True
                 if len(effects) > 1:
                     if [effect for effect in effects if effect in _CONTROL][-1] is Effect.BEGINS:
@@ -393,15 +422,16 @@ class Connection:
         only_reads = name in _READING or (set(effects) == {Effect.READS} and not may_write(arguments[0]))
         if session.is_lost:
             session.is_lost = session.holds_state = False
-            if is_sent and not only_reads:             # ConnectionLost would say that it had no effect
+            if is_sent and not only_reads:  # ConnectionLost would say that it had no effect
                 with contextlib.suppress(TransactionLost):
                     await self._committed(lost, number)
                     raise AnswerLost(f"the call took effect, but {STATE_LOST}")
             raise ConnectionLost(STATE_LOST)
         return await self._again(lost, number, call, only_reads=only_reads, is_sent=is_sent)
 
-    async def _again(self, lost: ConnectionLost, number: int, call: tuple[Any, ...], *, only_reads: bool,
-                     is_sent: bool = False) -> Message:
+    async def _again(
+        self, lost: ConnectionLost, number: int, call: tuple[Any, ...], *, only_reads: bool, is_sent: bool = False
+    ) -> Message:
         """Connects and sends the call until there is an answer, or the time or the retries run out."""
         deadline, pause_s, losses = time.monotonic() + RETRY_TIMEOUT_S, PAUSE_S, 0
         while losses < LOSSES_MAX:
@@ -416,7 +446,7 @@ class Connection:
             else:
                 try:
                     return await self._ask(transport, number, call)
-                except Overloaded:                           # it says nothing about the earlier attempt
+                except Overloaded:  # it says nothing about the earlier attempt
                     if not may_be_done:
                         raise
                 except (ConnectionLost, NotLeader) as error:
@@ -459,7 +489,7 @@ class Connection:
             self.state = CLOSED
         transport, self.transport = self.transport, None
         if transport is not None:
-            transport.hang_up()                              # its last user closes the socket
+            transport.hang_up()  # its last user closes the socket
 
     def rest(self) -> None:
         """Lets go of the socket if that loses nothing. The next call gets another."""
@@ -468,10 +498,10 @@ class Connection:
 
     def leave_to_parent(self) -> None:
         """In a child made by fork."""
-        self.state, self.turn = FORKED, self.driver.new_turn()           # a thread of the parent may have held it
+        self.state, self.turn = FORKED, self.driver.new_turn()  # a thread of the parent may have held it
         transport, self.transport = self.transport, None
         if transport is not None:
-            transport.close()                                # hang_up() would end the parent's connection too
+            transport.close()  # hang_up() would end the parent's connection too
 
 
 def _ended(number: int, name: str, tag: str, timestamp: int | None = None) -> Message:

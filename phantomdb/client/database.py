@@ -1,8 +1,9 @@
 """The API of phantomdb.open() for a database in another process: the same names, arguments, results and errors.
 
-    db = phantomdb.connect("shop")                             a folder; the first program starts a server for it
-    db = phantomdb.connect("phantomdb://127.0.0.1:8643")       a server: phantomdb serve DIR --node-port 8643
+db = phantomdb.connect("shop")                             a folder; the first program starts a server for it
+db = phantomdb.connect("phantomdb://127.0.0.1:8643")       a server: phantomdb serve DIR --node-port 8643
 """
+
 from __future__ import annotations
 
 import os
@@ -52,21 +53,23 @@ def connect(target: str | os.PathLike[str], *, key: str = "") -> RemoteDatabase:
 class _Collections(api.QueryMethods):
     def collection(self, name: str) -> Collection:
         """The collection `name`, with the methods of PyMongo's collections."""
-        return cast("Collection", self.documents.collection(name))   # it passes the arguments on, whatever they are
+        return cast("Collection", self.documents.collection(name))  # it passes the arguments on, whatever they are
 
     __getitem__ = collection
 
     @property
     def documents(self) -> RemoteDocuments:
         from phantomdb.client.documents import RemoteDocuments
+
         return RemoteDocuments(self._source, self._pool)
 
 
 class RemoteTransaction(api.TransactionMethods, _Collections):
     """An atomic, isolated unit of work. One thread at a time may use it."""
 
-    def __init__(self, pool: Pool, threads: Threads, isolation: Isolation, turn: int | None = None, holds: bool = False
-                 ) -> None:
+    def __init__(
+        self, pool: Pool, threads: Threads, isolation: Isolation, turn: int | None = None, holds: bool = False
+    ) -> None:
         self._pool, self.isolation = pool, isolation
         self._source = Transaction(pool.take_idle() or BLOCKING.finish(pool.take()), pool.give_back)
         BLOCKING.finish(self._source.begin(isolation, turn, holds, threads.current))
@@ -100,8 +103,9 @@ class RemoteTransaction(api.TransactionMethods, _Collections):
         self._source.own()
         return self
 
-    def __exit__(self, kind: type[BaseException] | None, error: BaseException | None,
-                 traceback: TracebackType | None) -> None:
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
+    ) -> None:
         BLOCKING.finish(self._source.end(error))
 
 
@@ -114,7 +118,7 @@ class RemoteDatabase(api.DatabaseMethods, _Collections):
         self._pool = Pool(target, BLOCKING)
         self._source = Threads(self._pool)
         self.kv = RemoteKeyValue(self._source, self._pool)
-        self._connection()                                   # errors are raised here
+        self._connection()  # errors are raised here
 
     def _connection(self) -> Connection:
         return self._source.connection()
@@ -134,8 +138,13 @@ class RemoteDatabase(api.DatabaseMethods, _Collections):
         """A new transaction; strictly serializable unless isolation="snapshot"."""
         return RemoteTransaction(self._pool, self._source, isolation)
 
-    def run(self, function: Callable[[RemoteTransaction], T], *, isolation: Isolation = "serializable",
-            timeout_s: float = RUN_TIMEOUT_S) -> T:
+    def run(
+        self,
+        function: Callable[[RemoteTransaction], T],
+        *,
+        isolation: Isolation = "serializable",
+        timeout_s: float = RUN_TIMEOUT_S,
+    ) -> T:
         """Calls `function(txn)`, commits and returns its result; retries on a conflict. After a conflict, calls of this
         function take turns across all programs, and other transactions wait for them unless they are slow."""
         attempts = Attempts(self._pool.turns, function, timeout_s)
@@ -152,8 +161,9 @@ class RemoteDatabase(api.DatabaseMethods, _Collections):
         """Committed batches of keys and values, in commit order, like Database.watch()."""
         return RemoteSubscription(self._pool, keys_feed(from_ts, timeout_s))
 
-    def changes(self, tables: Iterable[str] | None = None, since: int | None = None, *, timeout_s: float | None = None
-                ) -> RemoteSubscription[RowBatch]:
+    def changes(
+        self, tables: Iterable[str] | None = None, since: int | None = None, *, timeout_s: float | None = None
+    ) -> RemoteSubscription[RowBatch]:
         """Commits that changed rows of tables, decoded, like Database.changes()."""
         return RemoteSubscription(self._pool, rows_feed(tables, since, timeout_s))
 
@@ -177,9 +187,10 @@ class RemoteDatabase(api.DatabaseMethods, _Collections):
     def __enter__(self) -> Self:
         return self
 
-    def __exit__(self, kind: type[BaseException] | None, error: BaseException | None,
-                 traceback: TracebackType | None) -> None:
-        if kind is not None and not issubclass(kind, Exception):         # after Ctrl-C nobody waits for results
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
+    ) -> None:
+        if kind is not None and not issubclass(kind, Exception):  # after Ctrl-C nobody waits for results
             BLOCKING.finish(self._pool.close())
         self.close()
 

@@ -1,4 +1,5 @@
 """Connections of phantomdb.dbapi to a database that several programs use."""
+
 from __future__ import annotations
 
 import os
@@ -19,8 +20,14 @@ if TYPE_CHECKING:
 class SharedConnection(Connection):
     """Made by phantomdb.dbapi.connect() with the address of a server, or with shared=True."""
 
-    def __init__(self, target: str | os.PathLike[str], autocommit: bool, isolation: Isolation, name: str | None,
-                 driver: Driver | None = None) -> None:
+    def __init__(
+        self,
+        target: str | os.PathLike[str],
+        autocommit: bool,
+        isolation: Isolation,
+        name: str | None,
+        driver: Driver | None = None,
+    ) -> None:
         self._database = None
         try:
             pool = Pool(target_of(target, database=name), driver or BLOCKING)

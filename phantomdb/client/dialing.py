@@ -8,6 +8,7 @@ A follower sends the client to its leader, unless tables are spread or the clien
 
 docs/protocol.md has the rule, under "Silence and slowness".
 """
+
 from __future__ import annotations
 
 import contextlib
@@ -31,15 +32,15 @@ from phantomdb.protocol.servers import Server, Target, host_of
 from phantomdb.protocol.sockets import Address, shown
 from phantomdb.protocol.transport import Patience, Transport, within
 
-QUIET_S = 0.5                            # before a PING, and then before other servers are asked
-OWN_PING_S = 10.0                        # for so long a PONG on another connection to the same server will do
+QUIET_S = 0.5  # before a PING, and then before other servers are asked
+OWN_PING_S = 10.0  # for so long a PONG on another connection to the same server will do
 ASK_PAUSE_S = 0.1
 ASK_TIMEOUT_S, LONGEST_ASK_TIMEOUT_S = 0.5, 2.0
 SILENCE_MAX_S = 60.0
-HINTS_MAX = 5                            # redirects before pausing between them
+HINTS_MAX = 5  # redirects before pausing between them
 HINT_PAUSE_S = 0.05
-UNREACHABLE_S = 30.0                     # for so long followers are told of a server that could not be reached
-ELECTION_TIMEOUT_S = 5.0                 # for finding a leader
+UNREACHABLE_S = 30.0  # for so long followers are told of a server that could not be reached
+ELECTION_TIMEOUT_S = 5.0  # for finding a leader
 
 
 def is_out_of_files(error: PhantomError) -> bool:
@@ -68,9 +69,9 @@ class _Health:
     """What the connections of one client have found out about a server. Times are monotonic."""
 
     def __init__(self) -> None:
-        self.heard_s = float("-inf")                         # its last PONG
-        self.failed_s = float("-inf")                        # the last attempt to connect, if it has failed
-        self.timeout_s = ASK_TIMEOUT_S                       # when it is asked about another
+        self.heard_s = float("-inf")  # its last PONG
+        self.failed_s = float("-inf")  # the last attempt to connect, if it has failed
+        self.timeout_s = ASK_TIMEOUT_S  # when it is asked about another
         self.for_session, self.for_any = _Search(), _Search()
 
 
@@ -101,7 +102,7 @@ class Dialer:
             except NotLeader as error:
                 if time.monotonic() > deadline:
                     raise ConnectionLost(f"no server takes calls: {error}") from None
-            if hints >= HINTS_MAX:                           # they name a dead leader, or each other
+            if hints >= HINTS_MAX:  # they name a dead leader, or each other
                 await driver.sleep(HINT_PAUSE_S)
         raise AssertionError
 
@@ -129,13 +130,26 @@ class Dialer:
             raise first
         raise ConnectionLost("; ".join(map(str, errors.values())))
 
-    async def _greet(self, server: Server, driver: Driver, greeting: dict[str, Any], patience: Patience
-                     ) -> tuple[Transport, Welcome]:
+    async def _greet(
+        self, server: Server, driver: Driver, greeting: dict[str, Any], patience: Patience
+    ) -> tuple[Transport, Welcome]:
         transport = Transport(server.address, server.key, driver)
         await transport.open(patience)
         try:
-            transport.send([0, "hello", {"version": VERSION, "key": self.target.key, "database": self.target.database,
-                                         "unreachable": self._unreachable(), **self.target.identity, **greeting}])
+            transport.send(
+                [
+                    0,
+                    "hello",
+                    {
+                        "version": VERSION,
+                        "key": self.target.key,
+                        "database": self.target.database,
+                        "unreachable": self._unreachable(),
+                        **self.target.identity,
+                        **greeting,
+                    },
+                ]
+            )
             answer = await transport.answer(0, patience)
             self.health[server.address].failed_s = float("-inf")
             if answer[1] == Failure.status:
@@ -143,16 +157,17 @@ class Dialer:
             welcome = Welcome.of(Done.of(answer).value)
             if self.target.identity and not welcome.has_roles:
                 raise FeatureNotSupported("this server is too old for sessions with a role or claims")
-            if self.is_cluster and not welcome.nodes:        # it has lost its disk, and come back as an empty database
+            if self.is_cluster and not welcome.nodes:  # it has lost its disk, and come back as an empty database
                 raise transport.lost("it is no longer a node of the cluster")
         except BaseException:
             transport.close()
             raise
-        if welcome.address is None and welcome.nodes:        # a node of version 1
+        if welcome.address is None and welcome.nodes:  # a node of version 1
             with contextlib.suppress(OSError):
                 place = transport.socket.getpeername()[:2]
-                welcome.address = next((node for node, _ in welcome.nodes
-                                        if host_of(node) in (place, server.address)), None)
+                welcome.address = next(
+                    (node for node, _ in welcome.nodes if host_of(node) in (place, server.address)), None
+                )
         transport.message_bytes_max = welcome.message_bytes_max
         return transport, welcome
 
@@ -181,7 +196,7 @@ class Dialer:
 
     async def _ask_others(self, driver: Driver, silent: Address, greeting: dict[str, Any]) -> _Found | None:
         waiting = [server for server in self.target.servers.in_order() if server.address != silent]
-        waiting.sort(key=lambda server: self.health[server.address].timeout_s)       # others may be silent, too
+        waiting.sort(key=lambda server: self.health[server.address].timeout_s)  # others may be silent, too
         while waiting:
             server = waiting.pop(0)
             health = self.health[server.address]
@@ -229,7 +244,7 @@ class Watch:
         silence_s = link.CONNECT_TIMEOUT_S if self._welcome is None else SILENCE_MAX_S
         queued_bytes = _queued_bytes(transport)
         while True:
-            if self._welcome is None and not _is_connected(transport):       # as behind a firewall that drops packets
+            if self._welcome is None and not _is_connected(transport):  # as behind a firewall that drops packets
                 self._dialer.health[transport.address].failed_s = time.monotonic()
             successor = await self._successor(transport.address, began_s)
             if await transport.becomes_ready(ASK_PAUSE_S if successor is None else 0):
@@ -238,7 +253,7 @@ class Watch:
                 self._dialer.target.servers.prefer(successor)
                 raise transport.lost("another node has taken its place")
             before, queued_bytes = queued_bytes, _queued_bytes(transport)
-            if queued_bytes < before:                        # a slow link is still carrying the call
+            if queued_bytes < before:  # a slow link is still carrying the call
                 moved_s = time.monotonic()
             if time.monotonic() - moved_s > silence_s:
                 raise transport.lost("timed out")
@@ -247,7 +262,7 @@ class Watch:
         """The server that has replaced the silent one. A connection that is being made has nothing to lose, and takes
         any; one with a session must not take another address of the same node for a successor."""
         own = self._welcome
-        if own is not None and own.address is None:          # it is no node of a cluster
+        if own is not None and own.address is None:  # it is no node of a cluster
             return None
         found = await self._dialer.search(self._driver, silent, has_session=own is not None)
         if found is None or found.at_s < since_s:

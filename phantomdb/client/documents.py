@@ -4,6 +4,7 @@ A method call is sent to the server unchanged. A cursor is built here, so that o
 its documents when the first one is read. Documents and Collection serve both APIs: their Source decides whether a
 method waits. awaited/documents.py has what differs for asyncio.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -33,11 +34,22 @@ Pipeline = Sequence[Mapping[str, Any]]
 Arguments = tuple[Any, ...]
 _BULK = ("insert_many", "bulk_write")
 # The methods whose first argument may have the _id of their one document.
-_OF_ONE = frozenset(("insert_one", "find_one", "update_one", "replace_one", "delete_one", "find_one_and_update",
-                     "find_one_and_replace", "find_one_and_delete"))
+_OF_ONE = frozenset(
+    (
+        "insert_one",
+        "find_one",
+        "update_one",
+        "replace_one",
+        "delete_one",
+        "find_one_and_update",
+        "find_one_and_replace",
+        "find_one_and_delete",
+    )
+)
 
 
 # -------------------------------------------------------------------- operations
+
 
 async def _sent(connection: Connection, *call: Any, is_bulk: bool = False) -> Message:
     try:
@@ -46,13 +58,23 @@ async def _sent(connection: Connection, *call: Any, is_bulk: bool = False) -> Me
         raise InvalidDocument(str(error)) from None
 
 
-async def _call(connection: Connection, collection: str | None, method: str, arguments: Arguments,
-                named: dict[str, Any], explain: Callable[[], Document] | None = None) -> Any:
-    if "collation" in named:                                 # PyMongo's class, or a dict
+async def _call(
+    connection: Connection,
+    collection: str | None,
+    method: str,
+    arguments: Arguments,
+    named: dict[str, Any],
+    explain: Callable[[], Document] | None = None,
+) -> Any:
+    if "collation" in named:  # PyMongo's class, or a dict
         named["collation"] = getattr(named["collation"], "document", named["collation"])
     call = "documents", collection, method, arguments, named
-    if (routes := connection.routes) is not None and routes.are_used and collection is not None and (
-            method in _OF_ONE and arguments and isinstance(arguments[0], dict) and "_id" in arguments[0]):
+    if (
+        (routes := connection.routes) is not None
+        and routes.are_used
+        and collection is not None
+        and (method in _OF_ONE and arguments and isinstance(arguments[0], dict) and "_id" in arguments[0])
+    ):
         answer = await routes.run(_sent, connection, (collection,), (arguments[0]["_id"],), *call)
     else:
         answer = await _sent(connection, *call, is_bulk=method in _BULK)
@@ -62,12 +84,16 @@ async def _call(connection: Connection, collection: str | None, method: str, arg
     return await documents.as_suits(connection, partial(CommandCursor, explain=explain))
 
 
-async def _insert(connection: Connection, tables: set[str], documents: Iterable[Any], collection: str, *call: Any
-                  ) -> Any:
+async def _insert(
+    connection: Connection, tables: set[str], documents: Iterable[Any], collection: str, *call: Any
+) -> Any:
     """A call that inserts documents. As in PyMongo they get their _id here, so that it is known even if the call fails.
     Rows of a table get none."""
-    added = [] if collection in tables else [
-        document for document in documents if isinstance(document, dict) and "_id" not in document]
+    added = (
+        []
+        if collection in tables
+        else [document for document in documents if isinstance(document, dict) and "_id" not in document]
+    )
     for document in added:
         document["_id"] = ObjectId()
     try:
@@ -85,7 +111,8 @@ def _is_refused_by_table(error: BulkWriteError) -> bool:
     """Whether nothing was inserted because the target is a table, whose rows have no _id."""
     details: Any = error.details
     return not details["nInserted"] and all(
-        failure["code"] == InvalidIdField.number for failure in details["writeErrors"])
+        failure["code"] == InvalidIdField.number for failure in details["writeErrors"]
+    )
 
 
 async def _create(connection: Connection, collection: C, options: dict[str, Any]) -> C:
@@ -93,8 +120,9 @@ async def _create(connection: Connection, collection: C, options: dict[str, Any]
     return collection
 
 
-async def _index_information(connection: Connection, collection: str, arguments: Arguments, named: dict[str, Any]
-                             ) -> dict[str, Any]:
+async def _index_information(
+    connection: Connection, collection: str, arguments: Arguments, named: dict[str, Any]
+) -> dict[str, Any]:
     indexes = await _call(connection, collection, "index_information", arguments, named)
     return {name: {**index, "key": list(map(tuple, index["key"]))} for name, index in indexes.items()}
 
@@ -104,6 +132,7 @@ async def _find(connection: Connection, collection: str, specification: dict[str
 
 
 # -------------------------------------------------------------------- both APIs
+
 
 class Documents(Api, Generic[C]):
     """The counterpart of PyMongo's Database."""
@@ -239,10 +268,20 @@ class RemoteCursor(Cursor):
 
     def _ask(self, operation: Callable[..., Any], *call: str) -> Any:
         collection: Any = self.collection
-        return collection.database._source_of(self._session).run(operation, *call, collection.name, {
-            **{name: self._arguments[name] for name in ("filter", "projection", "let")}, "skip": self._skip,
-            "limit": self._limit, "sort": self._sort, "hint": self._hint, "max_time_ms": self._max_time_ms,
-            "collation": self._collation and dict(self._collation.document)})
+        return collection.database._source_of(self._session).run(
+            operation,
+            *call,
+            collection.name,
+            {
+                **{name: self._arguments[name] for name in ("filter", "projection", "let")},
+                "skip": self._skip,
+                "limit": self._limit,
+                "sort": self._sort,
+                "hint": self._hint,
+                "max_time_ms": self._max_time_ms,
+                "collation": self._collation and dict(self._collation.document),
+            },
+        )
 
     def _few(self) -> None:
         """No shortcut here: the server picks its own."""
@@ -258,22 +297,26 @@ class RemoteCursor(Cursor):
 
 # -------------------------------------------------------------------- the blocking API
 
+
 class RemoteCollection(Collection):
     def find(self, *arguments: Any, **named: Any) -> RemoteCursor:
         """A cursor; the arguments are PyMongo's: filter, projection, skip, limit, sort, hint, session, ..."""
-        return RemoteCursor(self, *arguments, **named)                       # type: ignore[arg-type]
+        return RemoteCursor(self, *arguments, **named)  # type: ignore[arg-type]
 
-    def watch(self, pipeline: Pipeline | None = None, full_document: str | None = None, **named: Any
-              ) -> RemoteChangeStream:
+    def watch(
+        self, pipeline: Pipeline | None = None, full_document: str | None = None, **named: Any
+    ) -> RemoteChangeStream:
         """PyMongo's change events, from now on or after a resume token."""
-        return RemoteChangeStream(self.database._pool,
-                                  EventFeed(self.name, pipeline=pipeline, full_document=full_document, **named))
+        return RemoteChangeStream(
+            self.database._pool, EventFeed(self.name, pipeline=pipeline, full_document=full_document, **named)
+        )
 
 
 class RemoteDocuments(Documents[RemoteCollection]):
     _collection = RemoteCollection
 
-    def watch(self, pipeline: Pipeline | None = None, full_document: str | None = None, **named: Any
-              ) -> RemoteChangeStream:
+    def watch(
+        self, pipeline: Pipeline | None = None, full_document: str | None = None, **named: Any
+    ) -> RemoteChangeStream:
         """PyMongo's change events of all collections, from now on or after a resume token."""
         return RemoteChangeStream(self._pool, EventFeed(None, pipeline=pipeline, full_document=full_document, **named))

@@ -1,4 +1,5 @@
 """Types for code that works with what open() gives and with what connect() gives."""
+
 from __future__ import annotations
 
 from phantomdb.client.database import RemoteDatabase, RemoteTransaction

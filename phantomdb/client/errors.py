@@ -1,4 +1,5 @@
 """The errors that only a client meets."""
+
 from phantomdb.protocol.errors import (
     AnswerLost,
     CommitUnknown,
@@ -15,5 +16,18 @@ from phantomdb.protocol.errors import (
     error_of,
 )
 
-__all__ = ["AnswerLost", "CommitUnknown", "ConnectionLost", "FileLost", "NodeRemoved", "NotLeader", "NotSendable",
-           "NumberTaken", "Overloaded", "TransactionLost", "Unauthorized", "described", "error_of"]
+__all__ = [
+    "AnswerLost",
+    "CommitUnknown",
+    "ConnectionLost",
+    "FileLost",
+    "NodeRemoved",
+    "NotLeader",
+    "NotSendable",
+    "NumberTaken",
+    "Overloaded",
+    "TransactionLost",
+    "Unauthorized",
+    "described",
+    "error_of",
+]

@@ -1,8 +1,9 @@
 """COPY, import and export with the client's files, which travel to and from the server in pieces.
 
-    db.sql("DELETE FROM item; COPY item FROM 'item.csv' (FORMAT csv)")      the file is the program's, as with open()
-    db.sql("COPY item TO ?", [file])
+db.sql("DELETE FROM item; COPY item FROM 'item.csv' (FORMAT csv)")      the file is the program's, as with open()
+db.sql("COPY item TO ?", [file])
 """
+
 from __future__ import annotations
 
 import io
@@ -29,11 +30,11 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 PIECE_BYTES = 4 << 20
-TRIES = 5                                # when the server is lost meanwhile
-UPLOADS_VERSION = 2                      # of the protocol: from then on scripts, loads and whole calls may be uploaded
+TRIES = 5  # when the server is lost meanwhile
+UPLOADS_VERSION = 2  # of the protocol: from then on scripts, loads and whole calls may be uploaded
 _COPY = re.compile(r"\bcopy\b", re.IGNORECASE)
-Report = Callable[[int], None]           # bytes so far
-File = str | IO[bytes]                   # a path, or an open file
+Report = Callable[[int], None]  # bytes so far
+File = str | IO[bytes]  # a path, or an open file
 
 
 class Copy(NamedTuple):
@@ -42,7 +43,7 @@ class Copy(NamedTuple):
     text: str
     parameters: Any
     key: int | str | None
-    file: Any                            # a path or an open file
+    file: Any  # a path or an open file
     is_read: bool
 
 
@@ -61,8 +62,14 @@ async def copy(connection: Connection, text: str, parameters: Any) -> Rows | Non
 def _copy_of(text: str, parameters: Any) -> Copy | None:
     data, tokens = text.encode(), sql_text.tokens(text)
     words = [data[start:stop].upper() for _, start, stop in tokens]
-    position = next((position for position, word in enumerate(words[:-1], 1) if word in (b"FROM", b"TO")
-                     and words[:position].count(b"(") == words[:position].count(b")")), None)
+    position = next(
+        (
+            position
+            for position, word in enumerate(words[:-1], 1)
+            if word in (b"FROM", b"TO") and words[:position].count(b"(") == words[:position].count(b")")
+        ),
+        None,
+    )
     if position is None:
         return None
     kind, start, stop = tokens[position]
@@ -70,14 +77,19 @@ def _copy_of(text: str, parameters: Any) -> Copy | None:
     others: Any = dict(parameters) if isinstance(parameters, Mapping) else list(parameters)
     if kind == sql_text.TEXT:
         name = b"STDIN" if is_read else b"STDOUT"
-        return Copy((data[:start] + name + data[stop:]).decode(), others, None,
-                    data[start + 1:stop - 1].decode().replace("''", "'"), is_read)
+        return Copy(
+            (data[:start] + name + data[stop:]).decode(),
+            others,
+            None,
+            data[start + 1 : stop - 1].decode().replace("''", "'"),
+            is_read,
+        )
     try:
         if word in (b"STDIN", b"STDOUT"):
             return Copy(text, others, None, others.popitem()[1] if isinstance(others, dict) else others.pop(), is_read)
-        key: Any = len(others) - 1                           # of ?
+        key: Any = len(others) - 1  # of ?
         if word == b":":
-            key = data[stop:tokens[position + 1][2]].decode()
+            key = data[stop : tokens[position + 1][2]].decode()
             key = key if isinstance(others, dict) else int(key) - 1
         elif kind == sql_text.PARAMETER:
             key = int(word[1:]) - 1
@@ -93,6 +105,7 @@ async def _run_copy(connection: Connection, copy: Copy) -> int:
     """Returns the number of rows. Raises the errors of COPY."""
     from phantomdb.core.files.export import appearing
     from phantomdb.frontends.sql.utility.copy import check_file
+
     file = os.fspath(copy.file) if isinstance(copy.file, os.PathLike) else copy.file
     if not isinstance(file, str):
         check_file(file)
@@ -108,14 +121,17 @@ async def _run_copy(connection: Connection, copy: Copy) -> int:
 
 # -------------------------------------------------------------------- paths in a text
 
+
 def _paths_of(text: str) -> list[tuple[str, bool]]:
     """(path, whether it is read) of each COPY that names one. Raises SyntaxFailure."""
     from phantomdb.frontends.sql.utility.copy import paths_of
+
     return paths_of(text)
 
 
-async def _run_script(connection: Connection, text: str, parameters: Any, paths: list[tuple[str, bool]], *,
-                      is_alone: bool) -> Rows:
+async def _run_script(
+    connection: Connection, text: str, parameters: Any, paths: list[tuple[str, bool]], *, is_alone: bool
+) -> Rows:
     """The files that the text reads are sent before it runs, and those that it writes are fetched afterwards."""
     first_uses = dict(reversed(paths))
     read = [path for path, is_read in reversed(first_uses.items()) if is_read]
@@ -138,6 +154,7 @@ async def _run_script(connection: Connection, text: str, parameters: Any, paths:
 
 async def _fetch_written(connection: Connection, paths: list[str]) -> None:
     from phantomdb.core.files.export import appearing
+
     written = Written.of(await connection.call("written"))
     for path, size in written.sizes:
         if path not in paths:
@@ -147,10 +164,11 @@ async def _fetch_written(connection: Connection, paths: list[str]) -> None:
                 data = Done.of(await connection.call("download", written.file, min(size, PIECE_BYTES))).value
                 await connection.driver.slowly(file.write, data)
                 size -= len(data)
-    await connection.call("download", written.file, 1)       # its end, at which the server drops it
+    await connection.call("download", written.file, 1)  # its end, at which the server drops it
 
 
 # -------------------------------------------------------------------- pieces
+
 
 async def call_in_bulk(connection: Connection, *call: Any) -> Message:
     """Connection.call() for many rows or documents, which are uploaded if they do not fit into a message."""
@@ -163,8 +181,12 @@ async def call_in_bulk(connection: Connection, *call: Any) -> Message:
     return await with_upload(connection, [file], lambda number, _: connection.call("uploaded", number))
 
 
-async def with_upload(connection: Connection, files: Sequence[File], use: Callable[[int, list[int]], Awaitable[T]],
-                      report: Report | None = None) -> T:
+async def with_upload(
+    connection: Connection,
+    files: Sequence[File],
+    use: Callable[[int, list[int]], Awaitable[T]],
+    report: Report | None = None,
+) -> T:
     """Uploads the files as one, and passes its number and their sizes to `use`. Starts again if the server was lost
     meanwhile, and the files can be read again."""
     starts = [(file, file.tell()) for file in files if not isinstance(file, str) and _is_seekable(file)]
@@ -185,6 +207,7 @@ def _is_seekable(file: IO[bytes]) -> bool:
 
 def _opened(file: File) -> AbstractContextManager[IO[bytes]]:
     from phantomdb.core.files.files import opened
+
     return opened(file) if isinstance(file, str) else nullcontext(file)
 
 
@@ -201,7 +224,7 @@ async def _upload(connection: Connection, files: Sequence[File], report: Report 
                         report(sum(sizes))
     except BaseException:
         if number is not None:
-            connection.post("download", number, 1)           # at a file's end, this has the server drop it
+            connection.post("download", number, 1)  # at a file's end, this has the server drop it
         raise
     assert number is not None
     return number, sizes
@@ -225,19 +248,29 @@ async def _download(connection: Connection, number: int | None, file: IO[bytes])
 
 # -------------------------------------------------------------------- import and export
 
-async def import_(connection: Connection, file: IO[bytes], job: importing.Import, report: Report | None = None
-                  ) -> importing.Done:
+
+async def import_(
+    connection: Connection, file: IO[bytes], job: importing.Import, report: Report | None = None
+) -> importing.Done:
     """Like `phantomdb import`; sets job.name to the table's actual name."""
     from phantomdb.core.files import importing
+
     started = time.perf_counter()
     form = asdict(job.form)
-    sent = asdict(job) | {
-        "path": "", "form": form, "name": [job.name.schema, job.name.name]}
-    answer: Any = Imported.of(await with_upload(connection, [file],
-                                                lambda number, _: connection.call("import", number, sent), report))
+    sent = asdict(job) | {"path": "", "form": form, "name": [job.name.schema, job.name.name]}
+    answer: Any = Imported.of(
+        await with_upload(connection, [file], lambda number, _: connection.call("import", number, sent), report)
+    )
     job.name = type(job.name)(*answer.table)
-    return importing.Done(answer.row_count, file.tell(), time.perf_counter() - started, answer.refused, answer.created,
-                          answer.notes, answer.shown)
+    return importing.Done(
+        answer.row_count,
+        file.tell(),
+        time.perf_counter() - started,
+        answer.refused,
+        answer.created,
+        answer.notes,
+        answer.shown,
+    )
 
 
 async def export(connection: Connection, what: str, file: IO[bytes], form: FileFormat) -> int:

@@ -4,6 +4,7 @@ database when the last program has left.
     program --> node.sock in the folder --> phantomdb.server.node.shared
                 no answer? start it: the process that gets the database's lock serves all others
 """
+
 from __future__ import annotations
 
 import atexit
@@ -25,15 +26,17 @@ from phantomdb.protocol.errors import Unauthorized, error_of
 from phantomdb.protocol.sockets import NO_SIGNAL, SOCKET_NAME, short
 
 START_TIMEOUT_S = 30.0
-NOTICE_S = 5.0                           # for the server to notice that a connection has ended
-STARTED_MAX = 4                          # processes that are kept for the next connect()
+NOTICE_S = 5.0  # for the server to notice that a connection has ended
+STARTED_MAX = 4  # processes that are kept for the next connect()
 _PAUSE_S = 0.02
 # The server looks for modules where this program does, but in the standard library first, as Python itself does:
 # PYTHONPATH would put a package's old backport of `typing` before it.
-_PROGRAM = ("import os, runpy, site, sys; sys.path += os.environ.pop('PHANTOMDB_PATH').split(os.pathsep); site.main(); "
-            "runpy.run_module('phantomdb.server.node.shared', run_name='__main__', alter_sys=True)")
+_PROGRAM = (
+    "import os, runpy, site, sys; sys.path += os.environ.pop('PHANTOMDB_PATH').split(os.pathsep); site.main(); "
+    "runpy.run_module('phantomdb.server.node.shared', run_name='__main__', alter_sys=True)"
+)
 
-_started: dict[tuple[str, int], socket.socket] = {}          # by folder and user: the channels to our own servers
+_started: dict[tuple[str, int], socket.socket] = {}  # by folder and user: the channels to our own servers
 
 
 def _forget_started() -> None:
@@ -71,8 +74,8 @@ class SharedFolder:
                 with socket.socket(socket.AF_UNIX) as probe:
                     probe.settimeout(NOTICE_S)
                     probe.connect(name)
-                    if (self._folder, os.geteuid()) in _started:         # it may still wait for its first client
-                        probe.sendall(b"\xff", NO_SIGNAL)                # as a greeting begins
+                    if (self._folder, os.geteuid()) in _started:  # it may still wait for its first client
+                        probe.sendall(b"\xff", NO_SIGNAL)  # as a greeting begins
                     probe.shutdown(socket.SHUT_WR)
                     while probe.recv(256):
                         pass
@@ -86,7 +89,7 @@ def server_of(folder: str, *, creates: bool = True) -> str:
     deadline = time.monotonic() + START_TIMEOUT_S
     while not _answers(path):
         if creates:
-            with suppress(OSError):                          # the server will report it better
+            with suppress(OSError):  # the server will report it better
                 os.mkdir(folder)
         elif not os.path.exists(folder):
             raise FileMissing("the database's folder was removed or renamed", path=folder)
@@ -95,8 +98,11 @@ def server_of(folder: str, *, creates: bool = True) -> str:
         if error is None or _answers(path):
             break
         if isinstance(error, DatabaseLocked) and f"(pid {os.getpid()})" in str(error):
-            raise DatabaseLocked(f"this program (pid {os.getpid()}) has opened the database by phantomdb.open(): use "
-                                 "that one, or connect() in both places", path=folder)
+            raise DatabaseLocked(
+                f"this program (pid {os.getpid()}) has opened the database by phantomdb.open(): use "
+                "that one, or connect() in both places",
+                path=folder,
+            )
         # `phantomdb serve` has the lock a moment before it listens
         if not isinstance(error, DatabaseLocked) or time.monotonic() > deadline or not _appears(path):
             raise error
@@ -112,7 +118,7 @@ def _alone(folder: str) -> Iterator[None]:
         yield
         return
     try:
-        with suppress(OSError):                              # no locks on this file system
+        with suppress(OSError):  # no locks on this file system
             fcntl.flock(handle, fcntl.LOCK_EX)
         yield
     finally:
@@ -130,8 +136,10 @@ def _answers(path: str) -> bool:
             probe.connect(name)
     except OSError as error:
         if isinstance(error, PermissionError) and os.path.exists(path):
-            raise Unauthorized(f"{os.path.dirname(path)} is shared by programs of another user; phantomdb serve, with "
-                               "keys, lets others in") from None
+            raise Unauthorized(
+                f"{os.path.dirname(path)} is shared by programs of another user; phantomdb serve, with "
+                "keys, lets others in"
+            ) from None
         return False
     return True
 
@@ -197,12 +205,19 @@ def _spawn(folder: str, request: str) -> socket.socket:
     environment["PHANTOMDB_PATH"] = os.pathsep.join([*places, package])
     flags = ["-P", "-S", *["-E"] * sys.flags.ignore_environment, *["-s"] * sys.flags.no_user_site]
     ours, theirs = socket.socketpair()
-    ours.setblocking(True)                                   # whatever the program's default timeout is
+    ours.setblocking(True)  # whatever the program's default timeout is
     with theirs:
         theirs.setblocking(True)
         # It returns at once: the server is its forked child.
-        subprocess.run([_interpreter(), *flags, "-c", _PROGRAM, folder, request], cwd="/", start_new_session=True,
-                       stdin=theirs.fileno(), stdout=theirs.fileno(), env=environment, check=False)
+        subprocess.run(
+            [_interpreter(), *flags, "-c", _PROGRAM, folder, request],
+            cwd="/",
+            start_new_session=True,
+            stdin=theirs.fileno(),
+            stdout=theirs.fileno(),
+            env=environment,
+            check=False,
+        )
     return ours
 
 

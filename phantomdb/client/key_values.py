@@ -1,4 +1,5 @@
 """`db.kv` of a database in another process: ordered bytes to bytes."""
+
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
@@ -38,14 +39,20 @@ async def multi_get(connection: Connection, keys: Iterable[bytes]) -> list[bytes
     return values
 
 
-async def _pairs(connection: Connection, start: bytes | None, stop: bytes | None, reverse: bool, limit: int | None
-                 ) -> Paged[Any]:
+async def _pairs(
+    connection: Connection, start: bytes | None, stop: bytes | None, reverse: bool, limit: int | None
+) -> Paged[Any]:
     answer = await connection.call(*connection.keys, "scan", _bound(start), _bound(stop), reverse, limit)
     return Paged.of(connection, answer, lambda page: list(map(tuple, page)))
 
 
-async def scan(connection: Connection, start: bytes | None = None, stop: bytes | None = None, reverse: bool = False,
-               limit: int | None = None) -> Any:
+async def scan(
+    connection: Connection,
+    start: bytes | None = None,
+    stop: bytes | None = None,
+    reverse: bool = False,
+    limit: int | None = None,
+) -> Any:
     """(key, value) in order, of one snapshot: an iterator, or a list if it is awaited."""
     return await (await _pairs(connection, start, stop, reverse, limit)).as_suits(connection)
 
@@ -63,8 +70,9 @@ async def delete(connection: Connection, key: bytes) -> None:
     await connection.call("kv", "delete", _bytes(key))
 
 
-async def write(connection: Connection, pairs: Iterable[tuple[bytes, bytes | None]] | Mapping[bytes, bytes | None]
-                ) -> None:
+async def write(
+    connection: Connection, pairs: Iterable[tuple[bytes, bytes | None]] | Mapping[bytes, bytes | None]
+) -> None:
     items = pairs.items() if isinstance(pairs, Mapping) else pairs
     await files.call_in_bulk(connection, "kv", "write", [(_bytes(key), _bound(value)) for key, value in items])
 

@@ -1,4 +1,5 @@
 """load(): Arrow data, frames and files of any size."""
+
 from __future__ import annotations
 
 import os
@@ -14,23 +15,34 @@ from phantomdb.protocol.errors import AnswerLost
 if TYPE_CHECKING:
     from phantomdb.core.files.arguments import FormArguments
 
-IN_MEMORY_BYTES = 64 << 20               # of the encoded data; more waits in a temporary file
-ONE_CALL_BYTES = 1 << 16                 # more is uploaded in pieces
-BATCH_BYTES = 16 << 20                   # the server holds one batch at a time
+IN_MEMORY_BYTES = 64 << 20  # of the encoded data; more waits in a temporary file
+ONE_CALL_BYTES = 1 << 16  # more is uploaded in pieces
+BATCH_BYTES = 16 << 20  # the server holds one batch at a time
 
 
-async def load(connection: Connection, /, table: str, data: Any, columns: Sequence[str] | None = None, *,
-               schema: str = "public", create: bool = False, **form: Unpack[FormArguments]) -> int:
+async def load(
+    connection: Connection,
+    /,
+    table: str,
+    data: Any,
+    columns: Sequence[str] | None = None,
+    *,
+    schema: str = "public",
+    create: bool = False,
+    **form: Unpack[FormArguments],
+) -> int:
     """Adds the rows of an Arrow table or reader, a pandas or polars frame, or a file, like Database.load()."""
     if isinstance(data, str | os.PathLike):
         from phantomdb.core.files.files import opened
         from phantomdb.core.files.importing import load_job, loaded_rows
+
         with opened(os.fspath(data)) as source:
             job = load_job(table, os.fspath(data), columns, schema, create, form)
             return loaded_rows(await files.import_(connection, source, job))
     import tempfile
 
     from phantomdb.core.files.loading.load import new_table, reader_of
+
     reader = await connection.driver.slowly(reader_of, data)
     if create:
         reader, definition = new_table(table, reader, columns, schema)
@@ -40,10 +52,11 @@ async def load(connection: Connection, /, table: str, data: Any, columns: Sequen
         row_count = await connection.driver.slowly(_write, reader, file)
         is_large = file.tell() > ONE_CALL_BYTES
         file.seek(0)
-        with suppress(AnswerLost):                           # all rows were added, or the error would differ
+        with suppress(AnswerLost):  # all rows were added, or the error would differ
             if is_large and connection.version >= files.UPLOADS_VERSION:
                 row_count = await files.with_upload(
-                    connection, [file], lambda number, _: value_of(connection, "load", table, number, named, schema))
+                    connection, [file], lambda number, _: value_of(connection, "load", table, number, named, schema)
+                )
             else:
                 row_count = await value_of(connection, "load", table, file.read(), named, schema)
     return row_count
@@ -52,6 +65,7 @@ async def load(connection: Connection, /, table: str, data: Any, columns: Sequen
 def _write(reader: Any, file: IO[bytes]) -> int:
     """Writes an Arrow stream, and returns the number of rows."""
     import pyarrow as pa
+
     row_count = 0
     with pa.ipc.new_stream(file, reader.schema) as writer:
         for batch in reader:

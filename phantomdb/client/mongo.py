@@ -6,6 +6,7 @@
 They are PyMongo's own classes, since the folder's server also speaks MongoDB's protocol (frontends/document/wire). This
 module works out the address, and starts a new server if the old one was killed. A cluster is a replica set to PyMongo.
 """
+
 from __future__ import annotations
 
 import asyncio
@@ -34,7 +35,7 @@ from phantomdb.protocol.servers import PORT, split_url
 from phantomdb.protocol.sockets import short
 
 Target = str | os.PathLike[str]
-DATABASE = "main"                        # the default, as in connect()
+DATABASE = "main"  # the default, as in connect()
 PROBE_S = 1.0
 # PyMongo gives up the calls that wait for a node when its heartbeat times out. By default that takes 20 s.
 FOLLOWING = {"heartbeatFrequencyMS": 500, "connectTimeoutMS": 1500}
@@ -47,9 +48,9 @@ class _FolderServer(ServerHeartbeatListener):
     def __init__(self, folder: str) -> None:
         self._folder = SharedFolder(folder)
         self._has_left = False
-        self._mutex = threading.Lock()                       # held while a server starts
+        self._mutex = threading.Lock()  # held while a server starts
         name = ExitStack()
-        self.address = name.enter_context(short(self._folder.server()))      # of its socket
+        self.address = name.enter_context(short(self._folder.server()))  # of its socket
         weakref.finalize(self, _release, name, os.getpid())
 
     def leave(self) -> None:
@@ -71,14 +72,14 @@ class _FolderServer(ServerHeartbeatListener):
             try:
                 if not self._has_left:
                     self._folder.server()
-            except PhantomError:                             # it is tried again with the next heartbeat
+            except PhantomError:  # it is tried again with the next heartbeat
                 pass
             finally:
                 self._mutex.release()
 
 
 def _release(name: ExitStack, owner: int) -> None:
-    if os.getpid() == owner:                                 # a forked child would remove its parent's link
+    if os.getpid() == owner:  # a forked child would remove its parent's link
         name.close()
 
 
@@ -86,7 +87,7 @@ def _arguments(target: Target | Sequence[Target] | None, port: int | None, optio
     """The arguments for PyMongo's client. ConfigurationError; for a folder, also DatabaseLocked and other open
     errors."""
     if isinstance(target, Sequence) and not isinstance(target, str) and len(target) == 1:
-        target, = target                                     # object mappers pass a list
+        (target,) = target  # object mappers pass a list
     if not isinstance(target, str | os.PathLike) or not os.fspath(target):
         raise ConfigurationError("the folder of a database is expected, or phantomdb://[KEY@]host[:port][/database]")
     text = os.fspath(target)
@@ -99,12 +100,16 @@ def _arguments(target: Target | Sequence[Target] | None, port: int | None, optio
     parts = split_url(text)
     key, _, hosts = parts.netloc.rpartition("@")
     if parts.scheme != "phantomdb" or not hosts:
-        raise ConfigurationError(f"{text} is not a PhantomDB address: phantomdb://[KEY@]host[:port][/database], or a "
-                                 "folder; for a MongoDB server, use pymongo.MongoClient")
+        raise ConfigurationError(
+            f"{text} is not a PhantomDB address: phantomdb://[KEY@]host[:port][/database], or a "
+            "folder; for a MongoDB server, use pymongo.MongoClient"
+        )
     query = parse_qsl(parts.query)
     if "server" in dict(query):
-        raise ConfigurationError("PyMongo's clients encrypt by TLS: phantomdb serve --certificate, and "
-                                 "tls=true&tlsCAFile=... here in place of server=...")
+        raise ConfigurationError(
+            "PyMongo's clients encrypt by TLS: phantomdb serve --certificate, and "
+            "tls=true&tlsCAFile=... here in place of server=..."
+        )
     if key:
         options |= {"username": "key", "password": unquote(key), "authMechanism": "PLAIN"}
     nodes = [node if _HAS_PORT.search(node) else f"{node}:{port or PORT}" for node in hosts.split(",")]
@@ -113,8 +118,11 @@ def _arguments(target: Target | Sequence[Target] | None, port: int | None, optio
     given = {name.lower(): str(value).lower() for name, value in (*query, *options.items())}
     if given.get("directconnection") == "true":
         return options
-    if len(nodes) == 1 and not given.keys() & {"directconnection", "replicaset"} and (
-            given.get("connect") == "false" or _stands_alone(options)):
+    if (
+        len(nodes) == 1
+        and not given.keys() & {"directconnection", "replicaset"}
+        and (given.get("connect") == "false" or _stands_alone(options))
+    ):
         return {**options, "directConnection": True}
     return {**{name: value for name, value in FOLLOWING.items() if name.lower() not in given}, **options}
 
@@ -123,8 +131,11 @@ def _stands_alone(options: dict[str, Any]) -> bool:
     """Whether the server answers, and is not a node of a cluster. Its client then stays with it if it becomes one;
     otherwise PyMongo would drop a server that changes its kind."""
     own = {name: value for name, value in options.items() if name == "host" or name.lower().startswith(("tls", "ssl"))}
-    with suppress(ConnectionFailure, OperationFailure), pymongo.timeout(PROBE_S), pymongo.MongoClient[Any](
-            directConnection=True, **own) as client:
+    with (
+        suppress(ConnectionFailure, OperationFailure),
+        pymongo.timeout(PROBE_S),
+        pymongo.MongoClient[Any](directConnection=True, **own) as client,
+    ):
         return "setName" not in client.admin.command("hello")
     return False
 

@@ -1,4 +1,5 @@
 """Results that come in pages. Dropping one before its end frees it on the server."""
+
 from __future__ import annotations
 
 import weakref
@@ -14,17 +15,17 @@ from phantomdb.protocol.answers import Documents, Page
 from phantomdb.protocol.errors import AnswerLost, ConnectionLost, TransactionLost
 
 T = TypeVar("T")
-Items = Sequence[Any] | bytes            # a page; bytes are an Arrow stream
+Items = Sequence[Any] | bytes  # a page; bytes are an Arrow stream
 
 
 class Rest:
     """The pages of a result that are still on the server. `has_written`: the call has changed data."""
 
     def __init__(self, connection: Connection, number: int, *, has_written: bool = False) -> None:
-        self.connection: Connection | None = connection      # None after the last page
+        self.connection: Connection | None = connection  # None after the last page
         self._number, self._has_written = number, has_written
         self._is_inside = connection.session.transaction in (BEGUN, BLOCK, FAILED_BLOCK)
-        self._is_torn = False                                # a page was asked for, and did not arrive
+        self._is_torn = False  # a page was asked for, and did not arrive
         self.fetch_all: weakref.WeakMethod[Callable[[Connection], Awaitable[None]]] | None = None
         connection.results[number] = self._reference = weakref.ref(self)
 
@@ -50,8 +51,13 @@ class Rest:
             return ForkedProcess("the rest of this result belongs to the parent process: read it before the fork")
         if self._is_inside and connection.session.is_lost:
             return TransactionLost()
-        cause = ("its connection was closed" if not connection.is_open else
-                 "reading it was interrupted" if self._number in connection.results else "the server was lost")
+        cause = (
+            "its connection was closed"
+            if not connection.is_open
+            else "reading it was interrupted"
+            if self._number in connection.results
+            else "the server was lost"
+        )
         if self._has_written:
             return AnswerLost(f"the statement has run, but the rest of its result is gone: {cause}")
         return ConnectionLost(f"the rest of this result is gone, as {cause}: run the query again")

@@ -1,4 +1,5 @@
 """What the threads or tasks of one client share: its connections, and what it has learned."""
+
 from __future__ import annotations
 
 import atexit
@@ -19,8 +20,8 @@ from phantomdb.protocol.drivers import Driver
 from phantomdb.protocol.errors import ConnectionLost
 from phantomdb.protocol.servers import Target
 
-FIRST_TIMEOUT_S = 5.0                    # for a folder's server that is being replaced
-IDLE_MAX = 100                           # connections that are kept for later
+FIRST_TIMEOUT_S = 5.0  # for a folder's server that is being replaced
+IDLE_MAX = 100  # connections that are kept for later
 
 
 class Pool:
@@ -33,7 +34,7 @@ class Pool:
         self._routes = routes or Routes(target, lambda target, routes: Pool(target, driver, routes))
         self.is_closed = False
         self._has_connected = False
-        self.tables: set[str] = set()                        # names known to be tables, not collections
+        self.tables: set[str] = set()  # names known to be tables, not collections
         self.turns = Turns()
         self._idle: deque[Connection] = deque()
         self._all: set[weakref.ref[Connection]] = set()
@@ -60,7 +61,7 @@ class Pool:
         self._all.add(weakref.ref(connection, self._all.discard))
         try:
             await self._open(connection)
-            if self.is_closed:                               # another thread has closed all others meanwhile
+            if self.is_closed:  # another thread has closed all others meanwhile
                 raise DatabaseClosed
         except BaseException:
             connection.close()

@@ -6,6 +6,7 @@
 Only a session that holds nothing is served so, and only with statements that leave nothing in it. Any node gives the
 same answer, so what is known here may be outdated.
 """
+
 from __future__ import annotations
 
 import time
@@ -20,13 +21,13 @@ from phantomdb.protocol.servers import Server, Servers, Target, host_of
 
 T = TypeVar("T")
 TREE_BITS = 5
-FRESH_S = 10.0                           # of a route; the table may have been altered, or have become another
-FIRST_S = 0.05                           # of the answer that there is none; it doubles each time
-ELECTION_S = 0.5                         # of a route while some group has no leader
-AVOIDED_S = 10.0                         # for a node that could not be reached
+FRESH_S = 10.0  # of a route; the table may have been altered, or have become another
+FIRST_S = 0.05  # of the answer that there is none; it doubles each time
+ELECTION_S = 0.5  # of a route while some group has no leader
+AVOIDED_S = 10.0  # for a node that could not be reached
 ROUTES_MAX = 1000
 
-Subject = str | tuple[str]               # the text of a statement, or the name of a collection
+Subject = str | tuple[str]  # the text of a statement, or the name of a collection
 
 
 class Pool(Protocol):
@@ -54,9 +55,9 @@ class Routes:
 
     def __init__(self, target: Target, new_pool: Callable[[Target, Routes], Pool]) -> None:
         self._target, self._new_pool = target, new_pool
-        self.are_used = False                                # a server has said that tables are spread
-        self.pools: dict[str, Pool] = {}                     # by the address of their node
-        self._leaders: Sequence[str | None] = ()             # by tree; empty: they are to be asked for
+        self.are_used = False  # a server has said that tables are spread
+        self.pools: dict[str, Pool] = {}  # by the address of their node
+        self._leaders: Sequence[str | None] = ()  # by tree; empty: they are to be asked for
         self._routes: dict[Subject, _Route] = {}
         self._avoided_until: dict[str, float] = {}
 
@@ -64,8 +65,14 @@ class Routes:
         """A server has said that groups or their leaders have changed."""
         self.are_used, self._leaders = self._target.options.get("read") != "nearest", ()
 
-    async def run(self, operation: Callable[..., Awaitable[T]], home: Connection, subject: Subject,
-                  values: Sequence[Any], *arguments: Any) -> T:
+    async def run(
+        self,
+        operation: Callable[..., Awaitable[T]],
+        home: Connection,
+        subject: Subject,
+        values: Sequence[Any],
+        *arguments: Any,
+    ) -> T:
         """Runs the operation on the connection that is best for these values: `home`, unless another is known."""
         address = await self._node_for(home, subject, values)
         if address is None:
@@ -73,7 +80,7 @@ class Routes:
         pool = self._pool_of(address)
         try:
             connection = pool.take_idle() or await pool.take()
-        except PhantomError:                                 # as from a node that has too many connections
+        except PhantomError:  # as from a node that has too many connections
             self._avoid(address)
             return await operation(home, *arguments)
         home.delegate = connection
@@ -83,7 +90,7 @@ class Routes:
             home.delegate, home.notices = None, connection.notices
             if connection.address == address:
                 pool.give_back(connection)
-            else:                                            # it has gone on at another node, or is lost
+            else:  # it has gone on at another node, or is lost
                 self._avoid(address)
                 if not connection.results:
                     connection.close()
@@ -95,24 +102,25 @@ class Routes:
         route, leaders, now_s = self._routes.get(subject), self._leaders, time.monotonic()
         if route is None or now_s > route.until_s or (route.tree is not None and not leaders):
             if isinstance(subject, str) and subject not in home.statements:
-                return None                                  # a server has the route once it has run the text
+                return None  # a server has the route once it has run the text
             route, leaders = await self._ask(home, subject, values, route)
         if route.tree is None or not leaders:
             return None
         try:
             address = leaders[route.tree(values)]
-        except (TypeError, ValueError, LookupError, OverflowError):      # the server converts it, or says what is wrong
+        except (TypeError, ValueError, LookupError, OverflowError):  # the server converts it, or says what is wrong
             return None
         return None if address in (None, home.address) or self._avoided_until.get(address or "", 0) > now_s else address
 
-    async def _ask(self, home: Connection, subject: Subject, values: Sequence[Any], before: _Route | None
-                   ) -> tuple[_Route, Sequence[str | None]]:
+    async def _ask(
+        self, home: Connection, subject: Subject, values: Sequence[Any], before: _Route | None
+    ) -> tuple[_Route, Sequence[str | None]]:
         call = ("route", subject, values) if isinstance(subject, str) else ("collection_route", *subject)
         try:
             columns, leaders = Done.value_of(await home.call(*call))
         except NotSendable:
             columns, leaders = None, self._leaders
-        if columns is None:                                  # a statement may need a few runs to become fast
+        if columns is None:  # a statement may need a few runs to become fast
             route = _Route(None, FIRST_S if before is None else min(2 * before.lasts_s, FRESH_S))
         else:
             route = _Route(tree_function(columns), FRESH_S if all(leaders) else ELECTION_S)
@@ -124,10 +132,15 @@ class Routes:
     def _pool_of(self, address: str) -> Pool:
         if (pool := self.pools.get(address)) is None:
             target, known = self._target, self._target.servers.in_order()
-            servers = Servers([Server(host_of(address), known[0].key), *(
-                server for server in known if server.address != host_of(address))])
-            pool = self.pools.setdefault(address, self._new_pool(Target(
-                servers, target.name, target.key, target.database), self))
+            servers = Servers(
+                [
+                    Server(host_of(address), known[0].key),
+                    *(server for server in known if server.address != host_of(address)),
+                ]
+            )
+            pool = self.pools.setdefault(
+                address, self._new_pool(Target(servers, target.name, target.key, target.database), self)
+            )
         return pool
 
     def _avoid(self, address: str) -> None:
@@ -139,5 +152,6 @@ def tree_function(columns: Sequence[Sequence[int]]) -> Callable[[Sequence[Any]],
     from mmh3 import hash64
 
     from phantomdb.core._ext.values.key_tuple import KeyCodec
+
     encode, indexes = KeyCodec([(kind, False, False) for _, kind in columns]).encode, [index for index, _ in columns]
     return lambda values: hash64(encode([values[index] for index in indexes]), signed=False)[0] >> 64 - TREE_BITS

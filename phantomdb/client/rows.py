@@ -3,6 +3,7 @@
 A Result can be read again from its start (len, dicts, arrow), so pages that the program has passed are kept: in memory
 if it asks for all rows anyway, and otherwise in a temporary file.
 """
+
 from __future__ import annotations
 
 import weakref
@@ -22,7 +23,7 @@ if TYPE_CHECKING:
 
     from phantomdb.core.query.vector.arrow.results import ReceivedRows
 
-KEPT_BYTES = 4 << 20                     # of passed pages in memory; more go to the file
+KEPT_BYTES = 4 << 20  # of passed pages in memory; more go to the file
 # Runs the query anew: its first page and its rest. None if it is too late for that.
 Again = Callable[[Connection, int], Awaitable[tuple[Items, Rest | None] | None]]
 
@@ -36,10 +37,11 @@ class _Spilled(NamedTuple):
 class RemoteRows:
     """The source of a Result."""
 
-    def __init__(self, names: Sequence[str], types: Sequence[Type], first: Items, rest: Rest | None,
-                 again: Again | None) -> None:
+    def __init__(
+        self, names: Sequence[str], types: Sequence[Type], first: Items, rest: Rest | None, again: Again | None
+    ) -> None:
         self._names, self._types = names, types
-        self._again = again                                  # until the program has seen a row
+        self._again = again  # until the program has seen a row
         self._file: IO[bytes] | None = None
         self._own_calls = 0
         self._begin(first, rest)
@@ -91,9 +93,10 @@ class RemoteRows:
         """Where the page is kept. It stays in memory if there is no room for a file."""
         data = page if isinstance(page, bytes) else packed(page)
         import tempfile
+
         try:
             if self._file is None:
-                self._file = tempfile.SpooledTemporaryFile(KEPT_BYTES)   # noqa: SIM115 - it lives as long as the result
+                self._file = tempfile.SpooledTemporaryFile(KEPT_BYTES)  # noqa: SIM115 - it lives as long as the result
             start = self._file.seek(0, 2)
             self._file.write(data)
             self._file.flush()
@@ -126,13 +129,13 @@ class RemoteRows:
     def parts_of(self, page: Items, size: int) -> Iterator[list[Row]]:
         if isinstance(page, bytes):
             return received(self._names, self._types, [page]).parts(size)
-        return (rows_of(self._names, self._types, page[start:start + size]) for start in range(0, len(page), size))
+        return (rows_of(self._names, self._types, page[start : start + size]) for start in range(0, len(page), size))
 
     def fetchall(self) -> list[Row]:
         rows: list[Row] = []
         for page in self._all():
             rows += rows_of(self._names, self._types, page)
-        if not isinstance(self._pages[0], bytes):            # the Result keeps them: one copy is enough
+        if not isinstance(self._pages[0], bytes):  # the Result keeps them: one copy is enough
             self._pages = [rows]
         return rows
 
@@ -144,6 +147,7 @@ class RemoteRows:
         if isinstance(self._pages[0], bytes):
             return received(self._names, self._types, list(pages)).arrow()
         from phantomdb.core.query.vector.arrow.rows import table_of
+
         rows = [row for page in pages for row in rows_of(self._names, self._types, page)]
         return table_of(self._names, self._types, rows, is_for_users=True)
 
@@ -178,6 +182,7 @@ class _Parts:
 
 def received(names: Sequence[str], types: Sequence[Type], streams: list[Any]) -> ReceivedRows:
     from phantomdb.core.query.vector.arrow.results import ReceivedRows
+
     return ReceivedRows(names, types, streams)
 
 

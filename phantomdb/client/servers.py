@@ -1,4 +1,5 @@
 """Where the server of a client is: at a URL, or behind a folder."""
+
 from __future__ import annotations
 
 import os
@@ -9,7 +10,7 @@ from phantomdb.core.errors import InvalidArgument
 from phantomdb.protocol.link import Link
 from phantomdb.protocol.servers import Server, Servers, Target, target_of_url
 
-MEMORY = ":memory:"                      # prefix of the paths of in-memory databases
+MEMORY = ":memory:"  # prefix of the paths of in-memory databases
 # Host names, as programs pass them for other databases.
 HOST = re.compile(r"localhost|[\w.-]+:\d+|\d+\.\d+\.\d+\.\d+|\[?[\da-f]*::[\da-f:]*\]?")
 
@@ -19,6 +20,7 @@ class FolderServer(Servers):
 
     def __init__(self, folder: str) -> None:
         from phantomdb.client.folder import SharedFolder
+
         super().__init__([])
         self.folder = SharedFolder(folder)
 
@@ -39,8 +41,9 @@ def mistaken(text: str) -> str | None:
     if text.startswith(MEMORY):
         return f"{text} is for one process, by phantomdb.open(); a shared database needs a folder or a server"
     if HOST.fullmatch(text):
-        return (f"{text} is a host, and a folder or phantomdb://{text} is expected; ./{text} would be a folder of this "
-                "name")
+        return (
+            f"{text} is a host, and a folder or phantomdb://{text} is expected; ./{text} would be a folder of this name"
+        )
     return None
 
 

@@ -1,4 +1,5 @@
 """A session of a shared database, for phantomdb.dbapi: statements one after the other, in a transaction or without."""
+
 from __future__ import annotations
 
 from collections.abc import Sequence
@@ -23,7 +24,7 @@ class RemoteSession(QueryMethods):
         self._pool, self.name = pool, pool.target.database
         self._own = pool.driver.finish(pool.take())
         self._source, self._state = Only(self._own), self._own.session
-        self._is_given_up = False                        # the transaction is over, but the program has yet to roll back
+        self._is_given_up = False  # the transaction is over, but the program has yet to roll back
         self._state.isolation = isolation
         self._source.run(value_of, "isolation", isolation)
 

@@ -5,6 +5,7 @@
 
 A Source is a thread's session (threads.py), a task's (awaited/tasks.py), a transaction, or one connection.
 """
+
 from __future__ import annotations
 
 import functools
@@ -58,6 +59,7 @@ class Method(Protocol[P, T_co]):
 
 def method(operation: Callable[Concatenate[Connection, P], Coroutine[Any, Any, T]]) -> Method[P, T]:
     """The operation as a method of an Api."""
+
     @functools.wraps(operation)
     def call(self: Api, /, *arguments: Any, **named: Any) -> Any:
         return self._source.apply(operation, arguments, named)

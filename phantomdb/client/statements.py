@@ -1,4 +1,5 @@
 """SQL and GraphQL, as operations on a connection."""
+
 from __future__ import annotations
 
 import copy
@@ -22,13 +23,17 @@ if TYPE_CHECKING:
     from phantomdb.frontends.graphql.frontend import GraphqlResult
 
 Parameters = Sequence[Any] | Mapping[str, Any]
-_CHANGES = ("INSERT", "UPDATE", "DELETE", "MERGE")           # tags
+_CHANGES = ("INSERT", "UPDATE", "DELETE", "MERGE")  # tags
 
 
 async def sql(connection: Connection, text: str, parameters: Parameters = ()) -> Result:
     """Runs SQL, like Database.sql()."""
-    if (routes := connection.routes) is not None and routes.are_used and parameters and (
-            isinstance(parameters, list | tuple)):
+    if (
+        (routes := connection.routes) is not None
+        and routes.are_used
+        and parameters
+        and (isinstance(parameters, list | tuple))
+    ):
         return await routes.run(_sql, connection, text, parameters, text, parameters)
     return await _sql(connection, text, parameters)
 
@@ -56,7 +61,7 @@ async def _sql(connection: Connection, text: str, parameters: Parameters) -> Res
     if connection.session.transaction is NONE and set(effects_of(text)) == {Effect.READS}:
         again = partial(_again, text, copy.copy(parameters), statement, connection.number)
     source = RemoteRows(statement.names, statement.types, rows, _rest_of(connection, answer, answer.rest), again)
-    if connection.driver.gives_coroutines:                   # the methods of a Result cannot be awaited
+    if connection.driver.gives_coroutines:  # the methods of a Result cannot be awaited
         await source.fetch_all(connection)
     return Result(statement.names, statement.types, None, source, answer.tag, answer.row_count)
 
@@ -81,8 +86,9 @@ def _rest_of(connection: Connection, answer: Rows, number: int) -> Rest:
     return Rest(connection, number, has_written=answer.tag.startswith(_CHANGES))
 
 
-async def _again(text: str, parameters: Parameters, statement: Statement, number: int, connection: Connection,
-                 own_calls: int) -> tuple[Items, Rest | None] | None:
+async def _again(
+    text: str, parameters: Parameters, statement: Statement, number: int, connection: Connection, own_calls: int
+) -> tuple[Items, Rest | None] | None:
     """Repeats the call `number`, unless others than those for its pages have followed. Under the same number a query
     that has written by a function is not run twice."""
     if not connection.is_open or connection.transport is not None or connection.number != number + own_calls:
@@ -102,8 +108,11 @@ async def rows(connection: Connection, text: str, parameters: Parameters = ()) -
         raise FeatureNotSupported(str(error)) from None
     connection.learn(answer)
     statement = _described(connection, text, answer)
-    return Paged(answer.rows or [], None if answer.rest is None else _rest_of(connection, answer, answer.rest),
-                 partial(rows_of, statement.names, statement.types))
+    return Paged(
+        answer.rows or [],
+        None if answer.rest is None else _rest_of(connection, answer, answer.rest),
+        partial(rows_of, statement.names, statement.types),
+    )
 
 
 async def many(connection: Connection, text: str, parameters: Sequence[Parameters]) -> int:
@@ -112,12 +121,14 @@ async def many(connection: Connection, text: str, parameters: Sequence[Parameter
     return count
 
 
-async def graphql(connection: Connection, text: str, variables: Mapping[str, Any] | None = None,
-                  operation_name: str | None = None) -> GraphqlResult:
+async def graphql(
+    connection: Connection, text: str, variables: Mapping[str, Any] | None = None, operation_name: str | None = None
+) -> GraphqlResult:
     """Runs a GraphQL operation, like Database.graphql()."""
     import msgspec
 
     from phantomdb.frontends.graphql.frontend import GraphqlResult
+
     json = Done.of(await connection.call("graphql", text, variables, operation_name)).value
     response = msgspec.json.decode(json)
     return GraphqlResult(json, response.get("errors"), response.get("extensions"))

@@ -1,10 +1,11 @@
 """The states of a connection, and of its session at the server. Nothing here sends or waits.
 
-                     "begin"            the connection is lost              rollback; commit, which fails
-    NONE ----------> BEGUN ---------------------------------> LOST --------------------------------------> NONE
-         ----------> BLOCK <--> FAILED_BLOCK ---------------> LOST_BLOCK
-            BEGIN           an error; ROLLBACK TO
+                 "begin"            the connection is lost              rollback; commit, which fails
+NONE ----------> BEGUN ---------------------------------> LOST --------------------------------------> NONE
+     ----------> BLOCK <--> FAILED_BLOCK ---------------> LOST_BLOCK
+        BEGIN           an error; ROLLBACK TO
 """
+
 from __future__ import annotations
 
 from collections.abc import Sequence
@@ -16,22 +17,22 @@ from phantomdb.protocol.answers import STATES, State
 
 
 class ConnectionState(Enum):
-    IDLE = "idle"                        # with a socket, or about to get one with the next call
+    IDLE = "idle"  # with a socket, or about to get one with the next call
     CALLING = "calling"
     CLOSED = "closed"
-    FORKED = "forked"                    # it belongs to the parent process
+    FORKED = "forked"  # it belongs to the parent process
 
 
 class TransactionState(Enum):
     NONE = "none"
-    BEGUN = "begun"                      # by the call "begin"
-    BLOCK = "block"                      # by the statement BEGIN
+    BEGUN = "begun"  # by the call "begin"
+    BLOCK = "block"  # by the statement BEGIN
     FAILED_BLOCK = "failed block"
-    LOST = "lost"                        # the server has rolled it back, and the program has yet to end it
+    LOST = "lost"  # the server has rolled it back, and the program has yet to end it
     LOST_BLOCK = "lost block"
 
 
-NONE, BEGUN, BLOCK, FAILED_BLOCK, LOST, LOST_BLOCK = TransactionState      # a global is quicker than a member
+NONE, BEGUN, BLOCK, FAILED_BLOCK, LOST, LOST_BLOCK = TransactionState  # a global is quicker than a member
 _OF_CALLS = {"commit": Effect.COMMITS, "rollback": Effect.ROLLS_BACK}
 
 
@@ -40,12 +41,12 @@ class SessionState:
 
     def __init__(self) -> None:
         self.transaction = NONE
-        self.is_lost = False                                 # the transaction, or what the session held
-        self.holds_state = False                             # temporary tables or the like, which no rollback removes
-        self.commit_leaves_state = False                     # the open transaction has made such, or has made a SET
-        self.reported = 0                                    # the number of the State in the last answer
-        self.settings: dict[str, str] = {}                   # made by SET outside transactions
-        self.isolation: str | None = None                    # for transactions that BEGIN starts
+        self.is_lost = False  # the transaction, or what the session held
+        self.holds_state = False  # temporary tables or the like, which no rollback removes
+        self.commit_leaves_state = False  # the open transaction has made such, or has made a SET
+        self.reported = 0  # the number of the State in the last answer
+        self.settings: dict[str, str] = {}  # made by SET outside transactions
+        self.isolation: str | None = None  # for transactions that BEGIN starts
 
     @property
     def is_plain(self) -> bool:
@@ -55,7 +56,7 @@ class SessionState:
     def report(self, number: int) -> None:
         """Takes the state from an answer."""
         self.reported, state = number, STATES[number % len(STATES)]
-        if self.transaction is BEGUN:                        # it has a session of its own
+        if self.transaction is BEGUN:  # it has a session of its own
             return
         self.transaction = FAILED_BLOCK if State.FAILED in state else BLOCK if State.IN_TRANSACTION in state else NONE
         if self.transaction is NONE:

@@ -1,5 +1,6 @@
 """Subscriptions over their own connection: the client asks for the next item, and the server answers when there is one.
 So a slow client delays no one, and its next item covers all that happened meanwhile."""
+
 from __future__ import annotations
 
 import time
@@ -24,8 +25,8 @@ from phantomdb.protocol.errors import ConnectionLost
 from phantomdb.protocol.types import type_of_wire
 
 T = TypeVar("T")
-WAIT_S = 30.0                            # the longest wait of one request, which is then repeated
-AWAIT_S = 1.0                            # try_next() without max_await_time_ms
+WAIT_S = 30.0  # the longest wait of one request, which is then repeated
+AWAIT_S = 1.0  # try_next() without max_await_time_ms
 
 
 class Feed(Generic[T]):
@@ -33,14 +34,14 @@ class Feed(Generic[T]):
     `timeout_s` without an item."""
 
     connection: Connection
-    position: Any = None                 # what to resume after; each kind says where its arguments have it
-    names: tuple[str, ...] = ()          # of a live query's columns
+    position: Any = None  # what to resume after; each kind says where its arguments have it
+    names: tuple[str, ...] = ()  # of a live query's columns
     types: tuple[Type, ...] = ()
 
     def __init__(self, timeout_s: float | None = None) -> None:
         self.timeout_s = timeout_s
         self.is_closed = False
-        self._number: int | None = None                      # at the server
+        self._number: int | None = None  # at the server
 
     async def subscribe(self, connection: Connection) -> int:
         """Begins at the server, after `position`; returns the subscription's number."""
@@ -68,7 +69,7 @@ class Feed(Generic[T]):
                 self.close()
             if answer.item is not None:
                 return self.read(answer.item)
-            if answer.position is not None:                  # or a quiet table's last change would become too old
+            if answer.position is not None:  # or a quiet table's last change would become too old
                 self.position = answer.position
             if deadline is not None and time.monotonic() >= deadline:
                 break
@@ -76,7 +77,7 @@ class Feed(Generic[T]):
 
     async def _item(self, connection: Connection, deadline: float | None) -> Item:
         for left in reversed(range(LOSSES_MAX)):
-            number, self._number = self._number, None        # after an error, an item may be lost in flight
+            number, self._number = self._number, None  # after an error, an item may be lost in flight
             is_waiting = False
             try:
                 if number is None:
@@ -85,12 +86,12 @@ class Feed(Generic[T]):
                 left_s = WAIT_S if deadline is None else min(WAIT_S, max(deadline - time.monotonic(), 0.0))
                 answer = Item.of(await connection.call("item", number, left_s))
             except ConnectionLost:
-                if not connection.is_open:                   # closed by another thread
+                if not connection.is_open:  # closed by another thread
                     return Item(None, True)
-                if not (left and is_waiting):                # subscribing has waited for a server long enough
+                if not (left and is_waiting):  # subscribing has waited for a server long enough
                     raise
             except Exception:
-                if not connection.was_interrupted:           # the server has answered, and has it still
+                if not connection.was_interrupted:  # the server has answered, and has it still
                     self._number = number
                 raise
             else:
@@ -124,8 +125,9 @@ class LiveFeed(Feed[LiveUpdate]):
 class CommitFeed(Feed[T]):
     """Its position is the timestamp of a commit, and the last of its arguments."""
 
-    def __init__(self, call: tuple[Any, ...], since: int | None, batch_of: Callable[[Any], T], timeout_s: float | None
-                 ) -> None:
+    def __init__(
+        self, call: tuple[Any, ...], since: int | None, batch_of: Callable[[Any], T], timeout_s: float | None
+    ) -> None:
         super().__init__(timeout_s)
         self._call, self.position, self._batch_of = call, since, batch_of
 
@@ -177,8 +179,9 @@ class NotificationFeed(CommitFeed[Notification]):
 class EventFeed(Feed[dict[str, Any]]):
     """PyMongo's change events of a collection, or of all. Its position is a resume token."""
 
-    def __init__(self, collection: str | None, *, session: object = None, max_await_time_ms: int | None = None,
-                 **named: Any) -> None:
+    def __init__(
+        self, collection: str | None, *, session: object = None, max_await_time_ms: int | None = None, **named: Any
+    ) -> None:
         super().__init__()
         self.await_s = AWAIT_S if max_await_time_ms is None else max_await_time_ms / 1000
         self._collection = collection
@@ -282,17 +285,36 @@ def batch_of(message: list[Any]) -> Batch:
 
 def live_update_of(message: list[Any]) -> LiveUpdate:
     timestamp, rows, steps, size = message
-    return LiveUpdate(timestamp, None if rows is None else list(map(tuple, rows)), tuple([
-        RowStep(kind, index, was, None if row is None else tuple(row)) for kind, index, was, row in steps]), size)
+    return LiveUpdate(
+        timestamp,
+        None if rows is None else list(map(tuple, rows)),
+        tuple([RowStep(kind, index, was, None if row is None else tuple(row)) for kind, index, was, row in steps]),
+        size,
+    )
 
 
 def row_batch_of(message: list[Any]) -> RowBatch:
     """The tables in the batch have only their id, name and columns."""
     timestamp, tables, changes = message
-    by_id = {number: SimpleNamespace(id=number, name=name, columns=[
-        SimpleNamespace(name=column, type=type_of_wire(type_)) for column, type_ in columns])
-        for number, name, columns in tables}
-    return RowBatch(timestamp, tuple([
-        RowChange(by_id[table], *(                           # type: ignore[arg-type]
-            None if part is None else tuple(part) for part in (key, old, new)))
-        for table, key, old, new in changes]))
+    by_id = {
+        number: SimpleNamespace(
+            id=number,
+            name=name,
+            columns=[SimpleNamespace(name=column, type=type_of_wire(type_)) for column, type_ in columns],
+        )
+        for number, name, columns in tables
+    }
+    return RowBatch(
+        timestamp,
+        tuple(
+            [
+                RowChange(
+                    by_id[table],
+                    *(  # type: ignore[arg-type]
+                        None if part is None else tuple(part) for part in (key, old, new)
+                    ),
+                )
+                for table, key, old, new in changes
+            ]
+        ),
+    )

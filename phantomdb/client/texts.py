@@ -1,4 +1,5 @@
 """What a client has to know of SQL text when its server is lost: what it does to a transaction."""
+
 from __future__ import annotations
 
 from enum import Enum
@@ -8,18 +9,20 @@ from phantomdb.core._ext.text import sql_text
 
 _READING = (b"SELECT", b"VALUES", b"TABLE", b"SHOW", b"EXPLAIN")
 _WRITING = frozenset((b"INTO", b"ANALYZE", b"ANALYSE"))
-_BEFORE_BRACKETS = frozenset("""
+_BEFORE_BRACKETS = frozenset(
+    """
     all and any array as by cast coalesce else except exists filter from greatest group having in intersect join lateral
-    least not nullif on or over row select then union using values when where""".split())
+    least not nullif on or over row select then union using values when where""".split()
+)
 
 
 class Effect(Enum):
     """Of one statement."""
 
-    READS = "reads"                      # as far as its first word tells
+    READS = "reads"  # as far as its first word tells
     BEGINS = "begins"
     COMMITS = "commits"
-    ROLLS_BACK = "rolls back"            # and leaves none: not to a savepoint, not AND CHAIN
+    ROLLS_BACK = "rolls back"  # and leaves none: not to a savepoint, not AND CHAIN
     COPIES = "copies"
     OTHER = "other"
 
@@ -28,7 +31,7 @@ def effects_of(text: str) -> list[Effect]:
     """Of each statement, and two of COMMIT AND CHAIN; never empty."""
     try:
         data, spans = text.encode(), sql_text.statements(text)
-    except (AttributeError, UnicodeError):                   # the server refuses it
+    except (AttributeError, UnicodeError):  # the server refuses it
         return [Effect.OTHER]
     return [effect for start, stop in spans for effect in _effects(data[start:stop])] or [Effect.OTHER]
 
@@ -55,8 +58,13 @@ def may_write(query: str) -> bool:
     """Whether a text whose statements all begin like queries may change something all the same: by SELECT INTO, by
     EXPLAIN ANALYZE, or by a function that is not built in."""
     from phantomdb.core.functions.index import NAMES
+
     words = _words(query.encode())
-    called = {word.decode().lower() for word, following in pairwise(words)
-              if following == b"(" and (word[-1:].isalnum() or word[-1:] in b'_"' or not word.isascii())}
-    return bool(_WRITING.intersection(words) or "pg_notify" in called
-                or called.difference(_BEFORE_BRACKETS, *NAMES.values()))
+    called = {
+        word.decode().lower()
+        for word, following in pairwise(words)
+        if following == b"(" and (word[-1:].isalnum() or word[-1:] in b'_"' or not word.isascii())
+    }
+    return bool(
+        _WRITING.intersection(words) or "pg_notify" in called or called.difference(_BEFORE_BRACKETS, *NAMES.values())
+    )

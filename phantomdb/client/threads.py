@@ -1,4 +1,5 @@
 """The sessions of the blocking client: one for each thread, or greenlet."""
+
 from __future__ import annotations
 
 import threading
@@ -40,12 +41,12 @@ class Threads(Source):
         """This thread's."""
         connection: Connection | None = getattr(self._local, "connection", None)
         if connection is None or not connection.is_open:
-            if type(self._local) is not threading.local:     # gevent has patched this process since
+            if type(self._local) is not threading.local:  # gevent has patched this process since
                 self._local = threading.local()
             connection = self._local.connection = BLOCKING.finish(self._pool.take())
             self._local.lease = _Lease(self._pool, connection)
         elif connection.state is CALLING and _is_calling_here(connection):
-            return BLOCKING.finish(self._pool.take())        # a separate one for the signal handler
+            return BLOCKING.finish(self._pool.take())  # a separate one for the signal handler
         return connection
 
 

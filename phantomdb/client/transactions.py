@@ -1,4 +1,5 @@
 """A transaction on a connection of its own, from "begin" to its end."""
+
 from __future__ import annotations
 
 from collections.abc import Callable, Coroutine
@@ -17,7 +18,7 @@ class Transaction(Source):
     """`release` gets the connection when the transaction has ended, however that was."""
 
     def __init__(self, connection: Connection, release: Callable[[Connection], None]) -> None:
-        self.connection: Connection | None = connection      # None once its end has begun
+        self.connection: Connection | None = connection  # None once its end has begun
         self._driver, self._release = connection.driver, release
         self.snapshot_timestamp = 0
         self.commit_timestamp: int | None = None
@@ -34,17 +35,19 @@ class Transaction(Source):
         return self._driver.run(connection.turn, operation, connection, arguments, named)
 
     async def _awaited(self, operation: Operation, arguments: tuple[Any, ...], named: dict[str, Any]) -> Any:
-        connection = self.own()                              # not earlier: a coroutine may start after the end
+        connection = self.own()  # not earlier: a coroutine may start after the end
         return await self._driver.run(connection.turn, operation, connection, arguments, named)
 
-    async def begin(self, isolation: Isolation, turn: int | None = None, holds: bool = False,
-                    beside: Connection | None = None) -> None:
+    async def begin(
+        self, isolation: Isolation, turn: int | None = None, holds: bool = False, beside: Connection | None = None
+    ) -> None:
         """`turn` and `holds` are those of turns.py. `beside` has the session of the thread or task. If that still has
         its locks after the begin, a change of the leader ends both, so the transaction cannot outlive them."""
         connection = self.connection or self.own()
         try:
-            answer = await (connection.call("begin", isolation, turn, True) if holds else
-                            connection.call("begin", isolation, turn))
+            answer = await (
+                connection.call("begin", isolation, turn, True) if holds else connection.call("begin", isolation, turn)
+            )
             if beside is not None and (beside.session.holds_state or beside.session.is_lost):
                 await beside.require_state()
         except BaseException:
@@ -61,7 +64,7 @@ class Transaction(Source):
         """After an `error` that has cancelled or timed out the work, it does not wait long for the server."""
         connection = self.connection
         if connection is None or not connection.is_open or isinstance(error, GeneratorExit):
-            self.abandon()                                   # a generator that is being closed may be unable to await
+            self.abandon()  # a generator that is being closed may be unable to await
         elif error is None or (isinstance(error, Exception) and not connection.was_interrupted):
             await self._end(connection, connection.call, "rollback")
         else:
@@ -87,7 +90,7 @@ class Transaction(Source):
         finally:
             connection.session.transaction = NONE
             self._release(connection)
-        timestamp = self.commit_timestamp = Done.value_of(answer)        # None after a rollback
+        timestamp = self.commit_timestamp = Done.value_of(answer)  # None after a rollback
         return timestamp
 
     def abandon(self) -> None:
@@ -108,17 +111,17 @@ class Transaction(Source):
         connection = self.connection
         if connection is None or not connection.is_open:
             return
-        if connection.was_interrupted or not isinstance(error, Exception):       # the caller has been told to stop
+        if connection.was_interrupted or not isinstance(error, Exception):  # the caller has been told to stop
             connection.post("rollback_to", mark)
             return
         try:
             await self._driver.in_turn(connection.turn, connection.call, "rollback_to", mark)
-        except TransactionLost:                              # the next call says so, too
+        except TransactionLost:  # the next call says so, too
             pass
-        except Exception:                                    # the savepoint's writes must never be committed
+        except Exception:  # the savepoint's writes must never be committed
             self.abandon()
             raise
-        except BaseException:                                # cancelled, perhaps before it was sent
+        except BaseException:  # cancelled, perhaps before it was sent
             connection.post("rollback_to", mark)
             raise
 

@@ -4,6 +4,7 @@
 
 A function that has had no conflict takes no lock, and runs concurrently with all others.
 """
+
 from __future__ import annotations
 
 import hashlib
@@ -17,7 +18,7 @@ from phantomdb.core.storage.transactions import HOLD_MAX_S, name_of
 from phantomdb.core.support.bounded import Bounded
 
 RUN_TIMEOUT_S = 30.0
-TURNS = 1000                             # calls that take turns after a conflict; then it runs without again
+TURNS = 1000  # calls that take turns after a conflict; then it runs without again
 FUNCTIONS_MAX = 10_000
 
 
@@ -26,7 +27,7 @@ class Turns:
 
     def __init__(self) -> None:
         self.left: Bounded[str, int] = Bounded(FUNCTIONS_MAX)
-        self.slow: Bounded[str, bool] = Bounded(FUNCTIONS_MAX)   # by their last attempt; others must not wait for these
+        self.slow: Bounded[str, bool] = Bounded(FUNCTIONS_MAX)  # by their last attempt; others must not wait for these
 
 
 class Attempts:

@@ -1,4 +1,5 @@
 """What a database does besides statements, as operations on a connection."""
+
 from __future__ import annotations
 
 import os
@@ -57,8 +58,9 @@ async def verify(connection: Connection, progress: Callable[[str, int, int], obj
     return counts
 
 
-async def checkpoint(connection: Connection, path: str | os.PathLike[str], since: str | os.PathLike[str] | None = None
-                     ) -> None:
+async def checkpoint(
+    connection: Connection, path: str | os.PathLike[str], since: str | os.PathLike[str] | None = None
+) -> None:
     """Copies the database to `path` on the server's machine. `since` is an earlier copy there, whose files it
     shares."""
     paths = (path,) if since is None else (path, since)

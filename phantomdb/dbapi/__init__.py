@@ -11,6 +11,7 @@ one closes it.
 Rows are tuples of the Python types in core/values; a type in `description` is one of its Types, which compares equal
 to STRING, BINARY, NUMBER, DATETIME or ROWID.
 """
+
 from __future__ import annotations
 
 import datetime
@@ -38,17 +39,43 @@ from phantomdb.dbapi.errors import (
 )
 
 __all__ = [
-    "BINARY", "DATETIME", "NUMBER", "ROWID", "STRING", "Binary", "Connection", "Cursor", "DataError", "DatabaseError",
-    "Date", "DateFromTicks", "Error", "IntegrityError", "InterfaceError", "InternalError", "NotSupportedError",
-    "OperationalError", "ProgrammingError", "Time", "TimeFromTicks", "Timestamp", "TimestampFromTicks", "Warning",
-    "apilevel", "connect", "paramstyle", "threadsafety"]
+    "BINARY",
+    "DATETIME",
+    "NUMBER",
+    "ROWID",
+    "STRING",
+    "Binary",
+    "Connection",
+    "Cursor",
+    "DataError",
+    "DatabaseError",
+    "Date",
+    "DateFromTicks",
+    "Error",
+    "IntegrityError",
+    "InterfaceError",
+    "InternalError",
+    "NotSupportedError",
+    "OperationalError",
+    "ProgrammingError",
+    "Time",
+    "TimeFromTicks",
+    "Timestamp",
+    "TimestampFromTicks",
+    "Warning",
+    "apilevel",
+    "connect",
+    "paramstyle",
+    "threadsafety",
+]
 
 apilevel = "2.0"
-threadsafety = 1                         # threads may share the module, but must take turns on a connection
-paramstyle = "qmark"                     # numeric ($1, :1) and named (:name) are understood as well
+threadsafety = 1  # threads may share the module, but must take turns on a connection
+paramstyle = "qmark"  # numeric ($1, :1) and named (:name) are understood as well
 
 
 # -------------------------------------------------------------------- types
+
 
 class TypeObject:
     """Equal to the types it stands for."""
@@ -97,9 +124,16 @@ def TimestampFromTicks(ticks: float) -> datetime.datetime:  # noqa: N802
 
 # -------------------------------------------------------------------- connections
 
-def connect(database: str | os.PathLike[str] | Database, *, autocommit: bool = False,
-            isolation: str = "serializable", name: str = "main", shared: bool = False, **options: Any
-            ) -> Connection:
+
+def connect(
+    database: str | os.PathLike[str] | Database,
+    *,
+    autocommit: bool = False,
+    isolation: str = "serializable",
+    name: str = "main",
+    shared: bool = False,
+    **options: Any,
+) -> Connection:
     """Opens a connection to the database in a folder, with the options of phantomdb.open(), or to an open database.
     `isolation` is a level of SQL, such as "read committed" (docs/transactions.md). `name` picks one of its databases
     (CREATE DATABASE). Connections to one path share its options. ":memory:" is a database without files for one
@@ -108,6 +142,7 @@ def connect(database: str | os.PathLike[str] | Database, *, autocommit: bool = F
     phantomdb://host:8643/name, or `shared` with a folder, is a database that other programs use, too (docs/clients.md).
     """
     from phantomdb.frontends.sql.settings import LEVELS
+
     level = LEVELS.get(str(isolation).lower())
     if level is None:
         raise InterfaceError(f"isolation must be one of {', '.join(LEVELS)}, not {isolation!r}")
@@ -117,10 +152,11 @@ def connect(database: str | os.PathLike[str] | Database, *, autocommit: bool = F
         return Connection(database, autocommit, level, name, owns_database=False)
     path = os.fspath(database)
     if shared or "://" in path:
-        driver = options.pop("_driver", None)                # of SQLAlchemy's asyncio dialect
+        driver = options.pop("_driver", None)  # of SQLAlchemy's asyncio dialect
         if options:
             raise InterfaceError("options cannot be given for a shared database: its server sets them")
         from phantomdb.client.dbapi import SharedConnection
+
         return SharedConnection(path, autocommit, level, name, driver)
     try:
         opened = Database(path, Options(**options) if options else None)

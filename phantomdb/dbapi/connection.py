@@ -1,4 +1,5 @@
 """The connections and cursors of phantomdb.dbapi."""
+
 from __future__ import annotations
 
 import codecs
@@ -38,7 +39,7 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 Parameters = Sequence[Any] | Mapping[str, Any]
-_BEGINNINGS = ("begin", "start")         # these begin the transaction themselves
+_BEGINNINGS = ("begin", "start")  # these begin the transaction themselves
 
 
 class Connection(Resource, ConnectionFields):
@@ -49,11 +50,13 @@ class Connection(Resource, ConnectionFields):
     DataError, OperationalError, IntegrityError = DataError, OperationalError, IntegrityError
     InternalError, ProgrammingError, NotSupportedError = InternalError, ProgrammingError, NotSupportedError
 
-    _is_collected = False                # closed by the garbage collector
+    _is_collected = False  # closed by the garbage collector
 
-    def __init__(self, database: Database, autocommit: bool, isolation: Isolation, name: str, *,
-                 owns_database: bool = True) -> None:
+    def __init__(
+        self, database: Database, autocommit: bool, isolation: Isolation, name: str, *, owns_database: bool = True
+    ) -> None:
         from phantomdb.core.frontends import frontend
+
         self._owns_database = owns_database
         try:
             session = database.session(name)
@@ -101,7 +104,7 @@ class Connection(Resource, ConnectionFields):
         return list(self._sql.notices)
 
     def cursor(self) -> Cursor:
-        if self._database is None:                           # as _check(), without the call
+        if self._database is None:  # as _check(), without the call
             self._check()
         return Cursor(self)
 
@@ -127,7 +130,7 @@ class Connection(Resource, ConnectionFields):
 
     def rollback(self) -> None:
         """Without a transaction it does nothing."""
-        if self._is_collected:                               # collected together with objects that now clean up
+        if self._is_collected:  # collected together with objects that now clean up
             return
         if self._database is None:
             self._check()
@@ -173,21 +176,23 @@ class Connection(Resource, ConnectionFields):
         is_own = operation.lstrip()[:5].lower().startswith(_BEGINNINGS)
         if not is_own:
             self._session.begin()
-        if self._history is not None:                        # it still has the statements of the last transaction
+        if self._history is not None:  # it still has the statements of the last transaction
             self._history.calls = None if is_own else []
 
     def _repeat_conflicts(self) -> None:
         """From now on a transaction that meets a conflict is replayed automatically, provided that each of its
         statements returns what it returned before. Otherwise the conflict is raised as usual."""
         from phantomdb.dbapi.repetition import History
+
         self._history = History(self._session)
 
     def __enter__(self) -> Connection:
         self._check()
         return self
 
-    def __exit__(self, kind: type[BaseException] | None, error: BaseException | None,
-                 traceback: TracebackType | None) -> None:
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
+    ) -> None:
         if kind is None:
             self.commit()
         else:
@@ -200,6 +205,7 @@ class Connection(Resource, ConnectionFields):
 
 
 # -------------------------------------------------------------------- cursors
+
 
 class _Encoded:
     """Presents a text file as a binary one."""
@@ -223,7 +229,7 @@ class Cursor(ResultCursor):
 
     __slots__ = ()
     connection: Connection
-    lastrowid: ClassVar[None] = None     # keys may have any type: use RETURNING
+    lastrowid: ClassVar[None] = None  # keys may have any type: use RETURNING
 
     def executemany(self, operation: str, rows: Iterable[Parameters]) -> Cursor:
         """Runs a statement that changes rows once for each row of parameters: all or none."""
@@ -266,7 +272,7 @@ class Cursor(ResultCursor):
         """The next row; None when there is none."""
         try:
             return self._rows().fetchone()
-        except PhantomError as error:                        # a large result of a server is fetched as it is read
+        except PhantomError as error:  # a large result of a server is fetched as it is read
             raise translated(error) from error
 
     def fetchmany(self, size: int | None = None) -> list[tuple[Any, ...]]:

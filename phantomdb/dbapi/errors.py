@@ -13,6 +13,7 @@
 Our error stays as `__cause__`; `sqlstate` is PostgreSQL's code of five characters. Programs written for psycopg find
 `diag.constraint_name` and the like, and `pgcode`.
 """
+
 from __future__ import annotations
 
 from phantomdb.core import errors as core
@@ -90,10 +91,22 @@ class NotSupportedError(DatabaseError):
 
 
 _BY_STATE: dict[str, type[DatabaseError]] = {
-    "0A": NotSupportedError, "21": ProgrammingError, "22": DataError, "23": IntegrityError, "24": InternalError,
-    "25": InternalError, "26": ProgrammingError, "2B": ProgrammingError, "3B": InternalError, "3D": ProgrammingError,
-    "3F": ProgrammingError, "42": ProgrammingError, "44": ProgrammingError, "P0": ProgrammingError,
-    "XX": InternalError}
+    "0A": NotSupportedError,
+    "21": ProgrammingError,
+    "22": DataError,
+    "23": IntegrityError,
+    "24": InternalError,
+    "25": InternalError,
+    "26": ProgrammingError,
+    "2B": ProgrammingError,
+    "3B": InternalError,
+    "3D": ProgrammingError,
+    "3F": ProgrammingError,
+    "42": ProgrammingError,
+    "44": ProgrammingError,
+    "P0": ProgrammingError,
+    "XX": InternalError,
+}
 
 
 def translated(error: BaseException) -> Error:

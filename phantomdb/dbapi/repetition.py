@@ -5,6 +5,7 @@ serializable. SQLAlchemy's engines use this, since programs written for other da
 The conflict is raised if a result has changed, because the program may have based a decision on it. It is also raised
 after anything that cannot be replayed: DDL, an error inside the transaction, a large result.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -46,7 +47,7 @@ class History(KeptCalls):
     def _give_up(self) -> None:
         """Leaves a failed transaction, as any error does, so that later statements cannot be committed alone."""
         self.spoil()
-        with suppress(PhantomError):                         # the server is still away
+        with suppress(PhantomError):  # the server is still away
             if not self._session.in_transaction:
                 self._session.begin()
         self._session.is_failed = True
@@ -62,7 +63,8 @@ class History(KeptCalls):
     def _is_repeatable(self) -> bool:
         return self.calls is not None and all(
             text.lstrip()[:16].lower().startswith(_REPEATABLE) and "advisory" not in text
-            for _, text, _, _ in self.calls)
+            for _, text, _, _ in self.calls
+        )
 
     def _again(self, last: Callable[[], T], conflict: RetryableConflict) -> T:
         """Replay all statements, then call `last`. Raises RetryableConflict if a result differs or the time is up."""
@@ -81,7 +83,7 @@ class History(KeptCalls):
                 conflict = another
                 continue
             except PhantomError:
-                pass                                         # it did not raise before
+                pass  # it did not raise before
             self._session.rollback()
             raise conflict
 
@@ -89,5 +91,8 @@ class History(KeptCalls):
 def _is_same(result: Any, before: Any) -> bool:
     if isinstance(before, int):
         return bool(result == before)
-    return result.row_count == before.row_count and result.names == before.names and (
-        not before.has_rows or result._all() == before._all())
+    return (
+        result.row_count == before.row_count
+        and result.names == before.names
+        and (not before.has_rows or result._all() == before._all())
+    )

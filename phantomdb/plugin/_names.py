@@ -1,4 +1,5 @@
 """Publishes names of other modules without loading these."""
+
 from __future__ import annotations
 
 from collections.abc import Callable

@@ -1,12 +1,16 @@
 """Roles and grants. Plans and `session.rows` obey them without a frontend's help."""
+
 from phantomdb.plugin._names import publish
 
-__all__, __getattr__ = publish(globals(), {
-    "phantomdb.core.roles": "OWNER, PUBLIC, AnyRole, Role",
-    "phantomdb.core.access.rights": "Rights, column_ids, denied, rights_of",
-    "phantomdb.core.access.rows": "GuardedRows, hide_values",
-    "phantomdb.core.access.grants": "PRIVILEGES, class_of, with_default_grants, with_grants",
-    "phantomdb.core.access.roles": """
+__all__, __getattr__ = publish(
+    globals(),
+    {
+        "phantomdb.core.roles": "OWNER, PUBLIC, AnyRole, Role",
+        "phantomdb.core.access.rights": "Rights, column_ids, denied, rights_of",
+        "phantomdb.core.access.rows": "GuardedRows, hide_values",
+        "phantomdb.core.access.grants": "PRIVILEGES, class_of, with_default_grants, with_grants",
+        "phantomdb.core.access.roles": """
         ADMINS, add_member, create_role, definition_of as role_definition, drop_owned, drop_role, exists as role_exists,
         remove_member, rename_role, require_role""",
-})
+    },
+)

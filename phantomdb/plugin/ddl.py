@@ -1,32 +1,36 @@
 """Changes of definitions, as functions from catalog to catalog. `Session.define` commits one."""
+
 from phantomdb.plugin._names import publish
 
-__all__, __getattr__ = publish(globals(), {
-    "phantomdb.core.catalog.work": """
+__all__, __getattr__ = publish(
+    globals(),
+    {
+        "phantomdb.core.catalog.work": """
         BuildIndex, Change, DropRange, EndAtCommit, RebindView, RowWork, TransferRows, ValidateCheck,
         ValidateForeignKey""",
-    "phantomdb.core.catalog.definition": """
+        "phantomdb.core.catalog.definition": """
         ColumnDefinition, SequenceDefinition, TableDefinition, ViewDefinition, alter_sequence, collection,
         create_database, create_schema, create_sequence, create_table, create_view, drop_database, drop_schema,
         move_relation, rename_relation, rename_schema, rename_view_column, views_over, with_sequence_type""",
-    "phantomdb.core.catalog.dependencies": "drop_relations",
-    "phantomdb.core.catalog.alteration": """
+        "phantomdb.core.catalog.dependencies": "drop_relations",
+        "phantomdb.core.catalog.alteration": """
         add_column, add_identity, change_type, drop_column, drop_expression, drop_identity, drop_not_null,
         identity_column, rename_column, set_column, set_comment, set_default, set_not_null, set_validator""",
-    "phantomdb.core.catalog.constraints": """
+        "phantomdb.core.catalog.constraints": """
         SELF, CheckDefinition, ConstraintDefinition, ForeignKeyDefinition, IndexDefinition, KeyDefinition,
         ReferenceDefinition, add_constraint, add_key_by_index, columns_named, create_index, drop_constraint, drop_index,
         rename_constraint, rename_index, require_same_life, set_expiry, set_index_state, set_validity""",
-    "phantomdb.core.catalog.domains": """
+        "phantomdb.core.catalog.domains": """
         add_check as add_domain_check, create_domain, drop_check as drop_domain_check, drop_domain,
         set_default as set_domain_default, validate as validate_domain, with_domain_checks, without_domain_checks""",
-    "phantomdb.core.catalog.enumerations": "add_label, create_enumeration, rename_label, replace_type",
-    "phantomdb.core.catalog.composites": "convert_column",
-    "phantomdb.core.catalog.functions": "drop_composite, drop_enumeration, drop_function, drop_with_rows",
-    "phantomdb.core.catalog.triggers": "create_trigger, drop_trigger, enable_triggers, rename_trigger",
-    "phantomdb.core.catalog.policies": "with_conditions, without_policies",
-    "phantomdb.core.catalog.partitions.definition": """
+        "phantomdb.core.catalog.enumerations": "add_label, create_enumeration, rename_label, replace_type",
+        "phantomdb.core.catalog.composites": "convert_column",
+        "phantomdb.core.catalog.functions": "drop_composite, drop_enumeration, drop_function, drop_with_rows",
+        "phantomdb.core.catalog.triggers": "create_trigger, drop_trigger, enable_triggers, rename_trigger",
+        "phantomdb.core.catalog.policies": "with_conditions, without_policies",
+        "phantomdb.core.catalog.partitions.definition": """
         altered, attach, declarations_of, detach, drop as drop_partition, emptied, in_step, inherited_triggers,
         require_free_column, require_key, require_same_types, with_table_for""",
-    "phantomdb.core.catalog.spreading": "set_spread",
-})
+        "phantomdb.core.catalog.spreading": "set_spread",
+    },
+)

@@ -1,6 +1,7 @@
 # Made by docs/make_plugin.py.
 # ruff: noqa: I001
 """Documents: stored form and order, compiled filters, groupings, scans and writes, and the fields of collections."""
+
 from phantomdb.core._ext.values.document import decode as decode_document, encode as encode_document
 from phantomdb.core._ext.values.document_order import compare
 from phantomdb.core._ext.values.field_path import EXACT, LONG, NUMBER
@@ -15,11 +16,43 @@ from phantomdb.core.functions.documents.fields import floats
 from phantomdb.core.tables.documents import tree_in
 from phantomdb.core.tables.collections import compile_validator, is_exact_in_keys, validator_document
 from phantomdb.core.query.planning.known_fields import (
-    DOCUMENT_COLUMN, MAX_FIELDS, Field, KnownFields, column_type, fields_of_collection, known_fields)
+    DOCUMENT_COLUMN,
+    MAX_FIELDS,
+    Field,
+    KnownFields,
+    column_type,
+    fields_of_collection,
+    known_fields,
+)
 
 __all__ = [
-    "COUNT", "DECIMAL_CONTEXT", "DOCUMENTS", "DOCUMENT_COLUMN", "EXACT", "LONG", "MATCH_FUNCTION", "MAX_FIELDS",
-    "NUMBER", "ROWS", "DocumentScan", "DocumentWriter", "Field", "Grouping", "InvalidDocument", "KnownFields",
-    "Matcher", "column_type", "compare", "compile_validator", "decode_document", "encode_document",
-    "fields_of_collection", "floats", "is_exact_in_keys", "known_fields", "tree_in", "validator_document",
-    "write_regex"]
+    "COUNT",
+    "DECIMAL_CONTEXT",
+    "DOCUMENTS",
+    "DOCUMENT_COLUMN",
+    "EXACT",
+    "LONG",
+    "MATCH_FUNCTION",
+    "MAX_FIELDS",
+    "NUMBER",
+    "ROWS",
+    "DocumentScan",
+    "DocumentWriter",
+    "Field",
+    "Grouping",
+    "InvalidDocument",
+    "KnownFields",
+    "Matcher",
+    "column_type",
+    "compare",
+    "compile_validator",
+    "decode_document",
+    "encode_document",
+    "fields_of_collection",
+    "floats",
+    "is_exact_in_keys",
+    "known_fields",
+    "tree_in",
+    "validator_document",
+    "write_regex",
+]

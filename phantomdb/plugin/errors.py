@@ -1,13 +1,16 @@
 """The errors of the store and of statements, each with a stable code and a SQLSTATE."""
+
 from phantomdb.plugin._names import publish
 
-__all__, __getattr__ = publish(globals(), {
-    "phantomdb.core.errors": """
+__all__, __getattr__ = publish(
+    globals(),
+    {
+        "phantomdb.core.errors": """
         ClockWasAhead, CommitUnknown, CorruptionError, DatabaseClosed, DatabaseLocked, DiskFull, FeedLost,
         FileAlreadyExists, FileMissing, ForkedProcess, GroupUnavailable, InvalidArgument, LimitExceeded, NewerFormat,
         NodeFolder, NotLeader, OutOfMemory, PhantomError, ReadOnlyDatabase, RetryableConflict, SnapshotClosed,
         SnapshotTooOld, StorageError, TransactionClosed, WritesStopped""",
-    "phantomdb.core.errors.statements": """
+        "phantomdb.core.errors.statements": """
         ActiveTransaction, AmbiguousAlias, AmbiguousColumn, AmbiguousFile, AmbiguousFunction, ArraySubscriptError,
         AssertFailure, BadFileFormat, BitStringLengthMismatch, CannotCoerce, CardinalityViolation, CaseNotFound,
         CharacterNotInRepertoire, CheckOptionViolation, CheckViolation, ConstantAssigned, CursorNotScrollable,
@@ -29,6 +32,7 @@ __all__, __getattr__ = publish(globals(), {
         TransactionAborted, TriggeredDataChange, UndefinedColumn, UndefinedCursor, UndefinedDatabase, UndefinedFunction,
         UndefinedObject, UndefinedParameter, UndefinedSchema, UndefinedStatement, UndefinedTable, UniqueViolation,
         UntranslatableCharacter, ViewNotUpdatable, WindowingError, WrongObjectType""",
-    "phantomdb.core.errors.sqlstates": "sqlstate_of",
-    "phantomdb.core._ext.values.field_path": "FieldMismatch",
-})
+        "phantomdb.core.errors.sqlstates": "sqlstate_of",
+        "phantomdb.core._ext.values.field_path": "FieldMismatch",
+    },
+)

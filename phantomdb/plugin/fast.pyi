@@ -1,6 +1,7 @@
 # Made by docs/make_plugin.py.
 # ruff: noqa: I001
 """Statements that are ready to run, for a frontend that caches its plans. A frontend is correct without them."""
+
 from phantomdb.core.query.fast.plans import prepare as prepare_fast
 from phantomdb.core.query.fast.statements import FastChange, FastRead, FastStatement
 from phantomdb.core.query.fast.queries import FastQuery
@@ -16,6 +17,26 @@ from phantomdb.core.catalog.storage import version_row
 from phantomdb.core.support.shortcuts import Reason
 
 __all__ = [
-    "CONTROL_TAGS", "IS_NULL", "STALE", "WHOLE", "Arguments", "Attempt", "Control", "FastChange", "FastQuery",
-    "FastRead", "FastStatement", "GuardedRun", "KnownTexts", "NeedsSession", "RangeQuery", "Reason", "RunCounter",
-    "SessionChange", "begin_fenced", "needs_session", "prepare_fast", "version_row"]
+    "CONTROL_TAGS",
+    "IS_NULL",
+    "STALE",
+    "WHOLE",
+    "Arguments",
+    "Attempt",
+    "Control",
+    "FastChange",
+    "FastQuery",
+    "FastRead",
+    "FastStatement",
+    "GuardedRun",
+    "KnownTexts",
+    "NeedsSession",
+    "RangeQuery",
+    "Reason",
+    "RunCounter",
+    "SessionChange",
+    "begin_fenced",
+    "needs_session",
+    "prepare_fast",
+    "version_row",
+]

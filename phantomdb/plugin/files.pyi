@@ -1,6 +1,7 @@
 # Made by docs/make_plugin.py.
 # ruff: noqa: I001
 """Import and export of files."""
+
 from phantomdb.core.files.files import FileFormat, encoding_named, nesting_checked, spooled
 from phantomdb.core.files.detection.source import Form
 from phantomdb.core.files.values import Batch
@@ -13,5 +14,21 @@ from phantomdb.core.files.export import appearing, export, write
 from phantomdb.core.files.documents import export_documents
 
 __all__ = [
-    "Batch", "FileFormat", "Form", "Import", "Importer", "Name", "Quiet", "appearing", "batches_of", "binary_batches",
-    "encoding_named", "export", "export_documents", "load_batches", "nesting_checked", "spooled", "write"]
+    "Batch",
+    "FileFormat",
+    "Form",
+    "Import",
+    "Importer",
+    "Name",
+    "Quiet",
+    "appearing",
+    "batches_of",
+    "binary_batches",
+    "encoding_named",
+    "export",
+    "export_documents",
+    "load_batches",
+    "nesting_checked",
+    "spooled",
+    "write",
+]

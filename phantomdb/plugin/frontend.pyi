@@ -1,9 +1,19 @@
 # Made by docs/make_plugin.py.
 # ruff: noqa: I001
 """What a frontend is, how it finds others, and what a server gives to one that has a protocol."""
+
 from phantomdb.core.frontends import frontend, installed
 from phantomdb.core.frontends.interfaces import (
-    Connection, Conversation, Frontend, Greeting, Host, HostedFrontend, RequestKind, Scram, WireFrontend)
+    Connection,
+    Conversation,
+    Frontend,
+    Greeting,
+    Host,
+    HostedFrontend,
+    RequestKind,
+    Scram,
+    WireFrontend,
+)
 from phantomdb.core.frontends.services import Inliner, Interpreter, Validator, service
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.support.hints import lead as add_hints
@@ -11,6 +21,23 @@ from phantomdb.core.support.structs import PublicStruct
 from phantomdb.core.version import __version__
 
 __all__ = [
-    "Bounded", "Connection", "Conversation", "Frontend", "Greeting", "Host", "HostedFrontend", "Inliner",
-    "Interpreter", "PublicStruct", "RequestKind", "Scram", "Validator", "WireFrontend", "__version__", "add_hints",
-    "frontend", "installed", "service"]
+    "Bounded",
+    "Connection",
+    "Conversation",
+    "Frontend",
+    "Greeting",
+    "Host",
+    "HostedFrontend",
+    "Inliner",
+    "Interpreter",
+    "PublicStruct",
+    "RequestKind",
+    "Scram",
+    "Validator",
+    "WireFrontend",
+    "__version__",
+    "add_hints",
+    "frontend",
+    "installed",
+    "service",
+]

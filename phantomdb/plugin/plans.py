@@ -1,17 +1,21 @@
 """Plans: their nodes (`plan`), the builder, functions, rewriting, evaluation of expressions, and EXPLAIN."""
+
 from phantomdb.plugin._names import publish
 
-__all__, __getattr__ = publish(globals(), {
-    "phantomdb.core.plans": "plan",
-    "phantomdb.core.plans.builder": "COMPARISONS, Builder, is_untyped, type_of_all, type_of_value",
-    "phantomdb.core.functions.registry": "FunctionKind, Like, Overload, Volatility, overloads, register, resolve",
-    "phantomdb.core.functions.text.expressions": "Expression as RegularExpression",
-    "phantomdb.core.plans.rewrite": "outputs, references, renumbered, substitute, transform, walk",
-    "phantomdb.core.plans.facts": "CONTEXT, ELSEWHERE, ROUTINE, SUBQUERY, VOLATILE, WRITES, facts",
-    "phantomdb.core.plans.conditions": "conjuncts",
-    "phantomdb.core.plans.evaluate": "Evaluator, compile_expression, is_immutable_cast",
-    "phantomdb.core._ext.rows.row_expressions": "EvaluationContext",
-    "phantomdb.core.query.explain.trees": "ExplainedNode, Operators, Tree, groups_of, of_rows",
-    "phantomdb.core.query.query_executor": "Profile",
-    "phantomdb.core.query.rows.parts": "NodeSummary",
-})
+__all__, __getattr__ = publish(
+    globals(),
+    {
+        "phantomdb.core.plans": "plan",
+        "phantomdb.core.plans.builder": "COMPARISONS, Builder, is_untyped, type_of_all, type_of_value",
+        "phantomdb.core.functions.registry": "FunctionKind, Like, Overload, Volatility, overloads, register, resolve",
+        "phantomdb.core.functions.text.expressions": "Expression as RegularExpression",
+        "phantomdb.core.plans.rewrite": "outputs, references, renumbered, substitute, transform, walk",
+        "phantomdb.core.plans.facts": "CONTEXT, ELSEWHERE, ROUTINE, SUBQUERY, VOLATILE, WRITES, facts",
+        "phantomdb.core.plans.conditions": "conjuncts",
+        "phantomdb.core.plans.evaluate": "Evaluator, compile_expression, is_immutable_cast",
+        "phantomdb.core._ext.rows.row_expressions": "EvaluationContext",
+        "phantomdb.core.query.explain.trees": "ExplainedNode, Operators, Tree, groups_of, of_rows",
+        "phantomdb.core.query.query_executor": "Profile",
+        "phantomdb.core.query.rows.parts": "NodeSummary",
+    },
+)

@@ -1,6 +1,7 @@
 # Made by docs/make_plugin.py.
 # ruff: noqa: I001
 """Plans: their nodes (`plan`), the builder, functions, rewriting, evaluation of expressions, and EXPLAIN."""
+
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import COMPARISONS, Builder, is_untyped, type_of_all, type_of_value
 from phantomdb.core.functions.registry import FunctionKind, Like, Overload, Volatility, overloads, register, resolve
@@ -15,8 +16,43 @@ from phantomdb.core.query.query_executor import Profile
 from phantomdb.core.query.rows.parts import NodeSummary
 
 __all__ = [
-    "COMPARISONS", "CONTEXT", "ELSEWHERE", "ROUTINE", "SUBQUERY", "VOLATILE", "WRITES", "Builder", "EvaluationContext",
-    "Evaluator", "ExplainedNode", "FunctionKind", "Like", "NodeSummary", "Operators", "Overload", "Profile",
-    "RegularExpression", "Tree", "Volatility", "compile_expression", "conjuncts", "facts", "groups_of",
-    "is_immutable_cast", "is_untyped", "of_rows", "outputs", "overloads", "plan", "references", "register",
-    "renumbered", "resolve", "substitute", "transform", "type_of_all", "type_of_value", "walk"]
+    "COMPARISONS",
+    "CONTEXT",
+    "ELSEWHERE",
+    "ROUTINE",
+    "SUBQUERY",
+    "VOLATILE",
+    "WRITES",
+    "Builder",
+    "EvaluationContext",
+    "Evaluator",
+    "ExplainedNode",
+    "FunctionKind",
+    "Like",
+    "NodeSummary",
+    "Operators",
+    "Overload",
+    "Profile",
+    "RegularExpression",
+    "Tree",
+    "Volatility",
+    "compile_expression",
+    "conjuncts",
+    "facts",
+    "groups_of",
+    "is_immutable_cast",
+    "is_untyped",
+    "of_rows",
+    "outputs",
+    "overloads",
+    "plan",
+    "references",
+    "register",
+    "renumbered",
+    "resolve",
+    "substitute",
+    "transform",
+    "type_of_all",
+    "type_of_value",
+    "walk",
+]

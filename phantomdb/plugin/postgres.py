@@ -1,16 +1,20 @@
 """The database as PostgreSQL's clients see it: oids, binary formats, the system's tables, SQL for a protocol."""
+
 from phantomdb.plugin._names import publish
 
-__all__, __getattr__ = publish(globals(), {
-    "phantomdb.core.context": "POSTGRESQL_VERSION",
-    "phantomdb.core.catalog.system.oids": "ARRAY, TYPE, id_of, oid",
-    "phantomdb.core.catalog.system.types": "TYPES, VOID_OID, type_modifier, type_row",
-    "phantomdb.core.catalog.system.binary_values": """
+__all__, __getattr__ = publish(
+    globals(),
+    {
+        "phantomdb.core.context": "POSTGRESQL_VERSION",
+        "phantomdb.core.catalog.system.oids": "ARRAY, TYPE, id_of, oid",
+        "phantomdb.core.catalog.system.types": "TYPES, VOID_OID, type_modifier, type_row",
+        "phantomdb.core.catalog.system.binary_values": """
         binary_reader, binary_writer, decoded, encoded, shown_oid, shown_type""",
-    "phantomdb.core.catalog.system": "find as find_system_table",
-    "phantomdb.core.catalog.system.extensions": "EXTENSION_OF, EXTENSIONS",
-    "phantomdb.core.catalog.system.lookup": "catalog as current_catalog, name_of, with_schema",
-    "phantomdb.core.catalog.system.objects": "IndexEntry, directory",
-    "phantomdb.frontends.sql.statements": """
+        "phantomdb.core.catalog.system": "find as find_system_table",
+        "phantomdb.core.catalog.system.extensions": "EXTENSION_OF, EXTENSIONS",
+        "phantomdb.core.catalog.system.lookup": "catalog as current_catalog, name_of, with_schema",
+        "phantomdb.core.catalog.system.objects": "IndexEntry, directory",
+        "phantomdb.frontends.sql.statements": """
         Columns, CopyStream, Cursor, Description, PreparedStatement, Shortcut, Statement, Statements""",
-})
+    },
+)

@@ -1,20 +1,63 @@
 # Made by docs/make_plugin.py.
 # ruff: noqa: I001
 """The database as PostgreSQL's clients see it: oids, binary formats, the system's tables, SQL for a protocol."""
+
 from phantomdb.core.context import POSTGRESQL_VERSION
 from phantomdb.core.catalog.system.oids import ARRAY, TYPE, id_of, oid
 from phantomdb.core.catalog.system.types import TYPES, VOID_OID, type_modifier, type_row
 from phantomdb.core.catalog.system.binary_values import (
-    binary_reader, binary_writer, decoded, encoded, shown_oid, shown_type)
+    binary_reader,
+    binary_writer,
+    decoded,
+    encoded,
+    shown_oid,
+    shown_type,
+)
 from phantomdb.core.catalog.system import find as find_system_table
 from phantomdb.core.catalog.system.extensions import EXTENSION_OF, EXTENSIONS
 from phantomdb.core.catalog.system.lookup import catalog as current_catalog, name_of, with_schema
 from phantomdb.core.catalog.system.objects import IndexEntry, directory
 from phantomdb.frontends.sql.statements import (
-    Columns, CopyStream, Cursor, Description, PreparedStatement, Shortcut, Statement, Statements)
+    Columns,
+    CopyStream,
+    Cursor,
+    Description,
+    PreparedStatement,
+    Shortcut,
+    Statement,
+    Statements,
+)
 
 __all__ = [
-    "ARRAY", "EXTENSIONS", "EXTENSION_OF", "POSTGRESQL_VERSION", "TYPE", "TYPES", "VOID_OID", "Columns", "CopyStream",
-    "Cursor", "Description", "IndexEntry", "PreparedStatement", "Shortcut", "Statement", "Statements", "binary_reader",
-    "binary_writer", "current_catalog", "decoded", "directory", "encoded", "find_system_table", "id_of", "name_of",
-    "oid", "shown_oid", "shown_type", "type_modifier", "type_row", "with_schema"]
+    "ARRAY",
+    "EXTENSIONS",
+    "EXTENSION_OF",
+    "POSTGRESQL_VERSION",
+    "TYPE",
+    "TYPES",
+    "VOID_OID",
+    "Columns",
+    "CopyStream",
+    "Cursor",
+    "Description",
+    "IndexEntry",
+    "PreparedStatement",
+    "Shortcut",
+    "Statement",
+    "Statements",
+    "binary_reader",
+    "binary_writer",
+    "current_catalog",
+    "decoded",
+    "directory",
+    "encoded",
+    "find_system_table",
+    "id_of",
+    "name_of",
+    "oid",
+    "shown_oid",
+    "shown_type",
+    "type_modifier",
+    "type_row",
+    "with_schema",
+]

@@ -1,24 +1,28 @@
 """Rows without a plan, their changes, and subscriptions."""
+
 from phantomdb.plugin._names import publish
 
-__all__, __getattr__ = publish(globals(), {
-    "phantomdb.core.tables.rows": "DEFAULT, HIDDEN, RowTransaction, utc_now",
-    "phantomdb.core.tables.statement": "RowStatement",
-    "phantomdb.core.tables.writer": "TableWriter",
-    "phantomdb.core.tables.rules": "rules_of",
-    "phantomdb.core._ext.rows.row_changes": "require_unchanged",
-    "phantomdb.core._ext.storage.transactions.transaction": "TransactionCore",
-    "phantomdb.core.tables.layout": "TableLayout",
-    "phantomdb.core.tables.index_layout": "Row",
-    "phantomdb.core.tables.row_triggers": "fire_for_truncate",
-    "phantomdb.core.query.changes.locking": "lock_table",
-    "phantomdb.core.query.changes.stable_calls": "stable_defaults",
-    "phantomdb.core.query.planning.statistics": "analyze",
-    "phantomdb.core.query.planning.counts": "FEW_ROWS, counted, row_count",
-    "phantomdb.core.tables.changes": "RowBatch, RowChange",
-    "phantomdb.core.tables.subscription": "Subscription",
-    "phantomdb.core.query.live.hub": "ChangeStream",
-    "phantomdb.core.query.live.queries": "BoundQuery, LiveQuery, LiveUpdate",
-    "phantomdb.core.query.past": "past_timestamp",
-    "phantomdb.core.storage.timestamps": "LOGICAL_BITS, moment_of",
-})
+__all__, __getattr__ = publish(
+    globals(),
+    {
+        "phantomdb.core.tables.rows": "DEFAULT, HIDDEN, RowTransaction, utc_now",
+        "phantomdb.core.tables.statement": "RowStatement",
+        "phantomdb.core.tables.writer": "TableWriter",
+        "phantomdb.core.tables.rules": "rules_of",
+        "phantomdb.core._ext.rows.row_changes": "require_unchanged",
+        "phantomdb.core._ext.storage.transactions.transaction": "TransactionCore",
+        "phantomdb.core.tables.layout": "TableLayout",
+        "phantomdb.core.tables.index_layout": "Row",
+        "phantomdb.core.tables.row_triggers": "fire_for_truncate",
+        "phantomdb.core.query.changes.locking": "lock_table",
+        "phantomdb.core.query.changes.stable_calls": "stable_defaults",
+        "phantomdb.core.query.planning.statistics": "analyze",
+        "phantomdb.core.query.planning.counts": "FEW_ROWS, counted, row_count",
+        "phantomdb.core.tables.changes": "RowBatch, RowChange",
+        "phantomdb.core.tables.subscription": "Subscription",
+        "phantomdb.core.query.live.hub": "ChangeStream",
+        "phantomdb.core.query.live.queries": "BoundQuery, LiveQuery, LiveUpdate",
+        "phantomdb.core.query.past": "past_timestamp",
+        "phantomdb.core.storage.timestamps": "LOGICAL_BITS, moment_of",
+    },
+)

@@ -1,6 +1,7 @@
 # Made by docs/make_plugin.py.
 # ruff: noqa: I001
 """Rows without a plan, their changes, and subscriptions."""
+
 from phantomdb.core.tables.rows import DEFAULT, HIDDEN, RowTransaction, utc_now
 from phantomdb.core.tables.statement import RowStatement
 from phantomdb.core.tables.writer import TableWriter
@@ -22,7 +23,32 @@ from phantomdb.core.query.past import past_timestamp
 from phantomdb.core.storage.timestamps import LOGICAL_BITS, moment_of
 
 __all__ = [
-    "DEFAULT", "FEW_ROWS", "HIDDEN", "LOGICAL_BITS", "BoundQuery", "ChangeStream", "LiveQuery", "LiveUpdate", "Row",
-    "RowBatch", "RowChange", "RowStatement", "RowTransaction", "Subscription", "TableLayout", "TableWriter",
-    "TransactionCore", "analyze", "counted", "fire_for_truncate", "lock_table", "moment_of", "past_timestamp",
-    "require_unchanged", "row_count", "rules_of", "stable_defaults", "utc_now"]
+    "DEFAULT",
+    "FEW_ROWS",
+    "HIDDEN",
+    "LOGICAL_BITS",
+    "BoundQuery",
+    "ChangeStream",
+    "LiveQuery",
+    "LiveUpdate",
+    "Row",
+    "RowBatch",
+    "RowChange",
+    "RowStatement",
+    "RowTransaction",
+    "Subscription",
+    "TableLayout",
+    "TableWriter",
+    "TransactionCore",
+    "analyze",
+    "counted",
+    "fire_for_truncate",
+    "lock_table",
+    "moment_of",
+    "past_timestamp",
+    "require_unchanged",
+    "row_count",
+    "rules_of",
+    "stable_defaults",
+    "utc_now",
+]

@@ -1,6 +1,7 @@
 # Made by docs/make_plugin.py.
 # ruff: noqa: I001
 """Sessions and their transactions, results, notices and notifications, and the context of a statement."""
+
 from phantomdb.core.query.sessions.session import RETRY_TIMEOUT_S, Session, StalePlan
 from phantomdb.core.query.engine import QueryEngine
 from phantomdb.core.transactions import Transaction
@@ -19,7 +20,33 @@ from phantomdb.core.activity.history import TEXT_MAX, Statement as ObservedState
 from phantomdb.core.activity.texts import normalized
 
 __all__ = [
-    "LOCK_TIMEOUT_S", "RETRY_TIMEOUT_S", "SEVERITIES", "TEXT_MAX", "Cancellation", "Configuration", "Isolation",
-    "Listener", "Notice", "ObservedStatement", "QueryEngine", "Result", "Row", "RowStream", "Session",
-    "SpillPartitions", "StalePlan", "StoredRows", "Term", "Transaction", "Tries", "Workspace", "context", "listen",
-    "normalized", "notify", "result_of", "unlisten", "warning"]
+    "LOCK_TIMEOUT_S",
+    "RETRY_TIMEOUT_S",
+    "SEVERITIES",
+    "TEXT_MAX",
+    "Cancellation",
+    "Configuration",
+    "Isolation",
+    "Listener",
+    "Notice",
+    "ObservedStatement",
+    "QueryEngine",
+    "Result",
+    "Row",
+    "RowStream",
+    "Session",
+    "SpillPartitions",
+    "StalePlan",
+    "StoredRows",
+    "Term",
+    "Transaction",
+    "Tries",
+    "Workspace",
+    "context",
+    "listen",
+    "normalized",
+    "notify",
+    "result_of",
+    "unlisten",
+    "warning",
+]

@@ -1,21 +1,25 @@
 """The types of values, the casts between them, and values as texts."""
+
 from phantomdb.plugin._names import publish
 
-__all__, __getattr__ = publish(globals(), {
-    "phantomdb.core.values": """
+__all__, __getattr__ = publish(
+    globals(),
+    {
+        "phantomdb.core.values": """
         ANY, BIGINT, BIT, BOOL, BYTES, CIDR, DATE, DOUBLE, INET, INT, INTERVAL, JSON, JSON_NULL, MACADDR,
         MAX_DECIMAL_PRECISION, MAX_TEXT_LENGTH, NAME, NULL, NUMERIC, OBJECT_NAMES, OID, REAL, REGCLASS, SMALLINT, TEXT,
         TIME, TIMESTAMP, TIMESTAMPTZ, TIMETZ, TYPES_BY_CLASS, UUID_TYPE, VARBIT, VECTORS, VOID, Composite, Enumeration,
         Interval, Kind, Type, Value, array, char, composed, decimal, enumerated, record, row, uuid_class, varchar""",
-    "phantomdb.core.values.casts": "caster, fields_of, output_text, record_of, to_text, writer as text_writer",
-    "phantomdb.core.values.coercion": """
+        "phantomdb.core.values.casts": "caster, fields_of, output_text, record_of, to_text, writer as text_writer",
+        "phantomdb.core.values.coercion": """
         Context as CastContext, can_cast, category, common_type, is_preferred, same_shape, without_parameters""",
-    "phantomdb.core.values.dynamic_types": "type_of",
-    "phantomdb.core.values.parameters": "bound_value, is_wide, own_value, own_values",
-    "phantomdb.core.values.intervals": "read_interval",
-    "phantomdb.core.values.numbers": "read_numeric",
-    "phantomdb.core.values.json": "write_json",
-    "phantomdb.core.values.ordering": "interval_key",
-    "phantomdb.core.values.time_zones": "canonical_name as canonical_zone, name_of_offset, zone_named",
-    "phantomdb.core.functions.moments.zones": "zone_of_interval",
-})
+        "phantomdb.core.values.dynamic_types": "type_of",
+        "phantomdb.core.values.parameters": "bound_value, is_wide, own_value, own_values",
+        "phantomdb.core.values.intervals": "read_interval",
+        "phantomdb.core.values.numbers": "read_numeric",
+        "phantomdb.core.values.json": "write_json",
+        "phantomdb.core.values.ordering": "interval_key",
+        "phantomdb.core.values.time_zones": "canonical_name as canonical_zone, name_of_offset, zone_named",
+        "phantomdb.core.functions.moments.zones": "zone_of_interval",
+    },
+)

@@ -4,6 +4,7 @@
 
 Several classes share the status "done", so the caller, who knows its call, chooses the class: `Copied.of(message)`.
 """
+
 from __future__ import annotations
 
 from collections.abc import Sequence
@@ -14,26 +15,26 @@ from typing import Any, ClassVar, Self
 from msgspec import Struct
 from msgspec.structs import astuple
 
-VERSION = 2                              # of the protocol
-MESSAGE_BYTES_MAX = 256 << 20            # of a call
+VERSION = 2  # of the protocol
+MESSAGE_BYTES_MAX = 256 << 20  # of a call
 
-Wire = tuple[Any, ...]                   # an answer without the number of its call: the status and the fields
+Wire = tuple[Any, ...]  # an answer without the number of its call: the status and the fields
 
 
 class State(IntFlag):
     """Of a connection's session, after a call."""
 
     IDLE = 0
-    IN_TRANSACTION = 1                   # in one that BEGIN started
-    FAILED = 2                           # instead of IN_TRANSACTION: only ROLLBACK is possible
-    HOLDS_STATE = 4                      # a new session would lack its temporary objects, locks or cursors
+    IN_TRANSACTION = 1  # in one that BEGIN started
+    FAILED = 2  # instead of IN_TRANSACTION: only ROLLBACK is possible
+    HOLDS_STATE = 4  # a new session would lack its temporary objects, locks or cursors
     # Version 2, inside a transaction:
-    HOLDS_AFTER_END = 8                  # it has locks or prepared statements that even a rollback leaves
-    HOLDS_AFTER_COMMIT = 16              # a commit may leave temporary objects, cursors or changed settings
-    NEW_ROUTES = 32                      # not of the session: tables have been spread, or groups have other leaders
+    HOLDS_AFTER_END = 8  # it has locks or prepared statements that even a rollback leaves
+    HOLDS_AFTER_COMMIT = 16  # a commit may leave temporary objects, cursors or changed settings
+    NEW_ROUTES = 32  # not of the session: tables have been spread, or groups have other leaders
 
 
-STATES = tuple(map(State, range(32)))    # by their numbers: calling an enum takes ten times as long
+STATES = tuple(map(State, range(32)))  # by their numbers: calling an enum takes ten times as long
 
 
 class Answer(Struct):
@@ -45,7 +46,7 @@ class Answer(Struct):
     @classmethod
     def of(cls, message: Sequence[Any]) -> Self:
         """Of a whole message with this status. Fields that a newer server has appended are left out."""
-        return cls(*message[2:2 + len(cls.__struct_fields__)])
+        return cls(*message[2 : 2 + len(cls.__struct_fields__)])
 
 
 class Failure(Answer):
@@ -59,7 +60,7 @@ class Done(Answer):
     status = "done"
     value: Any = None
 
-    value_of = staticmethod(itemgetter(2))                   # of(message).value, in a tenth of the time
+    value_of = staticmethod(itemgetter(2))  # of(message).value, in a tenth of the time
 
 
 class Welcome(Struct):
@@ -68,13 +69,13 @@ class Welcome(Struct):
     version: int
     server: str = ""
     role: str = ""
-    nodes: Sequence[tuple[str, str | None]] = ()             # of a cluster: host:port and public key
-    address: str | None = None           # this node's, as `nodes` has it
-    leader: str | None = None            # the leader's; None from a node of an older version
-    down: Sequence[str] = ()             # the nodes that do not answer this one
-    is_spread: bool = False              # the cluster has groups
+    nodes: Sequence[tuple[str, str | None]] = ()  # of a cluster: host:port and public key
+    address: str | None = None  # this node's, as `nodes` has it
+    leader: str | None = None  # the leader's; None from a node of an older version
+    down: Sequence[str] = ()  # the nodes that do not answer this one
+    is_spread: bool = False  # the cluster has groups
     message_bytes_max: int = MESSAGE_BYTES_MAX
-    has_roles: bool = False              # it has taken the greeting's role and claims
+    has_roles: bool = False  # it has taken the greeting's role and claims
 
     @classmethod
     def of(cls, value: dict[str, Any]) -> Self:
@@ -86,23 +87,23 @@ class Rows(Answer):
     """The result of a statement."""
 
     status = "rows"
-    names: list[str] | None              # None: there are no rows, or the columns are those of the last run
-    types: list[list[Any]] | None        # as types.py writes them
-    rows: Sequence[Any] | bytes | None   # the first page; bytes are an Arrow stream
+    names: list[str] | None  # None: there are no rows, or the columns are those of the last run
+    types: list[list[Any]] | None  # as types.py writes them
+    rows: Sequence[Any] | bytes | None  # the first page; bytes are an Arrow stream
     tag: str
     row_count: int
-    rest: int | None = None              # names the remaining pages
+    rest: int | None = None  # names the remaining pages
     notices: Sequence[Any] = ()
-    state: int = 0                       # the number of a State
-    statement: int | None = None         # names the text in later calls
-    settings: dict[str, str] | None = None       # sent only if they have changed
+    state: int = 0  # the number of a State
+    statement: int | None = None  # names the text in later calls
+    settings: dict[str, str] | None = None  # sent only if they have changed
 
     def wire(self) -> Wire:
         fields = astuple(self)
         return "rows", *(fields[:-1] if self.settings is None else fields)
 
     @staticmethod
-    def of(message: Sequence[Any]) -> Rows:                  # every statement pays for this, so it looks nothing up
+    def of(message: Sequence[Any]) -> Rows:  # every statement pays for this, so it looks nothing up
         return Rows(*message[2:12])
 
 
@@ -134,7 +135,7 @@ class Item(Answer):
     status = "item"
     item: Any
     is_last: bool
-    position: Any = None                 # since version 2
+    position: Any = None  # since version 2
 
     def wire(self) -> Wire:
         fields = astuple(self)
@@ -154,14 +155,14 @@ class Written(Answer):
 
     status = "done"
     file: int
-    sizes: list[tuple[str, int]]         # path and bytes of each
+    sizes: list[tuple[str, int]]  # path and bytes of each
 
 
 class Imported(Answer):
     status = "done"
     row_count: int
-    refused: Any                         # rows that could not be loaded
-    created: str | None                  # the CREATE TABLE of a new table
-    table: list[str | None]              # [schema, name]
-    notes: list[str]                     # what was guessed
-    shown: Any                           # the first rows of a dry run
+    refused: Any  # rows that could not be loaded
+    created: str | None  # the CREATE TABLE of a new table
+    table: list[str | None]  # [schema, name]
+    notes: list[str]  # what was guessed
+    shown: Any  # the first rows of a dry run

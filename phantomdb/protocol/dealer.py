@@ -1,8 +1,9 @@
 """The client's side of ZeroMQ's protocol, without a socket: bytes go in and come out.
 
-    for data in dealer.handshake(): send data if there is any, else receive into dealer.received
-    send dealer.encoded(call); receive into dealer.received until dealer.answer(number) is not None
+for data in dealer.handshake(): send data if there is any, else receive into dealer.received
+send dealer.encoded(call); receive into dealer.received until dealer.answer(number) is not None
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Generator, Iterator
@@ -18,9 +19,11 @@ if TYPE_CHECKING:
     from phantomdb.protocol.curve import Channel
 
 ANSWER_BYTES_MAX = 1 << 32
-FAR = ("a connection to another machine has to be encrypted: phantomdb://KEY@host:port?server=..., with the key "
-       "that phantomdb serve shows")
-_PING = b"\x04PING\0\0"                  # with a time to live of 0: none
+FAR = (
+    "a connection to another machine has to be encrypted: phantomdb://KEY@host:port?server=..., with the key "
+    "that phantomdb serve shows"
+)
+_PING = b"\x04PING\0\0"  # with a time to live of 0: none
 
 
 class Dealer:
@@ -59,6 +62,7 @@ class SealedDealer(Dealer):
     def handshake(self) -> Iterator[bytes]:
         """Raises WrongServerKey, too."""
         from phantomdb.protocol import curve
+
         if (yield from self._greeted(b"CURVE")) != b"CURVE":
             raise Unauthorized("this server has no key, and does not encrypt: leave ?server= out")
         client = curve.Client(self._server_key)

@@ -3,6 +3,7 @@
 The blocking driver waits inside its coroutines, so they never suspend, and one send() runs any of them to its end.
 client/awaited/driver.py suspends them in asyncio's event loop.
 """
+
 from __future__ import annotations
 
 import select
@@ -18,8 +19,8 @@ T = TypeVar("T")
 
 
 class Driver(Protocol):
-    blocks: bool                         # a system call may wait, as no other task needs this thread
-    gives_coroutines: bool               # finish() leaves the waiting to the program
+    blocks: bool  # a system call may wait, as no other task needs this thread
+    gives_coroutines: bool  # finish() leaves the waiting to the program
 
     async def wait(self, connection: socket.socket, timeout_s: float | None, *, to_write: bool) -> bool:
         """Until the socket can be read, or written. False: the time is up."""
@@ -32,15 +33,22 @@ class Driver(Protocol):
     def new_turn(self) -> Any:
         """A lock for in_turn()."""
 
-    async def in_turn(self, turn: Any, function: Callable[..., Coroutine[Any, Any, T]], /, *arguments: Any,
-                      **named: Any) -> T:
+    async def in_turn(
+        self, turn: Any, function: Callable[..., Coroutine[Any, Any, T]], /, *arguments: Any, **named: Any
+    ) -> T:
         """Awaits the function while it holds the lock."""
 
     def finish(self, coroutine: Coroutine[Any, Any, T]) -> Any:
         """What a method gives the program: the coroutine's result, or the coroutine."""
 
-    def run(self, turn: Any, operation: Callable[..., Coroutine[Any, Any, T]], connection: Any,
-            arguments: tuple[Any, ...], named: dict[str, Any]) -> Any:
+    def run(
+        self,
+        turn: Any,
+        operation: Callable[..., Coroutine[Any, Any, T]],
+        connection: Any,
+        arguments: tuple[Any, ...],
+        named: dict[str, Any],
+    ) -> Any:
         """finish(in_turn(turn, operation, connection, ...))"""
 
 
@@ -61,10 +69,11 @@ class BlockingDriver:
         return function(*arguments)
 
     def new_turn(self) -> Any:
-        return threading.RLock()                             # a signal handler may make a call, and must not hang
+        return threading.RLock()  # a signal handler may make a call, and must not hang
 
-    async def in_turn(self, turn: Any, function: Callable[..., Coroutine[Any, Any, T]], /, *arguments: Any,
-                      **named: Any) -> T:
+    async def in_turn(
+        self, turn: Any, function: Callable[..., Coroutine[Any, Any, T]], /, *arguments: Any, **named: Any
+    ) -> T:
         with turn:
             return await function(*arguments, **named)
 

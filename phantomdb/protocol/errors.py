@@ -1,7 +1,8 @@
 """Errors as messages and back, so that a client raises the same phantomdb and PyMongo exceptions as the server.
 
-    {"code": "unique_violation", "message": ..., "sqlstate": "23505", "position": 15, "table": ..., "retry": false}
+{"code": "unique_violation", "message": ..., "sqlstate": "23505", "position": 15, "table": ..., "retry": false}
 """
+
 from __future__ import annotations
 
 from functools import cache
@@ -10,8 +11,21 @@ from typing import Any
 from phantomdb.core import errors
 from phantomdb.core.errors import NotLeader, PhantomError, RetryableConflict
 
-__all__ = ["AnswerLost", "CommitUnknown", "ConnectionLost", "FileLost", "NodeRemoved", "NotLeader", "NotSendable",
-           "NumberTaken", "Overloaded", "TransactionLost", "Unauthorized", "described", "error_of"]
+__all__ = [
+    "AnswerLost",
+    "CommitUnknown",
+    "ConnectionLost",
+    "FileLost",
+    "NodeRemoved",
+    "NotLeader",
+    "NotSendable",
+    "NumberTaken",
+    "Overloaded",
+    "TransactionLost",
+    "Unauthorized",
+    "described",
+    "error_of",
+]
 
 # An error's fields travel under their own names, whichever it has. These are None where they are not sent.
 _FIELDS = ("path", "offset", "errno", "leader")
@@ -20,10 +34,21 @@ _FIELDS_OF_SQL = ("position", "table", "column", "constraint", "detail")
 _NO_FIELDS = frozenset(("code", "message", "number", "name", "code_name", "details", "state", "is_placed"))
 # Mistakes in arguments are Python's own errors.
 _PYTHON: dict[str, type[Exception]] = {
-    error.__name__: error for error in (TypeError, ValueError, OverflowError, NotImplementedError, LookupError,
-                                        KeyError, IndexError, AttributeError)}
-STATE_LOST = ("the server was lost, and with it what this session had: temporary tables, locks, cursors or prepared "
-              "statements")
+    error.__name__: error
+    for error in (
+        TypeError,
+        ValueError,
+        OverflowError,
+        NotImplementedError,
+        LookupError,
+        KeyError,
+        IndexError,
+        AttributeError,
+    )
+}
+STATE_LOST = (
+    "the server was lost, and with it what this session had: temporary tables, locks, cursors or prepared statements"
+)
 
 
 class NotSendable(TypeError):
@@ -78,8 +103,10 @@ class NodeRemoved(PhantomError):
     """The node that asks is no longer a member of the cluster."""
 
     code = "node_removed"
-    advice = ("this node was removed from its cluster, for good: a new, empty folder can join. Unless "
-              "tables were spread, the folder is a database of its own without its file NODE")
+    advice = (
+        "this node was removed from its cluster, for good: a new, empty folder can join. Unless "
+        "tables were spread, the folder is a database of its own without its file NODE"
+    )
 
 
 class AnswerLost(PhantomError):
@@ -103,11 +130,17 @@ def described(error: BaseException) -> dict[str, Any]:
         message |= {"code": getattr(error, "phantom_code", error.code), "retry": error.retry}
         if sqlstate := getattr(error, "sqlstate", None):
             message["sqlstate"] = sqlstate
-        message |= {name: value for name in (*_FIELDS_OF_SQL, *_FIELDS, *vars(error))
-                    if _is_field(name) and isinstance(value := getattr(error, name, None), str | int | float)}
+        message |= {
+            name: value
+            for name in (*_FIELDS_OF_SQL, *_FIELDS, *vars(error))
+            if _is_field(name) and isinstance(value := getattr(error, name, None), str | int | float)
+        }
         if number := getattr(error, "number", None):
-            message |= {"number": number, "name": getattr(error, "code_name", ""),
-                        "details": getattr(error, "details", None)}
+            message |= {
+                "number": number,
+                "name": getattr(error, "code_name", ""),
+                "details": getattr(error, "details", None),
+            }
     elif theirs := [kind for kind in type(error).__mro__ if kind.__module__.startswith(("pymongo.", "bson."))]:
         message |= {"code": f"pymongo.{theirs[0].__name__}", "details": getattr(error, "details", None)}
     else:
@@ -130,22 +163,26 @@ def error_of(message: dict[str, Any]) -> Exception:
     if code.startswith("pymongo."):
         return _of_pymongo(code.removeprefix("pymongo."), text, message.get("details"))
     kind = _classes().get(code, PhantomError)
-    new: Any = OSError.__new__ if issubclass(kind, OSError) else Exception.__new__   # MemoryError's refuses subclasses
+    new: Any = OSError.__new__ if issubclass(kind, OSError) else Exception.__new__  # MemoryError's refuses subclasses
     error: PhantomError = new(kind)
-    if kind is PhantomError:                                 # a code of a newer server
-        error.code = code                                    # type: ignore[misc]
+    if kind is PhantomError:  # a code of a newer server
+        error.code = code  # type: ignore[misc]
     if "number" in message:
         from pymongo.errors import OperationFailure
-        OperationFailure.__init__(error, text, message["number"], message["details"])    # type: ignore[arg-type]
-        if message["number"] != kind.number:                 # type: ignore[attr-defined]
-            error.number, error.code_name = message["number"], message["name"]           # type: ignore[attr-defined]
+
+        OperationFailure.__init__(error, text, message["number"], message["details"])  # type: ignore[arg-type]
+        if message["number"] != kind.number:  # type: ignore[attr-defined]
+            error.number, error.code_name = message["number"], message["name"]  # type: ignore[attr-defined]
     else:
         Exception.__init__(error, text)
     fields = {name: message.get(name) for name in _FIELDS}
     if hasattr(kind, "sqlstate"):
         fields |= dict.fromkeys(_FIELDS_OF_SQL) | {"is_placed": True}
-    fields |= {name: value for name, value in message.items()
-               if _is_field(name) and isinstance(getattr(kind, name, None), str | int | None)}
+    fields |= {
+        name: value
+        for name, value in message.items()
+        if _is_field(name) and isinstance(getattr(kind, name, None), str | int | None)
+    }
     for name, value in fields.items():
         setattr(error, name, value)
     return error
@@ -154,6 +191,7 @@ def error_of(message: dict[str, Any]) -> Exception:
 def _of_pymongo(name: str, text: str, details: Any) -> Exception:
     import bson.errors
     import pymongo.errors
+
     kind = getattr(pymongo.errors, name, getattr(bson.errors, name, None))
     if name == "BulkWriteError" and details is not None:
         return pymongo.errors.BulkWriteError(details)
@@ -165,13 +203,19 @@ def _classes() -> dict[str, type[PhantomError]]:
     """All of our errors, by code."""
     import phantomdb.core.errors.statements
     import phantomdb.frontends.document.errors  # noqa: F401 - defines some
+
     by_code: dict[str, type[PhantomError]] = {}
     waiting = [PhantomError]
     while waiting:
         kind = waiting.pop()
         code = getattr(kind, "phantom_code", kind.code)
-        if isinstance(code, str) and not kind.__module__.startswith("phantomdb.server.") and (       # HTTP's errors
-                code not in by_code or ("code" in vars(kind) and issubclass(kind, by_code[code]))):
+        if (
+            isinstance(code, str)
+            and not kind.__module__.startswith("phantomdb.server.")
+            and (  # HTTP's errors
+                code not in by_code or ("code" in vars(kind) and issubclass(kind, by_code[code]))
+            )
+        ):
             by_code[code] = kind
         waiting += kind.__subclasses__()
     return by_code

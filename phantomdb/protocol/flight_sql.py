@@ -5,6 +5,7 @@
 
 Names and numbers are those of the specification, FlightSql.proto of Apache Arrow. Enumerations are integers here.
 """
+
 from __future__ import annotations
 
 from typing import Any
@@ -15,11 +16,11 @@ from google.protobuf.message import DecodeError
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.errors.statements import FeatureNotSupported
 
-Message = Any                            # protobuf makes the classes at run time
+Message = Any  # protobuf makes the classes at run time
 DATABASE, PARTITIONS, LEASE_S, ROWS = (f"phantomdb-{name}" for name in ("database", "partitions", "lease-s", "rows"))
-COMMIT, ROLLBACK = 1, 2                  # ActionEndTransactionRequest.action
-CREATE_MISSING = 1                       # TableDefinitionOptions.if_not_exist
-APPEND, REPLACE = 2, 3                   # TableDefinitionOptions.if_exists
+COMMIT, ROLLBACK = 1, 2  # ActionEndTransactionRequest.action
+CREATE_MISSING = 1  # TableDefinitionOptions.if_not_exist
+APPEND, REPLACE = 2, 3  # TableDefinitionOptions.if_exists
 
 _PACKAGE = "arrow.flight.protocol.sql"
 _STATEMENT, _HANDLE = "string query, bytes transaction_id", "bytes prepared_statement_handle"
@@ -35,7 +36,7 @@ _MESSAGES = {
     "CloseSessionResult": "int32 status",
     "CommandGetCatalogs": "",
     "CommandGetCrossReference": "string pk_catalog, string pk_db_schema, string pk_table, "
-                                "string fk_catalog, string fk_db_schema, string fk_table",
+    "string fk_catalog, string fk_db_schema, string fk_table",
     "CommandGetDbSchemas": "string catalog, string db_schema_filter_pattern",
     "CommandGetExportedKeys": _TABLE,
     "CommandGetImportedKeys": _TABLE,
@@ -43,11 +44,11 @@ _MESSAGES = {
     "CommandGetSqlInfo": "uint32[] info",
     "CommandGetTableTypes": "",
     "CommandGetTables": "string catalog, string db_schema_filter_pattern, string table_name_filter_pattern, "
-                        "string[] table_types, bool include_schema",
+    "string[] table_types, bool include_schema",
     "CommandPreparedStatementQuery": _HANDLE,
     "CommandPreparedStatementUpdate": _HANDLE,
     "CommandStatementIngest": "TableDefinitionOptions table_definition_options, string table, string schema, "
-                              "string catalog, bool temporary, bytes transaction_id, Option[] options=1000",
+    "string catalog, bool temporary, bytes transaction_id, Option[] options=1000",
     "CommandStatementQuery": _STATEMENT,
     "CommandStatementUpdate": _STATEMENT,
     "DoPutPreparedStatementResult": _HANDLE,
@@ -66,16 +67,20 @@ def _classes() -> dict[str, Any]:
         declared = file.message_type.add(name=name)
         for position, field in enumerate(filter(None, fields.split(", ")), 1):
             kind, label, *number = field.replace("=", " ").split()
-            added = declared.field.add(name=label, number=int(number[0]) if number else position,
-                                       label=kinds.LABEL_REPEATED if kind.endswith("[]") else kinds.LABEL_OPTIONAL)
+            added = declared.field.add(
+                name=label,
+                number=int(number[0]) if number else position,
+                label=kinds.LABEL_REPEATED if kind.endswith("[]") else kinds.LABEL_OPTIONAL,
+            )
             if (kind := kind.removesuffix("[]")) in _MESSAGES:
                 added.type, added.type_name = kinds.TYPE_MESSAGE, f".{_PACKAGE}.{kind}"
             else:
                 added.type = getattr(kinds, f"TYPE_{kind.upper()}")
     pool = descriptor_pool.DescriptorPool()
     pool.Add(file)
-    return {name: message_factory.GetMessageClass(pool.FindMessageTypeByName(f"{_PACKAGE}.{name}"))
-            for name in _MESSAGES}
+    return {
+        name: message_factory.GetMessageClass(pool.FindMessageTypeByName(f"{_PACKAGE}.{name}")) for name in _MESSAGES
+    }
 
 
 _CLASSES = _classes()

@@ -5,6 +5,7 @@
 A message has one frame: flags, length, body. libzmq passes each message through its own threads, which takes most of a
 round trip; a plain socket avoids that. This module has the handshake; messages are in _ext/zmtp.pyx.
 """
+
 from __future__ import annotations
 
 import struct
@@ -13,7 +14,7 @@ from phantomdb.core.errors import CorruptionError
 
 LONG, COMMAND = 2, 4
 GREETING_BYTES = 64
-VERSION_BYTES = 12                       # the start of the greeting, the same for every mechanism
+VERSION_BYTES = 12  # the start of the greeting, the same for every mechanism
 _SIGNATURE = b"\xff" + bytes(8) + b"\x7f"
 _SHORT_BODY = 255
 _PING, _PONG = b"\x04PING", b"\x04PONG"
@@ -60,4 +61,4 @@ def _frame(flags: int, body: bytes) -> bytes:
 
 def answer_to(body: bytes) -> bytes:
     """The answer to a command that arrived encrypted: PONG for a PING, otherwise nothing."""
-    return _PONG + body[7:23] if body.startswith(_PING) else b""         # the context follows two bytes of TTL
+    return _PONG + body[7:23] if body.startswith(_PING) else b""  # the context follows two bytes of TTL

@@ -1,4 +1,5 @@
 """A blocking connection without a session, for single questions: calls out, answers in."""
+
 from __future__ import annotations
 
 from typing import Any

@@ -1,4 +1,5 @@
 """Questions of nodes and administrators to a node of a cluster: a call that needs no session."""
+
 from __future__ import annotations
 
 import time
@@ -20,13 +21,13 @@ def ask(target: Target, what: str, *arguments: Any, timeout_s: float = 10.0) -> 
     """The answer of the first node that answers, or of the leader if the request needs it. Raises the node's errors,
     and NotLeader or ConnectionLost if no node could answer in time."""
     deadline = time.monotonic() + timeout_s
-    tried: set[str] = set()                                  # leaders that other nodes have named
+    tried: set[str] = set()  # leaders that other nodes have named
     while True:
         try:
             return ask_once(target, what, *arguments)
         except (ConnectionLost, NotLeader) as error:
             leader = error.leader if isinstance(error, NotLeader) else None
-            if leader is not None and leader not in tried:   # try a newly named leader even after the deadline
+            if leader is not None and leader not in tried:  # try a newly named leader even after the deadline
                 tried.add(leader)
                 continue
             if time.monotonic() > deadline:

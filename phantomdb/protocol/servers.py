@@ -1,8 +1,9 @@
 """Where the server of a client is: what a URL says, and which of several servers to talk to.
 
-    phantomdb://KEY@a:8643,b:8643/main?server=...&read=nearest&max_staleness_s=5
-                    a does not answer --> b, and b first from then on
+phantomdb://KEY@a:8643,b:8643/main?server=...&read=nearest&max_staleness_s=5
+                a does not answer --> b, and b first from then on
 """
+
 from __future__ import annotations
 
 import re
@@ -36,7 +37,7 @@ class Servers:
     """A client's list of servers that have the same data. Thread-safe."""
 
     def __init__(self, servers: list[Server]) -> None:
-        self._mutex = threading.Lock()                       # guards the list: the one that answered last is the first
+        self._mutex = threading.Lock()  # guards the list: the one that answered last is the first
         self._servers = servers
 
     @property
@@ -104,26 +105,29 @@ class Target(Struct, frozen=True):
     """All that a client needs to connect. `options` are further fields of `hello`."""
 
     servers: Servers
-    name: str                            # for messages
+    name: str  # for messages
     key: str = ""
     database: str = "main"
     is_folder: bool = False
     options: dict[str, Any] = field(default_factory=dict)
-    identity: dict[str, str] = field(default_factory=dict)   # the role and claims of its sessions, for `hello`
+    identity: dict[str, str] = field(default_factory=dict)  # the role and claims of its sessions, for `hello`
 
     def acting(self, role: AnyRole | None, claims: Mapping[str, Any] | str | None) -> Target:
         """The same database for sessions with that role and those claims; None: as they are."""
-        identity = {"role": None if role is None else str(role_named(role)),
-                    "claims": None if claims is None else claims_text(claims)}
-        return replace(self, identity=self.identity | {name: text for name, text in identity.items()
-                                                       if text is not None})
+        identity = {
+            "role": None if role is None else str(role_named(role)),
+            "claims": None if claims is None else claims_text(claims),
+        }
+        return replace(
+            self, identity=self.identity | {name: text for name, text in identity.items() if text is not None}
+        )
 
 
 def split_url(text: str) -> SplitResult:
     """Like urlsplit(), which refuses a list of hosts if one of them is an IPv6 address."""
     scheme, _, rest = text.partition("://")
     hosts = re.split("[/?#]", rest, maxsplit=1)[0]
-    return urlsplit(f"{scheme}://{rest[len(hosts):]}")._replace(netloc=hosts)
+    return urlsplit(f"{scheme}://{rest[len(hosts) :]}")._replace(netloc=hosts)
 
 
 def target_of_url(text: str, *, key: str = "", database: str | None = None) -> Target:
@@ -131,18 +135,27 @@ def target_of_url(text: str, *, key: str = "", database: str | None = None) -> T
     parts = split_url(text)
     user, _, hosts = parts.netloc.rpartition("@")
     if parts.scheme in ("http", "https"):
-        raise InvalidArgument(f"{without_key(text)} is for browsers and HTTP. Programs and the shell take the folder "
-                              f"of the server, or phantomdb://{parts.hostname}:8643 if it has --node-port 8643")
+        raise InvalidArgument(
+            f"{without_key(text)} is for browsers and HTTP. Programs and the shell take the folder "
+            f"of the server, or phantomdb://{parts.hostname}:8643 if it has --node-port 8643"
+        )
     if parts.scheme != "phantomdb" or not hosts or ":" in user:
-        raise InvalidArgument(f"{without_key(text)} is not a server's address: phantomdb://[KEY@]host[:port][/name]; "
-                              "a folder is given as it is, without ://")
+        raise InvalidArgument(
+            f"{without_key(text)} is not a server's address: phantomdb://[KEY@]host[:port][/name]; "
+            "a folder is given as it is, without ://"
+        )
     addresses = [host_of(host) for host in hosts.split(",")]
     options, keys = _options(parts.query)
     if len(keys) not in (0, 1, len(addresses)):
         raise InvalidArgument(f"server= has {len(keys)} keys for {len(addresses)} servers: give one, or one each")
     servers = [Server(address, keys[index % len(keys)] if keys else None) for index, address in enumerate(addresses)]
-    return Target(Servers(servers), "phantomdb://" + ",".join(map(shown, addresses)), key or unquote(user),
-                  parts.path.strip("/") or database or "main", options=options)
+    return Target(
+        Servers(servers),
+        "phantomdb://" + ",".join(map(shown, addresses)),
+        key or unquote(user),
+        parts.path.strip("/") or database or "main",
+        options=options,
+    )
 
 
 def without_key(url: str) -> str:
@@ -171,6 +184,7 @@ def host_of(text: str) -> tuple[str, int]:
 
 def _key(text: str) -> bytes:
     from phantomdb.protocol import curve
+
     return curve.read(text)
 
 
@@ -186,8 +200,10 @@ def _options(query: str) -> tuple[dict[str, Any], list[bytes]]:
         elif name == "max_staleness_s" and _seconds(value) is not None:
             options[name] = _seconds(value)
         else:
-            raise InvalidArgument(f"{name}={value} in the URL: the options are server=KEY, "
-                                  f"read={' or '.join(READINGS)}, and max_staleness_s, a number of seconds")
+            raise InvalidArgument(
+                f"{name}={value} in the URL: the options are server=KEY, "
+                f"read={' or '.join(READINGS)}, and max_staleness_s, a number of seconds"
+            )
     return options, keys
 
 

@@ -1,4 +1,5 @@
 """Socket options and addresses, the same for clients and servers."""
+
 from __future__ import annotations
 
 import os
@@ -8,21 +9,21 @@ from contextlib import contextmanager
 
 from phantomdb.core.support.system import DESCRIPTORS, IS_PORTABLE
 
-SOCKET_NAME = "node.sock"                # in a database's folder
-PATH_BYTES_MAX = 100                     # of a Unix socket's path; Linux takes 107, macOS 103
-IDLE_S, PROBE_S, PROBES = 30, 10, 3      # TCP keepalive: idle time, interval and number of probes
-NO_SIGNAL = getattr(socket, "MSG_NOSIGNAL", 0)               # against SIGPIPE, in a program that does not ignore it
-UCRED_BYTES = 12                                             # Linux: struct ucred
-SOL_LOCAL, LOCAL_PEERCRED, XUCRED_BYTES = 0, 1, 76           # macOS: <sys/un.h>, struct xucred
+SOCKET_NAME = "node.sock"  # in a database's folder
+PATH_BYTES_MAX = 100  # of a Unix socket's path; Linux takes 107, macOS 103
+IDLE_S, PROBE_S, PROBES = 30, 10, 3  # TCP keepalive: idle time, interval and number of probes
+NO_SIGNAL = getattr(socket, "MSG_NOSIGNAL", 0)  # against SIGPIPE, in a program that does not ignore it
+UCRED_BYTES = 12  # Linux: struct ucred
+SOL_LOCAL, LOCAL_PEERCRED, XUCRED_BYTES = 0, 1, 76  # macOS: <sys/un.h>, struct xucred
 
-Address = tuple[str, int] | str          # or the path of a Unix socket
+Address = tuple[str, int] | str  # or the path of a Unix socket
 
 
 def ask_whether_alive(connection: socket.socket) -> None:
     """Set TCP_NODELAY, and keepalive so that a connection to a vanished machine ends."""
     connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
     connection.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-    idle = "TCP_KEEPIDLE" if hasattr(socket, "TCP_KEEPIDLE") else "TCP_KEEPALIVE"       # macOS
+    idle = "TCP_KEEPIDLE" if hasattr(socket, "TCP_KEEPIDLE") else "TCP_KEEPALIVE"  # macOS
     for name, value in ((idle, IDLE_S), ("TCP_KEEPINTVL", PROBE_S), ("TCP_KEEPCNT", PROBES)):
         if hasattr(socket, name):
             connection.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), value)
@@ -31,6 +32,7 @@ def ask_whether_alive(connection: socket.socket) -> None:
 def is_remote(connection: socket.socket) -> bool:
     """Whether the other end is another machine. Raises OSError if the connection has ended."""
     from ipaddress import ip_address
+
     address = ip_address(connection.getpeername()[0].partition("%")[0])
     return not (getattr(address, "ipv4_mapped", None) or address).is_loopback
 
@@ -45,7 +47,7 @@ def peer_user(connection: socket.socket) -> int:
         credentials = connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, UCRED_BYTES)
     else:
         credentials = connection.getsockopt(SOL_LOCAL, LOCAL_PEERCRED, XUCRED_BYTES)
-    return int.from_bytes(credentials[4:8], "little")        # the second field of both structures
+    return int.from_bytes(credentials[4:8], "little")  # the second field of both structures
 
 
 @contextmanager
@@ -62,6 +64,7 @@ def short(path: str) -> Iterator[str]:
 def _linked(folder: str) -> Iterator[str]:
     """A link to the folder, in one that only this user may enter. The path in TMPDIR may itself be too long."""
     import tempfile
+
     with tempfile.TemporaryDirectory(prefix="phantomdb-", dir="/tmp") as private:
         link = os.path.join(private, "folder")
         os.symlink(os.path.abspath(folder), link)

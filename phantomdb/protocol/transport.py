@@ -2,6 +2,7 @@
 
 How long to wait is the caller's choice, a Patience: a function that returns when the socket is ready, or raises.
 """
+
 from __future__ import annotations
 
 import contextlib
@@ -20,7 +21,7 @@ from phantomdb.protocol.drivers import Driver
 from phantomdb.protocol.errors import CallTooLarge, ConnectionLost, Unauthorized
 from phantomdb.protocol.sockets import Address, ask_whether_alive, is_remote, short, shown
 
-BACKLOG_PAUSE_S = 0.01                   # when a Unix socket's backlog is full
+BACKLOG_PAUSE_S = 0.01  # when a Unix socket's backlog is full
 BACKLOG_TRIES = 1000
 # A thread waits in recv() first, which saves a fast call the poll(). This is for how long, as a struct timeval.
 _FIRST_WAIT = struct.pack("ll", 0, 50_000)
@@ -31,6 +32,7 @@ Patience = Callable[["Transport"], Awaitable[None]]
 
 def within(timeout_s: float | None) -> Patience:
     """Gives up when nothing has moved for this long."""
+
     async def wait(transport: Transport) -> None:
         if not await transport.becomes_ready(timeout_s):
             raise transport.lost("timed out")
@@ -46,10 +48,10 @@ class Transport(Line):
 
     def __init__(self, address: Address, server_key: bytes | None, driver: Driver) -> None:
         self.address, self._driver, self._process = address, driver, os.getpid()
-        self.message_bytes_max = MESSAGE_BYTES_MAX           # the server may have a lower limit
+        self.message_bytes_max = MESSAGE_BYTES_MAX  # the server may have a lower limit
         self.dealer = Dealer() if server_key is None else SealedDealer(server_key)
         self._sealing = None if server_key is None else threading.RLock()
-        self.is_greeted = False                              # the handshake is over
+        self.is_greeted = False  # the handshake is over
         self._is_connecting = False
         self.attach(self.dealer, self._sealing)
 
@@ -72,7 +74,7 @@ class Transport(Line):
             if isinstance(error, OSError) and not _is_of_the_program(error):
                 raise self.lost_by(error) from None
             raise
-        self.attach(self.dealer, self._sealing)              # it may encrypt from now on
+        self.attach(self.dealer, self._sealing)  # it may encrypt from now on
         self.is_greeted = True
 
     async def _connect(self, patience: Patience) -> None:
@@ -119,14 +121,16 @@ class Transport(Line):
         self.socket.setblocking(driver.blocks)
         if driver.blocks:
             self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, _FIRST_WAIT)
-            if IS_PORTABLE:                                  # the send() of macOS waits in spite of MSG_DONTWAIT
+            if IS_PORTABLE:  # the send() of macOS waits in spite of MSG_DONTWAIT
                 self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_SNDTIMEO, _NO_WAIT)
 
     # ---------------------------------------------------------------- calls
 
     def too_large(self, size: int) -> CallTooLarge:
-        return CallTooLarge(f"a call may have {self.message_bytes_max:,} bytes, and this one has {size:,}: send it in "
-                            "parts, or use load() or COPY, which have no such limit")
+        return CallTooLarge(
+            f"a call may have {self.message_bytes_max:,} bytes, and this one has {size:,}: send it in "
+            "parts, or use load() or COPY, which have no such limit"
+        )
 
     def has_sent(self, number: int) -> bool:
         """Whether all of a call has left, so that the server may have run it."""

@@ -15,6 +15,7 @@
 
 Days and microseconds count from 1970-01-01; numbers are big-endian.
 """
+
 from __future__ import annotations
 
 import datetime
@@ -33,14 +34,15 @@ from phantomdb.core.values.parameters import foreign, own_value
 from phantomdb.protocol._ext.messagepack import Codec, Extension
 from phantomdb.protocol.errors import NotSendable
 
-DECIMAL, DATE, TIME, TIMESTAMP, TIMESTAMPTZ, INTERVAL, UUID_BYTES, NULL_OF_JSON, LARGE_INT, OBJECT_ID, BSON, OBJECT = \
+DECIMAL, DATE, TIME, TIMESTAMP, TIMESTAMPTZ, INTERVAL, UUID_BYTES, NULL_OF_JSON, LARGE_INT, OBJECT_ID, BSON, OBJECT = (
     range(1, 13)
+)
 STANDARD_TIMESTAMP = -1
 _EPOCH = datetime.datetime(1970, 1, 1)
 _EPOCH_UTC = _EPOCH.replace(tzinfo=datetime.UTC)
 _FIRST_DAY = _EPOCH.toordinal()
 _MICROSECOND = datetime.timedelta(microseconds=1)
-_LAST_32, _LAST_64 = (1 << 31) - 1, (1 << 63) - 1       # infinity
+_LAST_32, _LAST_64 = (1 << 31) - 1, (1 << 63) - 1  # infinity
 _FIRST, _LAST = ((limit - _EPOCH) // _MICROSECOND for limit in (datetime.datetime.min, datetime.datetime.max))
 _SET = "set"
 _CHANGE = {"filter": "_filter", "collation": "_collation", "hint": "_hint"}
@@ -50,12 +52,15 @@ _RESULT = {"raw_result": "raw_result", "acknowledged": "acknowledged"}
 _OBJECTS: dict[str, tuple[str, dict[str, str]]] = {
     "InsertOneResult": ("results", {"inserted_id": "inserted_id", "acknowledged": "acknowledged"}),
     "InsertManyResult": ("results", {"inserted_ids": "inserted_ids", "acknowledged": "acknowledged"}),
-    "DeleteResult": ("results", _RESULT), "UpdateResult": ("results", _RESULT),
+    "DeleteResult": ("results", _RESULT),
+    "UpdateResult": ("results", _RESULT),
     "BulkWriteResult": ("results", {"bulk_api_result": "bulk_api_result", "acknowledged": "acknowledged"}),
     "InsertOne": ("operations", {"document": "_doc"}),
-    "DeleteOne": ("operations", _CHANGE), "DeleteMany": ("operations", _CHANGE),
+    "DeleteOne": ("operations", _CHANGE),
+    "DeleteMany": ("operations", _CHANGE),
     "ReplaceOne": ("operations", {**_CHANGE, "replacement": "_doc", "upsert": "_upsert", "sort": "_sort"}),
-    "UpdateOne": ("operations", {**_UPDATE, "sort": "_sort"}), "UpdateMany": ("operations", _UPDATE),
+    "UpdateOne": ("operations", {**_UPDATE, "sort": "_sort"}),
+    "UpdateMany": ("operations", _UPDATE),
     "IndexModel": ("operations", {"keys": "document"}),
 }
 
@@ -70,9 +75,19 @@ def _extension(value: Any) -> Any:
     if isinstance(value, datetime.date) and is_infinite(value):
         return Extension(*_endless(value))
     if (name := value.__class__.__name__) in _OBJECTS and value.__class__.__module__.startswith("pymongo."):
-        return Extension(OBJECT, packed([name, {
-            argument: member for argument, attribute in _OBJECTS[name][1].items()
-            if (member := getattr(value, attribute, None)) is not None or argument == "inserted_id"}]))
+        return Extension(
+            OBJECT,
+            packed(
+                [
+                    name,
+                    {
+                        argument: member
+                        for argument, attribute in _OBJECTS[name][1].items()
+                        if (member := getattr(value, attribute, None)) is not None or argument == "inserted_id"
+                    },
+                ]
+            ),
+        )
     own = own_value(value)
     if own.__class__ is not value.__class__:
         return own
@@ -85,6 +100,7 @@ def _extension(value: Any) -> Any:
 
 def _bson(value: Any) -> Extension:
     import bson
+
     if isinstance(value, bson.ObjectId):
         return Extension(OBJECT_ID, value.binary)
     return Extension(BSON, bson.encode({"": value}))
@@ -94,7 +110,7 @@ def _microseconds(value: datetime.datetime) -> tuple[int, bytes]:
     if value.tzinfo is None:
         return TIMESTAMP, struct.pack(">q", (value - _EPOCH) // _MICROSECOND)
     number = (value - _EPOCH_UTC) // _MICROSECOND
-    if not _FIRST <= number <= _LAST:                        # in UTC it falls outside Python's years
+    if not _FIRST <= number <= _LAST:  # in UTC it falls outside Python's years
         raise DatetimeOutOfRange("timestamp out of range")
     return TIMESTAMPTZ, struct.pack(">q", number)
 
@@ -108,7 +124,7 @@ def _endless(value: datetime.date) -> tuple[int, bytes]:
 
 
 def _read_date(data: bytes) -> datetime.date:
-    days, = struct.unpack(">i", data)
+    (days,) = struct.unpack(">i", data)
     if abs(days) == _LAST_32:
         date: datetime.date = infinite(False, False, 1 if days > 0 else -1)
         return date
@@ -116,7 +132,7 @@ def _read_date(data: bytes) -> datetime.date:
 
 
 def _read_moment(data: bytes, epoch: datetime.datetime) -> datetime.datetime:
-    number, = struct.unpack(">q", data)
+    (number,) = struct.unpack(">q", data)
     if abs(number) == _LAST_64:
         infinity: datetime.datetime = infinite(True, epoch.tzinfo is not None, 1 if number > 0 else -1)
         return infinity
@@ -125,8 +141,9 @@ def _read_moment(data: bytes, epoch: datetime.datetime) -> datetime.datetime:
 
 
 def _time(value: datetime.time) -> tuple[int, bytes]:
-    return TIME, struct.pack(">q", ((value.hour * 60 + value.minute) * 60 + value.second) * 1_000_000
-                             + value.microsecond)
+    return TIME, struct.pack(
+        ">q", ((value.hour * 60 + value.minute) * 60 + value.second) * 1_000_000 + value.microsecond
+    )
 
 
 def _interval(value: datetime.timedelta) -> tuple[int, bytes]:
@@ -136,9 +153,13 @@ def _interval(value: datetime.timedelta) -> tuple[int, bytes]:
 _PACKED: dict[type, Callable[[Any], tuple[int, bytes]]] = {
     Decimal: lambda value: (DECIMAL, str(value).encode()),
     datetime.date: lambda value: (DATE, struct.pack(">i", value.toordinal() - _FIRST_DAY)),
-    datetime.time: _time, datetime.datetime: _microseconds, datetime.timedelta: _interval,
+    datetime.time: _time,
+    datetime.datetime: _microseconds,
+    datetime.timedelta: _interval,
     Interval: lambda value: (INTERVAL, struct.pack(">iiq", *value)),
-    UUID: lambda value: (UUID_BYTES, value.bytes), JsonNull: lambda _: (NULL_OF_JSON, b"")}
+    UUID: lambda value: (UUID_BYTES, value.bytes),
+    JsonNull: lambda _: (NULL_OF_JSON, b""),
+}
 
 
 def _value(code: int, data: bytes) -> Any:
@@ -148,7 +169,7 @@ def _value(code: int, data: bytes) -> Any:
         raise CorruptionError(f"a message has a value of unknown type {code}")
     try:
         return read(data)
-    except Exception as error:               # noqa: BLE001 - PyMongo raises many kinds of errors
+    except Exception as error:  # noqa: BLE001 - PyMongo raises many kinds of errors
         raise CorruptionError(f"a message has a damaged value of type {code}: {error}") from None
 
 
@@ -165,16 +186,19 @@ def _read_standard_timestamp(data: bytes) -> datetime.datetime:
 
 def _read_bson(data: bytes) -> Any:
     import bson
+
     return bson.decode(data)[""]
 
 
 def _read_object_id(data: bytes) -> Any:
     from bson import ObjectId
+
     return ObjectId(data)
 
 
 def _read_object(data: bytes) -> Any:
     from importlib import import_module
+
     name, arguments = _of_object.unpack(data)
     if name == _SET:
         return set(arguments["items"])
@@ -189,11 +213,17 @@ _READ: dict[int, Callable[[bytes], Any]] = {
     DECIMAL: lambda data: Decimal(data.decode("ascii")),
     DATE: _read_date,
     TIME: lambda data: (_EPOCH + struct.unpack(">q", data)[0] * _MICROSECOND).time(),
-    TIMESTAMP: lambda data: _read_moment(data, _EPOCH), TIMESTAMPTZ: lambda data: _read_moment(data, _EPOCH_UTC),
+    TIMESTAMP: lambda data: _read_moment(data, _EPOCH),
+    TIMESTAMPTZ: lambda data: _read_moment(data, _EPOCH_UTC),
     INTERVAL: lambda data: Interval(*struct.unpack(">iiq", data)),
-    UUID_BYTES: lambda data: UUID(bytes=data), NULL_OF_JSON: lambda _: JSON_NULL,
-    LARGE_INT: lambda data: int(data.decode("ascii")), OBJECT_ID: _read_object_id, BSON: _read_bson,
-    OBJECT: _read_object, STANDARD_TIMESTAMP: _read_standard_timestamp}
+    UUID_BYTES: lambda data: UUID(bytes=data),
+    NULL_OF_JSON: lambda _: JSON_NULL,
+    LARGE_INT: lambda data: int(data.decode("ascii")),
+    OBJECT_ID: _read_object_id,
+    BSON: _read_bson,
+    OBJECT: _read_object,
+    STANDARD_TIMESTAMP: _read_standard_timestamp,
+}
 
 
 def _value_of_object(code: int, data: bytes) -> Any:

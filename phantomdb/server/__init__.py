@@ -14,6 +14,7 @@
 node/ serves the other protocols; all pass one admission/, which has the keys, limits and counters.
 docs/server.md has the routes; /openapi.json describes them for programs.
 """
+
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
@@ -31,4 +32,5 @@ def __getattr__(name: str) -> object:
     if name != "application":
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
     from phantomdb.server.parts import application
+
     return application

@@ -10,6 +10,7 @@ A server that admits the users of an application (users/) has no local user: a p
 A key may be removed, and a token expire, while it is in use. New requests with it are refused, and long-running work is
 ended by the callback that it has given to Callers.watch().
 """
+
 from __future__ import annotations
 
 import asyncio
@@ -37,7 +38,7 @@ if TYPE_CHECKING:
     from phantomdb.server.options import ServerOptions
     from phantomdb.server.users.tokens import Tokens
 
-ADDRESS: ContextVar[str] = ContextVar("address", default="")         # of the client, in its request's task
+ADDRESS: ContextVar[str] = ContextVar("address", default="")  # of the client, in its request's task
 TRACE_PARENT: ContextVar[str] = ContextVar("trace_parent", default="")
 _NO_KEY = "this server requires a key: Authorization: Bearer KEY"
 _NO_TOKEN = "this server requires a token or a key: Authorization: Bearer TOKEN"
@@ -72,14 +73,16 @@ def is_cross_site(headers: Mapping[str, str], allowed: Collection[str] = ()) -> 
     return origin is not None and origin.partition("://")[2] != headers.get("host")
 
 
-def local_caller(client: str | None, headers: Mapping[str, str], allowed: Collection[str] = ()
-                 ) -> Caller | PhantomError:
+def local_caller(
+    client: str | None, headers: Mapping[str, str], allowed: Collection[str] = ()
+) -> Caller | PhantomError:
     """The local user, or the error that says why the request is not accepted as local. `client` is its address. What
     a proxy says of its client can only count against a request."""
     forwarded = filter(None, map(str.strip, headers.get("x-forwarded-for", "").split(",")))
     if client is None or not is_loopback(client) or not all(map(is_loopback, forwarded)):
-        return Forbidden("without keys only this machine may use the database",
-                         hint="phantomdb keys add DIR NAME makes one")
+        return Forbidden(
+            "without keys only this machine may use the database", hint="phantomdb keys add DIR NAME makes one"
+        )
     if not is_loopback(host_of(headers.get("host", ""))):
         return Forbidden("without keys the server answers to localhost and 127.0.0.1 only")
     if is_cross_site(headers, allowed):
@@ -98,6 +101,7 @@ def tokens_of(options: ServerOptions) -> Tokens | None:
     if find_spec("jwt") is None or find_spec("cryptography") is None:
         raise InvalidArgument("--jwt-keys needs PyJWT: pip install 'phantomdb[jwt]'")
     from phantomdb.server.users.tokens import Tokens
+
     return Tokens(options.jwt_keys, options)
 
 
@@ -111,7 +115,7 @@ def run_as(caller: Caller, headers: Mapping[str, str]) -> Caller | PhantomError:
     if not name:
         return InvalidArgument("the header PhantomDB-Role must name a role")
     try:
-        if claims is not None:                               # headers are read as Latin-1
+        if claims is not None:  # headers are read as Latin-1
             msgspec.json.decode(claims := claims.encode("latin-1").decode(), type=dict)
     except (ValueError, RecursionError, msgspec.DecodeError):
         return InvalidArgument("the header PhantomDB-Claims must be a JSON object")
@@ -138,8 +142,9 @@ class Callers:
             if kind.lower() == "bearer" and key.strip():
                 return await self.by_bearer(key.strip())
             if self._anonymous_role is not None and kind.lower() != "bearer":
-                return Caller(self._anonymous_role, self._anonymous_role, None,
-                              anonymous(self._anonymous_role, client or ""))
+                return Caller(
+                    self._anonymous_role, self._anonymous_role, None, anonymous(self._anonymous_role, client or "")
+                )
             if self._tokens is not None:
                 return Unauthorized(_NO_TOKEN)
             if self._keys.requires_key or kind.lower() == "bearer":
@@ -153,15 +158,17 @@ class Callers:
         if self._tokens is None or text.count(".") != 2:
             return await self.by_key(text)
         from phantomdb.server.users.tokens import UnknownKey
+
         try:
             return self._tokens.caller(text)
-        except UnknownKey:                                   # not in the pool, which has no limit of threads
+        except UnknownKey:  # not in the pool, which has no limit of threads
             return await asyncio.to_thread(self._tokens.renewed_caller, text)
 
     async def by_key(self, text: str) -> Caller:
         """Raises the errors of Authenticator.by_key()."""
         return self._keys.at_once(text) or await asyncio.get_running_loop().run_in_executor(
-            self._pool, self._keys.by_key, text)
+            self._pool, self._keys.by_key, text
+        )
 
     def watch(self, caller: Caller, end: Callable[[], object]) -> Callable[[], None]:
         """Call `end` in the event loop soon after the caller is no longer admitted, unless the returned function was
@@ -169,7 +176,7 @@ class Callers:
         loop, is_wanted = asyncio.get_running_loop(), True
 
         def removed() -> None:
-            with suppress(RuntimeError):                     # the loop has ended
+            with suppress(RuntimeError):  # the loop has ended
                 loop.call_soon_threadsafe(lambda: is_wanted and end())
 
         def forget() -> None:

@@ -1,8 +1,9 @@
 """The server's TLS certificate. A replaced certificate is used for new connections.
 
-    certificate.pem, key.pem --changed--> loaded for a test --valid, and matching--> used from now on
-                                                           '-> otherwise a warning, and the old one stays
+certificate.pem, key.pem --changed--> loaded for a test --valid, and matching--> used from now on
+                                                       '-> otherwise a warning, and the old one stays
 """
+
 from __future__ import annotations
 
 import logging
@@ -26,7 +27,7 @@ def tls_context(certificate: Path | None, key: Path | None) -> ssl.SSLContext | 
             raise InvalidArgument("--certificate-key needs --certificate")
         return None
     for file in filter(None, (certificate, key)):
-        file.read_bytes()                                    # unlike OpenSSL's error, this one names the file
+        file.read_bytes()  # unlike OpenSSL's error, this one names the file
 
     def password() -> str:
         raise InvalidArgument(f"{key or certificate} is encrypted; the server cannot ask for its password")
@@ -35,8 +36,10 @@ def tls_context(certificate: Path | None, key: Path | None) -> ssl.SSLContext | 
     try:
         tls.load_cert_chain(certificate, key, password)
     except ssl.SSLError as error:
-        raise InvalidArgument(f"{certificate} and {key or 'the key in it'} are not a certificate and its key in PEM: "
-                              f"{error.reason or error}") from None
+        raise InvalidArgument(
+            f"{certificate} and {key or 'the key in it'} are not a certificate and its key in PEM: "
+            f"{error.reason or error}"
+        ) from None
     return tls
 
 
@@ -48,7 +51,7 @@ def renewing(tls: ssl.SSLContext, certificate: Path, key: Path | None) -> Iterat
     def state() -> list[int]:
         try:
             return [file.stat().st_mtime_ns for file in (certificate, key) if file is not None]
-        except OSError:                                      # it is being replaced
+        except OSError:  # it is being replaced
             return []
 
     def look() -> None:
@@ -61,7 +64,7 @@ def renewing(tls: ssl.SSLContext, certificate: Path, key: Path | None) -> Iterat
                 tls_context(certificate, key)
                 tls.load_cert_chain(certificate, key)
                 log.info("certificate", extra={"facts": {"file": str(certificate), "is": "shown from now on"}})
-            except (OSError, InvalidArgument) as error:      # the next change may complete it
+            except (OSError, InvalidArgument) as error:  # the next change may complete it
                 log.warning("certificate", extra={"facts": {"is": "refused; the old one stays", "reason": str(error)}})
 
     thread = threading.Thread(target=look, name="phantomdb-certificate", daemon=True)

@@ -4,6 +4,7 @@ It closes connections that send a request's head too slowly or without end, or t
 only limits the time between two requests. It also ignores offers of other protocols, and lets idle connections make
 room for new ones. This subclasses a private class, so pyproject.toml admits only tested versions of uvicorn.
 """
+
 from __future__ import annotations
 
 import asyncio
@@ -29,19 +30,27 @@ else:
 
 HEAD_TIMEOUT_S = 10.0
 HEAD_BYTES_MAX = 64 << 10
-READ_TIMEOUT_S = 30.0                    # for a client to read what is buffered: 64 KiB or a piece of a stream
-IDLE_S = 75                              # between requests; above the 60 s for which load balancers reuse a connection
-SPARE_S = 5.0                            # after which a writer's idle connection makes room for a new one
+READ_TIMEOUT_S = 30.0  # for a client to read what is buffered: 64 KiB or a piece of a stream
+IDLE_S = 75  # between requests; above the 60 s for which load balancers reuse a connection
+SPARE_S = 5.0  # after which a writer's idle connection makes room for a new one
 
 
 def http_config(app: ASGIApp, admission: Admission, tls: ssl.SSLContext | None = None) -> uvicorn.Config:
     options, limits = admission.options, admission.http
     config = uvicorn.Config(
-        app, log_config=None, access_log=False, server_header=False, http=TimedHttpProtocol,
-        limit_concurrency=limits.sockets, timeout_keep_alive=IDLE_S,
-        timeout_graceful_shutdown=options.shutdown_timeout_s, ws_max_size=limits.message_bytes,
-        ws_per_message_deflate=False,                        # it would take most of a connection's memory
-        proxy_headers=bool(options.trust_proxy), forwarded_allow_ips=list(options.trust_proxy))
+        app,
+        log_config=None,
+        access_log=False,
+        server_header=False,
+        http=TimedHttpProtocol,
+        limit_concurrency=limits.sockets,
+        timeout_keep_alive=IDLE_S,
+        timeout_graceful_shutdown=options.shutdown_timeout_s,
+        ws_max_size=limits.message_bytes,
+        ws_per_message_deflate=False,  # it would take most of a connection's memory
+        proxy_headers=bool(options.trust_proxy),
+        forwarded_allow_ips=list(options.trust_proxy),
+    )
     config.load()
     config.ssl = tls
     return config
@@ -66,14 +75,16 @@ class _Parser:
             except httptools.HttpParserUpgrade as upgrade:
                 if not protocol.declines_upgrade():
                     raise
-                lines = [b"%s %s HTTP/%s" % (self._parser.get_method(), protocol.url,
-                                             self._parser.get_http_version().encode()),
-                         *(b"%s: %s" % header for header in protocol.headers if header[0] != b"upgrade")]
-                data = b"\r\n".join([*lines, b"", data[upgrade.args[0]:]])
+                lines = [
+                    b"%s %s HTTP/%s"
+                    % (self._parser.get_method(), protocol.url, self._parser.get_http_version().encode()),
+                    *(b"%s: %s" % header for header in protocol.headers if header[0] != b"upgrade"),
+                ]
+                data = b"\r\n".join([*lines, b"", data[upgrade.args[0] :]])
                 self._parser = httptools.HttpRequestParser(protocol)
 
 
-class TimedHttpProtocol(Protocol):        # type: ignore[misc]
+class TimedHttpProtocol(Protocol):  # type: ignore[misc]
     """uvicorn's HTTP protocol with these additions."""
 
     head_timeout_s, read_timeout_s = HEAD_TIMEOUT_S, READ_TIMEOUT_S
@@ -84,7 +95,7 @@ class TimedHttpProtocol(Protocol):        # type: ignore[misc]
         self._idle_since_s = time.monotonic()
         if self.limit_concurrency is not None and len(self.connections) >= self.limit_concurrency:
             self._make_room()
-        self._head_bytes = 0                                 # of a request whose head has not ended
+        self._head_bytes = 0  # of a request whose head has not ended
         self._is_in_body = False
         self._head_timer: asyncio.TimerHandle | None = self._timer(self.head_timeout_s)
         self._read_timer: asyncio.TimerHandle | None = None
@@ -94,7 +105,7 @@ class TimedHttpProtocol(Protocol):        # type: ignore[misc]
         spare = [other for other in self.connections if isinstance(other, TimedHttpProtocol) and other._is_spare()]
         if spare:
             oldest = min(spare, key=lambda other: other._idle_since_s)
-            self.connections.discard(oldest)                 # at once, or this one's request might find no room
+            self.connections.discard(oldest)  # at once, or this one's request might find no room
             oldest.transport.close()
 
     def _is_spare(self) -> bool:
@@ -123,7 +134,7 @@ class TimedHttpProtocol(Protocol):        # type: ignore[misc]
         return asyncio.get_running_loop().call_later(duration_s, self.transport.abort)
 
     def data_received(self, data: bytes) -> None:
-        self._has_moved = False                              # whether a head or a body has ended
+        self._has_moved = False  # whether a head or a body has ended
         super().data_received(data)
         is_in_head = not (self._is_in_body or self._has_moved)
         self._head_bytes = self._head_bytes + len(data) if is_in_head else 0

@@ -6,6 +6,7 @@
 The exit status is 0 only if a signal or `cluster remove` asked for the end, and nothing has failed. A forced exit
 loses nothing: every acknowledged commit is in the database's log.
 """
+
 from __future__ import annotations
 
 import atexit
@@ -24,10 +25,10 @@ import uvicorn
 from phantomdb.core.errors import PhantomError
 from phantomdb.server.cluster.served import RemovedWhileRunning
 
-GRACE_S = 5.0                            # for the database to close after the last request
+GRACE_S = 5.0  # for the database to close after the last request
 STDERR = 2
 log = logging.getLogger("phantomdb.server")
-_told = threading.Event()                # the process was told to end
+_told = threading.Event()  # the process was told to end
 
 
 class Ending:
@@ -36,11 +37,11 @@ class Ending:
     def __init__(self, duration_s: float) -> None:
         self._timer = threading.Timer(duration_s, self._force)
         self._timer.daemon = True
-        self._begun = threading.Lock()                       # taken by whoever starts the timer
-        self._signal: int | None = None                      # the first of each counts
+        self._begun = threading.Lock()  # taken by whoever starts the timer
+        self._signal: int | None = None  # the first of each counts
         self._failure: BaseException | None = None
         self._removal: RemovedWhileRunning | None = None
-        self.is_serving = False                              # before that, an error is for whoever starts the server
+        self.is_serving = False  # before that, an error is for whoever starts the server
 
     @property
     def has_begun(self) -> bool:
@@ -68,10 +69,10 @@ class Ending:
         """Wraps the server's whole life. A signal's handler raises SystemExit anywhere; the interrupted code may wrap
         it in another error, as Python 3.11 does while it creates a class, and it may replace a failure."""
         signal.signal(signal.SIGTERM, self._exit)
-        if signal.getsignal(signal.SIGHUP) is signal.SIG_DFL:    # a closed terminal ends it, unless under nohup
+        if signal.getsignal(signal.SIGHUP) is signal.SIG_DFL:  # a closed terminal ends it, unless under nohup
             signal.signal(signal.SIGHUP, self._hang_up)
         if not faulthandler.is_enabled():
-            faulthandler.enable(STDERR, all_threads=False)   # SIGSEGV and its like get a last word, too
+            faulthandler.enable(STDERR, all_threads=False)  # SIGSEGV and its like get a last word, too
         try:
             try:
                 yield
@@ -121,8 +122,18 @@ class Ending:
         else:
             reason, trace = "an internal error", (type(failure), failure, failure.__traceback__)
         level = logging.ERROR if failure is not None else logging.WARNING if more else logging.INFO
-        log.handle(log.makeRecord(log.name, level, __file__, 0, "end", (), trace, extra={"facts": {
-            "reason": reason, "status": int(failure is not None), **more}}))
+        log.handle(
+            log.makeRecord(
+                log.name,
+                level,
+                __file__,
+                0,
+                "end",
+                (),
+                trace,
+                extra={"facts": {"reason": reason, "status": int(failure is not None), **more}},
+            )
+        )
 
 
 class Server(uvicorn.Server):
@@ -159,7 +170,7 @@ def _leave(status: int) -> None:
     # pyarrow's handler waits for an S3 server that is silent, and only prepares for destructors that will not run.
     if (finalize_s3 := getattr(sys.modules.get("pyarrow.fs"), "ensure_s3_finalized", None)) is not None:
         atexit.unregister(finalize_s3)
-    atexit._run_exitfuncs()                                  # the log's last lines, temporary files
-    with suppress(AttributeError, OSError, ValueError):      # it was closed, or nobody reads it
+    atexit._run_exitfuncs()  # the log's last lines, temporary files
+    with suppress(AttributeError, OSError, ValueError):  # it was closed, or nobody reads it
         sys.stdout.flush()
     os._exit(status)

@@ -3,6 +3,7 @@
 `code` is the contract, as in the library. The status says who has to act: 400 and 422 mean that the request is wrong,
 409 and 503 that it may be retried, 500 that the server has a fault.
 """
+
 from __future__ import annotations
 
 import math
@@ -94,10 +95,23 @@ class RateLimited(RequestError):
 
 # The first match counts.
 _STATUSES: tuple[tuple[type[PhantomError], int], ...] = (
-    (InsufficientPrivilege, 403), (RetryableConflict, 409), (LockNotAvailable, 409), (StatementTimeout, 504),
-    (StatementCancelled, 503), (Unauthorized, 401), (Overloaded, 503),
-    (LimitExceeded, 422), (OutOfQueryMemory, 422), (DiskFull, 503), (WritesStopped, 503), (DatabaseClosed, 503),
-    (OutOfMemory, 503), (NotLeader, 503), (GroupUnavailable, 503), (CommitUnknown, 504))
+    (InsufficientPrivilege, 403),
+    (RetryableConflict, 409),
+    (LockNotAvailable, 409),
+    (StatementTimeout, 504),
+    (StatementCancelled, 503),
+    (Unauthorized, 401),
+    (Overloaded, 503),
+    (LimitExceeded, 422),
+    (OutOfQueryMemory, 422),
+    (DiskFull, 503),
+    (WritesStopped, 503),
+    (DatabaseClosed, 503),
+    (OutOfMemory, 503),
+    (NotLeader, 503),
+    (GroupUnavailable, 503),
+    (CommitUnknown, 504),
+)
 
 
 def status_of(error: PhantomError) -> int:
@@ -119,7 +133,7 @@ def code_of(error: PhantomError) -> str:
 
 def described(error: PhantomError) -> dict[str, Any]:
     """The value of "error" in an answer."""
-    details = getattr(error, "details", None)                # PyMongo's errors repeat them in their text
+    details = getattr(error, "details", None)  # PyMongo's errors repeat them in their text
     message = details.get("errmsg") if isinstance(details, dict) else None
     description: dict[str, Any] = {"code": code_of(error), "message": message or str(error)}
     if isinstance(error, QueryError):
@@ -130,8 +144,11 @@ def described(error: PhantomError) -> dict[str, Any]:
         description |= {"leader": error.url, "hint": "send the request there"}
     elif error.retry:
         description["hint"] = "the same request may succeed when it is sent again"
-    return {name: encodable(value) if isinstance(value, str) else value for name, value in description.items()
-            if value is not None}
+    return {
+        name: encodable(value) if isinstance(value, str) else value
+        for name, value in description.items()
+        if value is not None
+    }
 
 
 def encodable(text: str) -> str:

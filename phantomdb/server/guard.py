@@ -7,6 +7,7 @@ An ASGI middleware. It leaves in the scope's state
 Limits count for each anonymous caller's address. A node of a cluster notes that address in a header, signed with the
 cluster's secret, for the case that it passes the request on to another node.
 """
+
 from __future__ import annotations
 
 import asyncio
@@ -69,7 +70,7 @@ class Guard:
                 scope["state"]["caller"] = error
         try:
             await self._app(scope, _Body(receive, *self._limits(scope, caller)).receive, noted)
-        except Exception:                                    # Starlette answers it further out
+        except Exception:  # Starlette answers it further out
             status = status or 500
             raise
         finally:
@@ -78,9 +79,19 @@ class Guard:
             duration_s, route = time.perf_counter() - started, route_of(scope)
             method = scope["method"] if scope["method"] in METHODS else "other"
             self._service.admission.counters.note(("http", route, method, str(status)), duration_s)
-            log.info("request", extra={"facts": {
-                "method": method, "route": route, "status": status, "time_ms": round(duration_s * 1000, 3),
-                "client": client and client[0], "caller": getattr(caller, "name", None)}})
+            log.info(
+                "request",
+                extra={
+                    "facts": {
+                        "method": method,
+                        "route": route,
+                        "status": status,
+                        "time_ms": round(duration_s * 1000, 3),
+                        "client": client and client[0],
+                        "caller": getattr(caller, "name", None),
+                    }
+                },
+            )
 
     def _address(self, scope: Scope, headers: Headers) -> str | None:
         """The client's address. Only the limits of anonymous callers depend on one that another node has noted."""
@@ -90,6 +101,7 @@ class Guard:
             return address
         if not self._secret:
             from phantomdb.server.node.gate import SECRET_FILE, secret_of
+
             self._secret = secret_of(host.secrets / SECRET_FILE)
         noted = headers.get(CLIENT.decode(), "")
         if hmac.compare_digest(noted.encode(), self._signed(noted.partition(" ")[0])):
@@ -103,8 +115,11 @@ class Guard:
     def _limits(self, scope: Scope, caller: Caller | PhantomError) -> tuple[int, float]:
         """The most bytes and seconds that the body may take."""
         options = self._service.options
-        return (options.file_bytes_max, options.file_timeout_s) if _is_file(scope, caller) else (
-            self._service.limits.message_bytes, options.body_timeout_s)
+        return (
+            (options.file_bytes_max, options.file_timeout_s)
+            if _is_file(scope, caller)
+            else (self._service.limits.message_bytes, options.body_timeout_s)
+        )
 
 
 def _is_file(scope: Scope, caller: Caller | PhantomError) -> bool:
@@ -116,9 +131,15 @@ def _is_file(scope: Scope, caller: Caller | PhantomError) -> bool:
 def route_of(scope: Scope) -> str:
     """The route's path as it is declared, so that no name or key of the data gets into logs and metrics."""
     route, endpoint = scope.get("route"), scope.get("endpoint")
-    if route is None and endpoint is not None:               # Starlette before 1.7 names the endpoint only
-        route = next((one for one in scope["app"].routes
-                      if endpoint in (getattr(one, "endpoint", None), getattr(one, "app", None))), None)
+    if route is None and endpoint is not None:  # Starlette before 1.7 names the endpoint only
+        route = next(
+            (
+                one
+                for one in scope["app"].routes
+                if endpoint in (getattr(one, "endpoint", None), getattr(one, "app", None))
+            ),
+            None,
+        )
     return getattr(route, "path", "") or "none"
 
 
@@ -134,7 +155,7 @@ class _Body:
     async def receive(self) -> Message:
         """Raises TooLarge or BodyTimeout."""
         if self._is_whole:
-            return await self._receive()                     # only the disconnect can follow
+            return await self._receive()  # only the disconnect can follow
         if self._deadline is None:
             self._deadline = asyncio.get_running_loop().time() + self._timeout_s
         try:

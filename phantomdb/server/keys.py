@@ -9,6 +9,7 @@ keys by a digest.
 
 The file stays when its last key is removed: a server that has had keys admits nobody without one.
 """
+
 from __future__ import annotations
 
 import fcntl
@@ -42,11 +43,11 @@ class Key(msgspec.Struct, frozen=True):
 
     id: str
     name: str
-    role: str                            # reader, writer, admin, or a name from CREATE ROLE
+    role: str  # reader, writer, admin, or a name from CREATE ROLE
     salt: bytes
     hash: bytes
     created: datetime
-    scram: bytes = b""                   # its verifier (scram.py); keys of 799e944 and earlier have none
+    scram: bytes = b""  # its verifier (scram.py); keys of 799e944 and earlier have none
 
 
 def read(file: Path) -> list[Key]:
@@ -62,8 +63,11 @@ def read(file: Path) -> list[Key]:
 
 
 def _unreadable(file: Path, error: OSError) -> StorageError:
-    return StorageError(f"the keys cannot be read ({error.strerror}): the file must belong to the server's user",
-                        path=str(file), errno=error.errno)
+    return StorageError(
+        f"the keys cannot be read ({error.strerror}): the file must belong to the server's user",
+        path=str(file),
+        errno=error.errno,
+    )
 
 
 def add(directory: Path, name: str, role: AnyRole) -> str:
@@ -90,13 +94,14 @@ def remove(directory: Path, name: str) -> None:
 
 def adopt(directory: Path, data: bytes, changed_ns: int) -> bool:
     """Take over another node's key file if it is newer than the local one. Return whether it was."""
+
     def is_newer() -> bool:
         return not file.exists() or (changed_ns > file.stat().st_mtime_ns and data != file.read_bytes())
 
     file = directory / FILE_NAME
     if not changed_ns or not is_newer():
         return False
-    msgspec.json.decode(data, type=list[Key])                # refuse a file that cannot be read
+    msgspec.json.decode(data, type=list[Key])  # refuse a file that cannot be read
     with _locked(directory) as folder:
         if is_newer():
             _write(folder, file, data, changed_ns)
@@ -129,9 +134,9 @@ def _write(folder: int, file: Path, data: bytes, changed_ns: int = 0) -> None:
     fresh = file.with_name(f"{FILE_NAME}.tmp")
     fresh.unlink(missing_ok=True)
     with open(os.open(fresh, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as target:
-        if os.geteuid() == 0:                                # by sudo: the server's user must still read it
+        if os.geteuid() == 0:  # by sudo: the server's user must still read it
             owner = os.fstat(folder)
-            with suppress(OSError):                          # some file systems have no owners
+            with suppress(OSError):  # some file systems have no owners
                 os.fchown(target.fileno(), owner.st_uid, owner.st_gid)
         target.write(data)
         target.flush()
@@ -152,11 +157,11 @@ class KeyRing:
 
     def __init__(self, file: Path) -> None:
         self._file = file
-        self._state: tuple[int, ...] | None = None           # of the file when it was read
-        self._reported: tuple[int, ...] | None = None        # the state at the last call of have_changed()
+        self._state: tuple[int, ...] | None = None  # of the file when it was read
+        self._reported: tuple[int, ...] | None = None  # the state at the last call of have_changed()
         self._has_existed = self._was_read = False
         self._keys: dict[str, Key] = {}
-        self._digests: dict[Key, bytes] = {}                 # of the whole text of each verified key
+        self._digests: dict[Key, bytes] = {}  # of the whole text of each verified key
 
     @property
     def are_required(self) -> bool:
@@ -187,7 +192,7 @@ class KeyRing:
             self._has_existed = True
         except (FileNotFoundError, NotADirectoryError):
             state = None
-        except OSError as error:                             # there may be keys, so this must not open the server
+        except OSError as error:  # there may be keys, so this must not open the server
             raise _unreadable(self._file, error) from None
         if state != self._state:
             before, self._keys = self._keys, {key.id: key for key in read(self._file)}
@@ -228,7 +233,7 @@ class KeyRing:
         return match is not None and hmac.compare_digest(_hash(match[2], key.salt), key.hash)
 
     def remember(self, text: str, key: Key) -> None:
-        if self._keys.get(key.id) == key:                    # not if it was removed while it was checked
+        if self._keys.get(key.id) == key:  # not if it was removed while it was checked
             self._digests[key] = _digest(text)
 
 

@@ -1,4 +1,5 @@
 """Sockets that wait for clients."""
+
 from __future__ import annotations
 
 import errno
@@ -6,7 +7,7 @@ import resource
 import socket
 from contextlib import suppress
 
-BACKLOG = 512                            # connections not yet accepted
+BACKLOG = 512  # connections not yet accepted
 
 
 def listen(host: str, port: int) -> socket.socket:

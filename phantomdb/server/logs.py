@@ -6,6 +6,7 @@
 The code that logs adds `facts`. They never include parameters, nor the constants of a statement. Of an unexpected error
 only the class and the traceback are logged, since its message may quote data.
 """
+
 from __future__ import annotations
 
 import atexit
@@ -19,9 +20,9 @@ from types import TracebackType
 
 import msgspec
 
-PLACES_MAX = 12                          # the innermost frames of a traceback
-WAITING_MAX = 10_000                     # lines that nobody has read yet; more are dropped, and counted
-END_TIMEOUT_S = 1.0                      # for writing the waiting lines at exit
+PLACES_MAX = 12  # the innermost frames of a traceback
+WAITING_MAX = 10_000  # lines that nobody has read yet; more are dropped, and counted
+END_TIMEOUT_S = 1.0  # for writing the waiting lines at exit
 STDERR = 2
 
 
@@ -53,17 +54,25 @@ class Lines(logging.Handler):
                 self._waiting.popleft()
                 if self._dropped and len(self._waiting) < WAITING_MAX:
                     dropped, self._dropped = self._dropped, 0
-                    self.handle(logging.makeLogRecord({
-                        "name": "phantomdb.server", "levelno": logging.WARNING, "levelname": "WARNING",
-                        "msg": "lines of the log were dropped: nobody read it", "facts": {"count": dropped}}))
+                    self.handle(
+                        logging.makeLogRecord(
+                            {
+                                "name": "phantomdb.server",
+                                "levelno": logging.WARNING,
+                                "levelname": "WARNING",
+                                "msg": "lines of the log were dropped: nobody read it",
+                                "facts": {"count": dropped},
+                            }
+                        )
+                    )
 
     @staticmethod
     def _write(line: bytes) -> None:
         """Bypasses sys.stderr, whose lock would block the exit of the process."""
         try:
             while line:
-                line = line[os.write(STDERR, line):]
-        except OSError:                                      # nobody will read it any more
+                line = line[os.write(STDERR, line) :]
+        except OSError:  # nobody will read it any more
             pass
 
     def _end(self) -> None:
@@ -77,9 +86,12 @@ class JsonLines(logging.Formatter):
 
     def format(self, record: logging.LogRecord) -> str:
         moment = datetime.fromtimestamp(record.created, UTC).isoformat(timespec="milliseconds")
-        line = {"time": moment.replace("+00:00", "Z"), "level": record.levelname.lower(),
-                "event": record.getMessage().partition("\n")[0],            # asyncio's further lines may quote data
-                **getattr(record, "facts", {})}
+        line = {
+            "time": moment.replace("+00:00", "Z"),
+            "level": record.levelname.lower(),
+            "event": record.getMessage().partition("\n")[0],  # asyncio's further lines may quote data
+            **getattr(record, "facts", {}),
+        }
         if record.exc_info and record.exc_info[0] is not None:
             line |= {"error": record.exc_info[0].__name__, "at": locations(record.exc_info[2])}
         return msgspec.json.encode(line).decode()
@@ -117,4 +129,4 @@ def begin(level: str) -> None:
         logger.handlers, logger.propagate = [handler], False
         logger.setLevel(level.upper())
     if is_terminal and level == "info":
-        logging.getLogger("uvicorn").setLevel(logging.WARNING)           # its progress messages are only noise
+        logging.getLogger("uvicorn").setLevel(logging.WARNING)  # its progress messages are only noise

@@ -4,6 +4,7 @@ A part is either a module with OPERATIONS (operations.py), or one of PARTS, whos
 routes for anything but a plain request and answer, such as WebSockets and files. Every part reaches the data through
 `service.run`, which checks the caller.
 """
+
 from __future__ import annotations
 
 import asyncio
@@ -49,17 +50,32 @@ class RouteProvider(Protocol):
     def routes(self, service: Service) -> Iterable[BaseRoute]: ...
 
 
-PREFLIGHT_S = 600                    # how long a browser caches a CORS preflight
-CLIENT_LEFT = 499                    # nginx's status for this
-PARTS: tuple[RouteProvider, ...] = (console, graphql)     # in the order in which their routes are tried
-OPERATIONS = (*health.OPERATIONS, *sql.OPERATIONS, *pages.OPERATIONS, *catalog.OPERATIONS, *documents.OPERATIONS,
-              *files.OPERATIONS, *transactions.OPERATIONS, *metrics.OPERATIONS, *backup.OPERATIONS,
-              *key_list.OPERATIONS, *cluster.OPERATIONS)
+PREFLIGHT_S = 600  # how long a browser caches a CORS preflight
+CLIENT_LEFT = 499  # nginx's status for this
+PARTS: tuple[RouteProvider, ...] = (console, graphql)  # in the order in which their routes are tried
+OPERATIONS = (
+    *health.OPERATIONS,
+    *sql.OPERATIONS,
+    *pages.OPERATIONS,
+    *catalog.OPERATIONS,
+    *documents.OPERATIONS,
+    *files.OPERATIONS,
+    *transactions.OPERATIONS,
+    *metrics.OPERATIONS,
+    *backup.OPERATIONS,
+    *key_list.OPERATIONS,
+    *cluster.OPERATIONS,
+)
 
 
-def application(database: Database, options: ServerOptions | None = None,
-                listeners: Mapping[str, socket.socket] | None = None, tls: ssl.SSLContext | None = None,
-                host: DatabaseHost | None = None, admission: Admission | None = None) -> Starlette:
+def application(
+    database: Database,
+    options: ServerOptions | None = None,
+    listeners: Mapping[str, socket.socket] | None = None,
+    tls: ssl.SSLContext | None = None,
+    host: DatabaseHost | None = None,
+    admission: Admission | None = None,
+) -> Starlette:
     """An ASGI application over an open database. The caller still owns the database, and closes it after the server has
     ended. `listeners` has sockets for the frontends' protocols, by name (wires.py); a frontend without a protocol
     raises FeatureNotSupported. `host` is given if the server may join a cluster, and `admission`, in place of
@@ -71,6 +87,7 @@ def application(database: Database, options: ServerOptions | None = None,
     backups = None
     if service.options.backup_to is not None:
         from phantomdb.server.backups.schedule import Schedule
+
         backups = Schedule(database.store, service.options, host)
 
     @asynccontextmanager
@@ -88,12 +105,24 @@ def application(database: Database, options: ServerOptions | None = None,
                 service.admission.close()
 
     app = Starlette(
-        routes=[*routes(with_description(OPERATIONS)), *(route for part in PARTS for route in part.routes(service)),
-                *_routes_of_frontends(service)],
-        middleware=[*_cross_origin(service.options), Middleware(Guard, service=service),
-                    *([] if host is None else [Middleware(Relay, host=host)])], lifespan=lifespan,
-        exception_handlers={PhantomError: _refused, HTTPException: _not_routed, ClientDisconnect: _left,
-                            Exception: _broken})
+        routes=[
+            *routes(with_description(OPERATIONS)),
+            *(route for part in PARTS for route in part.routes(service)),
+            *_routes_of_frontends(service),
+        ],
+        middleware=[
+            *_cross_origin(service.options),
+            Middleware(Guard, service=service),
+            *([] if host is None else [Middleware(Relay, host=host)]),
+        ],
+        lifespan=lifespan,
+        exception_handlers={
+            PhantomError: _refused,
+            HTTPException: _not_routed,
+            ClientDisconnect: _left,
+            Exception: _broken,
+        },
+    )
     app.state.service, app.state.backups = service, backups
     return app
 
@@ -116,8 +145,16 @@ def _cross_origin(options: ServerOptions) -> list[Middleware]:
     if not options.allow_origin:
         return []
     from starlette.middleware.cors import CORSMiddleware
-    return [Middleware(CORSMiddleware, allow_origins=options.allow_origin, allow_methods=["*"], allow_headers=["*"],
-                       max_age=PREFLIGHT_S)]
+
+    return [
+        Middleware(
+            CORSMiddleware,
+            allow_origins=options.allow_origin,
+            allow_methods=["*"],
+            allow_headers=["*"],
+            max_age=PREFLIGHT_S,
+        )
+    ]
 
 
 async def _refused(_request: Request, error: Exception) -> Response:

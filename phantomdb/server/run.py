@@ -1,7 +1,8 @@
 """A process that serves one database until it is told to end, or fails.
 
-    SIGTERM, SIGINT, SIGHUP --> no new connections --> what runs is answered --> transactions rolled back --> the end
+SIGTERM, SIGINT, SIGHUP --> no new connections --> what runs is answered --> transactions rolled back --> the end
 """
+
 from __future__ import annotations
 
 import gc
@@ -30,12 +31,23 @@ from phantomdb.server.wires import scheme_of, wire_frontend
 GARBAGE_THRESHOLDS = 10_000, 5, 5
 
 
-def serve(directory: Path, host: str, port: int, options: ServerOptions,
-          database_options: Options | None = None, *, log_level: str = "info",
-          certificate: Path | None = None, certificate_key: Path | None = None,
-          protocols: Mapping[str, int | None] | None = None, node_port: int | None = None,
-          peer_port: int | None = None, join: str | None = None, flight_port: int | None = None,
-          started: Callable[[str], None] | None = None) -> None:
+def serve(
+    directory: Path,
+    host: str,
+    port: int,
+    options: ServerOptions,
+    database_options: Options | None = None,
+    *,
+    log_level: str = "info",
+    certificate: Path | None = None,
+    certificate_key: Path | None = None,
+    protocols: Mapping[str, int | None] | None = None,
+    node_port: int | None = None,
+    peer_port: int | None = None,
+    join: str | None = None,
+    flight_port: int | None = None,
+    started: Callable[[str], None] | None = None,
+) -> None:
     """Opens the database in `directory` and serves it until a signal comes. `port` 0 picks a free one. With a
     `certificate` and its key, both PEM files, it speaks TLS. `protocols` names the frontends whose protocols are
     offered too, with their ports (None: the default). `node_port` is for phantomdb.connect(), `peer_port` for the other
@@ -43,7 +55,7 @@ def serve(directory: Path, host: str, port: int, options: ServerOptions,
     is for Arrow Flight SQL. `started` is called with each URL. Raises InvalidArgument, FeatureNotSupported, OSError and
     the errors of open()."""
     keys_file = Path(options.keys_folder or directory, keys.FILE_NAME)
-    if join is None:                                         # a joining node gets the cluster's keys
+    if join is None:  # a joining node gets the cluster's keys
         require_keys(host, keys_file)
     require_usable(options)
     tls = tls_context(certificate, certificate_key)
@@ -55,34 +67,56 @@ def serve(directory: Path, host: str, port: int, options: ServerOptions,
         if tls is not None and certificate is not None:
             stack.enter_context(renewing(tls, certificate, certificate_key))
         listener = stack.enter_context(listen(host, port))
-        others = {name: stack.enter_context(listen(host, wire_frontend(name).port if chosen is None else chosen))
-                  for name, chosen in (protocols or {}).items()}
+        others = {
+            name: stack.enter_context(listen(host, wire_frontend(name).port if chosen is None else chosen))
+            for name, chosen in (protocols or {}).items()
+        }
         node_listener = None if node_port is None else stack.enter_context(listen(host, node_port))
         url_host = f"[{host}]" if ":" in host else host
-        urls = {name: f"{scheme_of(name, has_tls=tls is not None)}://{url_host}:{one.getsockname()[1]}"
-                for name, one in {"http": listener, **others}.items()}
+        urls = {
+            name: f"{scheme_of(name, has_tls=tls is not None)}://{url_host}:{one.getsockname()[1]}"
+            for name, one in {"http": listener, **others}.items()
+        }
         flight = None
         if flight_port is not None:
             from phantomdb.server.flight.port import FlightPort
+
             flight = stack.enter_context(closing(FlightPort(host, flight_port, certificate, certificate_key)))
         addresses, number = Addresses("", "", urls["http"]), 0
         if node_listener is not None:
             number = node_listener.getsockname()[1]
             if peer_port is None:
                 peer_port = number + 1 if node_port else stack.enter_context(reserve(host)).getsockname()[1]
-            addresses = Addresses(f"{url_host}:{peer_port}", f"{url_host}:{number}", urls["http"], options.zone,
-                                  "" if flight is None else flight.url)
-        database_host = stack.enter_context(DatabaseHost(
-            directory, database_options or Options(), addresses, keys_file.parent, join, certificate,
-            lease_reads=options.lease_reads))
+            addresses = Addresses(
+                f"{url_host}:{peer_port}",
+                f"{url_host}:{number}",
+                urls["http"],
+                options.zone,
+                "" if flight is None else flight.url,
+            )
+        database_host = stack.enter_context(
+            DatabaseHost(
+                directory,
+                database_options or Options(),
+                addresses,
+                keys_file.parent,
+                join,
+                certificate,
+                lease_reads=options.lease_reads,
+            )
+        )
         require_keys(host, keys_file)
         secret = b""
         if node_listener is not None or flight is not None:
             from phantomdb.server.node import gate
+
             secret = gate.secret_of(keys_file.with_name(gate.SECRET_FILE))
         if node_listener is not None:
-            urls["phantomdb"] = (f"phantomdb://{url_host}:{number}" if is_loopback(host) else
-                                 f"phantomdb://KEY@{url_host}:{number}?server={gate.public_of(secret)}")
+            urls["phantomdb"] = (
+                f"phantomdb://{url_host}:{number}"
+                if is_loopback(host)
+                else f"phantomdb://KEY@{url_host}:{number}?server={gate.public_of(secret)}"
+            )
         if flight is not None:
             urls["flight"] = flight.url
         if started is not None:
@@ -91,14 +125,15 @@ def serve(directory: Path, host: str, port: int, options: ServerOptions,
         ending.is_serving = True
         database_host.watch_failure(ending.fail)
         moves = -1
-        while moves != database_host.moves:                  # serve again after the database was reopened
+        while moves != database_host.moves:  # serve again after the database was reopened
             moves = database_host.moves
             with database_host.serving() as database, ExitStack() as life:
                 from phantomdb.server.node.loop import NodeServer
                 from phantomdb.server.node.shared import listening, removed_at_end
+
                 socket_path = os.path.join(directory, SOCKET_NAME)
                 listeners = [] if node_listener is None else [node_listener]
-                with suppress(StorageError):                 # there are file systems without sockets
+                with suppress(StorageError):  # there are file systems without sockets
                     listeners.append(life.enter_context(listening(socket_path)))
                 admission = Admission.of_folder(directory, options)
                 life.callback(admission.close)
@@ -128,14 +163,18 @@ def require_usable(options: ServerOptions) -> None:
     tokens_of(options)
     if options.backup_to is not None:
         from phantomdb.core.backups.places import place_at
+
         place_at(options.backup_to)
     if options.graphql_operations is not None:
         from phantomdb.server.graphql.stored import watched_operations
+
         watched_operations(Path(options.graphql_operations))
 
 
 def require_keys(host: str, file: Path) -> None:
     """Raises InvalidArgument if other machines could use the database without a key."""
     if not is_loopback(host) and not keys.read(file):
-        raise InvalidArgument(f"{host} can be reached from other machines, and there are no keys; add one first: "
-                              f"phantomdb keys add {file.parent} NAME --role reader|writer|admin")
+        raise InvalidArgument(
+            f"{host} can be reached from other machines, and there are no keys; add one first: "
+            f"phantomdb keys add {file.parent} NAME --role reader|writer|admin"
+        )

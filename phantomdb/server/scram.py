@@ -3,6 +3,7 @@
 The server must name the salt before it knows which key the client has. All keys therefore share one salt, and a proof
 is tried against each of them. That is safe because a key has 256 random bits: no table of guesses can contain it.
 """
+
 from __future__ import annotations
 
 import base64
@@ -36,7 +37,7 @@ class Exchange:
 
     def __init__(self) -> None:
         self._header = self._nonce = self._said = self._proof = b""
-        self.signature = b""                                 # the server's last message, once a key has been proved
+        self.signature = b""  # the server's last message, once a key has been proved
 
     def challenge(self, first: bytes) -> bytes:
         """The answer to the client's first message."""
@@ -54,8 +55,12 @@ class Exchange:
             proof = b"" if match is None else base64.b64decode(match[4], validate=True)
         except binascii.Error:
             proof = b""
-        if match is None or len(proof) != _DIGEST_BYTES or not self._nonce or (match[2], match[3]) != (
-                base64.b64encode(self._header), self._nonce):
+        if (
+            match is None
+            or len(proof) != _DIGEST_BYTES
+            or not self._nonce
+            or (match[2], match[3]) != (base64.b64encode(self._header), self._nonce)
+        ):
             raise Unauthorized("malformed SCRAM message")
         self._said, self._proof = self._said + b"," + match[1], proof
 
@@ -64,7 +69,8 @@ class Exchange:
         stored, server_key = verifier[:_DIGEST_BYTES], verifier[_DIGEST_BYTES:]
         client_key = int.from_bytes(self._proof, "big") ^ int.from_bytes(_signed(stored, self._said), "big")
         if not self._proof or not hmac.compare_digest(
-                hashlib.sha256(client_key.to_bytes(_DIGEST_BYTES, "big")).digest(), stored):
+            hashlib.sha256(client_key.to_bytes(_DIGEST_BYTES, "big")).digest(), stored
+        ):
             return False
         self.signature = b"v=" + base64.b64encode(_signed(server_key, self._said))
         return True

@@ -9,6 +9,7 @@
 `work` takes a core session: a new one for this request, or that of the transaction which the request names. Every
 language is reached through it: `session.frontend("sql")`. Work that produces a series of items is a Flow.
 """
+
 from __future__ import annotations
 
 import asyncio
@@ -49,11 +50,11 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 Work = Callable[["Session"], T]
-Left = Callable[[], Coroutine[Any, Any, None]]       # returns when the client is gone
-THREADS_MAX = 1_000_000                  # each request may need one to wait in; turns limit those that run
-PATIENCE_S = 0.05                        # after this, start watching whether the client is still there
-GRACE_S = 1.0                            # for a cancelled statement to stop; some calls cannot be interrupted
-LOOK_S = 1.0                             # between checks whether the event loop has ended
+Left = Callable[[], Coroutine[Any, Any, None]]  # returns when the client is gone
+THREADS_MAX = 1_000_000  # each request may need one to wait in; turns limit those that run
+PATIENCE_S = 0.05  # after this, start watching whether the client is still there
+GRACE_S = 1.0  # for a cancelled statement to stop; some calls cannot be interrupted
+LOOK_S = 1.0  # between checks whether the event loop has ended
 # Set for a request that a follower may answer; otherwise None.
 MAX_STALENESS_S: ContextVar[float | None] = ContextVar("max_staleness_s", default=None)
 # Set for a request that has reached the leader of a cluster: it runs in this term or not at all.
@@ -79,6 +80,7 @@ class Service:
         self._traces = None
         if self.options.traces is not None:
             from phantomdb.server.traces import provider_for
+
             self._traces = provider_for(self.options.traces)
             database.trace(self._traces)
         self.pool = ThreadPoolExecutor(THREADS_MAX, "phantomdb-request")
@@ -87,9 +89,9 @@ class Service:
         self.leases = Leases(self.limits.transactions, self.callers, self._roll_back)
         self.streams = Quota(Capacity(self.options.results_max), "streams", "--results-max")
         self.flows: set[Flow[Any]] = set()
-        self.cursors: dict[str, Any] = {}                    # results read page by page, by token (pages.py)
+        self.cursors: dict[str, Any] = {}  # results read page by page, by token (pages.py)
         self.is_closing = False
-        self.host = host                                     # set if the server may join a cluster
+        self.host = host  # set if the server may join a cluster
 
     @property
     def running(self) -> int:
@@ -110,8 +112,11 @@ class Service:
         if isinstance(caller, PhantomError):
             raise caller
         if caller.user is not None and not connection.scope["state"].get("admits_users"):
-            raise Forbidden("this route takes a key; users reach /graphql and /collections") if caller.user.signer \
+            raise (
+                Forbidden("this route takes a key; users reach /graphql and /collections")
+                if caller.user.signer
                 else Unauthorized("this route requires a key: Authorization: Bearer KEY")
+            )
         return caller
 
     def allowance(self, caller: Caller) -> Allowance | None:
@@ -123,8 +128,9 @@ class Service:
         allowance = self.allowance(caller)
         return _nothing if allowance is None else allowance.hold(what, most)
 
-    async def turn_of(self, caller: Caller, cancellation: Cancellation, may_hold_locks: bool
-                      ) -> tuple[Turn, Callable[[], None]]:
+    async def turn_of(
+        self, caller: Caller, cancellation: Cancellation, may_hold_locks: bool
+    ) -> tuple[Turn, Callable[[], None]]:
         """take_turn() within the limits of a user. Call the function in the event loop when the work has ended. Raises
         RateLimited, too."""
         allowance = self.allowance(caller)
@@ -141,6 +147,7 @@ class Service:
         def ended() -> None:
             allowance.charge(time.monotonic() - started_s)
             end()
+
         return turn, ended
 
     async def run(self, request: Request, work: Work[T], limit_s: float | None = None) -> T:
@@ -150,8 +157,16 @@ class Service:
         caller = self.caller(request)
         return await self.run_for(caller, work, partial(left, request), self.leases.named(request, caller), limit_s)
 
-    async def run_for(self, caller: Caller, work: Work[T], left: Left = _never, lease: Lease | None = None,
-                      limit_s: float | None = None, *, needs_turn: bool = True) -> T:
+    async def run_for(
+        self,
+        caller: Caller,
+        work: Work[T],
+        left: Left = _never,
+        lease: Lease | None = None,
+        limit_s: float | None = None,
+        *,
+        needs_turn: bool = True,
+    ) -> T:
         """run() for a given caller, in the transaction of `lease` if there is one."""
         limit_s = self.limits.request_timeout_s if limit_s is None else limit_s
         cancellation = Cancellation()
@@ -192,7 +207,7 @@ class Service:
         loop, woken = asyncio.get_running_loop(), asyncio.Event()
 
         def wake() -> None:
-            with suppress(RuntimeError):                     # the loop has ended
+            with suppress(RuntimeError):  # the loop has ended
                 loop.call_soon_threadsafe(woken.set)
 
         cancellation.add(wake)
@@ -210,28 +225,30 @@ class Service:
             cancellation.remove(wake)
         return turn
 
-    async def result_of(self, future: asyncio.Future[T], cancellation: Cancellation, left: Left,
-                        limit_s: float | None = None) -> T:
+    async def result_of(
+        self, future: asyncio.Future[T], cancellation: Cancellation, left: Left, limit_s: float | None = None
+    ) -> T:
         """Wait for a thread's result. Its statement is cancelled when the time is over or the client leaves."""
         leaving: asyncio.Task[None] | None = None
         limit_s = self.limits.request_timeout_s if limit_s is None else limit_s
         is_late = False
-        future.add_done_callback(_forget)                    # it may fail after the wait has ended
+        future.add_done_callback(_forget)  # it may fail after the wait has ended
         try:
             await asyncio.wait((future,), timeout=min(PATIENCE_S, limit_s))
             if not future.done():
                 leaving = asyncio.create_task(left())
                 await asyncio.wait((future, leaving), timeout=limit_s - PATIENCE_S, return_when=asyncio.FIRST_COMPLETED)
                 is_late = not future.done() and not leaving.done()
-        finally:                                             # also when the server ends this task
+        finally:  # also when the server ends this task
             if leaving is not None:
                 leaving.cancel()
             if not future.done():
                 cancellation.cancel()
                 await asyncio.wait((future,), timeout=GRACE_S)
         if not future.done():
-            raise StatementTimeout("the request took too long and could not be stopped; what it changes may yet be"
-                                   " committed")
+            raise StatementTimeout(
+                "the request took too long and could not be stopped; what it changes may yet be committed"
+            )
         try:
             return future.result()
         except StatementCancelled as error:
@@ -265,7 +282,7 @@ class RequestSession:
     def __init__(self, service: Service, caller: Caller, lease: Lease | None, cancellation: Cancellation) -> None:
         self._service, self._caller, self._lease = service, caller, lease
         self._cancellation, self._address, self._trace_parent = cancellation, ADDRESS.get(), TRACE_PARENT.get()
-        self._max_staleness_s, self._term = MAX_STALENESS_S.get(), TERM.get()        # read in the request's task
+        self._max_staleness_s, self._term = MAX_STALENESS_S.get(), TERM.get()  # read in the request's task
         if lease is not None:
             service.leases.take(lease)
 
@@ -273,12 +290,17 @@ class RequestSession:
     def session(self) -> Iterator[Session]:
         """In a thread of the pool."""
         self._cancellation.check()
-        self._service.callers.require(self._caller)          # it may have waited for its turn
+        self._service.callers.require(self._caller)  # it may have waited for its turn
         near = self._max_staleness_s
         self._service.require(reads_anywhere=near is not None, max_staleness_s=near or 0)
         lease, caller = self._lease, self._caller
-        session = lease.session if lease is not None else self._service.database.session(
-            user=caller.name, role=caller.role, claims=caller.claims if caller.user is None else caller.user.claims)
+        session = (
+            lease.session
+            if lease is not None
+            else self._service.database.session(
+                user=caller.name, role=caller.role, claims=caller.claims if caller.user is None else caller.user.claims
+            )
+        )
         session.within = self._cancellation
         if near is not None:
             session.commits = OnlyReads()
@@ -286,8 +308,10 @@ class RequestSession:
         session.backend.trace_parent = self._trace_parent
         try:
             # for reads outside a statement, such as a document cursor's
-            with (in_term(self._term, session, self._cancellation),
-                  context.use(context.StatementContext(cancellation=self._cancellation))):
+            with (
+                in_term(self._term, session, self._cancellation),
+                context.use(context.StatementContext(cancellation=self._cancellation)),
+            ):
                 yield session
         finally:
             session.within = None
@@ -314,8 +338,14 @@ class Flow(Generic[T]):
     Between two items the thread waits and keeps its statement open, but holds no turn.
     """
 
-    def __init__(self, service: Service, request: Request, work: Callable[[Session, Callable[[T], None]], T], *,
-                 is_stream: bool = False) -> None:
+    def __init__(
+        self,
+        service: Service,
+        request: Request,
+        work: Callable[[Session, Callable[[T], None]], T],
+        *,
+        is_stream: bool = False,
+    ) -> None:
         """`work(session, give)` passes each item to `give`, except the last, which it returns. Raises Unauthorized,
         Forbidden or Overloaded."""
         caller = service.caller(request)
@@ -326,13 +356,13 @@ class Flow(Generic[T]):
         self._caller = caller
         self._request_session = RequestSession(service, caller, self.lease, self._cancellation)
         self._is_stream = is_stream
-        self._place: Place | None = None                     # among the streams
-        self._release: Callable[[], None] = _nothing         # ... and among those of its user
-        self._turn: Turn | None = None                       # of the item that is being made
+        self._place: Place | None = None  # among the streams
+        self._release: Callable[[], None] = _nothing  # ... and among those of its user
+        self._turn: Turn | None = None  # of the item that is being made
         self._asked = threading.Semaphore(0)
-        self._awaited: asyncio.Future[T] | None = None       # the item that is being waited for
+        self._awaited: asyncio.Future[T] | None = None  # the item that is being waited for
         self._is_begun = self.is_ended = False
-        self._unheard: BaseException | None = None           # an error that came while no one was waiting
+        self._unheard: BaseException | None = None  # an error that came while no one was waiting
         self._forget = service.callers.watch(caller, self.close)
 
     async def next(self, left: Left = _never) -> T:
@@ -344,7 +374,7 @@ class Flow(Generic[T]):
                 self._release = self._service.hold(self._caller, "streams", self._service.options.user_threads)
                 self._place = self._service.streams.take(self._caller.is_reader)
             turn, account = await self._service.turn_of(self._caller, self._cancellation, self.lease is not None)
-            if self.is_ended:                                # while it waited, so no thread would end this turn
+            if self.is_ended:  # while it waited, so no thread would end this turn
                 raise self._unheard or StatementCancelled()
         except BaseException:
             if turn is not None:
@@ -388,7 +418,7 @@ class Flow(Generic[T]):
         try:
             with self._request_session.session() as session:
                 last = self._work(session, self._give)
-        except BaseException as error:       # noqa: BLE001 - next() raises it
+        except BaseException as error:  # noqa: BLE001 - next() raises it
             if self._loop.is_closed():
                 return
             self._loop.call_soon_threadsafe(self._end, None, error)

@@ -1,4 +1,5 @@
 """`serve --traces`: where the spans of a server go. OpenTelemetry's own variables of the environment say the rest."""
+
 from __future__ import annotations
 
 import os
@@ -16,11 +17,13 @@ def provider_for(exporter: str) -> TracerProvider:
     installed = entry_points(group="opentelemetry_traces_exporter")
     name = "otlp_proto_http" if exporter == "otlp" else exporter
     if name not in installed.names:
-        raise InvalidArgument(f"--traces: no exporter {exporter!r} is installed; pip install 'phantomdb[traces]' "
-                              "brings otlp and console")
+        raise InvalidArgument(
+            f"--traces: no exporter {exporter!r} is installed; pip install 'phantomdb[traces]' brings otlp and console"
+        )
     from opentelemetry.sdk.resources import Resource
     from opentelemetry.sdk.trace import TracerProvider
     from opentelemetry.sdk.trace.export import BatchSpanProcessor
+
     service = os.environ.get("OTEL_SERVICE_NAME", "phantomdb")
     provider = TracerProvider(resource=Resource.create({"service.name": service}))
     provider.add_span_processor(BatchSpanProcessor(installed[name].load()()))

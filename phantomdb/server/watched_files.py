@@ -1,4 +1,5 @@
 """A value that is read from files, and read again when they change, so that they can be edited without a restart."""
+
 from __future__ import annotations
 
 import logging
@@ -11,7 +12,7 @@ from typing import Generic, TypeVar
 from phantomdb.core.errors import InvalidArgument
 
 T = TypeVar("T")
-LOOK_S = 0.5                             # between two looks at the files
+LOOK_S = 0.5  # between two looks at the files
 log = logging.getLogger("phantomdb.server")
 
 

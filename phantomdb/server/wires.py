@@ -1,4 +1,5 @@
 """Protocols that frontends speak on ports of their own, beside HTTP. node/ serves them, as it does MongoDB's."""
+
 from __future__ import annotations
 
 import asyncio
@@ -30,15 +31,23 @@ def scheme_of(name: str, *, has_tls: bool) -> str:
 
 
 @asynccontextmanager
-async def offered(service: Service, listeners: Mapping[str, socket.socket], tls: ssl.SSLContext | None = None
-                  ) -> AsyncIterator[None]:
+async def offered(
+    service: Service, listeners: Mapping[str, socket.socket], tls: ssl.SSLContext | None = None
+) -> AsyncIterator[None]:
     """Serves each named frontend on its socket, and closes it at the end, when running requests have been answered."""
     if not listeners:
         yield
         return
     from phantomdb.server.node.loop import NodeServer
-    server = NodeServer(service.database, [], host=service.host, tls=tls, admission=service.admission,
-                        plugins={listener: wire_frontend(name) for name, listener in listeners.items()})
+
+    server = NodeServer(
+        service.database,
+        [],
+        host=service.host,
+        tls=tls,
+        admission=service.admission,
+        plugins={listener: wire_frontend(name) for name, listener in listeners.items()},
+    )
     server.start()
     try:
         yield

@@ -1,8 +1,9 @@
 """PhantomDB as a data source of Spark 4.2 and later (docs/spark.md).
 
-    phantomdb.spark.register(spark)
-    items = spark.read.format("phantomdb").option("url", "grpc://127.0.0.1:8645").load("item")
+phantomdb.spark.register(spark)
+items = spark.read.format("phantomdb").option("url", "grpc://127.0.0.1:8645").load("item")
 """
+
 from __future__ import annotations
 
 from typing import TYPE_CHECKING

@@ -1,5 +1,6 @@
 """The calls of Flight SQL that the data source makes. A client holds no connection, so Spark can send it to its
 executors."""
+
 from __future__ import annotations
 
 import json
@@ -18,9 +19,9 @@ from phantomdb.core.errors import InvalidArgument
 from phantomdb.protocol import flight_sql
 
 T = TypeVar("T")
-PATIENCE_S = 60.0                        # for a cluster to answer again
+PATIENCE_S = 60.0  # for a cluster to answer again
 PAUSE_S = 0.2
-MEMORY_BYTES = 64 << 20                  # of a partition; more goes to a temporary file
+MEMORY_BYTES = 64 << 20  # of a partition; more goes to a temporary file
 # A server takes pings every five minutes at most. Without them, a machine that vanishes would hold a task for ever.
 _CHANNEL = [("grpc.keepalive_time_ms", 310_000)]
 
@@ -31,7 +32,7 @@ class Client:
 
     urls: tuple[str, ...]
     headers: Mapping[str, str] = field(repr=False)
-    authorities: bytes | None = None                         # certificates in PEM
+    authorities: bytes | None = None  # certificates in PEM
 
     @classmethod
     def of(cls, options: Mapping[str, str], lease_s: float) -> Client:
@@ -39,23 +40,36 @@ class Client:
         first, *others = (url.strip() for url in options.get("url", "").split(","))
         urls = (first, *(url if "://" in url else f"{first.partition('://')[0]}://{url}" for url in others))
         if not all(url.startswith(("grpc://", "grpc+tls://")) for url in urls):
-            raise InvalidArgument('the option "url" must be grpc://HOST:PORT or grpc+tls://HOST:PORT, with the port of '
-                                  "`phantomdb serve --flight-port`; several have commas between them")
-        headers = {"authorization": options.get("password") and f"Bearer {options['password'].strip()}",
-                   flight_sql.DATABASE: options.get("database"), flight_sql.PARTITIONS: options.get("partitions"),
-                   flight_sql.LEASE_S: options.get("lease_s", str(lease_s))}
+            raise InvalidArgument(
+                'the option "url" must be grpc://HOST:PORT or grpc+tls://HOST:PORT, with the port of '
+                "`phantomdb serve --flight-port`; several have commas between them"
+            )
+        headers = {
+            "authorization": options.get("password") and f"Bearer {options['password'].strip()}",
+            flight_sql.DATABASE: options.get("database"),
+            flight_sql.PARTITIONS: options.get("partitions"),
+            flight_sql.LEASE_S: options.get("lease_s", str(lease_s)),
+        }
         certificate = options.get("certificate")
-        return cls(urls, {name: value for name, value in headers.items() if value},
-                   Path(certificate).read_bytes() if certificate else None)
+        return cls(
+            urls,
+            {name: value for name, value in headers.items() if value},
+            Path(certificate).read_bytes() if certificate else None,
+        )
 
-    def _call(self, url: str, call: Callable[[flight.FlightClient, flight.FlightCallOptions], T],
-              more: Mapping[str, str] | None = None) -> T:
+    def _call(
+        self,
+        url: str,
+        call: Callable[[flight.FlightClient, flight.FlightCallOptions], T],
+        more: Mapping[str, str] | None = None,
+    ) -> T:
         headers = [(name.encode(), value.encode()) for name, value in {**self.headers, **(more or {})}.items()]
         with flight.FlightClient(url, tls_root_certs=self.authorities, generic_options=_CHANNEL) as connection:
             return call(connection, flight.FlightCallOptions(headers=headers))
 
-    def _anywhere(self, call: Callable[[flight.FlightClient, flight.FlightCallOptions], T], first: Sequence[str] = ()
-                  ) -> tuple[str, T]:
+    def _anywhere(
+        self, call: Callable[[flight.FlightClient, flight.FlightCallOptions], T], first: Sequence[str] = ()
+    ) -> tuple[str, T]:
         """Makes a call that may be repeated at one node after the other; returns the node that answered, too. Without
         `first`, the nodes of a ticket, it gives up at once if none can be reached: the URL is wrong, more likely."""
         urls, deadline, is_reached = list(dict.fromkeys([*first, *self.urls])), None, bool(first)
@@ -79,20 +93,23 @@ class Client:
     # ---------------------------------------------------------------- reading
 
     def schema(self, query: str) -> pa.Schema:
-        _, prepared = self._ask("CreatePreparedStatement", query=query)          # the server keeps nothing for it
+        _, prepared = self._ask("CreatePreparedStatement", query=query)  # the server keeps nothing for it
         return pa.ipc.read_schema(pa.py_buffer(prepared.dataset_schema))
 
     def tickets(self, query: str) -> list[tuple[bytes, list[str]]]:
         """Each with the nodes that serve it, the best first."""
         descriptor = _command("CommandStatementQuery", query=query)
         url, info = self._anywhere(lambda connection, options: connection.get_flight_info(descriptor, options))
-        return [(endpoint.ticket.ticket, [location.uri.decode() for location in endpoint.locations] or [url])
-                for endpoint in info.endpoints]
+        return [
+            (endpoint.ticket.ticket, [location.uri.decode() for location in endpoint.locations] or [url])
+            for endpoint in info.endpoints
+        ]
 
     def read(self, ticket: bytes, nodes: Sequence[str]) -> Iterator[pa.RecordBatch]:
         """No batch is passed on before all have come. Another node may send the rows in another order, so a read that
         breaks off can only begin again."""
         with tempfile.SpooledTemporaryFile(MEMORY_BYTES) as file:
+
             def fetch(connection: flight.FlightClient, options: flight.FlightCallOptions) -> None:
                 stream = connection.do_get(flight.Ticket(ticket), options)
                 _spool(file, stream.schema, (chunk.data for chunk in stream))
@@ -118,7 +135,7 @@ class Transaction:
     def _put(self, descriptor: flight.FlightDescriptor, schema: pa.Schema, batches: Iterable[pa.RecordBatch]) -> int:
         def put(connection: flight.FlightClient, options: flight.FlightCallOptions) -> int:
             writer, answers = connection.do_put(descriptor, schema, options)
-            with writer:                                     # its end raises the server's error
+            with writer:  # its end raises the server's error
                 for batch in batches:
                     writer.write_batch(batch)
                 writer.done_writing()
@@ -133,19 +150,31 @@ class Transaction:
     def ingest(self, table: tuple[str, str], schema: pa.Schema, batches: Iterable[pa.RecordBatch]) -> int:
         """Creates the table if it is missing. All batches are computed first, so a task that fails has sent none."""
         descriptor = _command(
-            "CommandStatementIngest", schema=table[0], table=table[1], transaction_id=self.name,
-            table_definition_options={"if_not_exist": flight_sql.CREATE_MISSING, "if_exists": flight_sql.APPEND})
+            "CommandStatementIngest",
+            schema=table[0],
+            table=table[1],
+            transaction_id=self.name,
+            table_definition_options={"if_not_exist": flight_sql.CREATE_MISSING, "if_exists": flight_sql.APPEND},
+        )
         with tempfile.SpooledTemporaryFile(MEMORY_BYTES) as file:
             _spool(file, schema, batches)
             return self._put(descriptor, schema, pa.ipc.open_stream(file))
 
     def end(self, row_count: int | None) -> None:
         """Commits if it has ingested exactly so many rows; None rolls back."""
-        action = flight.Action("EndTransaction", flight_sql.pack(
-            "ActionEndTransactionRequest", transaction_id=self.name,
-            action=flight_sql.ROLLBACK if row_count is None else flight_sql.COMMIT))
-        self.client._call(self.url, lambda connection, options: list(connection.do_action(action, options)),
-                          None if row_count is None else {flight_sql.ROWS: str(row_count)})
+        action = flight.Action(
+            "EndTransaction",
+            flight_sql.pack(
+                "ActionEndTransactionRequest",
+                transaction_id=self.name,
+                action=flight_sql.ROLLBACK if row_count is None else flight_sql.COMMIT,
+            ),
+        )
+        self.client._call(
+            self.url,
+            lambda connection, options: list(connection.do_action(action, options)),
+            None if row_count is None else {flight_sql.ROWS: str(row_count)},
+        )
 
 
 def _command(name: str, **fields: object) -> flight.FlightDescriptor:

@@ -1,5 +1,6 @@
 """Spark's filters as conditions of SQL. Spark does not test again what a source has taken, so only those are taken that
 mean exactly the same on both sides."""
+
 from __future__ import annotations
 
 import datetime
@@ -9,13 +10,30 @@ from decimal import Decimal
 
 from pyspark.sql import datasource as spark
 
-_OPERATORS = {spark.EqualTo: "=", spark.EqualNullSafe: "IS NOT DISTINCT FROM", spark.GreaterThan: ">",
-              spark.GreaterThanOrEqual: ">=", spark.LessThan: "<", spark.LessThanOrEqual: "<="}
+_OPERATORS = {
+    spark.EqualTo: "=",
+    spark.EqualNullSafe: "IS NOT DISTINCT FROM",
+    spark.GreaterThan: ">",
+    spark.GreaterThanOrEqual: ">=",
+    spark.LessThan: "<",
+    spark.LessThanOrEqual: "<=",
+}
 _PATTERNS = {spark.StringStartsWith: "{}%", spark.StringEndsWith: "%{}", spark.StringContains: "%{}%"}
 # By the names of SQL's types, without their lengths. Others compare in their own ways, as char(n), citext and enums do.
-_CLASSES = {"smallint": int, "integer": int, "bigint": int, "boolean": bool, "real": float, "double precision": float,
-            "numeric": Decimal, "text": str, "character varying": str, "date": datetime.date,
-            "timestamp without time zone": datetime.datetime, "timestamp with time zone": datetime.datetime}
+_CLASSES = {
+    "smallint": int,
+    "integer": int,
+    "bigint": int,
+    "boolean": bool,
+    "real": float,
+    "double precision": float,
+    "numeric": Decimal,
+    "text": str,
+    "character varying": str,
+    "date": datetime.date,
+    "timestamp without time zone": datetime.datetime,
+    "timestamp with time zone": datetime.datetime,
+}
 
 
 def quoted(name: str) -> str:

@@ -1,8 +1,9 @@
 """The data source. Spark calls its parts in different processes, and sends the objects between them.
 
-    read     the driver asks for the tickets of one snapshot; each task reads one
-    write    the driver begins a transaction; each task ingests its rows into it; the driver commits
+read     the driver asks for the tickets of one snapshot; each task reads one
+write    the driver begins a transaction; each task ingests its rows into it; the driver commits
 """
+
 from __future__ import annotations
 
 import re
@@ -29,9 +30,19 @@ from phantomdb.core.errors import InvalidArgument
 from phantomdb.spark.client import Client
 from phantomdb.spark.filters import condition_of, is_faithful_on_sail, quoted
 
-READ_LEASE_S, WRITE_LEASE_S = 600.0, 3600.0                  # other stages may run between two tasks
-_OPTIONS = ("url", "password", "certificate", "database", "table", "query", "columns", "push_filters", "partitions",
-            "lease_s")
+READ_LEASE_S, WRITE_LEASE_S = 600.0, 3600.0  # other stages may run between two tasks
+_OPTIONS = (
+    "url",
+    "password",
+    "certificate",
+    "database",
+    "table",
+    "query",
+    "columns",
+    "push_filters",
+    "partitions",
+    "lease_s",
+)
 _NAME = r'\s*("(?:[^"]|"")+"|[^\s".,;()]+)\s*'
 
 
@@ -51,8 +62,10 @@ class PhantomSource(DataSource):
 
     def schema(self) -> StructType:
         fields = Client.of(self.options, READ_LEASE_S).schema(f"SELECT * FROM {_source(self.options)}")
-        schema = from_arrow_schema(pa.schema([(field.name, field.type if _is_known(field.type) else pa.string())
-                                              for field in fields]), prefer_timestamp_ntz=True)
+        schema = from_arrow_schema(
+            pa.schema([(field.name, field.type if _is_known(field.type) else pa.string()) for field in fields]),
+            prefer_timestamp_ntz=True,
+        )
         # Sail cannot convert a StructType that has a timestamp, but takes Arrow's schema.
         return _arrow(schema) if _is_sail() else schema
 
@@ -74,17 +87,24 @@ class Reader(DataSourceReader):
         self._stored = {name: _column(stored, name) for name in schema.names}
         self._conditions: list[str] = []
 
-    def pushFilters(self, filters: list[Filter]) -> Iterable[Filter]:    # noqa: N802 - Spark's name
-        types = {field.name: stored.metadata[b"ARROW:FLIGHT:SQL:TYPE_NAME"].decode() for field in self._schema
-                 if self._takes_filters and (stored := self._stored[field.name]).type == field.type}
-        conditions = [None if _is_sail() and not is_faithful_on_sail(filter_) else condition_of(filter_, types)
-                      for filter_ in filters]
+    def pushFilters(self, filters: list[Filter]) -> Iterable[Filter]:  # noqa: N802 - Spark's name
+        types = {
+            field.name: stored.metadata[b"ARROW:FLIGHT:SQL:TYPE_NAME"].decode()
+            for field in self._schema
+            if self._takes_filters and (stored := self._stored[field.name]).type == field.type
+        }
+        conditions = [
+            None if _is_sail() and not is_faithful_on_sail(filter_) else condition_of(filter_, types)
+            for filter_ in filters
+        ]
         self._conditions = [condition for condition in conditions if condition]
         return [filter_ for filter_, condition in zip(filters, conditions, strict=True) if not condition]
 
     def partitions(self) -> Sequence[InputPartition]:
-        columns = ", ".join(f"{quoted(field.name)}{'' if _is_known(field.type) else '::text'} AS {quoted(name)}"
-                            for name, field in self._stored.items())
+        columns = ", ".join(
+            f"{quoted(field.name)}{'' if _is_known(field.type) else '::text'} AS {quoted(name)}"
+            for name, field in self._stored.items()
+        )
         where = f" WHERE {' AND '.join(self._conditions)}" if self._conditions else ""
         query = f"SELECT * FROM (SELECT {columns} FROM {self._source}) AS q{where}"
         return list(map(InputPartition, self._client.tickets(query)))
@@ -103,7 +123,7 @@ class Writer(DataSourceArrowWriter):
     def __init__(self, client: Client, table: tuple[str, str], schema: pa.Schema, overwrite: bool) -> None:
         self._transaction, self._table, self._schema = client.begin(), table, schema
         try:
-            self._transaction.ingest(table, schema, ())      # creates the table, and checks rights and columns
+            self._transaction.ingest(table, schema, ())  # creates the table, and checks rights and columns
             if overwrite:
                 self._transaction.update(f"TRUNCATE {'.'.join(map(quoted, table))}")
         except BaseException:
@@ -119,7 +139,7 @@ class Writer(DataSourceArrowWriter):
         self._transaction.end(sum(message.row_count for message in messages if isinstance(message, Written)))
 
     def abort(self, messages: list[WriterCommitMessage | None]) -> None:
-        with suppress(flight.FlightError):                   # its lease ends it then
+        with suppress(flight.FlightError):  # its lease ends it then
             self._transaction.end(None)
 
 
@@ -135,7 +155,8 @@ def _arrow(schema: StructType | pa.Schema) -> pa.Schema:
 def _column(stored: pa.Schema, name: str) -> pa.Field:
     """Spark's names ignore case. Raises InvalidArgument."""
     found = [field for field in stored if field.name == name] or [
-        field for field in stored if field.name.lower() == name.lower()]
+        field for field in stored if field.name.lower() == name.lower()
+    ]
     if len(found) != 1:
         raise InvalidArgument(f'exactly one column must be named "{name}"; there are {", ".join(stored.names)}')
     return found[0]
@@ -143,18 +164,24 @@ def _column(stored: pa.Schema, name: str) -> pa.Field:
 
 def _is_known(type_: pa.DataType) -> bool:
     """Spark has no intervals with both months and days, and times only as an experiment; they come as text."""
-    return _is_known(type_.value_type) if pa.types.is_list(type_) else not (
-        pa.types.is_interval(type_) or pa.types.is_time(type_))
+    return (
+        _is_known(type_.value_type)
+        if pa.types.is_list(type_)
+        else not (pa.types.is_interval(type_) or pa.types.is_time(type_))
+    )
 
 
 def _table(options: Mapping[str, str]) -> tuple[str, str]:
     """(schema, table) of a name as SQL writes it. Raises InvalidArgument."""
     found = re.fullmatch(rf"(?:{_NAME}\.)?{_NAME}", options.get("table") or options.get("path") or "")
     if found is None:
-        raise InvalidArgument('name a table, as in load("item") or save("shop.item"); a query goes into the option '
-                              '"query"')
-    schema, table = (name[1:-1].replace('""', '"') if name.startswith('"') else
-                     name.encode().lower().decode() for name in found.groups("public"))
+        raise InvalidArgument(
+            'name a table, as in load("item") or save("shop.item"); a query goes into the option "query"'
+        )
+    schema, table = (
+        name[1:-1].replace('""', '"') if name.startswith('"') else name.encode().lower().decode()
+        for name in found.groups("public")
+    )
     return schema, table
 
 

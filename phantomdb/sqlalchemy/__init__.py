@@ -11,6 +11,7 @@ The database is closed with the last connection: engine.dispose().
 
 This module chooses the dialect for a URL. base.py has what all of them share.
 """
+
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
@@ -31,15 +32,21 @@ class PhantomDialect(BaseDialect):
     @classmethod
     def get_dialect_cls(cls, url: URL) -> type[Dialect]:
         from phantomdb.sqlalchemy.shared import SharedDialect
+
         return SharedDialect if _is_shared(url) else cls
 
     @classmethod
     def get_async_dialect_cls(cls, url: URL) -> type[Dialect]:
         from phantomdb.sqlalchemy.awaited import AsyncPhantomDialect
         from phantomdb.sqlalchemy.shared import AsyncSharedDialect
+
         return AsyncSharedDialect if _is_shared(url) else AsyncPhantomDialect
 
 
 def _is_shared(url: URL) -> bool:
     return bool(url.host or "host" in url.query) or str(url.query.get("shared", "")).lower() in (
-        "1", "true", "yes", "on")
+        "1",
+        "true",
+        "yes",
+        "on",
+    )

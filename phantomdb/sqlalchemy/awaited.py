@@ -4,6 +4,7 @@ SQLAlchemy calls a DB-API connection from a greenlet that can await. A shared da
 no thread. A database in this process computes instead of waiting, so each of its connections has a thread: a statement
 may wait for a lock that another connection holds, and in a shared pool that connection might never get one.
 """
+
 from __future__ import annotations
 
 import asyncio
@@ -78,7 +79,7 @@ class _InThread:
 
     def __init__(self) -> None:
         self._executor = ThreadPoolExecutor(1, "phantomdb-connection")
-        self.connection: dbapi.Connection | None = None      # to interrupt when the task is cancelled
+        self.connection: dbapi.Connection | None = None  # to interrupt when the task is cancelled
 
     def run(self, call: Callable[..., T], *arguments: Any) -> T:
         """The call's result. SQLAlchemy's greenlet waits for it; the event loop does not."""
@@ -92,7 +93,7 @@ class _InThread:
 
     def terminate(self, connection: dbapi.Connection) -> None:
         connection.interrupt()
-        self._executor.submit(connection.close)              # after the pending calls
+        self._executor.submit(connection.close)  # after the pending calls
         self.end()
 
     def end(self) -> None:
@@ -113,7 +114,7 @@ class _Connection(AdaptedConnection):
     """Looks like a connection of phantomdb.dbapi, which SQLAlchemy calls synchronously."""
 
     __slots__ = ("_runner",)
-    _connection: Any                     # a dbapi.Connection
+    _connection: Any  # a dbapi.Connection
 
     def __init__(self, connection: dbapi.Connection, runner: _InLoop | _InThread) -> None:
         self._connection, self._runner = connection, runner
@@ -151,7 +152,7 @@ class _Connection(AdaptedConnection):
 
     @autocommit.setter
     def autocommit(self, value: bool) -> None:
-        self.run(setattr, self._connection, "autocommit", value)         # it may commit
+        self.run(setattr, self._connection, "autocommit", value)  # it may commit
 
     @property
     def closed(self) -> bool:

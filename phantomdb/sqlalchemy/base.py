@@ -4,6 +4,7 @@ The SQL is PostgreSQL's, and so is pg_catalog, so SQLAlchemy's own PostgreSQL di
 has the differences: the driver's values, which are already Python objects, transactions, and features that the database
 lacks. Constructs of sqlalchemy.dialects.postgresql may be used, with options that begin with `postgresql_`.
 """
+
 from __future__ import annotations
 
 import datetime
@@ -32,15 +33,16 @@ if TYPE_CHECKING:
 
     from phantomdb import dbapi
 
-_DAYS_PER_MONTH = 30                     # as in the ordering of intervals, and in psycopg
+_DAYS_PER_MONTH = 30  # as in the ordering of intervals, and in psycopg
 _CONNECTION_STATES = ("08003", "08006")  # SQLSTATE: closed; this process is a fork
-_numbers = itertools.count()              # of databases in memory
+_numbers = itertools.count()  # of databases in memory
 _BOOLEANS = {"true": True, "false": False, "1": True, "0": False, "yes": True, "no": False, "on": True, "off": False}
 # URL options for the client (protocol/servers.py) rather than for dbapi.connect().
 _OF_CLIENTS = "server", "read", "max_staleness_s"
 
 
 # -------------------------------------------------------------------- types
+
 
 def _json(value: Any) -> Any:
     """A stored value as json.loads() would return it, so that json.dumps() accepts it: fractions are floats."""
@@ -149,6 +151,7 @@ class _Array(ARRAY[Any]):
 
 # -------------------------------------------------------------------- dialect
 
+
 class PhantomExecutionContext(PGExecutionContext):
     """The context of one statement."""
 
@@ -171,7 +174,7 @@ _UNTYPED = {Kind.INTERVAL: _Interval(), Kind.JSON: _Jsonb()}
 class _DefinitionCompiler(PGDDLCompiler):
     def __init__(self, dialect: Any, *arguments: Any, **options: Any) -> None:
         dialect = copy(dialect)
-        dialect.supports_native_enum = False                 # so that a generic Enum gets its CHECK
+        dialect.supports_native_enum = False  # so that a generic Enum gets its CHECK
         super().__init__(dialect, *arguments, **options)
 
     def visit_computed_column(self, generated: Any, **_options: Any) -> str:
@@ -192,20 +195,20 @@ class _TypeCompiler(PGTypeCompiler):
         """All intervals have microseconds, so a precision of 6 or more is left out."""
         if type_.precision is not None and type_.precision >= 6:
             type_ = INTERVAL(fields=type_.fields)
-        return str(super().visit_INTERVAL(type_, **options))             # type: ignore[no-untyped-call]
+        return str(super().visit_INTERVAL(type_, **options))  # type: ignore[no-untyped-call]
 
     def visit_enum(self, type_: Any, **options: Any) -> str:
         """A generic Enum is text, so that Alembic can add a column of one; postgresql.ENUM is a type of its own."""
         return str(self.visit_VARCHAR(type_, **options))
 
     def visit_JSON(self, type_: Any, **options: Any) -> str:  # noqa: N802
-        return str(self.visit_JSONB(type_, **options))       # type: ignore[no-untyped-call]
+        return str(self.visit_JSONB(type_, **options))  # type: ignore[no-untyped-call]
 
 
 class BaseDialect(ReflectingDialect):
     """A blocking dialect for a database in this process. Subclasses adapt it to asyncio and to shared databases."""
 
-    name = "phantomdb"                   # an instance is named "postgresql": see __init__()
+    name = "phantomdb"  # an instance is named "postgresql": see __init__()
     driver = "phantomdb"
     default_paramstyle = "qmark"
     supports_statement_cache = True
@@ -214,38 +217,50 @@ class BaseDialect(ReflectingDialect):
     execution_ctx_cls = PhantomExecutionContext
     ddl_compiler = _DefinitionCompiler
     type_compiler_cls = _TypeCompiler
-    construct_arguments = []             # options are those of PostgreSQL: postgresql_where and so on
+    construct_arguments = []  # options are those of PostgreSQL: postgresql_where and so on
     colspecs = util.update_copy(
         {kind: type_ for kind, type_ in PGDialect.colspecs.items() if kind is not types.Enum},
-        {types.JSON: _Json, JSONB: _Jsonb, types.Interval: _Interval, INTERVAL: _Interval, types.ARRAY: _Array,
-         types.Time: _Time})
+        {
+            types.JSON: _Json,
+            JSONB: _Jsonb,
+            types.Interval: _Interval,
+            INTERVAL: _Interval,
+            types.ARRAY: _Array,
+            types.Time: _Time,
+        },
+    )
 
-    def __init__(self, json_serializer: Callable[[Any], str] | None = None,
-                 json_deserializer: Callable[[str], Any] | None = None, **options: Any) -> None:
-        super().__init__(json_serializer=json_serializer, json_deserializer=json_deserializer,
-                         **options)              # type: ignore[no-untyped-call]
+    def __init__(
+        self,
+        json_serializer: Callable[[Any], str] | None = None,
+        json_deserializer: Callable[[str], Any] | None = None,
+        **options: Any,
+    ) -> None:
+        super().__init__(json_serializer=json_serializer, json_deserializer=json_deserializer, **options)  # type: ignore[no-untyped-call]
         # Programs ask an engine which SQL it speaks: Alembic, Great Expectations, @compiles(..., "postgresql"),
         # with_variant(..., "postgresql"). The class keeps its own name for code that asks a URL for its kind of server.
         self.name = PGDialect.name
         self._memory = f"{MEMORY}{next(_numbers)}"
-        self._keeper: dbapi.Connection | None = None         # keeps the in-memory database alive
+        self._keeper: dbapi.Connection | None = None  # keeps the in-memory database alive
         self._engine: weakref.ref[Engine] | None = None
         self._mutex = threading.Lock()
 
     @classmethod
     def import_dbapi(cls) -> ModuleType:
         from phantomdb import dbapi
+
         return dbapi
 
     def create_connect_args(self, url: URL) -> tuple[list[Any], dict[str, Any]]:
         """Raises ArgumentError for an unknown option, an invalid value, or a key without a host."""
         address, query = _address_of(url)
         options = {name: _option(name, value) for name, value in query.items()}
-        if address is not None:                              # phantomdb://KEY@host:port/name
+        if address is not None:  # phantomdb://KEY@host:port/name
             options["database"] = address
         elif url.port or url.username or url.password:
-            raise exc.ArgumentError("a folder is phantomdb:///relative or phantomdb:////absolute, a server "
-                                    "phantomdb://KEY@host:port/name")
+            raise exc.ArgumentError(
+                "a folder is phantomdb:///relative or phantomdb:////absolute, a server phantomdb://KEY@host:port/name"
+            )
         elif url.database:
             options["database"] = url.database
         return [], options
@@ -253,7 +268,7 @@ class BaseDialect(ReflectingDialect):
     def connect(self, *arguments: Any, **options: Any) -> Any:
         """An in-memory database is shared by the connections of one engine until it is disposed of. Raises
         ArgumentError if neither the URL nor `connect_args` names a database."""
-        options.pop("check_same_thread", None)               # left over from SQLite; any thread is accepted here
+        options.pop("check_same_thread", None)  # left over from SQLite; any thread is accepted here
         if "database" not in options and not arguments:
             raise exc.ArgumentError("the URL names no database: phantomdb:///folder, or phantomdb:///:memory:")
         if options.get("database") == MEMORY:
@@ -317,8 +332,7 @@ class BaseDialect(ReflectingDialect):
         return True
 
     def is_disconnect(self, error: Exception, _connection: Any, _cursor: Any) -> bool:
-        return (getattr(error, "sqlstate", None) in _CONNECTION_STATES
-                or "the connection is closed" in str(error))
+        return getattr(error, "sqlstate", None) in _CONNECTION_STATES or "the connection is closed" in str(error)
 
 
 def _address_of(url: URL) -> tuple[str | None, dict[str, str | tuple[str, ...]]]:
@@ -346,6 +360,7 @@ def _option(name: str, value: str | Sequence[str]) -> Any:
     import dataclasses
 
     from phantomdb.core.options import Options
+
     kinds: dict[str, Any] = {item.name: item.metadata["kind"] for item in dataclasses.fields(Options)}
     kind = (kinds | {"name": str, "isolation": str, "shared": bool}).get(name, object)
     if kind is object:
@@ -359,7 +374,7 @@ def _option(name: str, value: str | Sequence[str]) -> Any:
 
 
 def _set_characteristics(connection: dbapi.Connection, modes: str) -> None:
-    if connection.closed:                # the pool resets connections that are closed when Python ends
+    if connection.closed:  # the pool resets connections that are closed when Python ends
         return
     connection.execute(f"SET SESSION CHARACTERISTICS AS TRANSACTION {modes}")
     connection.commit()

@@ -3,6 +3,7 @@ directly: that dialect's queries work too, but join a dozen tables of pg_catalog
 
 Each method of a dialect that begins with `get_multi_` describes many relations: {(schema, name): description}.
 """
+
 from __future__ import annotations
 
 import re
@@ -43,8 +44,9 @@ _TYPES: dict[Kind, Callable[[Type], types.TypeEngine[Any]]] = {
     Kind.INT: lambda of: {16: types.SMALLINT, 32: types.INTEGER, 64: types.BIGINT}[of.bits](),
     Kind.FLOAT: lambda of: types.REAL() if of.bits == 32 else types.DOUBLE_PRECISION(53),
     Kind.DECIMAL: lambda of: types.NUMERIC(of.precision, of.scale),
-    Kind.TEXT: lambda of: (types.TEXT() if of.length is None else
-                           types.CHAR(of.length) if of.is_padded else types.VARCHAR(of.length)),
+    Kind.TEXT: lambda of: (
+        types.TEXT() if of.length is None else types.CHAR(of.length) if of.is_padded else types.VARCHAR(of.length)
+    ),
     Kind.BYTES: lambda _: pg.BYTEA(),
     Kind.DATE: lambda _: types.DATE(),
     Kind.TIME: lambda _: pg.TIME(timezone=False),
@@ -52,7 +54,8 @@ _TYPES: dict[Kind, Callable[[Type], types.TypeEngine[Any]]] = {
     Kind.TIMESTAMPTZ: lambda _: pg.TIMESTAMP(timezone=True),
     Kind.INTERVAL: lambda _: pg.INTERVAL(),
     Kind.UUID: lambda _: types.UUID(),
-    Kind.JSON: lambda _: pg.JSONB()}
+    Kind.JSON: lambda _: pg.JSONB(),
+}
 _ADDRESSES: dict[str, type[types.TypeEngine[str]]] = {"inet": pg.INET, "cidr": pg.CIDR, "macaddr": pg.MACADDR}
 
 
@@ -92,8 +95,9 @@ class _Reader:
 
     def type(self, of: Type) -> types.TypeEngine[Any]:
         if of.enumeration is not None:
-            return pg.ENUM(*of.enumeration.labels, name=of.enumeration.name,
-                           schema=self.schema_to_name(of.enumeration.schema))
+            return pg.ENUM(
+                *of.enumeration.labels, name=of.enumeration.name, schema=self.schema_to_name(of.enumeration.schema)
+            )
         if of.form in _ADDRESSES:
             return _ADDRESSES[of.form]()
         if of.form in ("timetz", "bit", "varbit"):
@@ -105,28 +109,43 @@ class _Reader:
 
 # -------------------------------------------------------------------- descriptions
 
+
 def _columns(reader: _Reader, of: Relation, schema: str | None) -> list[dict[str, Any]]:
     if isinstance(of, Table):
         return [_column(reader, column, schema) for column in reader.columns(of)]
     assert isinstance(of, View)
-    return [_column(reader, Column(0, name, type_), schema)
-            for name, type_ in zip(of.column_names, of.column_types, strict=True)]
+    return [
+        _column(reader, Column(0, name, type_), schema)
+        for name, type_ in zip(of.column_names, of.column_types, strict=True)
+    ]
 
 
 def _column(reader: _Reader, column: Column, schema: str | None) -> dict[str, Any]:
     type_, default = reader.type(column.type), written.default_of(reader.catalog, column)
     is_serial = default is not None and column.sequence is not None
-    if is_serial and schema is not None:                     # qualify the name if the caller gave a schema
+    if is_serial and schema is not None:  # qualify the name if the caller gave a schema
         default = re.sub(r"^(nextval\(')([^.]+)$", rf'\1"{schema}".\2', default or "")
-    description = {"name": column.name, "type": type_, "nullable": column.is_nullable, "default": default,
-                   "autoincrement": is_serial or bool(column.identity), "comment": column.comment or None}
+    description = {
+        "name": column.name,
+        "type": type_,
+        "nullable": column.is_nullable,
+        "default": default,
+        "autoincrement": is_serial or bool(column.identity),
+        "comment": column.comment or None,
+    }
     if column.generated is not None:
         description |= {"default": None, "computed": {"sqltext": column.generated.text, "persisted": True}}
     if column.identity and column.sequence is not None:
         of = reader.catalog.sequence(column.sequence)
         description["identity"] = {
-            "always": column.identity == "always", "start": of.start, "increment": of.increment,
-            "minvalue": of.minimum, "maxvalue": of.maximum, "cache": of.cache, "cycle": of.is_cyclic}
+            "always": column.identity == "always",
+            "start": of.start,
+            "increment": of.increment,
+            "minvalue": of.minimum,
+            "maxvalue": of.maximum,
+            "cache": of.cache,
+            "cycle": of.is_cyclic,
+        }
     return description
 
 
@@ -148,17 +167,24 @@ def _foreign_keys(reader: _Reader, of: Relation, schema: str | None) -> list[dic
 def _foreign_key(reader: _Reader, of: Relation, key: ForeignKey, schema: str | None) -> dict[str, Any]:
     assert isinstance(of, Table)
     target = reader.catalog.table(key.target)
-    options: dict[str, Any] = {name: action.value.upper() for name, action in (("onupdate", key.on_update),
-                                                                              ("ondelete", key.on_delete))
-                               if action.value != "no action"}
+    options: dict[str, Any] = {
+        name: action.value.upper()
+        for name, action in (("onupdate", key.on_update), ("ondelete", key.on_delete))
+        if action.value != "no action"
+    }
     if key.is_deferrable:
         options["deferrable"] = True
     if key.is_deferred:
         options["initially"] = "DEFERRED"
     is_beside = schema is not None and reader.catalog.schema_by_id(target.schema).name == schema
-    return {"name": key.name, "constrained_columns": _names(of, key.columns),
-            "referred_schema": schema if is_beside else reader.schema_to_name(target.schema),
-            "referred_table": target.name, "referred_columns": _names(target, key.target_columns), "options": options}
+    return {
+        "name": key.name,
+        "constrained_columns": _names(of, key.columns),
+        "referred_schema": schema if is_beside else reader.schema_to_name(target.schema),
+        "referred_table": target.name,
+        "referred_columns": _names(target, key.target_columns),
+        "options": options,
+    }
 
 
 def _indexes(reader: _Reader, of: Relation, _schema: str | None) -> list[dict[str, Any]]:
@@ -169,16 +195,24 @@ def _indexes(reader: _Reader, of: Relation, _schema: str | None) -> list[dict[st
 def _index(reader: _Reader, of: Relation, index: Index) -> dict[str, Any]:
     assert isinstance(of, Table)
     computed = [bool(part.path) or part.column is None for part in index.columns]
-    texts = [written.index_part(reader.catalog, of, part) if is_computed else of.column_by_id(part.column or 0).name
-             for part, is_computed in zip(index.columns, computed, strict=True)]
+    texts = [
+        written.index_part(reader.catalog, of, part) if is_computed else of.column_by_id(part.column or 0).name
+        for part, is_computed in zip(index.columns, computed, strict=True)
+    ]
     description: dict[str, Any] = {"name": index.name, "unique": index.is_unique, "column_names": texts}
     if any(computed):
         names = [None if is_computed else text for text, is_computed in zip(texts, computed, strict=True)]
         description |= {"expressions": texts, "column_names": names}
-    sorting = {text: ("desc",) if part.nulls_first else ("desc", "nulls_last")
-               for text, part in zip(texts, index.columns, strict=True) if part.is_descending}
-    sorting |= {text: ("nulls_first",) for text, part in zip(texts, index.columns, strict=True)
-                if part.nulls_first and not part.is_descending}
+    sorting = {
+        text: ("desc",) if part.nulls_first else ("desc", "nulls_last")
+        for text, part in zip(texts, index.columns, strict=True)
+        if part.is_descending
+    }
+    sorting |= {
+        text: ("nulls_first",)
+        for text, part in zip(texts, index.columns, strict=True)
+        if part.nulls_first and not part.is_descending
+    }
     if sorting:
         description["column_sorting"] = sorting
     if index.is_constraint:
@@ -199,15 +233,22 @@ def _index(reader: _Reader, of: Relation, index: Index) -> dict[str, Any]:
 def _unique_constraints(_reader: _Reader, of: Relation, _schema: str | None) -> list[dict[str, Any]]:
     if not isinstance(of, Table):
         return []
-    return [{"name": index.name, "column_names": _names(of, (part.column or 0 for part in index.columns)),
-             "dialect_options": {} if index.nulls_distinct else {"postgresql_nulls_not_distinct": True}}
-            for index in sorted(of.indexes, key=lambda index: index.name) if index.is_constraint]
+    return [
+        {
+            "name": index.name,
+            "column_names": _names(of, (part.column or 0 for part in index.columns)),
+            "dialect_options": {} if index.nulls_distinct else {"postgresql_nulls_not_distinct": True},
+        }
+        for index in sorted(of.indexes, key=lambda index: index.name)
+        if index.is_constraint
+    ]
 
 
 def _checks(_reader: _Reader, of: Relation, _schema: str | None) -> list[dict[str, Any]]:
     checks = of.own_checks if isinstance(of, Table) else ()
-    return [{"name": check.name, "sqltext": check.condition.text}
-            for check in sorted(checks, key=lambda check: check.name)]
+    return [
+        {"name": check.name, "sqltext": check.condition.text} for check in sorted(checks, key=lambda check: check.name)
+    ]
 
 
 def _comment(_reader: _Reader, of: Relation, _schema: str | None) -> dict[str, Any]:
@@ -220,14 +261,25 @@ def _no_options(_reader: _Reader, _of: Relation, _schema: str | None) -> dict[st
 
 # -------------------------------------------------------------------- dialect
 
+
 def _described(describe: Callable[[_Reader, Relation, str | None], T]) -> Callable[..., Described[T]]:
     """A `get_multi_` method."""
-    def method(self: ReflectingDialect, connection: Any, schema: str | None = None,
-               filter_names: Collection[str] | None = None, scope: ObjectScope = ObjectScope.DEFAULT,
-               kind: ObjectKind = ObjectKind.TABLE, **_options: Any) -> Described[T]:
+
+    def method(
+        self: ReflectingDialect,
+        connection: Any,
+        schema: str | None = None,
+        filter_names: Collection[str] | None = None,
+        scope: ObjectScope = ObjectScope.DEFAULT,
+        kind: ObjectKind = ObjectKind.TABLE,
+        **_options: Any,
+    ) -> Described[T]:
         def read(reader: _Reader) -> dict[tuple[str | None, str], T]:
-            return {(schema, name): describe(reader, of, schema) for name, of in reader.relations(schema).items()
-                    if (filter_names is None or name in filter_names) and _is_wanted(reader, of, scope, kind)}
+            return {
+                (schema, name): describe(reader, of, schema)
+                for name, of in reader.relations(schema).items()
+                if (filter_names is None or name in filter_names) and _is_wanted(reader, of, scope, kind)
+            }
 
         return self.read(connection, read).items()
 
@@ -247,8 +299,7 @@ class ReflectingDialect(PGDialect):
 
     def read(self, connection: Any, function: Callable[[_Reader], T]) -> T:
         """Calls `function` as a read-only statement of the connection."""
-        result: T = connection.connection.dbapi_connection._read(
-            lambda session, rows: function(_Reader(session, rows)))
+        result: T = connection.connection.dbapi_connection._read(lambda session, rows: function(_Reader(session, rows)))
         return result
 
     get_multi_columns = _described(_columns)
@@ -268,8 +319,9 @@ class ReflectingDialect(PGDialect):
         self._ensure_has_table_connection(connection)
         return isinstance(self._relation(connection, table_name, schema), (Table, View))
 
-    def has_multi_table(self, connection: Any, table_names: Collection[str], schema: str | None = None,
-                        **_options: Any) -> Described[bool]:
+    def has_multi_table(
+        self, connection: Any, table_names: Collection[str], schema: str | None = None, **_options: Any
+    ) -> Described[bool]:
         relations = self.read(connection, lambda reader: reader.relations(schema))
         return [((schema, name), isinstance(relations.get(name), (Table, View))) for name in table_names]
 
@@ -278,7 +330,7 @@ class ReflectingDialect(PGDialect):
         return isinstance(self._relation(connection, sequence_name, schema), Sequence)
 
     @cache
-    def has_schema(self, connection: Any, schema: str, **_options: Any) -> bool:     # type: ignore[override]
+    def has_schema(self, connection: Any, schema: str, **_options: Any) -> bool:  # type: ignore[override]
         return self.read(connection, lambda reader: reader.schema(schema)) is not None
 
     @cache
@@ -293,12 +345,23 @@ class ReflectingDialect(PGDialect):
             raise exc.NoSuchTableError(f"{schema}.{table_name}" if schema else table_name)
         return relation.id
 
-    def _relation_names(self, connection: Any, schema: str | None, kind: type[Relation], is_temporary: bool, *,
-                        is_materialized: bool = False) -> list[str]:
+    def _relation_names(
+        self,
+        connection: Any,
+        schema: str | None,
+        kind: type[Relation],
+        is_temporary: bool,
+        *,
+        is_materialized: bool = False,
+    ) -> list[str]:
         def read(reader: _Reader) -> Iterator[str]:
-            return (name for name, of in reader.relations(schema).items()
-                    if isinstance(of, kind) and reader.is_temporary(of) is is_temporary
-                    and (getattr(of, "materialized", None) is not None) is is_materialized)
+            return (
+                name
+                for name, of in reader.relations(schema).items()
+                if isinstance(of, kind)
+                and reader.is_temporary(of) is is_temporary
+                and (getattr(of, "materialized", None) is not None) is is_materialized
+            )
 
         return self.read(connection, lambda reader: list(read(reader)))
 

@@ -4,6 +4,7 @@
 
 Their catalog is in another process, so an Inspector asks for it by the queries of SQLAlchemy's PostgreSQL dialect.
 """
+
 from __future__ import annotations
 
 from functools import cached_property
@@ -28,6 +29,7 @@ class _ByQueries(PGDialect):
     @cached_property
     def _index_query(self) -> Any:
         """The query counts the columns of an index from 0; servers of release 799e944 count from 1."""
+
         def replaced(element: Any, **_options: Any) -> Any:
             is_position = isinstance(element, sql.functions.Function) and element.name == "generate_subscripts"
             return element - sql.func.array_lower(*element.clauses) if is_position else None

@@ -1,4 +1,5 @@
 """python -m phantomdb.testing: simulated runs, by seed."""
+
 from __future__ import annotations
 
 import argparse
@@ -12,19 +13,24 @@ from phantomdb.testing.transactions.simulation import TransactionSimulation
 def main() -> int:
     parser = argparse.ArgumentParser(
         prog="python -m phantomdb.testing",
-        description="A group of replicas that agree by Raft, under simulated faults. A seed always gives the same run.")
+        description="A group of replicas that agree by Raft, under simulated faults. A seed always gives the same run.",
+    )
     parser.add_argument("--seed", type=int, help="run this seed and print what happens")
     parser.add_argument("--first", type=int, default=0, help="the first of many seeds")
     parser.add_argument("--count", type=int, default=100, help="how many seeds to run")
     parser.add_argument("--seconds", type=float, default=5.0, help="simulated seconds of faults in each run")
-    parser.add_argument("--transactions", action="store_true",
-                        help="simulate several groups on real stores, and transactions across them")
+    parser.add_argument(
+        "--transactions",
+        action="store_true",
+        help="simulate several groups on real stores, and transactions across them",
+    )
     parser.add_argument("--splits", action="store_true", help="as --transactions, and groups are split meanwhile")
     options = parser.parse_args()
 
     def kind(seed: int) -> Simulation | TransactionSimulation:
-        return (TransactionSimulation(seed, options.splits) if options.transactions or options.splits else
-                Simulation(seed))
+        return (
+            TransactionSimulation(seed, options.splits) if options.transactions or options.splits else Simulation(seed)
+        )
 
     if options.seed is not None:
         simulation = kind(options.seed)

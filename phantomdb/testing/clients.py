@@ -1,4 +1,5 @@
 """Simulated clients that work on registers, retry when no answer comes, and record their history."""
+
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
@@ -18,7 +19,7 @@ ATTEMPTS = 10
 class _Record(Struct):
     operation: RegisterOperation
     start: float
-    end: float = 0.0                 # 0: no answer
+    end: float = 0.0  # 0: no answer
     result: int = 0
 
 
@@ -32,7 +33,7 @@ class Clients:
         self.pause_s = random.choice([0.01, 0.05, 0.2])
         self.active = True
         self.answered = 0
-        self.waiting: set[int] = set()                       # clients that wait for an answer
+        self.waiting: set[int] = set()  # clients that wait for an answer
         self.records: dict[tuple[int, int], _Record] = {}
 
     def begin(self) -> None:
@@ -44,15 +45,21 @@ class Clients:
             return
         random = self.world.random
         kind = random.choice(["read", "read", "write", "swap"])
-        operation = RegisterOperation(client, number, kind, random.randrange(self.keys), client * 1_000_000 + number,
-                                      self._recent_value(random.randrange(4)))
+        operation = RegisterOperation(
+            client,
+            number,
+            kind,
+            random.randrange(self.keys),
+            client * 1_000_000 + number,
+            self._recent_value(random.randrange(4)),
+        )
         self.records[client, number] = _Record(operation, self.world.now)
         self.waiting.add(client)
         self._ask(operation, ATTEMPTS, 0)
 
     def _recent_value(self, back: int) -> int:
         """Something that a register may hold."""
-        recent = list(self.records.values())[-1 - back:]
+        recent = list(self.records.values())[-1 - back :]
         return recent[0].operation.value if recent else 0
 
     def _ask(self, operation: RegisterOperation, attempts: int, leader: int) -> None:
@@ -60,7 +67,7 @@ class Clients:
         if record.end:
             return
         random, group = self.world.random, self.group
-        if not attempts:                                     # the outcome stays unknown to this client
+        if not attempts:  # the outcome stays unknown to this client
             self._rest(operation)
             return
         # Reads go to any machine, so that some reach a deposed leader.
@@ -96,8 +103,9 @@ class Clients:
 
     def _rest(self, operation: RegisterOperation) -> None:
         self.waiting.discard(operation.client)
-        self.world.after(self.world.random.expovariate(1 / self.pause_s), self._next, operation.client,
-                         operation.number + 1)
+        self.world.after(
+            self.world.random.expovariate(1 / self.pause_s), self._next, operation.client, operation.number + 1
+        )
 
     def check(self) -> None:
         """Nothing acknowledged is lost, and each register is linearizable."""
@@ -105,8 +113,10 @@ class Clients:
         # The search can take for ever after a long outage, when dozens of writes overlap. So it first tries each write
         # at the moment when it was applied; those of one turn lie a hair apart.
         pinned: dict[int, list[Call]] = {}
-        moments = {name: applied - back * 1e-11
-                   for back, (name, (applied, _)) in enumerate(reversed(self.group.effects.items()))}
+        moments = {
+            name: applied - back * 1e-11
+            for back, (name, (applied, _)) in enumerate(reversed(self.group.effects.items()))
+        }
         for (client, number), record in self.records.items():
             operation, end, result = record.operation, record.end, record.result
             if operation.kind != "read":
@@ -117,7 +127,7 @@ class Clients:
                     continue
                 if end and result != effect[1]:
                     raise Violation(f"client {client} was told {result} of operation {number}, and it was {effect[1]}")
-                end, result = end or effect[0], effect[1]    # if unanswered, it ended when it was first applied
+                end, result = end or effect[0], effect[1]  # if unanswered, it ended when it was first applied
             if end:
                 call = Call(record.start, end, operation.kind, operation.value, operation.expected, result)
                 calls.setdefault(operation.key, []).append(call)

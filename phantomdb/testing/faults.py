@@ -1,4 +1,5 @@
 """What goes wrong in a simulation. Each seed draws which kinds, how often and for how long."""
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -37,11 +38,21 @@ class ProcessFaults(Generic[P]):
         self.world = group.world
         self.network = group.network
         random = self.world.random
-        kinds = [self.partition, self.isolate_leader, self.cut_one_way, self.clog, self.noise, self.crash,
-                 self.power_loss, self.pause, self.slow_disk, *more]
-        share = random.choice([0.2, 0.6])                    # few kinds at a time reveal bugs that many would hide
+        kinds = [
+            self.partition,
+            self.isolate_leader,
+            self.cut_one_way,
+            self.clog,
+            self.noise,
+            self.crash,
+            self.power_loss,
+            self.pause,
+            self.slow_disk,
+            *more,
+        ]
+        share = random.choice([0.2, 0.6])  # few kinds at a time reveal bugs that many would hide
         self.kinds = [kind for kind in kinds if random.random() < share] or kinds
-        self.pause_s = group.settings.election_min_s * random.choice([0.3, 1.0, 5.0])        # between two, on average
+        self.pause_s = group.settings.election_min_s * random.choice([0.3, 1.0, 5.0])  # between two, on average
         self.active = True
 
     def begin(self) -> None:
@@ -77,8 +88,11 @@ class ProcessFaults(Generic[P]):
 
     def _duration(self) -> float:
         """From less than a heartbeat to longer than an election."""
-        return self.group.settings.election_min_s * self.world.random.choice([0.1, 1.0, 4.0]) * (
-            0.5 + self.world.random.random())
+        return (
+            self.group.settings.election_min_s
+            * self.world.random.choice([0.1, 1.0, 4.0])
+            * (0.5 + self.world.random.random())
+        )
 
     # ---- network ---------------------------------------------------------------------------------
 
@@ -88,7 +102,7 @@ class ProcessFaults(Generic[P]):
 
     def partition(self) -> None:
         replicas = list(self.group.machines)
-        share = self.world.random.choice([0.0, 0.5])         # one alone, or about half
+        share = self.world.random.choice([0.0, 0.5])  # one alone, or about half
         side = {self._some_machine().replica, *(replica for replica in replicas if self.world.random.random() < share)}
         self._cut({(a, b) for a in replicas for b in replicas if (a in side) != (b in side)})
 
@@ -175,8 +189,11 @@ class Faults(ProcessFaults[Machine]):
         for machine in self.group.running:
             members = machine.raft.members
             sides = [members.voters, members.outgoing] if members.outgoing else [members.voters]
-            if ((members.voters and min(map(len, sides)) < 3) or not self.group.lost.isdisjoint(members.all)
-                    or machine.log.lacks_what_it_had()):
+            if (
+                (members.voters and min(map(len, sides)) < 3)
+                or not self.group.lost.isdisjoint(members.all)
+                or machine.log.lacks_what_it_had()
+            ):
                 return False
         return True
 

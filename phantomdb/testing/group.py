@@ -1,4 +1,5 @@
 """The machines of a simulation, their network, and the settings that the seed draws for them."""
+
 from __future__ import annotations
 
 from random import Random
@@ -20,27 +21,34 @@ class Group:
         self.network = Network(self.world)
         self.invariants = Invariants()
         random = self.world.random
-        self.doubts = Random(-1 - seed)                      # a separate generator for failure detection
-        self.copies = Random(f"copies {seed}")               # and one for disks that are put back
+        self.doubts = Random(-1 - seed)  # a separate generator for failure detection
+        self.copies = Random(f"copies {seed}")  # and one for disks that are put back
         self.fetch_retry_s = random.choice([0.1, 1.0])
         self.piece_bytes = random.choice([16, 256, 1 << 20])
-        election_s = random.choice([0.1, 0.2, 0.6])          # the shorter, the more happens in a second
+        election_s = random.choice([0.1, 0.2, 0.6])  # the shorter, the more happens in a second
         self.settings = Settings(
-            heartbeat_s=election_s / 6, election_min_s=election_s, election_max_s=2 * election_s,
-            retry_s=election_s / 2, lease_reads=random.random() < 0.8, append_bytes=random.choice([1, 200, 1 << 20]),
-            window_messages=random.choice([1, 4, 64]), window_bytes=random.choice([300, 8 << 20]),
-            uncommitted_bytes=random.choice([2000, 64 << 20]), held_up_s=election_s * self.doubts.choice([0, 5]))
-        self.sync_s = election_s * random.choice([0.001, 0.02, 0.1])         # of a healthy disk
+            heartbeat_s=election_s / 6,
+            election_min_s=election_s,
+            election_max_s=2 * election_s,
+            retry_s=election_s / 2,
+            lease_reads=random.random() < 0.8,
+            append_bytes=random.choice([1, 200, 1 << 20]),
+            window_messages=random.choice([1, 4, 64]),
+            window_bytes=random.choice([300, 8 << 20]),
+            uncommitted_bytes=random.choice([2000, 64 << 20]),
+            held_up_s=election_s * self.doubts.choice([0, 5]),
+        )
+        self.sync_s = election_s * random.choice([0.001, 0.02, 0.1])  # of a healthy disk
         self.tick_s = election_s * random.choice([0.03, 0.1])
         self.network.keeps_order = random.random() < 0.7
         self.network.delay_s = election_s * random.choice([0.001, 0.01, 0.05])
         self.machines: dict[int, Machine] = {}
         self.lost: set[int] = set()
-        self.effects: dict[tuple[int, int], tuple[float, int]] = {}      # (client, number): time first applied, result
+        self.effects: dict[tuple[int, int], tuple[float, int]] = {}  # (client, number): time first applied, result
 
     def add(self, replica: int, members: Members | None = None) -> None:
         random = self.world.random
-        wrong_by = random.choice([0, 0, 10_000, 10_000_000])         # no clock needs to be right
+        wrong_by = random.choice([0, 0, 10_000, 10_000_000])  # no clock needs to be right
         log = MemoryLog(members, lambda: int(self.world.now * 1000) + wrong_by)
         log.observe = self.invariants.check_entry
         machine = self.machines[replica] = Machine(self, replica, log)
@@ -76,9 +84,16 @@ class Group:
         """The replicas that this one believes to be lost. Now and then it is wrong."""
         if not self.settings.held_up_s:
             return []
-        return [other for other, machine in self.machines.items() if other != replica and (
-            not machine.is_up or {(replica, other), (other, replica)} & self.network.cut
-            or self.doubts.random() < 0.002)]
+        return [
+            other
+            for other, machine in self.machines.items()
+            if other != replica
+            and (
+                not machine.is_up
+                or {(replica, other), (other, replica)} & self.network.cut
+                or self.doubts.random() < 0.002
+            )
+        ]
 
     def end_turn(self, machine: Machine, outgoing: list[AnyMessage]) -> None:
         """Send the messages of a machine's turn, and check the invariants."""

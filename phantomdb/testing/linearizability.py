@@ -3,6 +3,7 @@
 An operation took effect at some moment between its call and its answer. The search looks for a sequential order that
 respects real time and explains every answer.
 """
+
 from __future__ import annotations
 
 from collections.abc import Iterable
@@ -26,8 +27,8 @@ def is_linearizable(calls: Iterable[Call], initial: int = 0) -> bool:
     ordered = sorted(calls)
     count = len(ordered)
     seen: set[tuple[int, int]] = set()
-    done, state = 0, initial                         # a bit for each call ordered so far; the register's value
-    first = 0                                        # all calls before it are in the order
+    done, state = 0, initial  # a bit for each call ordered so far; the register's value
+    first = 0  # all calls before it are in the order
     path: list[tuple[int, int, int, int]] = []
     candidate = 0
     while first < count:

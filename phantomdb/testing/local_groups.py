@@ -6,6 +6,7 @@
 It follows the protocol of a cluster (ticks, prepare, commit at the anchor, finish), but nothing fails and no message
 is sent. The groups' folders lie in the root's.
 """
+
 from __future__ import annotations
 
 import itertools
@@ -42,15 +43,17 @@ class LocalGroups:
         self.requests: Counter[str] = Counter()
         self._owners = bytes(tree - tree % size for tree in range(TREE_COUNT))
         self._control, self._root = store.control, store.engine
-        self._mutex = threading.Lock()                       # guards the ticks
+        self._mutex = threading.Lock()  # guards the ticks
         self._numbers = itertools.count()
         self._run = os.urandom(8)
-        options = replace(store.options, partitions=TREE_COUNT, memtable_bytes=size * count * (4 << 20),
-                          log_segment_bytes=1 << 20)
+        options = replace(
+            store.options, partitions=TREE_COUNT, memtable_bytes=size * count * (4 << 20), log_segment_bytes=1 << 20
+        )
         if not store.file_system.exists(store.path(FOLDER)):
             store.file_system.make_dir(store.path(FOLDER))
-        self.stores = {group: LocalStore(store.path(f"{FOLDER}/{group}"), options)
-                       for group in range(0, TREE_COUNT, size)}
+        self.stores = {
+            group: LocalStore(store.path(f"{FOLDER}/{group}"), options) for group in range(0, TREE_COUNT, size)
+        }
         newest = max(group.engine.visible_timestamp for group in self.stores.values())
         self.participants = {ROOT: Participant(store, ROOT, newest)}
         self._now = 0
@@ -113,12 +116,14 @@ class LocalGroups:
 
     def read(self, requests: Sequence[tuple[int, bytes]]) -> list[bytes]:
         self.requests["trip"] += 1
-        return [self._ask("read", group, partial(Participant.read, request=request, may_block=True))
-                for group, request in requests]
+        return [
+            self._ask("read", group, partial(Participant.read, request=request, may_block=True))
+            for group, request in requests
+        ]
 
     def watch(self, after: int, changed: threading.Event) -> None:
         def look() -> None:
-            with suppress(PhantomError):                     # the database is closed
+            with suppress(PhantomError):  # the database is closed
                 while not any(participant.last > after for participant in self.participants.values()):
                     self._root.check()
                     if changed.wait(WATCH_S):
@@ -129,8 +134,10 @@ class LocalGroups:
         threading.Thread(target=look, name="phantomdb-watch", daemon=True).start()
 
     def settle(self, work: Work) -> int:
-        outcomes = (self._ask("settle", group, partial(Participant.settle, data=part, may_block=True))
-                    for group, part in sorted(work.parts.items()))
+        outcomes = (
+            self._ask("settle", group, partial(Participant.settle, data=part, may_block=True))
+            for group, part in sorted(work.parts.items())
+        )
         return next(filter(None, outcomes), 0)
 
     def release(self, holder: int, groups: Sequence[int]) -> None:
@@ -145,16 +152,40 @@ class LocalGroups:
             for piece in work.pieces or ():
                 asked.update(piece)
                 for group, part in piece.items():
-                    self._ask("stage", group, partial(Participant.stage, transaction=transaction, anchor=anchor,
-                                                      data=part, may_block=True))
+                    self._ask(
+                        "stage",
+                        group,
+                        partial(Participant.stage, transaction=transaction, anchor=anchor, data=part, may_block=True),
+                    )
             others = [group for group in work.parts if group not in (anchor, ROOT)]
             asked.update(others)
-            stamps = [self._ask("prepare", group, partial(Participant.prepare, transaction=transaction, anchor=anchor,
-                                                          data=work.parts[group], may_block=True)) for group in others]
+            stamps = [
+                self._ask(
+                    "prepare",
+                    group,
+                    partial(
+                        Participant.prepare,
+                        transaction=transaction,
+                        anchor=anchor,
+                        data=work.parts[group],
+                        may_block=True,
+                    ),
+                )
+                for group in others
+            ]
             root = (self._root, work.parts[ROOT]) if anchor != ROOT and ROOT in work.parts else None
-            commit_ts = self._ask("commit", anchor, partial(
-                Participant.commit, data=work.parts[anchor], above=max(stamps, default=0),
-                transaction=transaction if asked else None, root=root, may_block=True))
+            commit_ts = self._ask(
+                "commit",
+                anchor,
+                partial(
+                    Participant.commit,
+                    data=work.parts[anchor],
+                    above=max(stamps, default=0),
+                    transaction=transaction if asked else None,
+                    root=root,
+                    may_block=True,
+                ),
+            )
         finally:
             self._finish(asked, transaction, commit_ts)
         return commit_ts
@@ -162,5 +193,8 @@ class LocalGroups:
     def _finish(self, groups: Iterable[int], transaction: bytes, commit_ts: int) -> None:
         for group in groups:
             while transaction in self.participants[group].prepared:
-                self._ask("finish", group, partial(Participant.finish, transaction=transaction, commit_ts=commit_ts,
-                                                   may_block=True))
+                self._ask(
+                    "finish",
+                    group,
+                    partial(Participant.finish, transaction=transaction, commit_ts=commit_ts, may_block=True),
+                )

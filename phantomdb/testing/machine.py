@@ -2,6 +2,7 @@
 
 It does what a node's event loop does. Only its log survives a crash.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -26,7 +27,7 @@ class RegisterOperation(msgspec.Struct, frozen=True, array_like=True):
 
     client: int
     number: int
-    kind: str                        # read, write, swap (writes `value` if it finds `expected`)
+    kind: str  # read, write, swap (writes `value` if it finds `expected`)
     key: int
     value: int = 0
     expected: int = 0
@@ -52,7 +53,7 @@ class Store(msgspec.Struct, array_like=True):
 encode = msgspec.msgpack.Encoder().encode
 decode_operation = msgspec.msgpack.Decoder(RegisterOperation).decode
 decode_store = msgspec.msgpack.Decoder(Store).decode
-Answer = Callable[[int | None, int], None]                   # (result or None, the leader as far as known)
+Answer = Callable[[int | None, int], None]  # (result or None, the leader as far as known)
 
 
 class Environment(Protocol):
@@ -86,9 +87,9 @@ class Machine(Process):
         self.store = decode_store(checkpoint) if checkpoint else Store()
         self.applied = self.log.start
         self.raft = Raft(self.replica, self.log, self.now(), settings)
-        self.waiting: dict[tuple[int, int], Answer] = {}     # operations that this machine has proposed
-        self.reads: dict[int, tuple[int, Answer]] = {}       # number: (key, callback)
-        self.ready_reads: list[tuple[int, int, Answer]] = []         # (entry to wait for, key, callback)
+        self.waiting: dict[tuple[int, int], Answer] = {}  # operations that this machine has proposed
+        self.reads: dict[int, tuple[int, Answer]] = {}  # number: (key, callback)
+        self.ready_reads: list[tuple[int, int, Answer]] = []  # (entry to wait for, key, callback)
         self.read_number = self.world.random.getrandbits(60)
         self.fetch: Fetch | None = None
         self.arrived: list[bytearray] = []
@@ -190,7 +191,7 @@ class Machine(Process):
             try:
                 if self.log.commit(encode(operation)) is not None:
                     self.waiting[operation.client, operation.number] = answer
-            except LogFull:                                  # let a replica with room lead
+            except LogFull:  # let a replica with room lead
                 self.hand_over()
                 answer(None, 0)
         self.turn()
@@ -198,7 +199,7 @@ class Machine(Process):
     def hand_over(self) -> None:
         others = [replica for replica in self.raft.members.voters if replica != self.replica]
         if others:
-            with suppress(ChangeRefused):                    # the transferee does not answer
+            with suppress(ChangeRefused):  # the transferee does not answer
                 self.raft.transfer(self.world.random.choice(others), self.now())
 
     # ---- checkpoints -----------------------------------------------------------------------------
@@ -218,7 +219,7 @@ class Machine(Process):
         if key != f"{self.replica}-{section.last}":
             return None
         half = len(data) // 2
-        return (data[:half], data[half:])[file][offset:offset + size]
+        return (data[:half], data[half:])[file][offset : offset + size]
 
     def begin(self, checkpoint: Checkpoint) -> list[int]:
         self.arrived = [bytearray() for _ in checkpoint.files]

@@ -1,9 +1,10 @@
 """An in-memory log that behaves like a disk: a crash may lose some or all of what is not synced.
 
-    append, cut, save --> live      what consensus reads
-          |
-          +--> pending changes -- sync --> disk      what a crash leaves, and perhaps some of the pending ones
+append, cut, save --> live      what consensus reads
+      |
+      +--> pending changes -- sync --> disk      what a crash leaves, and perhaps some of the pending ones
 """
+
 from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
@@ -17,7 +18,7 @@ import msgspec
 from phantomdb.cluster.log import LogFull, Section, State
 from phantomdb.cluster.members import Members
 
-Entry = tuple[int, bytes]            # index, data; marks have none
+Entry = tuple[int, bytes]  # index, data; marks have none
 MARK = b""
 
 _encode = msgspec.msgpack.Encoder().encode
@@ -33,7 +34,7 @@ class Image:
 
     def restore(self, section: Section, checkpoint: bytes) -> None:
         self.start = section.last
-        self.checkpoint = checkpoint                         # the store as of `start`
+        self.checkpoint = checkpoint  # the store as of `start`
         self.sections = [deepcopy(section)]
         self.indexes: list[int] = []
         self.data: list[bytes] = []
@@ -181,8 +182,11 @@ class MemoryLog:
         if index <= self.start:
             return True
         position = bisect_left(self._live.indexes, index)
-        return (position < len(self._live.indexes) and self._live.indexes[position] == index
-                and next(section.term for section in reversed(self._live.sections) if section.index <= index) == term)
+        return (
+            position < len(self._live.indexes)
+            and self._live.indexes[position] == index
+            and next(section.term for section in reversed(self._live.sections) if section.index <= index) == term
+        )
 
     @property
     def checkpoint(self) -> tuple[Section, bytes]:

@@ -1,4 +1,5 @@
 """A simulated process: it has a clock of its own, may be paused, and forgets its plans when it crashes."""
+
 from __future__ import annotations
 
 from collections import deque
@@ -17,7 +18,7 @@ class Process:
         self.sync_s = sync_s
         self.clock_rate = 1.0
         self.clock_offset = 0.0
-        self.life = 0                                        # counts starts; calls planned before a restart are dropped
+        self.life = 0  # counts starts; calls planned before a restart are dropped
         self.is_up = False
         self.paused_until = 0.0
         self._put_off: deque[tuple[Callable[..., None], tuple[Any, ...]]] = deque()

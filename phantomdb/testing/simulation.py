@@ -7,6 +7,7 @@ For some seconds of simulated time everything fails while clients work on regist
 has to elect a leader, take writes and converge. Invariants are checked at every step (invariants.py), and
 linearizability at the end.
 """
+
 from __future__ import annotations
 
 from typing import NamedTuple
@@ -22,18 +23,18 @@ from phantomdb.testing.invariants import Violation
 from phantomdb.testing.machine import Machine
 
 MEMBERS_WANTED_MAX = 5
-PATIENCE_S = 60                      # simulated time in which the group must recover once the faults end
+PATIENCE_S = 60  # simulated time in which the group must recover once the faults end
 
 
 class Report(NamedTuple):
     seed: int
     fingerprint: str
-    seconds: float                   # simulated
+    seconds: float  # simulated
     events: int
     messages: int
     elections: int
-    answered: int                    # operations of clients
-    members: int                     # machines that ever belonged to the group
+    answered: int  # operations of clients
+    members: int  # machines that ever belonged to the group
 
 
 class Simulation(Group):
@@ -100,8 +101,16 @@ class Simulation(Group):
             self.clients.check()
         except (AssertionError, Impossible) as error:
             raise Violation(f"seed {self.seed}, at {self.world.now:.4f} s: {error}") from error
-        return Report(self.seed, self.world.fingerprint, self.world.now, self.world.events, self.network.sent,
-                      len(self.invariants.leaders), self.clients.answered, len(self.machines))
+        return Report(
+            self.seed,
+            self.world.fingerprint,
+            self.world.now,
+            self.world.events,
+            self.network.sent,
+            len(self.invariants.leaders),
+            self.clients.answered,
+            len(self.machines),
+        )
 
     def _recover(self) -> None:
         """Check that all members converge and accept new writes."""

@@ -3,6 +3,7 @@
 A heap of (time, number, call) is the whole scheduler. Nothing runs concurrently and nothing else draws a random number,
 so a seed always gives the same run.
 """
+
 from __future__ import annotations
 
 import heapq
@@ -11,7 +12,7 @@ from hashlib import blake2b
 from random import Random
 from typing import Any
 
-EVENTS_MAX = 300_000                 # of a run; some ten thousand are usual
+EVENTS_MAX = 300_000  # of a run; some ten thousand are usual
 
 
 class World:
@@ -58,10 +59,10 @@ class Network:
     def __init__(self, world: World) -> None:
         self.world = world
         self.receivers: dict[Hashable, Callable[[bytes], None]] = {}
-        self.delay_s = 0.001                                 # usually; one message in fifty takes up to 30 times that
+        self.delay_s = 0.001  # usually; one message in fifty takes up to 30 times that
         self.loss = self.repetition = 0.0
         self.cut: set[tuple[Hashable, Hashable]] = set()
-        self.slow: dict[tuple[Hashable, Hashable], float] = {}       # extra seconds on a clogged link
+        self.slow: dict[tuple[Hashable, Hashable], float] = {}  # extra seconds on a clogged link
         self._busy_until: dict[tuple[Hashable, Hashable], float] = {}
         self.keeps_order = True
         self.sent = self.lost = 0

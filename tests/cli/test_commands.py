@@ -1,4 +1,5 @@
 """The command line, run as a user runs it: arguments in; output, errors and exit status out."""
+
 from __future__ import annotations
 
 import json
@@ -91,16 +92,17 @@ def test_inspect_shows_the_tree_by_level(command: Command, folder: Path) -> None
     text = command("inspect", folder, "--tables").output
     assert "Tree of partition 1" in text
     assert "key0499" in text
-    assert "[bold]" in text                     # a key, not markup
-    assert "\x1b" not in text                   # not a terminal: no colours
+    assert "[bold]" in text  # a key, not markup
+    assert "\x1b" not in text  # not a terminal: no colours
 
 
 @contextmanager
 def in_use(folder: Path) -> Iterator[None]:
     """By another process."""
     program = "import sys, phantomdb; db = phantomdb.open(sys.argv[1]); print(flush=True); sys.stdin.read()"
-    with subprocess.Popen([sys.executable, "-c", program, str(folder)], stdin=subprocess.PIPE, stdout=subprocess.PIPE
-                          ) as process:
+    with subprocess.Popen(
+        [sys.executable, "-c", program, str(folder)], stdin=subprocess.PIPE, stdout=subprocess.PIPE
+    ) as process:
         assert process.stdout is not None and process.stdout.readline()
         yield
         process.communicate()
@@ -136,15 +138,16 @@ def test_inspect_shows_the_operations_of_a_log_file(command: Command, folder: Pa
     operations = [operation for segment in found for operation in segment["operations"]]
     tail = [operation for operation in operations if operation["key"].startswith("ktail")]
     assert [(operation["kind"], operation["value"]) for operation in tail] == [("put", "one"), ("put", "two")]
-    assert tail[0]["record"] == tail[1]["record"]            # one commit, one record
+    assert tail[0]["record"] == tail[1]["record"]  # one commit, one record
     path = folder / next(Path(segment["file"]).name for segment in found if segment["operations"])
     assert "ends with" in command("inspect", path, "--limit", "2").output
 
 
 def test_inspect_shows_the_records_of_a_value_file(command: Command, folder: Path) -> None:
     found = command("inspect", only(folder, "*.values"), "--json").json
-    assert [(record["key"], record["value_bytes"], record["checksum"]) for record in found["records"]] \
-        == [("klarge", 100_000, "right")]
+    assert [(record["key"], record["value_bytes"], record["checksum"]) for record in found["records"]] == [
+        ("klarge", 100_000, "right")
+    ]
     assert "klarge" in command("inspect", only(folder, "*.values")).output
 
 
@@ -177,7 +180,7 @@ def test_a_folder_without_a_database_is_an_error_and_stays_empty(command: Comman
     assert result.errors.count("\n") == 1
     assert result.errors.startswith("phantomdb: ")
     assert result.errors.endswith("[file_missing]\n")
-    assert list(tmp_path.iterdir()) == []       # looking makes nothing
+    assert list(tmp_path.iterdir()) == []  # looking makes nothing
 
 
 def test_inspect_refuses_an_unknown_file(command: Command, tmp_path: Path) -> None:
@@ -261,7 +264,7 @@ def test_repair_says_what_it_has_kept(command: Command, folder: Path) -> None:
     data = bytearray(path.read_bytes())
     data[20] ^= 4
     path.write_bytes(data)
-    text = command("repair", folder).output              # standard input is no terminal: nobody is asked
+    text = command("repair", folder).output  # standard input is no terminal: nobody is asked
     assert text.startswith(f"{path.name}: ")
     assert "entries kept" in text
     assert f"the damaged file is kept as lost/{path.name}" in text
@@ -281,8 +284,13 @@ def test_wrong_usage_exits_with_status_2(command: Command, tmp_path: Path) -> No
 
 
 def test_sizes_and_times_are_printed_for_people() -> None:
-    assert [size(0), size(1023), size(1536), size(5 << 30), size(3 << 40)] \
-        == ["0 B", "1023 B", "1.5 KiB", "5.0 GiB", "3.0 TiB"]
+    assert [size(0), size(1023), size(1536), size(5 << 30), size(3 << 40)] == [
+        "0 B",
+        "1023 B",
+        "1.5 KiB",
+        "5.0 GiB",
+        "3.0 TiB",
+    ]
     assert text_of(b"a\x00'\xff") == r"a\x00'\xff"
     assert time_of(0) == "-"
     assert time_of((1_700_000_000_123 << 18) + 5) == "2023-11-14 22:13:20.123000+5"
@@ -293,8 +301,9 @@ def test_sizes_and_times_are_printed_for_people() -> None:
 def test_restore_leaves_the_backup_as_it_is(command: Command, tmp_path: Path) -> None:
     """Its level 0 is due for a compaction, which would drop the history that `--at` needs."""
     saved, back = tmp_path / "saved", tmp_path / "back"
-    with phantomdb.open(tmp_path / "db", level0_compaction_count=30, level0_slowdown_count=40,
-                        level0_stop_count=50) as db:
+    with phantomdb.open(
+        tmp_path / "db", level0_compaction_count=30, level0_slowdown_count=40, level0_stop_count=50
+    ) as db:
         for number in range(10):
             db.kv.write({b"%d" % key: b"%d" % number for key in range(200)})
             db.flush()

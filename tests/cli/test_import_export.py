@@ -1,4 +1,5 @@
 """`phantomdb import` and `export`: what goes out comes in again; what is refused is named; memory stays bounded."""
+
 from __future__ import annotations
 
 import datetime
@@ -59,8 +60,9 @@ class Command:
 
 
 @pytest.fixture(params=["folder", "server"])
-def command(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str],
-            tmp_path: Path) -> Iterator[Command]:
+def command(
+    request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], tmp_path: Path
+) -> Iterator[Command]:
     if request.param == "folder":
         yield Command(monkeypatch, capsys, str(tmp_path / "db"))
         return
@@ -76,29 +78,96 @@ def write(path: Path, text: str) -> Path:
 # ---------------------------------------------------------------- there and back
 
 COLUMNS = {
-    "i": "integer", "s": "smallint", "b": "bigint", "f": "double precision", "r": "real", "n": "numeric(30,6)",
-    "t": "text", "v": "varchar(9)", "o": "boolean", "d": "date", "m": "time", "ts": "timestamp", "tz": "timestamptz",
-    "iv": "interval", "u": "uuid", "j": "jsonb", "y": "bytea", "a": "integer[]", "ta": "text[]",
+    "i": "integer",
+    "s": "smallint",
+    "b": "bigint",
+    "f": "double precision",
+    "r": "real",
+    "n": "numeric(30,6)",
+    "t": "text",
+    "v": "varchar(9)",
+    "o": "boolean",
+    "d": "date",
+    "m": "time",
+    "ts": "timestamp",
+    "tz": "timestamptz",
+    "iv": "interval",
+    "u": "uuid",
+    "j": "jsonb",
+    "y": "bytea",
+    "a": "integer[]",
+    "ta": "text[]",
 }
 VALUES: list[Row] = [
-    (1, -32768, -1 << 63, 1.5, 0.25, Decimal("123456789012345678901234.567890"), "äöü €", "näme", True,
-     datetime.date(2024, 2, 29), datetime.time(23, 59, 59, 999999), datetime.datetime(1, 1, 1, 0, 0),
-     datetime.datetime(2024, 6, 1, 12, 30, tzinfo=datetime.UTC), Interval(14, 3, 4_500_000),
-     UUID(int=7), '{"k": [1, null, "x"], "ü": 1.5}', b"\x00\xff", "{1,NULL,3}", '{"a,b",NULL,"\\"q\\"","NULL",""}'),
-    (2, 0, 0, float("nan"), float("inf"), Decimal("0.000001"), "", "", False, datetime.date(1, 1, 1),
-     datetime.time(0, 0), datetime.datetime(9999, 12, 31, 23, 59, 59),
-     datetime.datetime(1970, 1, 1, tzinfo=datetime.UTC), Interval(0, -1, -1), UUID(int=(1 << 128) - 1), '"a text"', b"",
-     "{}", "{}"),
+    (
+        1,
+        -32768,
+        -1 << 63,
+        1.5,
+        0.25,
+        Decimal("123456789012345678901234.567890"),
+        "äöü €",
+        "näme",
+        True,
+        datetime.date(2024, 2, 29),
+        datetime.time(23, 59, 59, 999999),
+        datetime.datetime(1, 1, 1, 0, 0),
+        datetime.datetime(2024, 6, 1, 12, 30, tzinfo=datetime.UTC),
+        Interval(14, 3, 4_500_000),
+        UUID(int=7),
+        '{"k": [1, null, "x"], "ü": 1.5}',
+        b"\x00\xff",
+        "{1,NULL,3}",
+        '{"a,b",NULL,"\\"q\\"","NULL",""}',
+    ),
+    (
+        2,
+        0,
+        0,
+        float("nan"),
+        float("inf"),
+        Decimal("0.000001"),
+        "",
+        "",
+        False,
+        datetime.date(1, 1, 1),
+        datetime.time(0, 0),
+        datetime.datetime(9999, 12, 31, 23, 59, 59),
+        datetime.datetime(1970, 1, 1, tzinfo=datetime.UTC),
+        Interval(0, -1, -1),
+        UUID(int=(1 << 128) - 1),
+        '"a text"',
+        b"",
+        "{}",
+        "{}",
+    ),
     (3, None, None, None, None, None, None, None, None, None, None, None, None, None, None, None, None, None, None),
-    (4, 1, 1, -0.0, 1e-30, Decimal("-5"), 'quote " comma , line\nbreak\ttab \\N \\ ', "\\.", None,
-     datetime.date(9999, 12, 31), datetime.time(1, 2, 3), datetime.datetime(2024, 1, 1, 1, 1, 1, 1),
-     datetime.datetime(2024, 1, 1, 1, 1, 1, 1, tzinfo=datetime.UTC), Interval(), UUID(int=1), "[]", b"abc", "{5}",
-     '{"\n"}'),
+    (
+        4,
+        1,
+        1,
+        -0.0,
+        1e-30,
+        Decimal("-5"),
+        'quote " comma , line\nbreak\ttab \\N \\ ',
+        "\\.",
+        None,
+        datetime.date(9999, 12, 31),
+        datetime.time(1, 2, 3),
+        datetime.datetime(2024, 1, 1, 1, 1, 1, 1),
+        datetime.datetime(2024, 1, 1, 1, 1, 1, 1, tzinfo=datetime.UTC),
+        Interval(),
+        UUID(int=1),
+        "[]",
+        b"abc",
+        "{5}",
+        '{"\n"}',
+    ),
 ]
 
 
 def same(one: Any, other: Any) -> bool:
-    return repr(one) == repr(other)      # NaN, -0.0
+    return repr(one) == repr(other)  # NaN, -0.0
 
 
 @pytest.mark.parametrize("kind", ["csv", "tsv", "text", "jsonl", "parquet", "arrow"])
@@ -118,8 +187,9 @@ def test_every_type_survives_export_and_import(command: Command, tmp_path: Path,
     assert command("export", "t", file, *form) == 0 and "4 rows exported" in command.output
     assert command("import", file, "--table", "t2", "--append", *form) == 0, command.errors
     found = command.sql("SELECT * FROM t2 ORDER BY i")
-    assert same(found, expected), [pair for one, two in zip(found, expected, strict=True)
-                                   for pair in zip(one, two, strict=True) if not same(*pair)]
+    assert same(found, expected), [
+        pair for one, two in zip(found, expected, strict=True) for pair in zip(one, two, strict=True) if not same(*pair)
+    ]
 
 
 @pytest.mark.parametrize("kind", ["csv", "jsonl", "parquet", "arrow"])
@@ -153,7 +223,8 @@ def test_a_database_of_sqlite_is_imported(command: Command, tmp_path: Path) -> N
     assert "PRIMARY KEY (item, number)" in command.output
     assert command.sql("TABLE item") == [
         (1, "O'Brien", 1.5, "01234", datetime.datetime(2024, 1, 31, 10), b"\x00\xff"),
-        (9007199254740993, None, None, "10115", None, None)]
+        (9007199254740993, None, None, "10115", None, None),
+    ]
     assert command("import", tmp_path / "old.db", "--table", "one") == 1
     assert "use --sheet Item or --sheet sale" in command.errors
     assert command("import", tmp_path / "old.db", "--table", "one", "--sheet", "sale") == 0
@@ -178,19 +249,24 @@ def test_queries_and_views_are_exported_to_standard_output(command: Command) -> 
     assert command.output == "a,b\n1,x\n2,\n"
     assert command("export", "w", "-", "--format", "jsonl") == 0
     assert command.output == '{"a":1,"b":"x"}\n{"a":2,"b":null}\n'
-    assert command("export", "INSERT INTO t VALUES (3) RETURNING a", "-") == 1      # not a query: a table's name
+    assert command("export", "INSERT INTO t VALUES (3) RETURNING a", "-") == 1  # not a query: a table's name
     assert command("export", "public.t", "-", "--no-header", "--delimiter", ";", "--null", "?") == 0
     assert command.output == "1;x\n2;?\n"
 
 
 # ---------------------------------------------------------------- new tables
 
+
 def test_import_discovers_the_types_of_columns(command: Command, tmp_path: Path) -> None:
-    file = write(tmp_path / "My File-1.csv", "ID,Price,When,Flag,Zip,Note\n1,1.5,2024-01-01,true,00501,\n"
-                                             "3000000000,2,2024-02-30,f,10001,x\n")
+    file = write(
+        tmp_path / "My File-1.csv",
+        "ID,Price,When,Flag,Zip,Note\n1,1.5,2024-01-01,true,00501,\n3000000000,2,2024-02-30,f,10001,x\n",
+    )
     assert command("import", file, "--primary-key", "id") == 0, command.errors
-    assert command.output.startswith('CREATE TABLE my_file_1 (id bigint, price double precision, "when" text, '
-                                     "flag boolean, zip text, note text, PRIMARY KEY (id))\n")
+    assert command.output.startswith(
+        'CREATE TABLE my_file_1 (id bigint, price double precision, "when" text, '
+        "flag boolean, zip text, note text, PRIMARY KEY (id))\n"
+    )
     assert command.sql("SELECT zip, note FROM my_file_1 WHERE id = 1") == [("00501", None)]
 
 
@@ -202,30 +278,61 @@ def test_import_takes_types_from_the_command_line(command: Command, tmp_path: Pa
     assert 'there is no column "z"; the file has a, b' in command.errors
 
 
-@pytest.mark.parametrize(("values", "expected"), [
-    (["1", "-2", None], "integer"), (["1", "3000000000"], "bigint"), (["1", "1.5"], "double precision"),
-    (["-.5", "1e+09", "0"], "double precision"), (["1E5", "20E3"], "text"),
-    (["0.1234567890123456"], "numeric"), (["9" * 30], "numeric"),
-    (["9" * 60], "text"),
-    (["007"], "text"), (["true", "f"], "boolean"), (["F", "F"], "text"), (["1", "true"], "text"),
-    (["2024-02-29"], "date"),
-    (["2023-02-29"], "text"), (["2024-01-01 12:00", "2024-01-01T12:00:00.5"], "timestamp without time zone"),
-    (["2024-01-01 12:00+02"], "timestamp with time zone"), (["12:30", "23:59:59.999"], "time without time zone"),
-    (["24:30"], "text"), (["12345678-1234-1234-1234-123456789abc"], "uuid"), ([None], "text"), ([], "text"),
-    ([""], "text"), (["."], "text"), (["-"], "text"), (["0001-01-01"], "date"), (["0000-01-01"], "text"),
-])
+@pytest.mark.parametrize(
+    ("values", "expected"),
+    [
+        (["1", "-2", None], "integer"),
+        (["1", "3000000000"], "bigint"),
+        (["1", "1.5"], "double precision"),
+        (["-.5", "1e+09", "0"], "double precision"),
+        (["1E5", "20E3"], "text"),
+        (["0.1234567890123456"], "numeric"),
+        (["9" * 30], "numeric"),
+        (["9" * 60], "text"),
+        (["007"], "text"),
+        (["true", "f"], "boolean"),
+        (["F", "F"], "text"),
+        (["1", "true"], "text"),
+        (["2024-02-29"], "date"),
+        (["2023-02-29"], "text"),
+        (["2024-01-01 12:00", "2024-01-01T12:00:00.5"], "timestamp without time zone"),
+        (["2024-01-01 12:00+02"], "timestamp with time zone"),
+        (["12:30", "23:59:59.999"], "time without time zone"),
+        (["24:30"], "text"),
+        (["12345678-1234-1234-1234-123456789abc"], "uuid"),
+        ([None], "text"),
+        ([], "text"),
+        ([""], "text"),
+        (["."], "text"),
+        (["-"], "text"),
+        (["0001-01-01"], "date"),
+        (["0000-01-01"], "text"),
+    ],
+)
 def test_texts_get_the_narrowest_type(values: list[str | None], expected: str) -> None:
     batches = [Batch(["a"], [pa.array([value], pa.string())], 1, str) for value in values]
     assert str(discover(["a"], batches)[0]) == expected
     assert str(discover(["a"], [Batch(["a"], [pa.array(values, pa.string())], len(values), str)])[0]) == expected
 
 
-@pytest.mark.parametrize(("values", "expected"), [
-    ([1, None], "integer"), ([1, 1 << 40], "bigint"), ([1 << 70], "numeric"), ([1 << 300], "jsonb"),
-    ([1, Decimal("1.5")], "double precision"),
-    (["1"], "text"), (["2024-01-01"], "date"), ([1, "a"], "jsonb"), ([{"a": 1}], "jsonb"), ([[1], "x"], "jsonb"),
-    ([True], "boolean"), ([True, 1], "jsonb"), ([None], "text"),
-])
+@pytest.mark.parametrize(
+    ("values", "expected"),
+    [
+        ([1, None], "integer"),
+        ([1, 1 << 40], "bigint"),
+        ([1 << 70], "numeric"),
+        ([1 << 300], "jsonb"),
+        ([1, Decimal("1.5")], "double precision"),
+        (["1"], "text"),
+        (["2024-01-01"], "date"),
+        ([1, "a"], "jsonb"),
+        ([{"a": 1}], "jsonb"),
+        ([[1], "x"], "jsonb"),
+        ([True], "boolean"),
+        ([True, 1], "jsonb"),
+        ([None], "text"),
+    ],
+)
 def test_json_values_get_the_narrowest_type(values: list[Any], expected: str) -> None:
     assert str(discover(["a"], [Batch(["a"], [values], len(values), str)])[0]) == expected
 
@@ -237,8 +344,9 @@ def test_json_lines_make_a_table(command: Command, tmp_path: Path) -> None:
     assert command.sql("SELECT * FROM x") == [(1, "x", None), (None, "{}", {"d": [1]}), (None, None, "text")]
 
 
-def test_import_from_standard_input_needs_a_table_name(command: Command, tmp_path: Path,
-                                                       monkeypatch: pytest.MonkeyPatch) -> None:
+def test_import_from_standard_input_needs_a_table_name(
+    command: Command, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     with open(write(tmp_path / "x.csv", "a,b\n1,x\n"), encoding="utf-8") as file:
         monkeypatch.setattr(sys, "stdin", file)
         assert command("import", "-") == 1 and "use --table" in command.errors
@@ -289,8 +397,11 @@ def test_a_script_of_pg_dump_is_imported(command: Command, tmp_path: Path) -> No
 
 
 def test_documents_are_imported_into_collections(command: Command, tmp_path: Path) -> None:
-    file = write(tmp_path / "city.json", '{"_id": {"$oid": "5f1d7f3e2b9c4a0012345678"}, "at": {"$date": '
-                                         '"2024-01-01T00:00:00Z"}}\n{"_id": 7, "tags": ["port"]}\n')
+    file = write(
+        tmp_path / "city.json",
+        '{"_id": {"$oid": "5f1d7f3e2b9c4a0012345678"}, "at": {"$date": '
+        '"2024-01-01T00:00:00Z"}}\n{"_id": 7, "tags": ["port"]}\n',
+    )
     assert command("import", file) == 0 and "2 rows imported" in command.output, command.errors
     assert command("import", file) == 1 and "use --append" in command.errors
     assert command("export", "city", tmp_path / "out.json") == 0
@@ -337,6 +448,7 @@ def test_tables_named_like_keywords_are_imported_and_exported(command: Command, 
 
 
 # ---------------------------------------------------------------- tables that are there
+
 
 def test_columns_go_by_the_header(command: Command, tmp_path: Path) -> None:
     command.sql("CREATE TABLE t (a int, b text, c int DEFAULT 7)")
@@ -419,8 +531,12 @@ def test_errors_in_a_large_import_name_the_line_or_key(command: Command, tmp_pat
     """One that goes past the transaction."""
     command.sql("CREATE TABLE t (a int PRIMARY KEY, b int NOT NULL, c int CHECK (c >= 0))")
     lines = [f"{number},1,1" for number in range(30_000)]
-    for bad, message in (("25000,,1", "line 25002: null value"), ("25000,1,-1", "line 25002: new row for relation"),
-                         ("25000,1,x", "line 25002: invalid input"), ("7,1,1", "Key (a)=(7) already exists")):
+    for bad, message in (
+        ("25000,,1", "line 25002: null value"),
+        ("25000,1,-1", "line 25002: new row for relation"),
+        ("25000,1,x", "line 25002: invalid input"),
+        ("7,1,1", "Key (a)=(7) already exists"),
+    ):
         lines[25_000] = bad
         file = write(tmp_path / "t.csv", "a,b,c\n" + "\n".join(lines))
         assert command("import", file, "--append") == 1
@@ -429,8 +545,9 @@ def test_errors_in_a_large_import_name_the_line_or_key(command: Command, tmp_pat
 
 
 @pytest.mark.parametrize("command", ["folder"], indirect=True)
-def test_an_import_may_exceed_the_memory_of_a_transaction(command: Command, tmp_path: Path,
-                                                          monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_import_may_exceed_the_memory_of_a_transaction(
+    command: Command, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     real = phantomdb.open
     monkeypatch.setattr(phantomdb, "open", lambda path, **given: real(path, memtable_bytes=1 << 20, **given))
     command.sql("CREATE TABLE t (a int, b text); INSERT INTO t VALUES (0, '')")
@@ -462,8 +579,13 @@ print(resource.getrusage(resource.RUSAGE_SELF).ru_maxrss >> 10)
 
 
 def peak_mib(*arguments: str | Path) -> int:
-    done = subprocess.run([sys.executable, "-c", MEASURED, *map(str, arguments)], capture_output=True, text=True,
-                          check=True, env=environment())
+    done = subprocess.run(
+        [sys.executable, "-c", MEASURED, *map(str, arguments)],
+        capture_output=True,
+        text=True,
+        check=True,
+        env=environment(),
+    )
     return int(done.stdout.split()[-1])
 
 
@@ -477,8 +599,12 @@ def test_import_and_export_of_many_rows_take_bounded_memory(tmp_path: Path) -> N
         with file.open("w") as target:
             target.write("id,text\n")
             target.writelines(f"{number},{f'x{number}' * 83}\n" for number in range(1_000_000, 1_000_000 + count))
-        peaks.append((peak_mib("import", tmp_path / "db", file, "--batch", "5000"),
-                      peak_mib("export", tmp_path / "db", name, tmp_path / "out.csv")))
+        peaks.append(
+            (
+                peak_mib("import", tmp_path / "db", file, "--batch", "5000"),
+                peak_mib("export", tmp_path / "db", name, tmp_path / "out.csv"),
+            )
+        )
         sizes.append(file.stat().st_size >> 20)
         with file.open("rb") as one, (tmp_path / "out.csv").open("rb") as other:
             assert all(a == b for a, b in zip(one, other, strict=True))

@@ -1,4 +1,5 @@
 """`phantomdb shell`: in a pipe, with commands, and under prompt_toolkit's simulated keyboard."""
+
 from __future__ import annotations
 
 import io
@@ -92,14 +93,26 @@ def looking(shared: phantomdb.Database) -> Talk:
 
 # ---------------------------------------------------------------- where statements end
 
-@pytest.mark.parametrize(("text", "statements", "rest"), [
-    ("select ';' -- one;\nfrom t; select 2;\n", ["select ';' -- one;\nfrom t;", "select 2;"], "\n"),
-    ("'a''b;'';\n';", ["'a''b;'';\n';"], ""), ("E'a\\';b';x", ["E'a\\';b';"], "x"),
-    ("e'\\\\'; x", ["e'\\\\';"], " x"), ("E'a''\\';b';", ["E'a''\\';b';"], ""), ("name'x\\';", ["name'x\\';"], ""),
-    ("$$ a; $$;", ["$$ a; $$;"], ""), ("$a$ ; $$ $a$;", ["$a$ ; $$ $a$;"], ""), ("a$b$c;", ["a$b$c;"], ""),
-    ("/* ; /* ; */ ; */ x;", ["/* ; /* ; */ ; */ x;"], ""), ('"a;""b";', ['"a;""b";'], ""), ("-- x;\n", [], "-- x;\n"),
-    ("", [], ""), (";;", [";", ";"], ""),
-])
+
+@pytest.mark.parametrize(
+    ("text", "statements", "rest"),
+    [
+        ("select ';' -- one;\nfrom t; select 2;\n", ["select ';' -- one;\nfrom t;", "select 2;"], "\n"),
+        ("'a''b;'';\n';", ["'a''b;'';\n';"], ""),
+        ("E'a\\';b';x", ["E'a\\';b';"], "x"),
+        ("e'\\\\'; x", ["e'\\\\';"], " x"),
+        ("E'a''\\';b';", ["E'a''\\';b';"], ""),
+        ("name'x\\';", ["name'x\\';"], ""),
+        ("$$ a; $$;", ["$$ a; $$;"], ""),
+        ("$a$ ; $$ $a$;", ["$a$ ; $$ $a$;"], ""),
+        ("a$b$c;", ["a$b$c;"], ""),
+        ("/* ; /* ; */ ; */ x;", ["/* ; /* ; */ ; */ x;"], ""),
+        ('"a;""b";', ['"a;""b";'], ""),
+        ("-- x;\n", [], "-- x;\n"),
+        ("", [], ""),
+        (";;", [";", ";"], ""),
+    ],
+)
 def test_input_is_split_where_statements_end(text: str, statements: list[str], rest: str) -> None:
     whole, by_line = StatementScanner(), StatementScanner()
     assert (whole.feed(text), whole.pending) == (statements, rest)
@@ -119,27 +132,36 @@ def test_splitting_input_loses_no_text(parts: list[str]) -> None:
 
 # ---------------------------------------------------------------- results
 
+
 def test_results_are_printed_as_tables_or_expanded(talk: Talk) -> None:
     assert talk("select id, name, price from item order by id") == (
-        " id | name  | price\n----+-------+-------\n  1 | apple |  0.50\n  2 | pear  |  NULL\n(2 rows)\n")
+        " id | name  | price\n----+-------+-------\n  1 | apple |  0.50\n  2 | pear  |  NULL\n(2 rows)\n"
+    )
     assert talk("insert into item values (3); delete from item where id = 3; begin; commit;") == (
-        "INSERT 1\nDELETE 1\nBEGIN\nCOMMIT\n")
+        "INSERT 1\nDELETE 1\nBEGIN\nCOMMIT\n"
+    )
     assert talk("\\x\nselect id, name from item where id = 1;\n\\x off") == (
-        "Expanded display is on.\n-[ row 1 ]----------\nid   | 1\nname | apple\n(1 row)\nExpanded display is off.\n")
+        "Expanded display is on.\n-[ row 1 ]----------\nid   | 1\nname | apple\n(1 row)\nExpanded display is off.\n"
+    )
 
 
 def test_wide_characters_align_and_control_characters_are_escaped() -> None:
     result = Rows(("n", "täxt"), (INT, TEXT), [(1, "日本\n\x1b[31mred\t|"), (None, "")])
     assert table(result) == (
-        " n    | täxt\n------+------------------\n"
-        "    1 | 日本\n      | \\x1b[31mred    |\n NULL |\n(2 rows)")
+        " n    | täxt\n------+------------------\n    1 | 日本\n      | \\x1b[31mred    |\n NULL |\n(2 rows)"
+    )
     drawn = table(result, BOXED).splitlines()
     assert drawn[0] == "┌──────┬" + "─" * 18 + "┐" and drawn[3] == "│    1 │ 日本" + " " * 13 + "│"
 
 
-@pytest.mark.parametrize(("name", "expected"), [
-    ("csv", 'id,name\n1,"a|b\n"\n2,\n'), ("jsonl", '{"id":1,"name":"a|b\\n"}\n{"id":2,"name":null}\n'),
-    ("markdown", "| id | name |\n|---:|---|\n| 1 | a\\|b<br> |\n| 2 | NULL |\n")])
+@pytest.mark.parametrize(
+    ("name", "expected"),
+    [
+        ("csv", 'id,name\n1,"a|b\n"\n2,\n'),
+        ("jsonl", '{"id":1,"name":"a|b\\n"}\n{"id":2,"name":null}\n'),
+        ("markdown", "| id | name |\n|---:|---|\n| 1 | a\\|b<br> |\n| 2 | NULL |\n"),
+    ],
+)
 def test_format_chooses_how_results_are_printed(talk: Talk, name: str, expected: str) -> None:
     text = "values (1, E'a|b\\n'), (2, null)"
     assert talk(f"\\format {name}\ncreate table t (id int, name text); insert into t {text}; table t;") == expected
@@ -156,10 +178,11 @@ def test_the_last_statement_needs_no_semicolon(looking: Talk) -> None:
 
 # ---------------------------------------------------------------- errors
 
+
 def test_an_error_shows_its_place(looking: Talk) -> None:
     talk = looking
     talk("select 1;\nselect id,\n       nam from item;\nselect 3;\n", 1)
-    assert talk.out.getvalue().count("(1 row)") == 1                 # nothing after the error
+    assert talk.out.getvalue().count("(1 row)") == 1  # nothing after the error
     lines = talk.errors.splitlines()
     assert lines[0].startswith('ERROR:  column "nam" does not exist') and lines[0].endswith("[undefined_column, 42703]")
     assert lines[1] == "LINE 2:        nam from item;" and lines[2] == " " * 15 + "^"
@@ -168,9 +191,13 @@ def test_an_error_shows_its_place(looking: Talk) -> None:
 def test_errors_are_printed_with_hint_and_detail(looking: Talk) -> None:
     talk = looking
     for text, hint in (
-            ("selct 1", "did you mean SELECT?"), ("select * fro item", "did you mean FROM?"),
-            ("select * from zzzz", "\\d lists what is there"), ("select zz9 from item", "\\d NAME shows the columns"),
-            ("select upr('a')", "did you mean upper?"), ("select zzzz('a')", "\\df NAME* lists functions")):
+        ("selct 1", "did you mean SELECT?"),
+        ("select * fro item", "did you mean FROM?"),
+        ("select * from zzzz", "\\d lists what is there"),
+        ("select zz9 from item", "\\d NAME shows the columns"),
+        ("select upr('a')", "did you mean upper?"),
+        ("select zzzz('a')", "\\df NAME* lists functions"),
+    ):
         talk(text, 1)
         assert f"HINT:  {hint}" in talk.errors, (text, talk.errors)
     talk("select uper('a')", 1)
@@ -182,7 +209,7 @@ def test_errors_are_printed_with_hint_and_detail(looking: Talk) -> None:
 def test_the_caret_points_into_a_shortened_long_line() -> None:
     text = f"select {'a, ' * 100}wrong{', b' * 100}"
     line, caret = placed(text, text.index("wrong") + 1)
-    assert len(line) < 120 and line[caret.index("^"):].startswith("wrong")
+    assert len(line) < 120 and line[caret.index("^") :].startswith("wrong")
     assert placed("x", 10) == ["LINE 1: x", " " * 9 + "^"]
     assert placed("日本 x", 4)[1] == " " * 13 + "^"
 
@@ -194,7 +221,7 @@ def test_control_characters_of_an_error_do_not_reach_the_terminal() -> None:
 def test_an_error_undoes_the_open_transaction(talk: Talk, db: phantomdb.Database) -> None:
     talk("begin; delete from item; select wrong;", 1)
     assert talk.shell.state == "!"
-    assert "item" in talk("\\dt")                                    # still looks at the catalog
+    assert "item" in talk("\\dt")  # still looks at the catalog
     talk("select 1", 1)
     assert "transaction_aborted" in talk.errors
     talk("rollback")
@@ -203,11 +230,17 @@ def test_an_error_undoes_the_open_transaction(talk: Talk, db: phantomdb.Database
 
 # ---------------------------------------------------------------- commands
 
+
 def test_describe_shows_columns_and_constraints(looking: Talk) -> None:
     talk = looking
     shown = talk("\\d item")
-    for line in ("Table public.item", " name   | character varying(20) | not null | 'x'::character varying",
-                 "    item_pkey: primary key (id)", "Check constraints:", "Referenced by:"):
+    for line in (
+        "Table public.item",
+        " name   | character varying(20) | not null | 'x'::character varying",
+        "    item_pkey: primary key (id)",
+        "Check constraints:",
+        "Referenced by:",
+    ):
         assert line in shown.splitlines(), shown
     assert "generated always as (id" in shown and "ON DELETE CASCADE" in shown
     shown = talk("\\d sale;")
@@ -219,26 +252,46 @@ def test_describe_shows_columns_and_constraints(looking: Talk) -> None:
     assert 'there is no table, view, index or sequence "nope"' in talk.errors
 
 
-@pytest.mark.parametrize(("command", "there", "absent"), [
-    ("\\d", ["item", "cheap", "numbers", "sale"], ["sale_item"]), ("\\dt", ["item", "sale"], ["cheap", "numbers"]),
-    ("\\dt s*", ["sale"], ["item"]), ("\\dt it?m", ["item"], ["sale"]), ("\\dt public.i*", ["item"], ["sale"]),
-    ("\\dv", ["cheap"], ["item"]), ("\\ds num*", ["numbers"], ["sale_id_seq"]),
-    ("\\di", ["sale_item", "item_pkey", "primary key"], ["cheap"]), ("\\dn", ["public"], ["pg_catalog"]),
-    ("\\l", ["main"], []), ("\\df lower", ["lower", "text"], ["upper"]), ("\\?", ["\\timing", "\\copy"], []),
-    ("\\h", ["CREATE TABLE"], []), ("\\h create in", ["CREATE [UNIQUE] INDEX"], ["SEQUENCE"]),
-])
-def test_listings_show_the_objects_of_their_kind(looking: Talk, command: str, there: list[str],
-                                                 absent: list[str]) -> None:
+@pytest.mark.parametrize(
+    ("command", "there", "absent"),
+    [
+        ("\\d", ["item", "cheap", "numbers", "sale"], ["sale_item"]),
+        ("\\dt", ["item", "sale"], ["cheap", "numbers"]),
+        ("\\dt s*", ["sale"], ["item"]),
+        ("\\dt it?m", ["item"], ["sale"]),
+        ("\\dt public.i*", ["item"], ["sale"]),
+        ("\\dv", ["cheap"], ["item"]),
+        ("\\ds num*", ["numbers"], ["sale_id_seq"]),
+        ("\\di", ["sale_item", "item_pkey", "primary key"], ["cheap"]),
+        ("\\dn", ["public"], ["pg_catalog"]),
+        ("\\l", ["main"], []),
+        ("\\df lower", ["lower", "text"], ["upper"]),
+        ("\\?", ["\\timing", "\\copy"], []),
+        ("\\h", ["CREATE TABLE"], []),
+        ("\\h create in", ["CREATE [UNIQUE] INDEX"], ["SEQUENCE"]),
+    ],
+)
+def test_listings_show_the_objects_of_their_kind(
+    looking: Talk, command: str, there: list[str], absent: list[str]
+) -> None:
     words = looking(command)
     assert all(word in words for word in there) and not any(word in words for word in absent), words
 
 
-@pytest.mark.parametrize(("command", "message"), [
-    ("\\nope", "there is no command \\nope"), ("\\q now", "takes no argument"), ("\\i", "takes the path"),
-    ("\\i /nope/nope", "No such file"), ("\\copy x", "\\copy: write"), ("\\copy (select 1", "not closed"),
-    ("\\explain", "there was no statement yet"), ("\\h nope", "no help on NOPE"),
-    ("\\timing perhaps", "give on or off"),
-])
+@pytest.mark.parametrize(
+    ("command", "message"),
+    [
+        ("\\nope", "there is no command \\nope"),
+        ("\\q now", "takes no argument"),
+        ("\\i", "takes the path"),
+        ("\\i /nope/nope", "No such file"),
+        ("\\copy x", "\\copy: write"),
+        ("\\copy (select 1", "not closed"),
+        ("\\explain", "there was no statement yet"),
+        ("\\h nope", "no help on NOPE"),
+        ("\\timing perhaps", "give on or off"),
+    ],
+)
 def test_wrong_commands_are_answered_with_a_reason(looking: Talk, command: str, message: str) -> None:
     looking(command, 1)
     assert message in looking.errors
@@ -248,13 +301,14 @@ def test_timing_and_explain_print_their_figures(looking: Talk) -> None:
     talk = looking
     assert "Time: " in talk("\\timing\nselect 1;\n\\timing off\n")
     assert "item_pkey" in talk("select * from item where id = 1;\n\\explain")
-    assert "Execution Time" in talk("\\explain analyze")                 # of the same statement
+    assert "Execution Time" in talk("\\explain analyze")  # of the same statement
     assert "Scan on sale" in talk("\\explain select * from sale;")
-    assert "Scan on sale" in talk("select *\nfrom sale\n\\explain\n")     # of what is not ended
+    assert "Scan on sale" in talk("select *\nfrom sale\n\\explain\n")  # of what is not ended
 
 
-def test_scripts_are_included_and_results_written_to_files(talk: Talk, tmp_path: Path,
-                                                           monkeypatch: pytest.MonkeyPatch) -> None:
+def test_scripts_are_included_and_results_written_to_files(
+    talk: Talk, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     script, out = tmp_path / "x.sql", tmp_path / "out.txt"
     script.write_text("create table t (a int);\ninsert into t values (1),\n(2);\nselect sum(a) from t")
     assert "CREATE TABLE\nINSERT 2\n sum\n" in talk(f"\\i {script}\n")
@@ -274,8 +328,9 @@ def test_scripts_are_included_and_results_written_to_files(talk: Talk, tmp_path:
 def test_copy_reads_the_lines_that_follow(talk: Talk, tmp_path: Path) -> None:
     table = "create table t (a int, b text); "
     assert talk(table + "copy t from stdin;\n1\ta;\n2\t\\N\n\\.\nselect count(*), min(b) from t;\n").endswith(
-        "COPY 2\n count | min\n-------+-----\n     2 | a;\n(1 row)\n")
-    assert talk("\\copy t (a) from stdin csv\n3\n4") == "COPY 2\n"                 # up to the end of the input
+        "COPY 2\n count | min\n-------+-----\n     2 | a;\n(1 row)\n"
+    )
+    assert talk("\\copy t (a) from stdin csv\n3\n4") == "COPY 2\n"  # up to the end of the input
     script = tmp_path / "x.sql"
     script.write_text("copy t from stdin (format csv);\n5,x\n\\.\nselect max(a) from t;")
     assert " 5\n" in talk(f"\\i {script}\n")
@@ -287,9 +342,11 @@ def test_copy_reads_the_lines_that_follow(talk: Talk, tmp_path: Path) -> None:
 
 # ---------------------------------------------------------------- as a program
 
+
 def run(folder: Path, *arguments: str, text: str | None = None) -> subprocess.CompletedProcess[str]:
-    return subprocess.run(command_line(folder, *arguments), input=text, capture_output=True, text=True, check=False,
-                          env=environment())
+    return subprocess.run(
+        command_line(folder, *arguments), input=text, capture_output=True, text=True, check=False, env=environment()
+    )
 
 
 def command_line(folder: Path, *arguments: str) -> list[str]:
@@ -313,8 +370,9 @@ def main(monkeypatch: pytest.MonkeyPatch, *arguments: str | Path) -> int:
     return int(stop.value.code or 0)
 
 
-def test_commands_given_by_option_run_in_order(tmp_path: Path, monkeypatch: pytest.MonkeyPatch,
-                                               capsys: pytest.CaptureFixture[str]) -> None:
+def test_commands_given_by_option_run_in_order(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
     folder = tmp_path / "db"
     assert main(monkeypatch, "shell", folder, "-c", "create table t (a int)", "-c", "\\dt", "-c", "\\q", "-c", "x") == 0
     assert "public | t" in capsys.readouterr().out
@@ -324,12 +382,18 @@ def test_commands_given_by_option_run_in_order(tmp_path: Path, monkeypatch: pyte
     assert "use one of" in capsys.readouterr().err
 
 
-@pytest.mark.usefixtures("ctrl_c")                           # the child would ignore what we do
+@pytest.mark.usefixtures("ctrl_c")  # the child would ignore what we do
 def test_interrupt_ends_the_statement(tmp_path: Path) -> None:
     """In a pipe, so the shell ends with status 1. The statement would take hours."""
     slow = "select count(*) from generate_series(1, 3000000) x, generate_series(1, 3000000) y where (x + y) % 7 = 1"
-    child = subprocess.Popen(command_line(tmp_path / "db"), stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
-                             stderr=subprocess.PIPE, env=environment())
+    child = subprocess.Popen(
+        command_line(tmp_path / "db"),
+        stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE,
+        text=True,
+        stderr=subprocess.PIPE,
+        env=environment(),
+    )
     assert child.stdin is not None and child.stdout is not None
     child.stdin.write(f"select 'ready';\n{slow};\nselect 'not reached';\n")
     child.stdin.close()
@@ -367,6 +431,7 @@ def test_interrupt_reaches_the_session(looking: Talk) -> None:
 
 
 # ---------------------------------------------------------------- on a terminal
+
 
 class Keyboard:
     """Types into a shell. Keys may stand with the text that the line is to have before more are typed."""
@@ -411,7 +476,7 @@ def test_typed_statements_run_and_enter_the_history(keyboard: Keyboard, tmp_path
     out = keyboard("select id\rfrom item\r  order by id;\rselect wrong;\r\\dt\rselect 5 as five; select 6;\r\\q\r")
     assert "┌────┐\n│ id │\n├────┤\n│  1 │\n│  2 │\n└────┘\n(2 rows)\n" in out
     assert 'column "wrong" does not exist' in keyboard.errors
-    assert "│ public │ item │ table │" in out and "│    5 │" in out and "│        6 │" in out       # after the error
+    assert "│ public │ item │ table │" in out and "│    5 │" in out and "│        6 │" in out  # after the error
     history = (tmp_path / "state" / "phantomdb" / "history").read_text()
     assert "+select id\n+from item\n+  order by id;" in history and "\\dt" in history
 
@@ -422,7 +487,7 @@ def test_help_and_exit_of_other_shells_are_understood(keyboard: Keyboard) -> Non
 
 
 def test_ctrl_c_drops_the_line_and_ctrl_d_exits(keyboard: Keyboard) -> None:
-    out = keyboard("select 1 from\x03select 2 as two;\r\x04")         # Ctrl-C drops the line, Ctrl-D leaves
+    out = keyboard("select 1 from\x03select 2 as two;\r\x04")  # Ctrl-C drops the line, Ctrl-D leaves
     assert "two" in out and keyboard.errors == ""
 
 
@@ -433,22 +498,38 @@ def test_the_tab_key_completes_a_name(keyboard: Keyboard) -> None:
 
 
 def test_completion_knows_new_tables(keyboard: Keyboard) -> None:
-    out = keyboard("create table fresh (newcolumn int);\r", ("select newc\t", "select newcolumn"),
-                   (" from fre\t", "select newcolumn from fresh"), ";\r\x04")
+    out = keyboard(
+        "create table fresh (newcolumn int);\r",
+        ("select newc\t", "select newcolumn"),
+        (" from fre\t", "select newcolumn from fresh"),
+        ";\r\x04",
+    )
     assert "newcolumn" in out and keyboard.errors == ""
 
 
-@pytest.mark.parametrize(("text", "there", "absent"), [
-    ("sel", ["select"], ["SELECT"]), ("SEL", ["SELECT"], ["select"]), ("select * from ", ["item", "sale", "cheap"], []),
-    ("select * from i", ["item"], ["sale", "id"]), ("insert into s", ["sale"], ["item"]),
-    ("select i.| from item i", ["id", "name", "price", "twice"], ["item"]),
-    ("select item.n", ["name"], ["id"]), ("select p| from item", ["price"], []),
-    ("select i| from sale", ["id", "item"], []), ("select price from item where tw", ["twice"], []),
-    ("select regexp_r", ["regexp_replace"], []), ("\\d", ["\\d", "\\dt", "\\df"], ["\\x"]),
-    ("\\d sa", ["sale"], ["item"]), ("\\df low", ["lower"], []), ("\\h cre", ["CREATE TABLE"], ["SELECT"]),
-    ("\\explain select * from it", ["item"], []),
-    ("select s.| from item as i, sale as s", ["id", "item"], ["name"]), ("select nope.", [], ["id"]),
-])
+@pytest.mark.parametrize(
+    ("text", "there", "absent"),
+    [
+        ("sel", ["select"], ["SELECT"]),
+        ("SEL", ["SELECT"], ["select"]),
+        ("select * from ", ["item", "sale", "cheap"], []),
+        ("select * from i", ["item"], ["sale", "id"]),
+        ("insert into s", ["sale"], ["item"]),
+        ("select i.| from item i", ["id", "name", "price", "twice"], ["item"]),
+        ("select item.n", ["name"], ["id"]),
+        ("select p| from item", ["price"], []),
+        ("select i| from sale", ["id", "item"], []),
+        ("select price from item where tw", ["twice"], []),
+        ("select regexp_r", ["regexp_replace"], []),
+        ("\\d", ["\\d", "\\dt", "\\df"], ["\\x"]),
+        ("\\d sa", ["sale"], ["item"]),
+        ("\\df low", ["lower"], []),
+        ("\\h cre", ["CREATE TABLE"], ["SELECT"]),
+        ("\\explain select * from it", ["item"], []),
+        ("select s.| from item as i, sale as s", ["id", "item"], ["name"]),
+        ("select nope.", [], ["id"]),
+    ],
+)
 def test_keywords_and_names_are_completed(looking: Talk, text: str, there: list[str], absent: list[str]) -> None:
     completer = SqlCompleter()
     completer.load(looking.shell)
@@ -458,9 +539,18 @@ def test_keywords_and_names_are_completed(looking: Talk, text: str, there: list[
 
 
 def test_input_is_complete_only_after_a_whole_statement_or_command() -> None:
-    for text, expected in (("select 1;", True), ("select 1", False), ("select ';", False), ("", True), ("\\d x", True),
-                           ("select 1; -- done", True), ("quit", True),
-                           ("select\nquit", False), ("select 1; select", False), ("/* ; */", False)):
+    for text, expected in (
+        ("select 1;", True),
+        ("select 1", False),
+        ("select ';", False),
+        ("", True),
+        ("\\d x", True),
+        ("select 1; -- done", True),
+        ("quit", True),
+        ("select\nquit", False),
+        ("select 1; select", False),
+        ("/* ; */", False),
+    ):
         assert is_complete(text) == expected, text
 
 
@@ -473,7 +563,7 @@ def test_only_long_output_goes_to_the_pager(monkeypatch: pytest.MonkeyPatch, tmp
     assert paged.read_text() == "a\nb\n" and out.getvalue() == ""
     monkeypatch.setenv("PAGER", "no-such-pager")
     shell_state.page("a", out)
-    assert shell_state._is_long(f"a\n{'b' * 2000}") and not shell_state._is_long("b" * 2000)     # the greeting
+    assert shell_state._is_long(f"a\n{'b' * 2000}") and not shell_state._is_long("b" * 2000)  # the greeting
     assert out.getvalue() == "a\n"
 
 

@@ -1,4 +1,5 @@
 """What the URL of a database says, and clients of several servers."""
+
 from __future__ import annotations
 
 import socket
@@ -34,11 +35,27 @@ def test_a_url_gives_servers_key_database_and_options() -> None:
     assert (target.key, target.database) == ("k", "other")
 
 
-@pytest.mark.parametrize("text", [
-    ":memory:", ":memory:shop", "localhost", "phantomdb:///folder", "http://host", "phantomdb://",
-    "phantomdb://host:port", "phantomdb://host:99999", "phantomdb://one,,two", "phantomdb://user:password@host",
-    "phantomdb://host?read=far", "phantomdb://host?max_staleness_s=-1", "phantomdb://host?max_staleness_s=nan",
-    "phantomdb://host?nothing=1", "phantomdb://host?server=short", f"phantomdb://one,two,three?server={KEY},{OTHER}"])
+@pytest.mark.parametrize(
+    "text",
+    [
+        ":memory:",
+        ":memory:shop",
+        "localhost",
+        "phantomdb:///folder",
+        "http://host",
+        "phantomdb://",
+        "phantomdb://host:port",
+        "phantomdb://host:99999",
+        "phantomdb://one,,two",
+        "phantomdb://user:password@host",
+        "phantomdb://host?read=far",
+        "phantomdb://host?max_staleness_s=-1",
+        "phantomdb://host?max_staleness_s=nan",
+        "phantomdb://host?nothing=1",
+        "phantomdb://host?server=short",
+        f"phantomdb://one,two,three?server={KEY},{OTHER}",
+    ],
+)
 def test_a_wrong_address_is_refused_without_its_password(text: str) -> None:
     with pytest.raises(InvalidArgument) as error:
         target_of(text)
@@ -87,7 +104,7 @@ def test_a_client_fails_over_to_the_next_server_of_its_url(nodes: Nodes) -> None
         nodes.stop(0)
         db.sql("INSERT INTO item VALUES (1)")
         assert port_of(db) == nodes.ports[1]
-        with db.transaction() as txn:                        # a new connection asks the one that worked
+        with db.transaction() as txn:  # a new connection asks the one that worked
             assert port_of(txn) == nodes.ports[1]
         nodes.stop(1)
         db.sql("INSERT INTO item VALUES (2)")
@@ -128,7 +145,7 @@ def test_a_client_follows_not_leader_errors_to_the_leader(nodes: Nodes, monkeypa
 
     monkeypatch.setattr(Calls, "run", run)
     with phantomdb.connect(nodes.url) as db:
-        assert port_of(db) == nodes.ports[0]                 # which says so with the first call
+        assert port_of(db) == nodes.ports[0]  # which says so with the first call
         db.sql("CREATE TABLE item (id integer)")
         assert port_of(db) == nodes.ports[2]
     with phantomdb.connect(f"phantomdb://127.0.0.1:{nodes.ports[1]},127.0.0.1:{nodes.ports[2]}") as db:

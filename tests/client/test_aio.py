@@ -1,4 +1,5 @@
 """phantomdb.aio.connect: what connect() gives, awaited."""
+
 from __future__ import annotations
 
 import asyncio
@@ -15,8 +16,9 @@ from tests.support.server.served import shared_database
 
 @pytest.fixture
 def url() -> Iterator[str]:
-    with shared_database("CREATE TABLE item (id integer PRIMARY KEY, price integer); "
-                         "INSERT INTO item VALUES (1, 0), (2, 0)") as url:
+    with shared_database(
+        "CREATE TABLE item (id integer PRIMARY KEY, price integer); INSERT INTO item VALUES (1, 0), (2, 0)"
+    ) as url:
         yield url
 
 
@@ -28,7 +30,9 @@ def test_sql_documents_and_keys_can_be_awaited(url: str) -> None:
             note = db.collection("note")
             await note.insert_many([{"_id": number} for number in range(2500)])
             assert await note.find({"_id": {"$gte": 2000}}).sort("_id", -1).limit(2).to_list() == [
-                {"_id": 2499}, {"_id": 2498}]
+                {"_id": 2499},
+                {"_id": 2498},
+            ]
             assert [document["_id"] async for document in note.find().sort("_id")] == list(range(2500))
             assert await note.aggregate([{"$count": "n"}]) == [{"n": 2500}]
             await db.kv.put(b"a", b"1")
@@ -73,7 +77,7 @@ def test_a_cancelled_task_stops_its_statement(url: str) -> None:
 
     begun = time.monotonic()
     asyncio.run(program())
-    assert time.monotonic() - begun < 60                     # the statement would take hours
+    assert time.monotonic() - begun < 60  # the statement would take hours
 
 
 def test_an_awaited_live_query_follows_commits(url: str) -> None:
@@ -106,7 +110,7 @@ def test_awaited_feeds_deliver_changes(url: str) -> None:
             assert [change.key async for batch in db.watch(start, timeout_s=0.1) for change in batch.changes] == [b"a"]
             task = asyncio.ensure_future(anext(aiter(db.documents.watch())))
             await asyncio.sleep(0.2)
-            task.cancel()                                    # the thread that waits ends, too
+            task.cancel()  # the thread that waits ends, too
             with pytest.raises(asyncio.CancelledError):
                 await task
             assert "note" in await db.list_collection_names()

@@ -1,4 +1,5 @@
 """Tests that were written for phantomdb.open(), with phantomdb.connect() in its place."""
+
 from __future__ import annotations
 
 import subprocess
@@ -16,17 +17,31 @@ FILES = {
     "frontends/graphql/test_collections.py": "",
     "core/tables/test_interval_keys.py": "",
     "core/test_one_moment.py": "",
-    "frontends/sql/test_parameters.py": ""}
+    "frontends/sql/test_parameters.py": "",
+}
 
 pytestmark = [pytest.mark.long, pytest.mark.sample]
 
 
 @pytest.mark.parametrize("name", FILES)
 def test_tests_written_for_open_pass_with_connect(name: str) -> None:
-    command = [sys.executable, "-P", "-m", "pytest", "-q", "-n", "0", "-p", "tests.support.by_connect",
-               "-p", "no:cacheprovider", str(TESTS / name)]
+    command = [
+        sys.executable,
+        "-P",
+        "-m",
+        "pytest",
+        "-q",
+        "-n",
+        "0",
+        "-p",
+        "tests.support.by_connect",
+        "-p",
+        "no:cacheprovider",
+        str(TESTS / name),
+    ]
     if FILES[name]:
         command += ["-k", f"not ({FILES[name]})"]
-    done = subprocess.run(command, env=environment(), cwd=ROOT, capture_output=True, text=True, timeout=600,
-                          check=False)
+    done = subprocess.run(
+        command, env=environment(), cwd=ROOT, capture_output=True, text=True, timeout=600, check=False
+    )
     assert done.returncode == 0, done.stdout[-5000:]

@@ -1,4 +1,5 @@
 """A database by open() and by connect(): one suite for both, so that whoever adds to one alone sees it fail."""
+
 from __future__ import annotations
 
 import asyncio
@@ -65,22 +66,33 @@ def db(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Any]:
 def test_load_with_create_makes_a_missing_table_and_appends_to_an_existing_one(db: Any, tmp_path: Path) -> None:
     frame = pd.DataFrame({"Item": ["cup", "pen"], "price": [2.5, 1.0], "day": pd.to_datetime(["2024-05-01"] * 2)})
     (tmp_path / "sale.csv").write_text("item;price\ncup;2,5\n", "utf-8")
-    for _ in range(2):                                       # the second time it is there
+    for _ in range(2):  # the second time it is there
         assert db.load("sale", frame, create=True) == 2
         assert db.load("file", tmp_path / "sale.csv", create=True) == 1
-    assert db.sql("SELECT \"Item\", price, day::date::text FROM sale ORDER BY price").fetchall() == [
-        *[("pen", 1.0, "2024-05-01")] * 2, *[("cup", 2.5, "2024-05-01")] * 2]
+    assert db.sql('SELECT "Item", price, day::date::text FROM sale ORDER BY price').fetchall() == [
+        *[("pen", 1.0, "2024-05-01")] * 2,
+        *[("cup", 2.5, "2024-05-01")] * 2,
+    ]
     assert db.sql("SELECT sum(price) FROM file").scalar() == 5
     with pytest.raises(UndefinedTable, match="create=True"):
         db.load("other", frame)
 
 
 def test_sql_gives_back_the_rows_that_it_wrote(db: Any) -> None:
-    db.sql("CREATE TABLE item (id integer PRIMARY KEY, price numeric(8, 2), day date, at timestamptz, tags text[], "
-           "more jsonb, took interval)")
+    db.sql(
+        "CREATE TABLE item (id integer PRIMARY KEY, price numeric(8, 2), day date, at timestamptz, tags text[], "
+        "more jsonb, took interval)"
+    )
     moment = datetime.datetime(2024, 1, 2, 3, 4, 5, 6, tzinfo=datetime.UTC)
-    row = (1, Decimal("1.50"), datetime.date(2024, 1, 2), moment, ["a", None], {"a": [1, None]},
-           datetime.timedelta(days=1, seconds=2))
+    row = (
+        1,
+        Decimal("1.50"),
+        datetime.date(2024, 1, 2),
+        moment,
+        ["a", None],
+        {"a": [1, None]},
+        datetime.timedelta(days=1, seconds=2),
+    )
     assert db.sql("INSERT INTO item VALUES (?, ?, ?, ?, ?, ?, ?)", row).row_count == 1
     for _ in range(3):
         result = db.sql("SELECT * FROM item WHERE id = ?", [1])
@@ -92,8 +104,10 @@ def test_sql_gives_back_the_rows_that_it_wrote(db: Any) -> None:
 
 
 def test_a_notebook_shows_the_first_rows(db: Any) -> None:
-    result = db.sql("SELECT i, CASE WHEN i > 1 THEN '<b>' END AS \"a&b\", numeric '1.50' AS n, true AS yes "
-                    "FROM generate_series(1, 30) AS i")
+    result = db.sql(
+        "SELECT i, CASE WHEN i > 1 THEN '<b>' END AS \"a&b\", numeric '1.50' AS n, true AS yes "
+        "FROM generate_series(1, 30) AS i"
+    )
     shown = result._repr_html_()
     assert shown.startswith("<table><thead><tr><th>i</th><th>a&amp;b</th>") and shown.count("<tr>") == 21
     assert "<td align=right>2</td><td>&lt;b&gt;</td><td align=right>1.50</td><td>true</td>" in shown
@@ -103,11 +117,15 @@ def test_a_notebook_shows_the_first_rows(db: Any) -> None:
 
 def test_a_result_shows_its_rows(db: Any) -> None:
     """Texts do not steer the terminal."""
-    result = db.sql("SELECT i, E'\\x1b]0;\\x07\\n' AS t, CASE WHEN i > 1 THEN repeat('y', 99) END AS u "
-                    "FROM generate_series(1, 2) i")
+    result = db.sql(
+        "SELECT i, E'\\x1b]0;\\x07\\n' AS t, CASE WHEN i > 1 THEN repeat('y', 99) END AS u FROM generate_series(1, 2) i"
+    )
     assert repr(result).splitlines() == [
-        f"i | {'t':13} | u", f"--+-{13 * '-'}-+-{60 * '-'}", r"1 | \x1b]0;\x07\n | NULL",
-        r"2 | \x1b]0;\x07\n | " + "y" * 59 + "…"]
+        f"i | {'t':13} | u",
+        f"--+-{13 * '-'}-+-{60 * '-'}",
+        r"1 | \x1b]0;\x07\n | NULL",
+        r"2 | \x1b]0;\x07\n | " + "y" * 59 + "…",
+    ]
     assert len(result.fetchall()) == 2
     many = str(db.sql("SELECT i FROM generate_series(1, 50) i")).splitlines()
     assert len(many) == 23 and many[-1] == "(and 30 more)"
@@ -182,7 +200,8 @@ def test_graphql_gives_data_or_errors(db: Any) -> None:
     db.sql("CREATE TABLE item (id integer PRIMARY KEY, name text)")
     db.sql("INSERT INTO item VALUES (1, 'cup')")
     assert db.graphql("query ($id: Int) { item(where: {id: {eq: $id}}) { name } }", {"id": 1}).data == {
-        "item": [{"name": "cup"}]}
+        "item": [{"name": "cup"}]
+    }
     assert db.graphql("{ nothing }").errors
 
 
@@ -236,8 +255,11 @@ def test_an_open_transaction_is_invisible_to_other_threads(db: Any) -> None:
     db.sql("BEGIN")
     db.sql("CREATE TABLE item (id integer PRIMARY KEY)")
     seen: list[int] = []
-    thread = threading.Thread(target=lambda: seen.append(db.sql(
-        "SELECT count(*) FROM information_schema.tables WHERE table_name = 'item'").scalar()))
+    thread = threading.Thread(
+        target=lambda: seen.append(
+            db.sql("SELECT count(*) FROM information_schema.tables WHERE table_name = 'item'").scalar()
+        )
+    )
     thread.start()
     thread.join()
     db.sql("COMMIT")
@@ -291,8 +313,11 @@ def test_aio_each_iterates_over_a_subscription(db: Any) -> None:
 
 def test_values_that_no_language_has_are_refused(db: Any) -> None:
     db.sql("CREATE TABLE item (id integer PRIMARY KEY)")
-    for wrong, error in (({1}, FeatureNotSupported), (object(), FeatureNotSupported), (
-            datetime.datetime(1, 1, 1, tzinfo=datetime.timezone(datetime.timedelta(hours=5))), DatetimeOutOfRange)):
+    for wrong, error in (
+        ({1}, FeatureNotSupported),
+        (object(), FeatureNotSupported),
+        (datetime.datetime(1, 1, 1, tzinfo=datetime.timezone(datetime.timedelta(hours=5))), DatetimeOutOfRange),
+    ):
         for _ in range(3):
             with pytest.raises(error):
                 db.sql("SELECT ?::timestamptz", [wrong])
@@ -324,9 +349,14 @@ def test_documents_get_an_id_and_rows_none(db: Any) -> None:
 
 def test_a_filter_of_the_wrong_type_raises_type_error_on_every_call(db: Any) -> None:
     notes = db.collection("note")
-    calls = (notes.delete_one, notes.delete_many, notes.count_documents, lambda found: list(notes.find(found)),
-             lambda found: notes.update_one(found, {"$set": {"n": 1}}))
-    for number in range(5):                                  # later ones go the ways that know the collection
+    calls = (
+        notes.delete_one,
+        notes.delete_many,
+        notes.count_documents,
+        lambda found: list(notes.find(found)),
+        lambda found: notes.update_one(found, {"$set": {"n": 1}}),
+    )
+    for number in range(5):  # later ones go the ways that know the collection
         notes.insert_one({"_id": number})
         assert notes.find_one(number) == notes.find_one({"_id": number}) == {"_id": number}
         notes.update_one({"_id": number}, {"$set": {"n": 1}})
@@ -360,8 +390,10 @@ def test_close_wakes_a_waiting_call(db: Any) -> None:
     live.next()
     events = db.collection("note").watch()
     seen: list[Any] = []
-    threads = [threading.Thread(target=lambda: seen.append(live.next())),
-               threading.Thread(target=lambda: seen.append(next(events, None)))]
+    threads = [
+        threading.Thread(target=lambda: seen.append(live.next())),
+        threading.Thread(target=lambda: seen.append(next(events, None))),
+    ]
     for thread in threads:
         thread.start()
     time.sleep(0.1)
@@ -392,9 +424,12 @@ def test_another_client_of_zeromq_is_understood(tmp_path: Path) -> None:
     import msgpack
     import zmq
 
-    with phantomdb.open("/db", file_system=MemoryFileSystem()) as database, \
-            socket.create_server(("127.0.0.1", 0)) as listener, zmq.Context() as context, \
-            context.socket(zmq.DEALER) as dealer:
+    with (
+        phantomdb.open("/db", file_system=MemoryFileSystem()) as database,
+        socket.create_server(("127.0.0.1", 0)) as listener,
+        zmq.Context() as context,
+        context.socket(zmq.DEALER) as dealer,
+    ):
         server = NodeServer(database, [listener])
         server.start()
         dealer.linger, dealer.rcvtimeo = 0, 10_000
@@ -425,11 +460,17 @@ def test_a_queued_statement_can_be_cancelled_before_it_starts(tmp_path: Path) ->
         listener.listen()
         server = NodeServer(database, [listener])
         server.start()
-        database.sql("SELECT pg_advisory_lock(1)")           # so others wait for ever
+        database.sql("SELECT pg_advisory_lock(1)")  # so others wait for ever
         link = Link(str(tmp_path / "socket"))
         text = "SELECT pg_advisory_lock(1)"
-        calls = [[1, "hello", {"version": 1}], [2, "sql", text], [3, "sql", text], [0, "cancel", 3],
-                 [0, "cancel", 2], [4, "sql", "SELECT 1"]]
+        calls = [
+            [1, "hello", {"version": 1}],
+            [2, "sql", text],
+            [3, "sql", text],
+            [0, "cancel", 3],
+            [0, "cancel", 2],
+            [4, "sql", "SELECT 1"],
+        ]
         link.socket.sendall(b"".join(frames.message(packed(call)) for call in calls))
         answers = [link.answer(number) for number in (1, 2, 3, 4)]
         assert [answer[1] for answer in answers] == ["done", "error", "error", "rows"]
@@ -442,15 +483,17 @@ def test_adding_and_removing_api_keys_affects_open_connections(tmp_path: Path) -
     from phantomdb.core.roles import Role
     from phantomdb.server import keys
 
-    with phantomdb.open("/db", file_system=MemoryFileSystem()) as database, \
-            socket.create_server(("127.0.0.1", 0)) as listener:
+    with (
+        phantomdb.open("/db", file_system=MemoryFileSystem()) as database,
+        socket.create_server(("127.0.0.1", 0)) as listener,
+    ):
         server = NodeServer(database, [listener], keys.KeyRing(tmp_path / keys.FILE_NAME))
         server.start()
         port = listener.getsockname()[1]
         with phantomdb.connect(f"phantomdb://127.0.0.1:{port}") as db:
             db.sql("CREATE TABLE item (id integer)")
             key = keys.add(tmp_path, "reports", Role.READER)
-            for _ in range(3):                               # from now on nobody is let in without one
+            for _ in range(3):  # from now on nobody is let in without one
                 with pytest.raises(Unauthorized):
                     db.sql("SELECT * FROM item")
             with pytest.raises(Unauthorized, match="a key is needed"):
@@ -469,6 +512,7 @@ def test_adding_and_removing_api_keys_affects_open_connections(tmp_path: Path) -
 
 def test_run_retries_a_conflict_raised_by_begin(monkeypatch: pytest.MonkeyPatch) -> None:
     """A definition may change while it waits."""
+
     def begin_at_third(calls: SessionCalls, *arguments: Any) -> Any:
         begun.append(arguments)
         if len(begun) % 3:
@@ -497,8 +541,10 @@ def test_contending_run_calls_rarely_retry(tmp_path: Path) -> None:
         number = txn.sql("SELECT min(id) FROM job").scalar()
         txn.sql("DELETE FROM job WHERE id = ?", [number])
 
-    with phantomdb.open("/db", file_system=MemoryFileSystem(), durability="none") as database, \
-            socket.create_server(("127.0.0.1", 0)) as listener:
+    with (
+        phantomdb.open("/db", file_system=MemoryFileSystem(), durability="none") as database,
+        socket.create_server(("127.0.0.1", 0)) as listener,
+    ):
         server = NodeServer(database, [listener])
         server.start()
         with phantomdb.connect(f"phantomdb://127.0.0.1:{listener.getsockname()[1]}") as db:
@@ -531,8 +577,11 @@ def test_copy_takes_files_of_the_program(db: Any, tmp_path: Path, monkeypatch: p
         assert txn.sql("COPY item (id) FROM STDIN", [io.BytesIO(b"3\n")]).row_count == 1
     with pytest.raises(UniqueViolation):
         db.sql("COPY item FROM 'new.csv' (FORMAT csv)")
-    for wrong, error in (("nothing.csv", "file_missing"), (io.StringIO("1"), "datatype_mismatch"),
-                         (7, "datatype_mismatch")):
+    for wrong, error in (
+        ("nothing.csv", "file_missing"),
+        (io.StringIO("1"), "datatype_mismatch"),
+        (7, "datatype_mismatch"),
+    ):
         with pytest.raises(phantomdb.PhantomError) as raised:
             db.sql("COPY item FROM ?", [wrong])
         assert raised.value.code == error
@@ -560,10 +609,12 @@ def test_another_thread_can_fetch_a_scan_while_its_connection_is_in_use(db: Any)
 
 # -------------------------------------------------------------------- Ctrl-C
 
+
 @pytest.mark.parametrize("moment", ["before it is sent", "when it has come"])
 @pytest.mark.parametrize("call", ["sql", "transaction", "commit"])
-def test_ctrl_c_outside_the_wait_leaves_the_connection_usable(tmp_path: Path, monkeypatch: pytest.MonkeyPatch,
-                                                              moment: str, call: str) -> None:
+def test_ctrl_c_outside_the_wait_leaves_the_connection_usable(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, moment: str, call: str
+) -> None:
     """There is no answer to wait for, and what the server has begun is nobody else's."""
     with shared_database("CREATE TABLE item (id integer PRIMARY KEY)") as url, phantomdb.connect(url) as db:
         transaction = db.transaction() if call == "commit" else None

@@ -1,4 +1,5 @@
 """Clients whose server is killed, or whose connection breaks: they go on, and what they do takes effect once."""
+
 from __future__ import annotations
 
 import os
@@ -36,6 +37,7 @@ KILLS = 4
 
 # -------------------------------------------------------------------- the server is killed
 
+
 def one_by_one(db: Any, count: int) -> None:
     """The answer tells how often it was done."""
     assert db.sql("UPDATE counter SET n = n + 1 WHERE id = 1 RETURNING n").fetchone() == (count,)
@@ -48,7 +50,7 @@ def plain(db: Any, count: int) -> None:
 
 def in_transactions(db: Any, count: int) -> None:
     def step(txn: Any) -> None:
-        found, = txn.sql("SELECT n FROM counter WHERE id = 2").fetchone()
+        (found,) = txn.sql("SELECT n FROM counter WHERE id = 2").fetchone()
         assert found == count - 1, "one that was acknowledged is missing, or was done twice"
         txn.sql("UPDATE counter SET n = ? WHERE id = 2", [count])
 
@@ -56,8 +58,9 @@ def in_transactions(db: Any, count: int) -> None:
 
 
 def documents(db: Any, count: int) -> None:
-    found = db.collection("place").find_one_and_update({"_id": 1}, {"$inc": {"n": 1}}, upsert=True,
-                                                       return_document=True)
+    found = db.collection("place").find_one_and_update(
+        {"_id": 1}, {"$inc": {"n": 1}}, upsert=True, return_document=True
+    )
     assert found == {"_id": 1, "n": count}
 
 
@@ -83,9 +86,9 @@ def test_writers_go_on_while_the_server_is_killed(tmp_path: Path) -> None:
             for _ in range(KILLS):
                 before = list(counts)
                 while not any(writer.done() for writer in writers) and any(map(eq, before, counts)):
-                    time.sleep(0.01)                         # each has done something since the last time
+                    time.sleep(0.01)  # each has done something since the last time
                 os.kill(int((tmp_path / "shop" / "LOCK").read_text()), signal.SIGKILL)
-                db.sql("SELECT 1")                           # until there is another one
+                db.sql("SELECT 1")  # until there is another one
         finally:
             stop.set()
         for writer in writers:
@@ -125,6 +128,7 @@ def test_pymongos_writers_go_on_while_the_server_is_killed(tmp_path: Path) -> No
 
 
 # -------------------------------------------------------------------- the connection breaks
+
 
 class Node:
     """A server whose connections can be cut, before or after a call has run."""
@@ -174,7 +178,7 @@ def losing(db: Any, monkeypatch: pytest.MonkeyPatch, *, is_sent: bool, then: Cal
             transport.send([number, *call])
             BLOCKING.finish(transport.answer(number, within(None)))
         else:
-            transport.send([number, "timestamp"])            # as far as the client can tell, the call is on its way
+            transport.send([number, "timestamp"])  # as far as the client can tell, the call is on its way
         then()
         raise ConnectionLost
 
@@ -198,10 +202,10 @@ def test_calls_take_effect_once_while_links_keep_breaking(server: Node, db: Remo
         writers = [pool.submit(write, me) for me in range(len(steps))]
         cuts = 0
         while 0 in counts and not any(writer.done() for writer in writers):
-            time.sleep(0.01)                                 # until each has its connection
+            time.sleep(0.01)  # until each has its connection
         while cuts < 200 and not any(writer.done() for writer in writers):
             time.sleep(0.005)
-            for peer in list(server.node._peers.values())[cuts % 7::7]:
+            for peer in list(server.node._peers.values())[cuts % 7 :: 7]:
                 with suppress(OSError):
                     peer.connection.shutdown(socket.SHUT_RDWR)
             cuts += 1
@@ -227,16 +231,18 @@ CALLS: dict[str, tuple[Callable[[Any], Any], Any]] = {
 
 @pytest.mark.parametrize("is_sent", [True, False])
 @pytest.mark.parametrize("name", CALLS)
-def test_a_call_without_an_answer_is_done_once(db: RemoteDatabase, monkeypatch: pytest.MonkeyPatch, name: str,
-                                               is_sent: bool) -> None:
+def test_a_call_without_an_answer_is_done_once(
+    db: RemoteDatabase, monkeypatch: pytest.MonkeyPatch, name: str, is_sent: bool
+) -> None:
     call, answer = CALLS[name]
     losing(db, monkeypatch, is_sent=is_sent)
     assert call(db) == answer
 
 
 @pytest.mark.parametrize("is_sent", [True, False])
-def test_a_retried_bulk_write_reports_its_first_error(db: RemoteDatabase, monkeypatch: pytest.MonkeyPatch, is_sent: bool
-                                                      ) -> None:
+def test_a_retried_bulk_write_reports_its_first_error(
+    db: RemoteDatabase, monkeypatch: pytest.MonkeyPatch, is_sent: bool
+) -> None:
     place = db.collection("place")
     place.insert_one({"_id": 2})
     losing(db, monkeypatch, is_sent=is_sent)
@@ -265,7 +271,7 @@ def test_a_transaction_ends_with_its_connection(db: RemoteDatabase, monkeypatch:
     if text == "begin":
         with pytest.raises(TransactionLost), db.transaction() as txn:
             txn.sql("INSERT INTO item VALUES (1, 1)")
-            losing(txn, monkeypatch, is_sent=True)           # type: ignore[arg-type]
+            losing(txn, monkeypatch, is_sent=True)  # type: ignore[arg-type]
             txn.sql("INSERT INTO item VALUES (2, 2)")
     else:
         db.sql("BEGIN")
@@ -292,8 +298,9 @@ def test_run_repeats_its_function_after_a_lost_connection(db: RemoteDatabase, mo
 
 @pytest.mark.parametrize("is_sent", [True, False])
 @pytest.mark.parametrize("is_text", [True, False])
-def test_a_commit_without_an_answer_is_confirmed_or_lost(db: RemoteDatabase, monkeypatch: pytest.MonkeyPatch,
-                                                         is_sent: bool, is_text: bool) -> None:
+def test_a_commit_without_an_answer_is_confirmed_or_lost(
+    db: RemoteDatabase, monkeypatch: pytest.MonkeyPatch, is_sent: bool, is_text: bool
+) -> None:
     if is_text:
         txn: Any = db
         db.sql("BEGIN")
@@ -310,15 +317,16 @@ def test_a_commit_without_an_answer_is_confirmed_or_lost(db: RemoteDatabase, mon
     assert db.sql("SELECT count(*) FROM item").fetchall() == [(int(is_sent),)]
 
 
-def test_a_write_to_a_server_that_stays_away_is_commit_unknown(server: Node, db: RemoteDatabase,
-                                                               monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_write_to_a_server_that_stays_away_is_commit_unknown(
+    server: Node, db: RemoteDatabase, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(client, "RETRY_TIMEOUT_S", 0.1)
     for number, is_sent in enumerate((True, False)):
         losing(db, monkeypatch, is_sent=is_sent, then=server.stop)
         with pytest.raises(CommitUnknown) as unknown:
             db.sql("INSERT INTO item VALUES (?, 1)", [number])
         assert isinstance(unknown.value, errors.CommitUnknown), "as of open()"
-        with pytest.raises(ConnectionLost) as error:         # this one was never sent
+        with pytest.raises(ConnectionLost) as error:  # this one was never sent
             db.sql("INSERT INTO item VALUES (7, 1)")
         assert type(error.value) is ConnectionLost
         server.start()
@@ -327,14 +335,13 @@ def test_a_write_to_a_server_that_stays_away_is_commit_unknown(server: Node, db:
 
 
 def test_lost_session_state_raises_connection_lost_once(server: Node, db: RemoteDatabase) -> None:
-    for text in ("CREATE TEMP TABLE mine (id integer)", "PREPARE one AS SELECT 1",
-                 "SELECT pg_advisory_lock(1)"):
+    for text in ("CREATE TEMP TABLE mine (id integer)", "PREPARE one AS SELECT 1", "SELECT pg_advisory_lock(1)"):
         db.sql(text)
         server.stop()
         server.start()
         with pytest.raises(ConnectionLost, match="temporary tables"):
             db.sql("SELECT 1")
-        assert db.sql("SELECT 1").fetchall() == [(1,)]       # in a new one
+        assert db.sql("SELECT 1").fetchall() == [(1,)]  # in a new one
 
 
 def test_settings_survive_a_reconnection(server: Node, db: RemoteDatabase) -> None:
@@ -356,7 +363,7 @@ def test_a_call_of_several_transactions_is_not_repeated(db: RemoteDatabase, monk
     assert db.sql("SELECT count(*) FROM one").fetchall() == [(2,)]
     db.sql("DROP TABLE one")
     losing(db, monkeypatch, is_sent=True)
-    with pytest.raises(AnswerLost):                          # only what is done in one is known with its answer
+    with pytest.raises(AnswerLost):  # only what is done in one is known with its answer
         db.sql(text)
     assert db.sql("SELECT count(*) FROM one").fetchall() == [(2,)]
 
@@ -393,5 +400,5 @@ def test_old_receipts_are_removed(server: Node, db: RemoteDatabase, monkeypatch:
     monkeypatch.setattr(sessions, "KEPT_S", -10)
     server.stop()
     server.start()
-    db.sql("SELECT 1")                                       # the first client of a server has them looked at
+    db.sql("SELECT 1")  # the first client of a server has them looked at
     until(lambda: count() == 0)

@@ -1,4 +1,5 @@
 """An error arrives as it was raised: its class, its text and every field."""
+
 from __future__ import annotations
 
 from contextlib import closing
@@ -14,10 +15,26 @@ from phantomdb.protocol.errors import described, error_of
 from phantomdb.protocol.values import packed, unpacked
 from tests.support.server.relays import Served
 
-KINDS = [kind for module in (errors, query_errors) for kind in vars(module).values()
-         if isinstance(kind, type) and issubclass(kind, errors.PhantomError) and kind.__module__ == module.__name__]
-FIELDS = ("code", "sqlstate", "retry", "position", "table", "column", "constraint", "detail", "hint", "path", "offset",
-          "errno")
+KINDS = [
+    kind
+    for module in (errors, query_errors)
+    for kind in vars(module).values()
+    if isinstance(kind, type) and issubclass(kind, errors.PhantomError) and kind.__module__ == module.__name__
+]
+FIELDS = (
+    "code",
+    "sqlstate",
+    "retry",
+    "position",
+    "table",
+    "column",
+    "constraint",
+    "detail",
+    "hint",
+    "path",
+    "offset",
+    "errno",
+)
 
 
 def fields_of(error: Any) -> dict[str, Any]:
@@ -36,10 +53,15 @@ def test_each_error_arrives_with_all_its_fields(kind: Any) -> None:
     assert isinstance(arrived, kind) or "code" not in vars(kind)
 
 
-@pytest.mark.parametrize("text", [
-    "DO $$ BEGIN RAISE EXCEPTION 'sold out' USING ERRCODE = 'P0099', DETAIL = 'of cups', HINT = 'take a pot'; END $$",
-    "DO $$ BEGIN RAISE unique_violation USING MESSAGE = 'twice', CONSTRAINT = 'k', TABLE = 't', COLUMN = 'c'; END $$",
-    "INSERT INTO item VALUES (1, 0), (1, 0)", "SELECT nothing FROM item"])
+@pytest.mark.parametrize(
+    "text",
+    [
+        "DO $$ BEGIN RAISE EXCEPTION 'sold out' USING ERRCODE = 'P0099', DETAIL = 'of cups', HINT = 'take a pot'; END $$",
+        "DO $$ BEGIN RAISE unique_violation USING MESSAGE = 'twice', CONSTRAINT = 'k', TABLE = 't', COLUMN = 'c'; END $$",
+        "INSERT INTO item VALUES (1, 0), (1, 0)",
+        "SELECT nothing FROM item",
+    ],
+)
 def test_connect_raises_the_same_error_as_open(served: Served, text: str) -> None:
     raised = []
     with phantomdb.connect(served.url) as db, closing(dbapi.connect(served.url)) as connection:

@@ -1,4 +1,5 @@
 """The program's files in scripts, and loads and values beyond the size of a message."""
+
 from __future__ import annotations
 
 import asyncio
@@ -35,13 +36,20 @@ def db(served: Served) -> Iterator[Any]:
         yield db
 
 
-@pytest.mark.parametrize(("text", "ids"), [
-    ("DELETE FROM item; COPY item FROM 'one.csv' (FORMAT csv)", [1, 2]),
-    ("COPY item FROM 'one.csv' CSV; DELETE FROM item WHERE id = 1", [2]),
-    ("BEGIN; /* both */ copy item FROM E'it\\'s.csv' CSV; COPY item FROM $$one.csv$$ CSV; COMMIT", [1, 2, 3]),
-    ("COPY item FROM 'empty.csv'; COPY item FROM 'one.csv' CSV; TRUNCATE item; COPY item FROM 'one.csv' CSV", [1, 2]),
-    ("COPY (SELECT 7 AS id, 7 AS n) TO 'new' (FORMAT parquet); COPY item FROM 'new' (FORMAT parquet)", [7]),
-    ("COPY item FROM 'one.csv' CSV; COPY (SELECT 9, 9) TO 'one.csv' CSV; COPY item FROM 'one.csv' CSV", [1, 2, 9])])
+@pytest.mark.parametrize(
+    ("text", "ids"),
+    [
+        ("DELETE FROM item; COPY item FROM 'one.csv' (FORMAT csv)", [1, 2]),
+        ("COPY item FROM 'one.csv' CSV; DELETE FROM item WHERE id = 1", [2]),
+        ("BEGIN; /* both */ copy item FROM E'it\\'s.csv' CSV; COPY item FROM $$one.csv$$ CSV; COMMIT", [1, 2, 3]),
+        (
+            "COPY item FROM 'empty.csv'; COPY item FROM 'one.csv' CSV; TRUNCATE item; COPY item FROM 'one.csv' CSV",
+            [1, 2],
+        ),
+        ("COPY (SELECT 7 AS id, 7 AS n) TO 'new' (FORMAT parquet); COPY item FROM 'new' (FORMAT parquet)", [7]),
+        ("COPY item FROM 'one.csv' CSV; COPY (SELECT 9, 9) TO 'one.csv' CSV; COPY item FROM 'one.csv' CSV", [1, 2, 9]),
+    ],
+)
 def test_copy_reads_the_programs_file_anywhere_in_a_text(served: Served, db: Any, text: str, ids: list[int]) -> None:
     db.sql(text)
     assert served.ids() == ids
@@ -49,7 +57,7 @@ def test_copy_reads_the_programs_file_anywhere_in_a_text(served: Served, db: Any
 
 def test_a_script_with_many_copy_statements_writes_all_files_on_each_run(db: Any) -> None:
     text = "; ".join(f"COPY (SELECT count(*) + {number} FROM item) TO '{number}.txt'" for number in range(15))
-    for count in range(12):                                  # the server keeps none of them
+    for count in range(12):  # the server keeps none of them
         assert db.sql(f"INSERT INTO item SELECT count(*), 0 FROM item; {text}; SELECT 5").scalar() == 5
         assert [Path(f"{number}.txt").read_text() for number in (0, 14)] == [f"{count + 1}\n", f"{count + 15}\n"]
 
@@ -105,8 +113,11 @@ def test_a_call_that_is_too_large_is_refused_and_ends_nothing(served: Served, db
     with db.transaction() as txn:
         txn.sql("INSERT INTO item VALUES (1, 0)")
         txn._connection().transport.message_bytes_max = 1000
-        for call in (lambda: txn.sql("SELECT ?", [bytes(2000)]), lambda: txn.kv.put(b"a", bytes(2000)),
-                     lambda: txn.collection("note").insert_one({"text": "x" * 2000})):
+        for call in (
+            lambda: txn.sql("SELECT ?", [bytes(2000)]),
+            lambda: txn.kv.put(b"a", bytes(2000)),
+            lambda: txn.collection("note").insert_one({"text": "x" * 2000}),
+        ):
             with pytest.raises(LimitExceeded, match="1,000 bytes"):
                 call()
     assert served.ids() == [1]

@@ -1,4 +1,5 @@
 """Under gevent, a greenlet that waits for the server lets the others run."""
+
 from __future__ import annotations
 
 import subprocess
@@ -48,6 +49,11 @@ print(db.sql("SELECT length(?)", ["x" * 5_000_000]).scalar(), db.sql("SELECT * F
 @pytest.mark.parametrize("start", ["patched", "preloaded"])
 def test_a_waiting_greenlet_does_not_block_the_others(served: Served, start: str) -> None:
     served.database.sql("INSERT INTO item VALUES (1, 0)")
-    done = subprocess.run([sys.executable, "-c", PROGRAM, served.url, start], capture_output=True, text=True,
-                          timeout=2 * GUARD_S, check=False)
+    done = subprocess.run(
+        [sys.executable, "-c", PROGRAM, served.url, start],
+        capture_output=True,
+        text=True,
+        timeout=2 * GUARD_S,
+        check=False,
+    )
     assert done.stdout == "stopped\nstopped\n5000000 [(1, 5), (2, 0)]\n", done.stderr

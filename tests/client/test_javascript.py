@@ -1,4 +1,5 @@
 """The client for JavaScript: its own tests, which read the protocol's vectors and start a server and a cluster."""
+
 from __future__ import annotations
 
 import os
@@ -18,8 +19,19 @@ def test_the_javascript_client_passes_its_test_suite() -> None:
     installed, wanted = CLIENT / "node_modules" / ".package-lock.json", CLIENT / "package-lock.json"
     if not installed.exists() or installed.stat().st_mtime < wanted.stat().st_mtime:
         # zeromq's package has its binary; its install script would only look for it
-        subprocess.run(["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--silent"], cwd=CLIENT, check=True,
-                       timeout=300)
-    done = subprocess.run(["npm", "test"], cwd=CLIENT, env=os.environ | {"PYTHON": sys.executable}, text=True,
-                          capture_output=True, timeout=900, check=False)
+        subprocess.run(
+            ["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", "--silent"],
+            cwd=CLIENT,
+            check=True,
+            timeout=300,
+        )
+    done = subprocess.run(
+        ["npm", "test"],
+        cwd=CLIENT,
+        env=os.environ | {"PYTHON": sys.executable},
+        text=True,
+        capture_output=True,
+        timeout=900,
+        check=False,
+    )
     assert done.returncode == 0, done.stdout[-10_000:] + done.stderr[-10_000:]

@@ -1,4 +1,5 @@
 """What a session had when its connection was lost is either there again, or the program is told."""
+
 from __future__ import annotations
 
 import asyncio
@@ -18,13 +19,14 @@ from phantomdb.client.errors import AnswerLost, CommitUnknown, ConnectionLost, T
 from phantomdb.client.texts import may_write
 from tests.support.server.relays import Relay, Served
 
-registry.register("phantomdb", "phantomdb.sqlalchemy", "PhantomDialect")         # the entry point needs an installation
+registry.register("phantomdb", "phantomdb.sqlalchemy", "PhantomDialect")  # the entry point needs an installation
 
 ADD = "CREATE FUNCTION add() RETURNS integer LANGUAGE sql AS 'INSERT INTO item VALUES (1, 0) RETURNING id'"
 
 
-@pytest.mark.parametrize(("in_url", "level"), [
-    ("serializable", "READ COMMITTED"), ("read%20committed", "SERIALIZABLE")])
+@pytest.mark.parametrize(
+    ("in_url", "level"), [("serializable", "READ COMMITTED"), ("read%20committed", "SERIALIZABLE")]
+)
 def test_an_engine_keeps_its_isolation_level(relay: Relay, in_url: str, level: str) -> None:
     engine = sa.create_engine(f"{relay.url}/main?isolation={in_url}", isolation_level=level)
     for _ in range(2):
@@ -60,9 +62,16 @@ def test_no_awaited_transaction_runs_under_a_lost_lock(served: Served, relay: Re
     assert served.ids() == [1]
 
 
-@pytest.mark.parametrize(("text", "is_told"), [
-    ("SELECT pg_advisory_lock(1)", True), ("PREPARE one AS SELECT 1", True), ("SELECT pg_advisory_xact_lock(1)", False),
-    ("CREATE TEMP TABLE t (n integer)", False), ("SET TIME ZONE 'Asia/Tokyo'", False)])
+@pytest.mark.parametrize(
+    ("text", "is_told"),
+    [
+        ("SELECT pg_advisory_lock(1)", True),
+        ("PREPARE one AS SELECT 1", True),
+        ("SELECT pg_advisory_xact_lock(1)", False),
+        ("CREATE TEMP TABLE t (n integer)", False),
+        ("SET TIME ZONE 'Asia/Tokyo'", False),
+    ],
+)
 def test_losing_what_outlives_a_rollback_is_reported(relay: Relay, text: str, is_told: bool) -> None:
     with phantomdb.connect(relay.url) as db:
         db.sql(f"BEGIN; {text}")
@@ -74,10 +83,17 @@ def test_losing_what_outlives_a_rollback_is_reported(relay: Relay, text: str, is
         assert db.sql("SELECT 1").scalar() == 1
 
 
-@pytest.mark.parametrize(("text", "is_told"), [
-    ("SELECT pg_advisory_lock(1)", True), ("CREATE TEMP TABLE item (n integer)", True),
-    ("DECLARE c CURSOR WITH HOLD FOR SELECT 1", True), ("SET TIME ZONE 'Asia/Tokyo'", True),
-    ("SELECT pg_advisory_xact_lock(1)", False), ("SET LOCAL TIME ZONE 'Asia/Tokyo'", False)])
+@pytest.mark.parametrize(
+    ("text", "is_told"),
+    [
+        ("SELECT pg_advisory_lock(1)", True),
+        ("CREATE TEMP TABLE item (n integer)", True),
+        ("DECLARE c CURSOR WITH HOLD FOR SELECT 1", True),
+        ("SET TIME ZONE 'Asia/Tokyo'", True),
+        ("SELECT pg_advisory_xact_lock(1)", False),
+        ("SET LOCAL TIME ZONE 'Asia/Tokyo'", False),
+    ],
+)
 def test_losing_what_outlives_a_commit_is_reported(served: Served, relay: Relay, text: str, is_told: bool) -> None:
     with closing(dbapi.connect(relay.url)) as link:
         link.execute("INSERT INTO item VALUES (1, 0)")
@@ -107,7 +123,9 @@ def test_a_repeated_answer_has_its_settings(served: Served, relay: Relay) -> Non
         assert db.sql("SELECT set_config('app.user', 'ann', false), add()").fetchone() == ("ann", 1)
         for _ in range(2):
             assert db.sql("SELECT current_setting('app.user'), current_setting('timezone')").fetchone() == (
-                "ann", "Asia/Tokyo")
+                "ann",
+                "Asia/Tokyo",
+            )
             relay.cut()
     assert served.ids() == [1]
 
@@ -136,8 +154,9 @@ def test_a_query_that_has_written_is_not_said_to_have_had_no_effect(served: Serv
     assert served.ids() == [1]
 
 
-def test_a_writing_query_is_commit_unknown_when_the_server_stays_away(served: Served, relay: Relay,
-                                                                      monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_writing_query_is_commit_unknown_when_the_server_stays_away(
+    served: Served, relay: Relay, monkeypatch: pytest.MonkeyPatch
+) -> None:
     async def refuse(_self: object, **_: bool) -> None:
         raise ConnectionLost
 
@@ -152,11 +171,19 @@ def test_a_writing_query_is_commit_unknown_when_the_server_stays_away(served: Se
         assert db.outcome(caught.value.id)
 
 
-@pytest.mark.parametrize(("query", "writes"), [
-    ("SELECT count(*), max(n + (1)) FROM (SELECT * FROM item WHERE id IN (1)) AS i", False),
-    ("SELECT 'f(1)'", False), ("EXPLAIN DELETE FROM item", False), ("EXPLAIN ANALYZE DELETE FROM item", True),
-    ("SELECT * INTO other FROM item", True), ("SELECT s.pay /* now */ (1)", True), ('VALUES ("Pay"())', True),
-    ("SELECT * FROM überweise(1)", True)])
+@pytest.mark.parametrize(
+    ("query", "writes"),
+    [
+        ("SELECT count(*), max(n + (1)) FROM (SELECT * FROM item WHERE id IN (1)) AS i", False),
+        ("SELECT 'f(1)'", False),
+        ("EXPLAIN DELETE FROM item", False),
+        ("EXPLAIN ANALYZE DELETE FROM item", True),
+        ("SELECT * INTO other FROM item", True),
+        ("SELECT s.pay /* now */ (1)", True),
+        ('VALUES ("Pay"())', True),
+        ("SELECT * FROM überweise(1)", True),
+    ],
+)
 def test_queries_that_may_write_are_recognized(query: str, writes: bool) -> None:
     assert may_write(query) is writes
 
@@ -177,8 +204,9 @@ def test_an_earlier_transaction_is_not_replayed(served: Served) -> None:
 
 
 @pytest.mark.parametrize("is_awaited", [False, True])
-def test_a_new_session_waits_for_a_server_that_is_away(served: Served, relay: Relay, is_awaited: bool,
-                                                       monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_new_session_waits_for_a_server_that_is_away(
+    served: Served, relay: Relay, is_awaited: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
     dial, refusals = Dialer.dial, [ConnectionLost(), ConnectionLost()]
 
     async def refused_twice(*arguments: Any) -> Any:
@@ -188,7 +216,7 @@ def test_a_new_session_waits_for_a_server_that_is_away(served: Served, relay: Re
 
     async def work() -> None:
         async with phantomdb.aio.connect(relay.url) as db:
-            await db.sql("SELECT 1")                         # this task keeps the only connection
+            await db.sql("SELECT 1")  # this task keeps the only connection
             monkeypatch.setattr(Dialer, "dial", refused_twice)
             await db.run(lambda txn: txn.sql("INSERT INTO item VALUES (1, 0)"))
 

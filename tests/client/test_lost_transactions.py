@@ -1,4 +1,5 @@
 """A transaction that is lost with its connection stays lost: nothing runs until the program has ended it."""
+
 from __future__ import annotations
 
 import asyncio
@@ -15,14 +16,15 @@ from phantomdb import dbapi
 from phantomdb.client.errors import AnswerLost, TransactionLost
 from tests.support.server.relays import Relay, Served
 
-registry.register("phantomdb", "phantomdb.sqlalchemy", "PhantomDialect")         # the entry point needs an installation
+registry.register("phantomdb", "phantomdb.sqlalchemy", "PhantomDialect")  # the entry point needs an installation
 
 WRITES: dict[str, Callable[[Any], Any]] = {
     "sql": lambda db: db.sql("INSERT INTO item VALUES (3, 0)"),
     "known statement": lambda db: db.sql("INSERT INTO item VALUES (?, 0)", [3]),
     "graphql": lambda db: db.graphql("mutation { insertItem(rows: {id: 3}) { id } }"),
     "collection": lambda db: db.collection("item").insert_one({"id": 3}),
-    "kv": lambda db: db.kv.put(b"3", b"")}
+    "kv": lambda db: db.kv.put(b"3", b""),
+}
 
 
 @pytest.mark.parametrize("isolation", ["serializable", "read committed"])

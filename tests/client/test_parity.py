@@ -1,4 +1,5 @@
 """What open() gives connect() gives, too: whoever adds a method or an argument to one alone sees it fail."""
+
 from __future__ import annotations
 
 import inspect
@@ -27,14 +28,20 @@ from phantomdb.frontends.document.watching import ChangeStream
 OF_THE_ENGINE = {
     Database: "path kv",
     Transaction: "age commit_timestamp snapshot_timestamp holder kv leave_turn lock mark_locks note_obstacle refresh "
-                 "release_since settle take_obstacle use",
-    KeyValue: "changed_since check_open engine snapshot_at", Snapshot: "changed_since check_open engine timestamp",
-    TransactionKeyValue: "cover get_validated own_writes", LiveQuery: "names types"}
+    "release_since settle take_obstacle use",
+    KeyValue: "changed_since check_open engine snapshot_at",
+    Snapshot: "changed_since check_open engine timestamp",
+    TransactionKeyValue: "cover get_validated own_writes",
+    LiveQuery: "names types",
+}
 
 
 def public(kind: type) -> set[str]:
-    return {name for name in dir(kind)
-            if not name.startswith("_") and not isinstance(inspect.getattr_static(kind, name), Elsewhere)}
+    return {
+        name
+        for name in dir(kind)
+        if not name.startswith("_") and not isinstance(inspect.getattr_static(kind, name), Elsewhere)
+    }
 
 
 def taken(call: Any) -> list[str] | None:
@@ -45,12 +52,25 @@ def taken(call: Any) -> list[str] | None:
     return [parameter.name.removeprefix("_") for parameter in parameters][1:]
 
 
-@pytest.mark.parametrize(("here", "there"), [
-    (Database, RemoteDatabase), (Transaction, RemoteTransaction), (KeyValue, RemoteKeyValue),
-    (TransactionKeyValue, RemoteKeyValue), (Snapshot, RemoteSnapshot), (Collection, RemoteCollection),
-    (DocumentDatabase, RemoteDocuments), (Cursor, RemoteCursor), (ChangeStream, RemoteChangeStream),
-    (LiveQuery, RemoteSubscription), (RowStream, RemoteSubscription), (RemoteDatabase, AsyncDatabase),
-    (RemoteTransaction, AsyncTransaction)], ids=lambda kind: kind.__name__)
+@pytest.mark.parametrize(
+    ("here", "there"),
+    [
+        (Database, RemoteDatabase),
+        (Transaction, RemoteTransaction),
+        (KeyValue, RemoteKeyValue),
+        (TransactionKeyValue, RemoteKeyValue),
+        (Snapshot, RemoteSnapshot),
+        (Collection, RemoteCollection),
+        (DocumentDatabase, RemoteDocuments),
+        (Cursor, RemoteCursor),
+        (ChangeStream, RemoteChangeStream),
+        (LiveQuery, RemoteSubscription),
+        (RowStream, RemoteSubscription),
+        (RemoteDatabase, AsyncDatabase),
+        (RemoteTransaction, AsyncTransaction),
+    ],
+    ids=lambda kind: kind.__name__,
+)
 def test_remote_classes_have_the_methods_and_arguments_of_local_ones(here: type, there: type) -> None:
     missing = public(here) - public(there) - set(OF_THE_ENGINE.get(here, "").split()) - INSTEAD.keys()
     assert not missing, f"{there.__name__} has them not: add them, or name them above if no program calls them"
@@ -58,7 +78,7 @@ def test_remote_classes_have_the_methods_and_arguments_of_local_ones(here: type,
         if callable(method := getattr(here, name)) and not isinstance(method, type):
             arguments = taken(getattr(there, name))
             wanted = taken(method)
-            if (here, name) == (Database, "session"):        # a client's database and user are those of its address
+            if (here, name) == (Database, "session"):  # a client's database and user are those of its address
                 wanted = ["role", "claims"]
             assert arguments is None or arguments == wanted, name
 
@@ -70,4 +90,4 @@ def test_an_embedded_only_method_names_its_replacement() -> None:
         assert not hasattr(database, name)
         with pytest.raises(AttributeError, match="; here, ") as error:
             getattr(database, name)
-        assert error.value.code == "embedded_only"           # type: ignore[attr-defined]
+        assert error.value.code == "embedded_only"  # type: ignore[attr-defined]

@@ -1,4 +1,5 @@
 """A subscription on a quiet table resumes from how far the server has looked, not from its last item."""
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -14,8 +15,11 @@ KINDS: dict[str, tuple[Callable[[Any], Any], Callable[[Any], Any]]] = {
     "changes": (lambda db: db.changes(["note"]), lambda db: db.collection("note").insert_one({"is_wanted": True})),
     "watch": (lambda db: db.watch(), lambda db: db.kv.put(b"a", b"")),
     "events": (lambda db: db.collection("note").watch(), lambda db: db.collection("note").insert_one({})),
-    "filtered": (lambda db: db.documents.watch([{"$match": {"fullDocument.is_wanted": True}}]),
-                 lambda db: db.collection("note").insert_one({"is_wanted": True}))}
+    "filtered": (
+        lambda db: db.documents.watch([{"$match": {"fullDocument.is_wanted": True}}]),
+        lambda db: db.collection("note").insert_one({"is_wanted": True}),
+    ),
+}
 
 
 @pytest.mark.parametrize("kind", KINDS)

@@ -2,6 +2,7 @@
 
 The quick twins: tests/protocol/protocol.json has sessions of version 1 as bytes, and test_files.py a client held to it.
 """
+
 from __future__ import annotations
 
 import subprocess
@@ -78,8 +79,9 @@ OUTPUT = "UniqueViolation 23505 item_pkey\n['-1', '0']\n2500 update {'itemById':
 
 @pytest.mark.parametrize("is_encrypted", [False, True], ids=["plain", "encrypted"])
 @pytest.mark.parametrize("old", ["client", "server"])
-def test_released_and_present_clients_and_servers_work_together(released: Release, tmp_path: Path, old: str,
-                                                                is_encrypted: bool) -> None:
+def test_released_and_present_clients_and_servers_work_together(
+    released: Release, tmp_path: Path, old: str, is_encrypted: bool
+) -> None:
     client, server = (released.python if side == old else [sys.executable] for side in ("client", "server"))
     command = [*server, "-m", "phantomdb.cli", "serve", "data", "--port", "0", "--node-port", "0", "--log-level=error"]
     with subprocess.Popen(command, cwd=tmp_path, stdout=subprocess.PIPE, text=True) as process:
@@ -89,8 +91,14 @@ def test_released_and_present_clients_and_servers_work_together(released: Releas
             if is_encrypted:
                 url += "?server=" + public_of(secret_of(tmp_path / "data" / SECRET_FILE))
             (tmp_path / "program").mkdir()
-            done = subprocess.run([*client, "-c", PROGRAM, url], cwd=tmp_path / "program", capture_output=True,
-                                  text=True, timeout=600, check=False)
+            done = subprocess.run(
+                [*client, "-c", PROGRAM, url],
+                cwd=tmp_path / "program",
+                capture_output=True,
+                text=True,
+                timeout=600,
+                check=False,
+            )
         finally:
             process.terminate()
     assert done.stdout == OUTPUT, done.stderr

@@ -1,4 +1,5 @@
 """Large results are fetched as they are read, and are all that a Result of open() is."""
+
 from __future__ import annotations
 
 import asyncio
@@ -104,7 +105,7 @@ def test_a_lost_result_never_seems_complete(relay: Relay, query: str) -> None:
         result, cursor = db.sql(query), db.collection("item").find()
         assert result.fetchone() and next(cursor)
         relay.cut()
-        other = db.sql(query)                                # its pages have the same number on the new connection
+        other = db.sql(query)  # its pages have the same number on the new connection
         for _ in range(2):
             for read in (lambda: list(result), result.fetchall, result.arrow, lambda: list(cursor)):
                 with pytest.raises(ConnectionLost, match="rest of this result"):

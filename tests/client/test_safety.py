@@ -1,4 +1,5 @@
 """Who may talk to a server, and how: encryption, keys, and what strangers can take of it."""
+
 from __future__ import annotations
 
 import errno
@@ -34,8 +35,8 @@ from phantomdb.server.node.peer import UNREAD_BYTES, WAITING_BYTES, Peer
 from phantomdb.server.node.sending import STRANGER_BYTES_MAX, Sender
 from tests.support.waiting import until
 
-ANSWERS_BYTES = 1 << 21                                      # more than are written at a time
-NEAR, FAR = "127.0.0.1", "127.0.0.2"                         # the second one counts as another machine
+ANSWERS_BYTES = 1 << 21  # more than are written at a time
+NEAR, FAR = "127.0.0.1", "127.0.0.2"  # the second one counts as another machine
 
 
 class Served:
@@ -66,6 +67,7 @@ def served(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Served]:
 
 
 # -------------------------------------------------------------------- encryption
+
 
 def test_another_machine_comes_encrypted_and_with_a_key(served: Served) -> None:
     key = keys.add(served.folder, "shop", Role.WRITER)
@@ -138,11 +140,11 @@ def test_libzmq_completes_the_encrypted_handshake(served: Served) -> None:
         dealer.curve_publickey, dealer.curve_secretkey = zmq.curve_keypair()
         dealer.curve_serverkey = served.public
         dealer.setsockopt(zmq.HEARTBEAT_IVL, 20)
-        dealer.setsockopt(zmq.HEARTBEAT_TIMEOUT, 10_000)     # not those 20 ms: the machine may be busy
+        dealer.setsockopt(zmq.HEARTBEAT_TIMEOUT, 10_000)  # not those 20 ms: the machine may be busy
         dealer.connect(f"tcp://{served.far[0]}:{served.far[1]}")
         dealer.send(msgpack.packb([1, "hello", {"version": 1, "key": key}]))
         assert msgpack.unpackb(dealer.recv())[1] == "done"
-        time.sleep(0.1)                                      # PING and PONG
+        time.sleep(0.1)  # PING and PONG
         for size in (1, 300, 100_000):
             dealer.send(msgpack.packb([2, "sql", "SELECT ?", ["x" * size]]))
             assert msgpack.unpackb(dealer.recv())[4] == [["x" * size]]
@@ -171,15 +173,15 @@ run.serve(Path(sys.argv[1]), "127.0.0.2", 0, ServerOptions(), node_port=0, start
 
 
 def test_a_server_for_other_machines_tells_its_url(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(link, "CONNECT_TIMEOUT_S", 120.0)    # it tells them before it has loaded all that it needs
+    monkeypatch.setattr(link, "CONNECT_TIMEOUT_S", 120.0)  # it tells them before it has loaded all that it needs
     key = keys.add(tmp_path, "shop", Role.WRITER)
     seen = []
     for _ in range(2):
         command = [sys.executable, "-c", SERVE, str(tmp_path)]
         with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as server, ExitStack() as stack:
-            stack.callback(server.terminate)                 # whatever fails here, else its end is waited for for ever
+            stack.callback(server.terminate)  # whatever fails here, else its end is waited for for ever
             assert server.stdout is not None
-            server.stdout.readline()                         # that of HTTP
+            server.stdout.readline()  # that of HTTP
             url = server.stdout.readline().strip()
             assert url.startswith("phantomdb://KEY@127.0.0.2:")
             with phantomdb.connect(url.replace("KEY", key)) as db:
@@ -203,6 +205,7 @@ def test_a_servers_key_is_written_as_text_and_read_back() -> None:
 
 
 # -------------------------------------------------------------------- strangers
+
 
 def is_ended(line: socket.socket) -> bool:
     """Whether the server has hung up, after what it had to say."""
@@ -232,7 +235,7 @@ def test_a_connection_without_hello_is_closed_after_a_timeout(served: Served, mo
         monkeypatch.setattr(server_state, "STRANGER_S", 0.2)
         for beginning in (b"", frames.greeting(), frames.greeting() + frames.ready(b"DEALER"), b"\0"):
             with closing(socket.create_connection(served.near, 120)) as line:
-                with suppress(ConnectionError):              # after a pause of the machine it is gone already
+                with suppress(ConnectionError):  # after a pause of the machine it is gone already
                     line.sendall(beginning)
                 assert is_ended(line)
         assert db._connection().transport is not None
@@ -247,7 +250,7 @@ def test_strangers_beyond_the_limit_displace_the_oldest(served: Served, monkeypa
         lines = [stack.enter_context(closing(socket.create_connection(served.near, 10))) for _ in range(5)]
         assert is_ended(lines[0]) and is_ended(lines[1])
         db.sql("SELECT 1")
-        served.connect(served.near).close()                  # somebody new gets in all the same
+        served.connect(served.near).close()  # somebody new gets in all the same
         lines[-1].settimeout(0.05)
         assert not is_ended(lines[-1])
 
@@ -283,10 +286,16 @@ def nested_objects(size: int) -> bytes:
     return data
 
 
-@pytest.mark.parametrize("damaged", [
-    extension(values.OBJECT_ID, b"abc"), extension(values.BSON, b"xx"),
-    extension(values.BSON, b"\xff\xff\xff\x7f" + bytes(100)),
-    extension(values.OBJECT, values.packed(["IndexModel", {"keys": 5}])), nested_objects(60_000)])
+@pytest.mark.parametrize(
+    "damaged",
+    [
+        extension(values.OBJECT_ID, b"abc"),
+        extension(values.BSON, b"xx"),
+        extension(values.BSON, b"\xff\xff\xff\x7f" + bytes(100)),
+        extension(values.OBJECT, values.packed(["IndexModel", {"keys": 5}])),
+        nested_objects(60_000),
+    ],
+)
 def test_a_damaged_value_gets_an_error(served: Served, damaged: bytes) -> None:
     with served.connect(served.near) as db:
         with closing(Link(served.near)) as line:
@@ -298,13 +307,14 @@ def test_a_damaged_value_gets_an_error(served: Served, damaged: bytes) -> None:
 
 # -------------------------------------------------------------------- those who are let in
 
+
 def test_unsent_answers_stay_bounded_while_a_client_does_not_read(served: Served) -> None:
     """It sends many calls at once; their answers are large."""
     count, size = 300, 1 << 20
     line = Link(served.near)
     line.send([0, "hello", {"version": 1}])
     assert line.answer(0)[1] == "done"
-    peer, = served.server._peers.values()
+    (peer,) = served.server._peers.values()
     for number in range(1, count + 1):
         line.send([number, "sql", "SELECT repeat('x', ?)", [size]])
     assert isinstance(peer, Peer)
@@ -402,7 +412,7 @@ def test_cached_texts_downloads_and_cancellations_of_a_connection_are_bounded(se
         line.send([5, "sql", "SELECT pg_sleep(60)"])
         for _ in range(100):
             line.send([0, "cancel", 5])
-        line.send([6, "sql", "SELECT 1"])                    # when it waits, too, all before it was read
+        line.send([6, "sql", "SELECT 1"])  # when it waits, too, all before it was read
         until(lambda: len(peer._waiting) == 2)
         assert peer._cancelled == [5]
     assert [line.answer(number)[1] for number in (4, 5, 6)] == ["rows", "error", "rows"]
@@ -425,7 +435,7 @@ def test_a_client_that_sends_too_much_at_once_waits(served: Served) -> None:
         def send() -> None:
             for number in range(2, count):
                 line.send([number, "sql", "SELECT length(?)", [text]])
-                while line.transport.unsent:                 # send() keeps what the socket does not take at once
+                while line.transport.unsent:  # send() keeps what the socket does not take at once
                     select.select([], [line.socket], [])
                     line.transport.flush()
 
@@ -444,8 +454,10 @@ def test_a_client_that_sends_too_much_at_once_waits(served: Served) -> None:
 
 # -------------------------------------------------------------------- more than there is room for
 
-def test_accept_is_retried_with_a_pause_when_file_descriptors_run_out(served: Served, caplog: pytest.LogCaptureFixture,
-                                                                      monkeypatch: pytest.MonkeyPatch) -> None:
+
+def test_accept_is_retried_with_a_pause_when_file_descriptors_run_out(
+    served: Served, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Who wants to connect waits until there are some."""
     monkeypatch.setattr(loop, "REST_S", 0.05)
     listener = next(iter(served.server._listeners.values()))

@@ -1,4 +1,5 @@
 """`with txn.savepoint():` undoes all that its block did, with open() and with connect()."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator

@@ -1,4 +1,5 @@
 """A folder that several programs use: its server starts, is found, dies and is replaced."""
+
 from __future__ import annotations
 
 import asyncio
@@ -38,7 +39,7 @@ def folder(tmp_path: Path) -> Iterator[Path]:
     folder = tmp_path / ("long" * 30) / "shop"
     folder.parent.mkdir()
     yield folder
-    until(lambda: not (folder / "node.sock").exists())       # the server ends by itself, and takes its socket away
+    until(lambda: not (folder / "node.sock").exists())  # the server ends by itself, and takes its socket away
 
 
 def server_of(folder: Path) -> int:
@@ -46,8 +47,12 @@ def server_of(folder: Path) -> int:
 
 
 def test_programs_that_start_at_one_instant_share_a_server(folder: Path) -> None:
-    programs = [subprocess.Popen([sys.executable, "-c", PROGRAM, str(folder)], stdin=subprocess.PIPE,
-                                 stdout=subprocess.PIPE, text=True) for _ in range(3)]
+    programs = [
+        subprocess.Popen(
+            [sys.executable, "-c", PROGRAM, str(folder)], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
+        )
+        for _ in range(3)
+    ]
     answers = [program.stdout.readline() for program in programs]
     for program in programs:
         program.communicate(timeout=120)
@@ -82,7 +87,7 @@ def test_a_killed_server_is_replaced_for_pymongos_client_too(folder: Path) -> No
     with phantomdb.MongoClient(folder) as client:
         client.main.item.insert_one({"_id": 1})
         os.kill(server_of(folder), signal.SIGKILL)
-        client.main.item.insert_one({"_id": 2})              # PyMongo sends it again by itself
+        client.main.item.insert_one({"_id": 2})  # PyMongo sends it again by itself
         assert client.main.item.count_documents({}) == 2
         with phantomdb.connect(folder) as db:
             assert db.collection("item").find_one() == {"_id": 1}
@@ -149,11 +154,12 @@ with phantomdb.connect(sys.argv[1]).transaction() as txn:
     with phantomdb.connect(folder) as db:
         db.sql("CREATE TABLE item (id integer)")
         db.sql("INSERT INTO item VALUES (1)")
-        with subprocess.Popen([sys.executable, "-c", program, str(folder)], stdin=subprocess.PIPE,
-                              stdout=subprocess.PIPE) as process:
+        with subprocess.Popen(
+            [sys.executable, "-c", program, str(folder)], stdin=subprocess.PIPE, stdout=subprocess.PIPE
+        ) as process:
             assert process.stdout is not None and process.stdout.readline() == b"there\n"
             process.kill()
-        with db.transaction() as txn:                        # LockTimeout, if it still had them
+        with db.transaction() as txn:  # LockTimeout, if it still had them
             txn.sql("SELECT pg_advisory_xact_lock(1)")
             assert txn.sql("SELECT id FROM item FOR UPDATE").fetchall() == [(1,)]
 
@@ -166,6 +172,7 @@ def close_awaited(folder: Path) -> None:
     async def work() -> None:
         async with phantomdb.aio.connect(folder) as db:
             await db.sql("SELECT 1")
+
     asyncio.run(work())
 
 
@@ -179,9 +186,17 @@ def end_program(folder: Path) -> None:
     subprocess.run([sys.executable, "-c", program, folder], check=True)
 
 
-@pytest.mark.parametrize("use", [lambda folder: phantomdb.connect(folder).close(), close_awaited, close_pymongo,
-                                 lambda folder: phantomdb.dbapi.connect(folder, shared=True).close(), end_program,
-                                 lambda folder: phantomdb.MongoClient(folder, connect=False).close()])
+@pytest.mark.parametrize(
+    "use",
+    [
+        lambda folder: phantomdb.connect(folder).close(),
+        close_awaited,
+        close_pymongo,
+        lambda folder: phantomdb.dbapi.connect(folder, shared=True).close(),
+        end_program,
+        lambda folder: phantomdb.MongoClient(folder, connect=False).close(),
+    ],
+)
 def test_the_last_program_leaves_the_folder_free(folder: Path, use: Callable[[Path], None]) -> None:
     use(folder)
     assert is_free(folder)
@@ -237,8 +252,9 @@ def test_a_connected_program_goes_on_with_a_restored_folder(folder: Path, how: C
 
 def test_the_server_does_not_outlive_its_installation(folder: Path, tmp_path: Path) -> None:
     shutil.copytree(Path(phantomdb.__file__).parent, tmp_path / "release" / "phantomdb")
-    with subprocess.Popen([sys.executable, "-c", PROGRAM, folder], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                          cwd=tmp_path / "release") as old:
+    with subprocess.Popen(
+        [sys.executable, "-c", PROGRAM, folder], stdin=subprocess.PIPE, stdout=subprocess.PIPE, cwd=tmp_path / "release"
+    ) as old:
         assert old.stdout is not None
         server = int(old.stdout.readline())
         with phantomdb.connect(folder) as db:
@@ -277,7 +293,7 @@ def test_ctrl_c_does_not_end_a_subscription(folder: Path) -> None:
 
 
 def test_connect_suggests_a_port_when_it_cannot_make_its_socket(tmp_path: Path) -> None:
-    (tmp_path / "node.sock").mkdir()                         # as on a file system that has none
+    (tmp_path / "node.sock").mkdir()  # as on a file system that has none
     with pytest.raises(StorageError, match="phantomdb serve --node-port"):
         phantomdb.connect(tmp_path)
 

@@ -1,4 +1,5 @@
 """Signals that come while a client waits for an answer: their handlers raise what they like, and may make calls."""
+
 from __future__ import annotations
 
 import gc
@@ -71,7 +72,7 @@ def signalled(db: Any, handler: Callable[[], None]) -> Iterator[None]:
 
     sender = threading.Thread(target=send)
     sender.start()
-    gc.disable()                         # see the head: its callbacks would drop what the handler raises
+    gc.disable()  # see the head: its callbacks would drop what the handler raises
     try:
         yield
     finally:
@@ -81,9 +82,19 @@ def signalled(db: Any, handler: Callable[[], None]) -> Iterator[None]:
         signal.signal(signal.SIGUSR1, before)
 
 
-@pytest.mark.parametrize("error", [
-    TimeoutError("timed out"), OSError("stop"), ConnectionResetError(), TooSlow(), ValueError("no"), SystemExit(),
-    KeyboardInterrupt()], ids=lambda error: type(error).__name__)
+@pytest.mark.parametrize(
+    "error",
+    [
+        TimeoutError("timed out"),
+        OSError("stop"),
+        ConnectionResetError(),
+        TooSlow(),
+        ValueError("no"),
+        SystemExit(),
+        KeyboardInterrupt(),
+    ],
+    ids=lambda error: type(error).__name__,
+)
 def test_what_a_handler_raises_ends_the_call(db: RemoteDatabase, error: BaseException) -> None:
     def fail() -> None:
         raise error
@@ -96,10 +107,16 @@ def test_what_a_handler_raises_ends_the_call(db: RemoteDatabase, error: BaseExce
     assert db._connection().transport is link
 
 
-@pytest.mark.parametrize("wait", [
-    lambda txn: txn.kv.get_for_update(b"key", timeout_s=60), lambda txn: txn.sql("SELECT * FROM item FOR UPDATE"),
-    lambda txn: txn.sql("UPDATE item SET n = 2"), lambda txn: txn.sql("LOCK TABLE item")],
-    ids=["key", "row", "change", "table"])
+@pytest.mark.parametrize(
+    "wait",
+    [
+        lambda txn: txn.kv.get_for_update(b"key", timeout_s=60),
+        lambda txn: txn.sql("SELECT * FROM item FOR UPDATE"),
+        lambda txn: txn.sql("UPDATE item SET n = 2"),
+        lambda txn: txn.sql("LOCK TABLE item"),
+    ],
+    ids=["key", "row", "change", "table"],
+)
 def test_a_signal_stops_a_wait_for_a_lock(db: RemoteDatabase, wait: Callable[[Any], Any]) -> None:
     db.sql("SET lock_timeout = '60s'")
     with db.transaction(isolation="read committed") as holder:
@@ -139,7 +156,7 @@ def test_a_signal_handler_can_run_statements_during_another_call(db: RemoteDatab
     assert found == [0]
 
     def finish() -> None:
-        db.sql("CREATE TABLE IF NOT EXISTS ended ()")        # the signal may come again
+        db.sql("CREATE TABLE IF NOT EXISTS ended ()")  # the signal may come again
         raise SystemExit
 
     with pytest.raises(SystemExit), signalled(db, finish):
@@ -152,6 +169,7 @@ def test_a_handler_leaves_the_transaction_that_waits_alone(db: RemoteDatabase) -
     holder, refused = db.transaction(), []
     holder.sql("SELECT pg_advisory_xact_lock(1)")
     with db.transaction() as txn:
+
         def handle() -> None:
             with pytest.raises(InvalidArgument, match="signal handler"):
                 txn.sql("SELECT 1")
@@ -192,8 +210,9 @@ def test_a_socket_is_closed_by_its_reader(db: RemoteDatabase, monkeypatch: pytes
     """Its number may be another file's at once."""
     closers: dict[socket.socket, int] = {}
     close = socket.socket.close
-    monkeypatch.setattr(socket.socket, "close", lambda line: (closers.setdefault(line, threading.get_ident()),
-                                                              close(line))[1])
+    monkeypatch.setattr(
+        socket.socket, "close", lambda line: (closers.setdefault(line, threading.get_ident()), close(line))[1]
+    )
     connections: list[Any] = []
 
     def wait() -> None:

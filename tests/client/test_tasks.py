@@ -1,4 +1,5 @@
 """phantomdb.aio with many tasks: their sessions, their waiting, and what a cancelled one leaves."""
+
 from __future__ import annotations
 
 import asyncio
@@ -20,7 +21,7 @@ from phantomdb.protocol.errors import Overloaded
 from phantomdb.server.node.calls import Calls
 from tests.support.server.relays import GUARD_S, Relay, Served
 
-registry.register("phantomdb", "phantomdb.sqlalchemy", "PhantomDialect")         # the entry point needs an installation
+registry.register("phantomdb", "phantomdb.sqlalchemy", "PhantomDialect")  # the entry point needs an installation
 SLOW = "SELECT pg_sleep(600)"
 
 
@@ -42,8 +43,11 @@ def is_free(served: Served) -> bool:
 
 
 def client_threads() -> set[str]:
-    return {thread.name for thread in threading.enumerate() if not thread.name.startswith("phantomdb-") or
-            thread.name.startswith(("phantomdb-aio", "phantomdb-connection"))}
+    return {
+        thread.name
+        for thread in threading.enumerate()
+        if not thread.name.startswith("phantomdb-") or thread.name.startswith(("phantomdb-aio", "phantomdb-connection"))
+    }
 
 
 def running(db: AsyncDatabase) -> int:
@@ -52,13 +56,20 @@ def running(db: AsyncDatabase) -> int:
 
 # -------------------------------------------------------------------- sessions
 
-@pytest.mark.parametrize("wrapped", [lambda call: call, lambda call: asyncio.wait_for(call, GUARD_S), asyncio.gather,
-                                     asyncio.create_task], ids=["await", "wait_for", "gather", "create_task"])
+
+@pytest.mark.parametrize(
+    "wrapped",
+    [lambda call: call, lambda call: asyncio.wait_for(call, GUARD_S), asyncio.gather, asyncio.create_task],
+    ids=["await", "wait_for", "gather", "create_task"],
+)
 def test_a_task_keeps_its_session(served: Served, wrapped: Callable[[Any], Any]) -> None:
     async def one(db: AsyncDatabase, number: int) -> None:
         await asyncio.gather(*(db.sql("SELECT 1") for _ in range(3)))
-        for call in (lambda: db.sql("BEGIN"), lambda: db.sql("INSERT INTO item VALUES (?, 0)", [number]),
-                     lambda: db.sql("ROLLBACK" if number % 2 else "COMMIT")):
+        for call in (
+            lambda: db.sql("BEGIN"),
+            lambda: db.sql("INSERT INTO item VALUES (?, 0)", [number]),
+            lambda: db.sql("ROLLBACK" if number % 2 else "COMMIT"),
+        ):
             await wrapped(call())
             await asyncio.sleep(0)
 
@@ -115,8 +126,10 @@ def test_one_client_serves_one_loop_after_the_other(served: Served) -> None:
 
 # -------------------------------------------------------------------- many tasks
 
-def test_a_thousand_waiting_tasks_need_no_thread_and_few_sockets(served: Served, monkeypatch: pytest.MonkeyPatch
-                                                                 ) -> None:
+
+def test_a_thousand_waiting_tasks_need_no_thread_and_few_sockets(
+    served: Served, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(tasks, "STALL_S", GUARD_S)
     served.database.sql("INSERT INTO item VALUES (1, 0)")
     before = client_threads()
@@ -173,11 +186,12 @@ def test_tasks_share_as_many_connections_as_the_server_allows(served: Served, mo
 
 
 def test_a_refused_task_takes_the_connection_of_one_that_has_ended_meanwhile(
-        served: Served, monkeypatch: pytest.MonkeyPatch) -> None:
+    served: Served, monkeypatch: pytest.MonkeyPatch
+) -> None:
     async def program(db: AsyncDatabase) -> None:
         async def refused_late(_: Connection) -> None:
             await first
-            await asyncio.sleep(0)                           # its end gives the connection back
+            await asyncio.sleep(0)  # its end gives the connection back
             raise Overloaded
 
         async def select(number: int) -> Any:
@@ -208,6 +222,7 @@ def test_subscriptions_need_no_thread(served: Served) -> None:
 
 
 # -------------------------------------------------------------------- cancellation
+
 
 async def in_transaction(db: AsyncDatabase, kept: list[Any]) -> None:
     async with db.transaction() as txn:
@@ -304,6 +319,7 @@ def test_cancelling_does_not_wait_for_a_frozen_server(served: Served, relay: Rel
 
 
 # -------------------------------------------------------------------- SQLAlchemy
+
 
 def test_sqlalchemy_waits_without_threads(served: Served) -> None:
     served.database.sql("INSERT INTO item SELECT i, 0 FROM generate_series(1, 3) AS i")

@@ -1,4 +1,5 @@
 """Clusters of three nodes in this process."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -17,6 +18,7 @@ if TYPE_CHECKING:
 def nodes(tmp_path: Path) -> Iterator[list[Nearby]]:
     """Three that vote; the first leads."""
     from tests.support.cluster.servers import Nearby, are_equal, eventually
+
     started: list[Nearby] = []
     try:
         for number in (1, 2, 3):
@@ -32,6 +34,7 @@ def nodes(tmp_path: Path) -> Iterator[list[Nearby]]:
 def three(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Cluster]:
     """The same, with what tests of groups need."""
     from tests.support.cluster.spread_nodes import Cluster
+
     monkeypatch.setattr("phantomdb.cluster.groups.keeper.STAY_S", 0.5)
     with closing(Cluster(tmp_path)) as cluster:
         yield cluster.begin(3)

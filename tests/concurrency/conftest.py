@@ -1,4 +1,5 @@
 """Threads take turns often in the tests of this folder."""
+
 from __future__ import annotations
 
 import sys

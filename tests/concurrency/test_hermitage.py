@@ -9,6 +9,7 @@ another transaction. docs/transactions.md has the table of results, and a test c
 Each schedule runs with reads through the fast way (an index range or a key in one call), the row executor and the
 vector executor: what is read by each must be validated at commit, predicates that found nothing included.
 """
+
 from __future__ import annotations
 
 import re
@@ -48,7 +49,7 @@ class Actor:
         return result.fetchall() if result.has_rows else []
 
     def value(self, number: int) -> int:
-        (value,), = self(ONE if number == 1 else TWO)
+        ((value,),) = self(ONE if number == 1 else TWO)
         return value
 
     def put(self, number: int, value: int) -> None:
@@ -97,8 +98,11 @@ class Stage:
         self.sessions: list[SqlSession] = []
         with_index = "CREATE INDEX ON test (value);" if way == "fast" else ""
         self.observer = self.session()
-        self.observer.execute("CREATE TABLE test (id integer PRIMARY KEY, value integer NOT NULL);" + with_index +
-                              "INSERT INTO test VALUES (1, 10), (2, 20)")
+        self.observer.execute(
+            "CREATE TABLE test (id integer PRIMARY KEY, value integer NOT NULL);"
+            + with_index
+            + "INSERT INTO test VALUES (1, 10), (2, 20)"
+        )
 
     def session(self) -> SqlSession:
         session = SqlSession(self.db.session())
@@ -110,12 +114,12 @@ class Stage:
         for _ in range(count):
             session = self.session()
             if self.way == "fast":
-                for text in READS * 3:                   # the first runs prepare the fast way
+                for text in READS * 3:  # the first runs prepare the fast way
                     session.execute(text)
-                usual, session._execute = session._execute, None         # type: ignore[assignment]
+                usual, session._execute = session._execute, None  # type: ignore[assignment]
                 for text in READS:
                     session.execute(text)
-                session._execute = usual                 # type: ignore[method-assign]
+                session._execute = usual  # type: ignore[method-assign]
             else:
                 session.execute(f"SET phantomdb.executor = '{self.way}'")
             session.execute(f"BEGIN ISOLATION LEVEL {self.level}")
@@ -193,7 +197,7 @@ def vanishing_transaction(stage: Stage) -> bool:
     join = b.later("UPDATE test SET value = 12 WHERE id = 1")
     assert a.commits()
     join()
-    c, = stage.actors(1)
+    (c,) = stage.actors(1)
     seen = [c.value(1)]
     b.put(2, 18)
     seen.append(c.value(2))
@@ -306,12 +310,12 @@ def phantom(stage: Stage) -> bool:
 
 def read_only_anomaly(stage: Stage) -> bool:
     """G2, Fekete's: with a third that only reads, and sees the second but not the first."""
-    a, = stage.actors(1)
+    (a,) = stage.actors(1)
     assert a(ALL) == START
-    b, = stage.actors(1)
+    (b,) = stage.actors(1)
     b("UPDATE test SET value = value + 5 WHERE id = 2")
     assert b.commits()
-    c, = stage.actors(1)
+    (c,) = stage.actors(1)
     assert c(ALL) == [(1, 10), (2, 25)]
     assert c.commits()
     a.put(1, 0)
@@ -374,7 +378,8 @@ def test_serializable_transactions_on_disjoint_rows_do_not_conflict(db: phantomd
 def test_the_manual_has_the_results_of_these_schedules() -> None:
     """docs/transactions.md says what these tests show."""
     text = (ROOT / "docs" / "transactions.md").read_text()
-    rows = {name: words for name, *words in re.findall(r"^\| (.+?) \| (\w+) \| (\w+) \| (\w+) \|$", text,
-                                                       re.MULTILINE)}
-    assert rows == {name: ["allowed" if level in levels else "refused" for level in LEVELS]
-                    for name, (_, levels) in SCHEDULES.items()}
+    rows = {name: words for name, *words in re.findall(r"^\| (.+?) \| (\w+) \| (\w+) \| (\w+) \|$", text, re.MULTILINE)}
+    assert rows == {
+        name: ["allowed" if level in levels else "refused" for level in LEVELS]
+        for name, (_, levels) in SCHEDULES.items()
+    }

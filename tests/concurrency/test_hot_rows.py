@@ -1,4 +1,5 @@
 """At READ COMMITTED statements that wait for one row run again one at a time, and that keeps nobody else waiting."""
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
@@ -34,6 +35,7 @@ def begun(db: phantomdb.Database, *texts: str) -> SqlSession:
 @pytest.fixture
 def queue() -> Iterator[Queue]:
     """Runs statements in a thread, and returns when the first one waits."""
+
     def start(session: SqlSession, *texts: str) -> Future[object]:
         transaction = session.session.rows.transaction
         future = threads.submit(lambda: [session.execute(text) for text in texts])
@@ -54,7 +56,7 @@ def test_each_waiter_runs_again_once(db: phantomdb.Database, queue: Queue, monke
     for session, future in zip(sessions, waiting, strict=True):
         future.result(60)
         session.execute("COMMIT")
-    assert len(runs) <= 2 * len(sessions) + 1                # a statement and a commit each
+    assert len(runs) <= 2 * len(sessions) + 1  # a statement and a commit each
     assert db.sql("SELECT n FROM t WHERE id = 1").scalar() == 7
 
 

@@ -1,4 +1,5 @@
 """Money moves between accounts from many threads while flushes and compactions go on: the sum never changes."""
+
 from __future__ import annotations
 
 import random
@@ -45,6 +46,7 @@ def bank(path: Path, *, threads: int, transfers: int, seed: int = 1, **options: 
             def work() -> None:
                 for _ in range(transfers):
                     db.run(transfer)
+
             return work
 
         def audit() -> None:
@@ -75,10 +77,17 @@ def bank(path: Path, *, threads: int, transfers: int, seed: int = 1, **options: 
                     work()
                 finally:
                     left.release()
+
             return call
 
-        run_together([*(counted(move_money(worker)) for worker in range(threads)), and_then(all_done, stop),
-                      until(stop, audit), until(stop, upkeep)])
+        run_together(
+            [
+                *(counted(move_money(worker)) for worker in range(threads)),
+                and_then(all_done, stop),
+                until(stop, audit),
+                until(stop, upkeep),
+            ]
+        )
         assert total(db.kv.scan()) == ACCOUNTS * BALANCE
     with phantomdb.open(path, **{**SMALL, **options}) as db:
         assert total(db.kv.scan()) == ACCOUNTS * BALANCE
@@ -94,8 +103,14 @@ def test_no_money_is_made_or_lost(tmp_path: Path, partitions: int, durability: s
 @pytest.mark.parametrize("durability", ["none", "interval", "commit"])
 @pytest.mark.parametrize("partitions", [1, 4])
 def test_no_money_is_made_or_lost_in_long_runs(tmp_path: Path, partitions: int, durability: str) -> None:
-    bank(tmp_path / "db", threads=8, transfers=1000 if durability != "commit" else 300, partitions=partitions,
-         durability=durability, seed=7)
+    bank(
+        tmp_path / "db",
+        threads=8,
+        transfers=1000 if durability != "commit" else 300,
+        partitions=partitions,
+        durability=durability,
+        seed=7,
+    )
 
 
 # ---------------------------------------------------------------- waiting for one's turn
@@ -103,6 +118,7 @@ def test_no_money_is_made_or_lost_in_long_runs(tmp_path: Path, partitions: int, 
 
 def test_counters_by_get_for_update_meet_no_conflict(tmp_path: Path) -> None:
     with phantomdb.open(tmp_path / "db", durability="none", **SMALL) as db:
+
         def count() -> None:
             for _ in range(100):
                 with db.transaction() as txn:
@@ -128,8 +144,9 @@ def test_a_deadlock_ends_with_one_starting_again(tmp_path: Path) -> None:
                         met.wait(120)
 
             def call() -> int:
-                db.run(both, timeout_s=60)                   # no second attempt if only the time limit ends the wait
+                db.run(both, timeout_s=60)  # no second attempt if only the time limit ends the wait
                 return attempts
+
             return call
 
         attempts = run_together([cross(b"a", b"b"), cross(b"b", b"a")])
@@ -171,7 +188,7 @@ class _SlowFile:
         return getattr(self._inner, name)
 
     def sync(self) -> None:
-        self._disk.sync_count += 1                               # only one sync of a log is ever under way
+        self._disk.sync_count += 1  # only one sync of a log is ever under way
         time.sleep(0.005)
         self._inner.sync()
 
@@ -179,10 +196,12 @@ class _SlowFile:
 def test_threads_share_syncs() -> None:
     disk = _SlowDisk()
     with phantomdb.open("/db", file_system=disk, durability="commit", **SMALL) as db:
+
         def commit(worker: int) -> Callable[[], None]:
             def work() -> None:
                 for number in range(25):
                     db.kv.put(b"%d.%d" % (worker, number), b"x")
+
             return work
 
         before = disk.sync_count

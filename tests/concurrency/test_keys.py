@@ -2,6 +2,7 @@
 
 What threads do is random; what must be so at the end is not. tests/core/tables/test_constraints.py has single steps.
 """
+
 from __future__ import annotations
 
 import random
@@ -48,7 +49,7 @@ class Crowd:
             try:
                 for _ in range(STEPS):
                     try:
-                        if level == "read committed":        # a statement alone would not be one of that level
+                        if level == "read committed":  # a statement alone would not be one of that level
                             session.execute("BEGIN")
                         count = step(session, chooser)
                         session.execute("COMMIT")
@@ -89,8 +90,10 @@ def test_concurrent_upserts_lose_no_increment(crowd: Crowd, level: Isolation) ->
     def step(session: SqlSession, chooser: random.Random) -> int:
         number = chooser.randrange(3)
         target = chooser.choice(["(id)", "(name)"])
-        return session.execute(f"INSERT INTO counter VALUES (?, ?, 1) ON CONFLICT {target} DO UPDATE "
-                               "SET n = counter.n + excluded.n", (number, f"name {number}")).row_count
+        return session.execute(
+            f"INSERT INTO counter VALUES (?, ?, 1) ON CONFLICT {target} DO UPDATE SET n = counter.n + excluded.n",
+            (number, f"name {number}"),
+        ).row_count
 
     done, refused = crowd.work(level, step)
     assert done + refused == THREADS * STEPS and done > STEPS
@@ -102,24 +105,29 @@ def test_on_conflict_do_nothing_takes_each_key_once(crowd: Crowd, level: Isolati
     crowd.sql.execute("CREATE TABLE t (id serial PRIMARY KEY, a integer, b integer, UNIQUE (a, b))")
 
     def step(session: SqlSession, chooser: random.Random) -> int:
-        return session.execute("INSERT INTO t (a, b) VALUES (?, ?), (?, ?) ON CONFLICT DO NOTHING",
-                               [chooser.randrange(6) for _ in range(4)]).row_count
+        return session.execute(
+            "INSERT INTO t (a, b) VALUES (?, ?), (?, ?) ON CONFLICT DO NOTHING",
+            [chooser.randrange(6) for _ in range(4)],
+        ).row_count
 
     done, _ = crowd.work(level, step)
     assert crowd.rows("SELECT count(*), count(DISTINCT (a * 10 + b)) FROM t") == [(done, done)]
 
 
-ORPHANS = ("SELECT c.id FROM child c WHERE c.parent IS NOT NULL "
-           "AND NOT EXISTS (SELECT 1 FROM parent p WHERE p.id = c.parent)")
+ORPHANS = (
+    "SELECT c.id FROM child c WHERE c.parent IS NOT NULL AND NOT EXISTS (SELECT 1 FROM parent p WHERE p.id = c.parent)"
+)
 
 
 @LEVELS
 @pytest.mark.parametrize("action", ["CASCADE", "SET NULL", "SET DEFAULT", "RESTRICT"])
 def test_concurrent_writers_leave_no_orphan_row(crowd: Crowd, action: str, level: Isolation) -> None:
-    crowd.sql.execute(f"CREATE TABLE parent (id integer PRIMARY KEY);"
-                      f"CREATE TABLE child (id serial PRIMARY KEY, parent integer DEFAULT 0 REFERENCES parent "
-                      f"ON DELETE {action} ON UPDATE {action});"
-                      f"CREATE INDEX ON child (parent); INSERT INTO parent SELECT n FROM generate_series(0, 5) n")
+    crowd.sql.execute(
+        f"CREATE TABLE parent (id integer PRIMARY KEY);"
+        f"CREATE TABLE child (id serial PRIMARY KEY, parent integer DEFAULT 0 REFERENCES parent "
+        f"ON DELETE {action} ON UPDATE {action});"
+        f"CREATE INDEX ON child (parent); INSERT INTO parent SELECT n FROM generate_series(0, 5) n"
+    )
 
     def step(session: SqlSession, chooser: random.Random) -> int:
         number = chooser.randrange(1, 6)
@@ -129,8 +137,9 @@ def test_concurrent_writers_leave_no_orphan_row(crowd: Crowd, action: str, level
             case 1:
                 return session.execute("INSERT INTO parent VALUES (?) ON CONFLICT DO NOTHING", (number,)).row_count
             case 2:
-                return session.execute("UPDATE parent SET id = ? WHERE id = ?",
-                                       (chooser.randrange(1, 6), number)).row_count
+                return session.execute(
+                    "UPDATE parent SET id = ? WHERE id = ?", (chooser.randrange(1, 6), number)
+                ).row_count
             case 3:
                 return session.execute("UPDATE child SET parent = ? WHERE id % 3 = 0", (number,)).row_count
         return session.execute("INSERT INTO child (parent) VALUES (?)", (number,)).row_count
@@ -142,9 +151,11 @@ def test_concurrent_writers_leave_no_orphan_row(crowd: Crowd, action: str, level
 @LEVELS
 def test_deferred_foreign_keys_hold_under_concurrent_writers(crowd: Crowd, level: Isolation) -> None:
     """Children come before their parents, and parents go and come back, in one transaction."""
-    crowd.sql.execute("CREATE TABLE parent (id integer PRIMARY KEY);"
-                      "CREATE TABLE child (id serial PRIMARY KEY, parent integer REFERENCES parent "
-                      "DEFERRABLE INITIALLY DEFERRED)")
+    crowd.sql.execute(
+        "CREATE TABLE parent (id integer PRIMARY KEY);"
+        "CREATE TABLE child (id serial PRIMARY KEY, parent integer REFERENCES parent "
+        "DEFERRABLE INITIALLY DEFERRED)"
+    )
 
     def step(session: SqlSession, chooser: random.Random) -> int:
         number = chooser.randrange(4)
@@ -172,16 +183,19 @@ def test_deferred_foreign_keys_hold_under_concurrent_writers(crowd: Crowd, level
 def test_deferred_unique_keys_hold_under_concurrent_swaps(crowd: Crowd, level: Isolation) -> None:
     """Places are exchanged, in two steps or in one; they stay a permutation."""
     count = 6
-    crowd.sql.execute("CREATE TABLE place (id integer PRIMARY KEY, at integer NOT NULL UNIQUE DEFERRABLE INITIALLY "
-                      f"DEFERRED); INSERT INTO place SELECT n, n FROM generate_series(1, {count}) n")
+    crowd.sql.execute(
+        "CREATE TABLE place (id integer PRIMARY KEY, at integer NOT NULL UNIQUE DEFERRABLE INITIALLY "
+        f"DEFERRED); INSERT INTO place SELECT n, n FROM generate_series(1, {count}) n"
+    )
 
     def step(session: SqlSession, chooser: random.Random) -> int:
         one, other = chooser.sample(range(1, count + 1), 2)
         session.execute("BEGIN")
-        first, second = (session.execute("SELECT at FROM place WHERE id = ?", (number,)).scalar()
-                         for number in (one, other))
+        first, second = (
+            session.execute("SELECT at FROM place WHERE id = ?", (number,)).scalar() for number in (one, other)
+        )
         session.execute("UPDATE place SET at = ? WHERE id = ?", (second, one))
-        if chooser.random() < 0.8:                           # else two are at one place: refused at the commit
+        if chooser.random() < 0.8:  # else two are at one place: refused at the commit
             session.execute("UPDATE place SET at = ? WHERE id = ?", (first, other))
         session.execute("COMMIT")
         return 1

@@ -1,4 +1,5 @@
 """READ COMMITTED: who waits for whom, what each statement sees, and that no conflict is left for the commit."""
+
 from __future__ import annotations
 
 import random
@@ -81,6 +82,7 @@ class Later:
 
 # -------------------------------------------------------------------- what is seen
 
+
 def test_each_statement_sees_what_is_committed_and_its_own_writes(db: phantomdb.Database, one: SqlSession) -> None:
     one.execute("UPDATE item SET n = 5 WHERE id = 1")
     for n in (1, 2):
@@ -114,6 +116,7 @@ def test_definitions_wait_for_writers(db: phantomdb.Database, one: SqlSession) -
 
 
 # -------------------------------------------------------------------- who waits
+
 
 @pytest.mark.parametrize("executor", ["auto", "row", "vector"])
 def test_a_waiting_update_is_rechecked_against_the_new_row(one: SqlSession, two: SqlSession, executor: str) -> None:
@@ -187,7 +190,7 @@ def test_for_update_locks_out_other_sessions(db: phantomdb.Database, one: SqlSes
     later.end()
     assert value(two, "SELECT n FROM item WHERE id = 1") == 6
     one.execute("BEGIN ISOLATION LEVEL READ COMMITTED")
-    with pytest.raises(e.LockNotAvailable):                  # of a row that was changed without FOR UPDATE
+    with pytest.raises(e.LockNotAvailable):  # of a row that was changed without FOR UPDATE
         one.execute("SELECT * FROM item WHERE id = 1 FOR UPDATE NOWAIT")
 
 
@@ -250,6 +253,7 @@ def test_a_large_load_gives_way(db: phantomdb.Database, one: SqlSession, monkeyp
 
 # -------------------------------------------------------------------- the end
 
+
 def test_rollback_to_a_savepoint_after_an_error_keeps_earlier_writes(db: phantomdb.Database, one: SqlSession) -> None:
     one.execute("UPDATE item SET n = 1 WHERE id = 1; SAVEPOINT s; UPDATE item SET n = 2 WHERE id IN (1, 2)")
     with pytest.raises(e.UniqueViolation):
@@ -259,13 +263,17 @@ def test_rollback_to_a_savepoint_after_an_error_keeps_earlier_writes(db: phantom
     assert db.sql("SELECT n FROM item WHERE id <= 3 ORDER BY id").fetchall() == [(1,), (0,), (5,)]
 
 
-@pytest.mark.parametrize("taking, wanting", [
-    ("UPDATE item SET n = 1 WHERE id = {}", "UPDATE item SET n = 2 WHERE id = {}"),
-    ("DELETE FROM item WHERE id = {}", "SELECT * FROM item WHERE id = {} FOR UPDATE"),
-    ("INSERT INTO item VALUES (10 + {}, 0)", "INSERT INTO item VALUES (10 + {}, 0)"),
-    ("INSERT INTO part (item) VALUES ({})", "DELETE FROM item WHERE id = {}"),
-    ("SELECT * FROM item WHERE id = {} FOR UPDATE", "UPDATE item SET n = 2 WHERE id = {}"),
-    ("SELECT * FROM item WHERE id = {} FOR UPDATE", "SELECT * FROM item WHERE id = {} FOR UPDATE")])
+@pytest.mark.parametrize(
+    "taking, wanting",
+    [
+        ("UPDATE item SET n = 1 WHERE id = {}", "UPDATE item SET n = 2 WHERE id = {}"),
+        ("DELETE FROM item WHERE id = {}", "SELECT * FROM item WHERE id = {} FOR UPDATE"),
+        ("INSERT INTO item VALUES (10 + {}, 0)", "INSERT INTO item VALUES (10 + {}, 0)"),
+        ("INSERT INTO part (item) VALUES ({})", "DELETE FROM item WHERE id = {}"),
+        ("SELECT * FROM item WHERE id = {} FOR UPDATE", "UPDATE item SET n = 2 WHERE id = {}"),
+        ("SELECT * FROM item WHERE id = {} FOR UPDATE", "SELECT * FROM item WHERE id = {} FOR UPDATE"),
+    ],
+)
 def test_a_savepoint_releases_the_locks_since_then(one: SqlSession, two: SqlSession, taking: str, wanting: str) -> None:
     one.execute(f"{taking.format(1)}; SAVEPOINT s; {taking.format(2)}; SAVEPOINT t; {taking.format(3)}")
     waiting = Later(two, wanting.format(3))
@@ -284,8 +292,15 @@ def test_a_savepoint_releases_the_locks_since_then(one: SqlSession, two: SqlSess
     two.execute("COMMIT")
 
 
-@pytest.mark.parametrize("later", ["UPDATE item SET n = 2 WHERE id <= 2", "LOCK TABLE item", "TRUNCATE item, part",
-                                   "INSERT INTO item SELECT i, 0 FROM generate_series(7, 3000) AS g(i)"])
+@pytest.mark.parametrize(
+    "later",
+    [
+        "UPDATE item SET n = 2 WHERE id <= 2",
+        "LOCK TABLE item",
+        "TRUNCATE item, part",
+        "INSERT INTO item SELECT i, 0 FROM generate_series(7, 3000) AS g(i)",
+    ],
+)
 def test_a_savepoint_keeps_a_lock_that_was_taken_again(one: SqlSession, two: SqlSession, later: str) -> None:
     one.execute(f"UPDATE item SET n = 1 WHERE id = 1; SAVEPOINT s; {later}; ROLLBACK TO s")
     two.execute("UPDATE item SET n = 2 WHERE id = 2; INSERT INTO item VALUES (7, 0)")
@@ -343,6 +358,7 @@ def test_read_committed_works_in_a_transaction_of_the_program(db: phantomdb.Data
 
 
 # -------------------------------------------------------------------- many at once
+
 
 def together(works: list[Callable[[], None]]) -> None:
     """Runs all at once. An error of one is raised."""
@@ -405,14 +421,17 @@ def test_concurrent_increments_at_read_committed_all_commit_and_all_count(durabi
 
     with phantomdb.open("/db", file_system=MemoryFileSystem(), durability=durability) as db:
         db.sql(SETUP)
-        together([lambda seed=seed: count(db, seed) for seed in range(8)]
-                 + [lambda seed=seed: count_otherwise(db, seed) for seed in range(2)])
+        together(
+            [lambda seed=seed: count(db, seed) for seed in range(8)]
+            + [lambda seed=seed: count_otherwise(db, seed) for seed in range(2)]
+        )
         assert db.sql("SELECT sum(n) FROM item").scalar() == sum(counts)
         assert not db.store.term.locks._locks and db.verify()
 
 
 def test_a_locked_row_is_not_changed_by_writers_without_locks() -> None:
     """FOR UPDATE and a later UPDATE, beside plain ones that may have written the row a moment before."""
+
     def lock(db: phantomdb.Database, seed: int) -> None:
         dice, session = random.Random(seed), SqlSession(db.session())
         for _ in range(15):
@@ -426,7 +445,7 @@ def test_a_locked_row_is_not_changed_by_writers_without_locks() -> None:
             session.execute("COMMIT")
 
     lost = []
-    for round_ in range(30):                                 # each finds it once in five times
+    for round_ in range(30):  # each finds it once in five times
         with phantomdb.open("/db", file_system=MemoryFileSystem(), durability="none") as db:
             db.sql(SETUP)
             before = db.sql("SELECT sum(n) FROM item").scalar()

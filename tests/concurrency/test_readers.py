@@ -3,6 +3,7 @@
 Each value carries its key and how often the key was written, so a reader can tell a wrong value from an old one,
 and each reader knows the newest it has seen: time never runs backwards.
 """
+
 from __future__ import annotations
 
 import itertools
@@ -118,6 +119,7 @@ def read_write_close(path: Path, seconds: float, *, readers: int = 4, **options:
                             done[number] = begun[number]
             except DatabaseClosed:
                 pass
+
         return work
 
     def upkeep() -> None:
@@ -146,8 +148,11 @@ def read_write_close(path: Path, seconds: float, *, readers: int = 4, **options:
             assert done[number] <= found <= begun[number]
 
 
-@pytest.mark.parametrize("options", [{}, {"partitions": 4, "block_cache_bytes": 0}, {"durability": "commit"}],
-                         ids=["one partition", "four partitions, no cache", "synced"])
+@pytest.mark.parametrize(
+    "options",
+    [{}, {"partitions": 4, "block_cache_bytes": 0}, {"durability": "commit"}],
+    ids=["one partition", "four partitions, no cache", "synced"],
+)
 def test_readers_see_right_values_until_the_database_closes(tmp_path: Path, options: dict[str, Any]) -> None:
     read_write_close(tmp_path / "db", 1.5, **options)
 
@@ -156,8 +161,13 @@ def test_readers_see_right_values_until_the_database_closes(tmp_path: Path, opti
 @pytest.mark.parametrize("round_", range(10))
 @pytest.mark.parametrize("partitions", [1, 4])
 def test_readers_see_right_values_in_long_runs(tmp_path: Path, round_: int, partitions: int) -> None:
-    read_write_close(tmp_path / "db", 5.0 if round_ == 0 else 0.3, partitions=partitions,
-                     max_open_tables=16, block_cache_bytes=(round_ % 3) << 14)
+    read_write_close(
+        tmp_path / "db",
+        5.0 if round_ == 0 else 0.3,
+        partitions=partitions,
+        max_open_tables=16,
+        block_cache_bytes=(round_ % 3) << 14,
+    )
 
 
 def test_closing_waits_for_operations_in_progress(tmp_path: Path) -> None:
@@ -169,7 +179,7 @@ def test_a_second_thread_on_one_scan_is_refused(tmp_path: Path) -> None:
     with phantomdb.open(tmp_path / "db", durability="none", **{**SMALL, "block_cache_bytes": 0}) as db:
         rows = [(key_of(number), b"v" * 500) for number in range(4000)]
         for start in range(0, 4000, 200):
-            db.kv.write(rows[start:start + 200])
+            db.kv.write(rows[start : start + 200])
         db.flush()
         expected = dict(rows)
         refused = 0
@@ -200,14 +210,14 @@ def test_scan_keeps_what_it_began_with(tmp_path: Path) -> None:
         for flushed in (False, True):
             rows = [(key_of(number), b"%d." % number * 100) for number in range(1000)]
             for start in range(0, 1000, 100):
-                db.kv.write(rows[start:start + 100])
+                db.kv.write(rows[start : start + 100])
             if flushed:
                 db.compact()
             scans = [db.kv.scan(), db.kv.scan(reverse=True)]
             first = [next(scan) for scan in scans]
             for _ in range(3):
                 for start in range(0, 1000, 100):
-                    db.kv.write([(key, b"new" * 100) for key, _ in rows[start:start + 100]])
+                    db.kv.write([(key, b"new" * 100) for key, _ in rows[start : start + 100]])
                 db.compact()
             db.kv.delete_range()
             db.compact()
@@ -218,6 +228,7 @@ def test_scan_keeps_what_it_began_with(tmp_path: Path) -> None:
 
 def test_closing_a_handle_in_another_thread_spares_the_others(tmp_path: Path) -> None:
     from phantomdb.core.errors import SnapshotClosed
+
     with phantomdb.open(tmp_path / "db", durability="none", **SMALL) as db:
         db.kv.write([(key_of(number), b"v") for number in range(1000)])
         db.flush()

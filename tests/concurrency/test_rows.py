@@ -3,6 +3,7 @@
 Money moves and its sum stays; every index says what its table says; unique keys are unique; no child is without its
 parent; what is counted in the table is what the threads were told.
 """
+
 from __future__ import annotations
 
 import random
@@ -38,11 +39,13 @@ class Bank:
 
     def __init__(self, database: phantomdb.Database, steps: int, seed: int) -> None:
         self.database, self.steps, self.seed = database, steps, seed
-        self.entries: list[int] = []                         # how many rows each thread has put into `entry`
+        self.entries: list[int] = []  # how many rows each thread has put into `entry`
         sql = self.session()
         sql.execute(TABLES)
-        sql.execute_many("INSERT INTO account VALUES (?, ?, ?, ?)",
-                         [(number, number % 5, BALANCE, number) for number in range(ACCOUNTS)])
+        sql.execute_many(
+            "INSERT INTO account VALUES (?, ?, ?, ?)",
+            [(number, number % 5, BALANCE, number) for number in range(ACCOUNTS)],
+        )
         sql.execute_many("INSERT INTO parent VALUES (?, ?)", [(number, "first") for number in range(PARENTS)])
 
     def session(self) -> SqlSession:
@@ -85,15 +88,20 @@ class Bank:
             sql.execute("UPDATE account SET code = ? WHERE id = ?", (choose.randrange(2 * ACCOUNTS), number))
         except UniqueViolation:
             pass
-        sql.execute("INSERT INTO account (id, owner, balance) VALUES (?, ?, ?) ON CONFLICT (id) DO UPDATE "
-                    "SET balance = account.balance + excluded.balance, owner = excluded.owner", (number, 1, 0))
+        sql.execute(
+            "INSERT INTO account (id, owner, balance) VALUES (?, ?, ?) ON CONFLICT (id) DO UPDATE "
+            "SET balance = account.balance + excluded.balance, owner = excluded.owner",
+            (number, 1, 0),
+        )
 
     def come_and_go(self, sql: SqlSession, choose: random.Random, count: int) -> None:
         """Rows of empty accounts; one of those who want a key gets it."""
         number = ACCOUNTS + count % 10
         try:
-            sql.execute("INSERT INTO account (id, owner, balance, code) VALUES (?, ?, ?, ?)",
-                        (number, 3, 0, 1000 + choose.randrange(5)))
+            sql.execute(
+                "INSERT INTO account (id, owner, balance, code) VALUES (?, ?, ?, ?)",
+                (number, 3, 0, 1000 + choose.randrange(5)),
+            )
         except UniqueViolation:
             pass
         if choose.random() < 0.5:
@@ -105,17 +113,20 @@ class Bank:
         self.entries.append(sql.execute_many("INSERT INTO entry VALUES (?, ?)", rows))
         sql.execute_many("UPDATE account SET owner = ? WHERE id = ?", [(2, number) for number, _ in rows[:5]])
         first = choose.randrange(10_000, 20_000)
-        wanted = [(number, 1, 0, number) for number in (*range(first, first + 5), 5)]      # the last one is taken
+        wanted = [(number, 1, 0, number) for number in (*range(first, first + 5), 5)]  # the last one is taken
         with pytest.raises(UniqueViolation):
             sql.execute_many("INSERT INTO account (id, owner, balance, code) VALUES (?, ?, ?, ?)", wanted)
 
     def families(self, sql: SqlSession, choose: random.Random, _count: int) -> None:
         parent, child = choose.randrange(PARENTS), choose.randrange(50)
         wanted: list[tuple[str, Sequence[Any]]] = [
-            ("INSERT INTO child VALUES (?, ?)", (child, parent)), ("DELETE FROM parent WHERE id = ?", (parent,)),
-            ("DELETE FROM child WHERE id = ?", (child,)), ("INSERT INTO parent VALUES (?, ?)", (parent, "again")),
+            ("INSERT INTO child VALUES (?, ?)", (child, parent)),
+            ("DELETE FROM parent WHERE id = ?", (parent,)),
+            ("DELETE FROM child WHERE id = ?", (child,)),
+            ("INSERT INTO parent VALUES (?, ?)", (parent, "again")),
             ("UPDATE child SET parent = ? WHERE id = ?", (parent, child)),
-            ("UPDATE parent SET name = ? WHERE id = ?", ("other", parent))]
+            ("UPDATE parent SET name = ? WHERE id = ?", ("other", parent)),
+        ]
         for text, parameters in choose.sample(wanted, 3):
             try:
                 sql.execute(text, parameters)
@@ -126,9 +137,12 @@ class Bank:
         """Makes plans stale all the time. Rows keep what they have."""
         if count % 5:
             return
-        for text in (f"ALTER TABLE account ADD COLUMN more{count} integer DEFAULT 7",
-                     f"CREATE INDEX account_more ON account (more{count}, owner)", "DROP INDEX account_more",
-                     f"ALTER TABLE account DROP COLUMN more{count}"):
+        for text in (
+            f"ALTER TABLE account ADD COLUMN more{count} integer DEFAULT 7",
+            f"CREATE INDEX account_more ON account (more{count}, owner)",
+            "DROP INDEX account_more",
+            f"ALTER TABLE account DROP COLUMN more{count}",
+        ):
             while True:
                 try:
                     sql.execute(text)
@@ -154,10 +168,11 @@ class Bank:
         sql = self.session()
         self.audit(sql)
         assert sql.execute("SELECT count(*) FROM entry").fetchall() == [(sum(self.entries),)]
-        codes = [code for code, in sql.execute("SELECT code FROM account WHERE code IS NOT NULL").fetchall()]
+        codes = [code for (code,) in sql.execute("SELECT code FROM account WHERE code IS NOT NULL").fetchall()]
         assert len(set(codes)) == len(codes)
-        assert sql.execute("SELECT count(*) FROM child WHERE parent IS NOT NULL AND parent NOT IN "
-                           "(SELECT id FROM parent)").fetchall() == [(0,)]
+        assert sql.execute(
+            "SELECT count(*) FROM child WHERE parent IS NOT NULL AND parent NOT IN (SELECT id FROM parent)"
+        ).fetchall() == [(0,)]
         sql.session.run(self._check_indexes, writes=False)
 
     @staticmethod
@@ -171,15 +186,23 @@ class Bank:
             for index in layout.indexes:
                 wanted: dict[bytes, bytes] = {}
                 for key, record in rows.space.scan(*layout.range()):
-                    wanted |= index.entries(layout.decode(key, record), key[len(layout.keys.prefix):])
+                    wanted |= index.entries(layout.decode(key, record), key[len(layout.keys.prefix) :])
                 assert dict(rows.space.scan(index.keys.start, index.keys.stop)) == wanted, index.index.name
 
 
 def many_sessions(path: Path, *, steps: int, seed: int, **options: Any) -> None:
     with phantomdb.open(path, **{**SMALL, **options}) as db:
         bank, stop = Bank(db, steps, seed), threading.Event()
-        jobs = [bank.transfer, bank.transfer, bank.move, bank.come_and_go, bank.batch, bank.families, bank.families,
-                bank.define]
+        jobs = [
+            bank.transfer,
+            bank.transfer,
+            bank.move,
+            bank.come_and_go,
+            bank.batch,
+            bank.families,
+            bank.families,
+            bank.define,
+        ]
         work = [partial(bank.worker, job, number) for number, job in enumerate(jobs)]
         left = threading.Semaphore(0)
 
@@ -193,6 +216,7 @@ def many_sessions(path: Path, *, steps: int, seed: int, **options: Any) -> None:
                     job()
                 finally:
                     left.release()
+
             return call
 
         run_together([*map(counted, work), and_then(all_done, stop), until(stop, partial(bank.audit, bank.session()))])
@@ -212,6 +236,7 @@ def test_many_sessions_keep_tables_consistent(tmp_path: Path, partitions: int) -
 @pytest.mark.long
 @pytest.mark.parametrize("durability", ["none", "commit"])
 @pytest.mark.parametrize("partitions, seed", [(1, 2), (4, 3)])
-def test_many_sessions_keep_tables_consistent_in_long_runs(tmp_path: Path, partitions: int, seed: int,
-                                                           durability: Any) -> None:
+def test_many_sessions_keep_tables_consistent_in_long_runs(
+    tmp_path: Path, partitions: int, seed: int, durability: Any
+) -> None:
     many_sessions(tmp_path / "db", steps=400, seed=seed, partitions=partitions, durability=durability)

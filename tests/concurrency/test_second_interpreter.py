@@ -1,4 +1,5 @@
 """A process that has made a second interpreter, as mod_wsgi does, uses a database like any other."""
+
 from __future__ import annotations
 
 import subprocess
@@ -28,6 +29,11 @@ with phantomdb.open(sys.argv[1], durability="none", log_segment_bytes=65536, mem
 
 
 def test_threads_that_wait_for_a_log_segment_release_only_their_own_gil(tmp_path: Path) -> None:
-    done = subprocess.run([sys.executable, "-c", PROGRAM, str(tmp_path / "data")], capture_output=True, text=True,
-                          timeout=300, check=False)
+    done = subprocess.run(
+        [sys.executable, "-c", PROGRAM, str(tmp_path / "data")],
+        capture_output=True,
+        text=True,
+        timeout=300,
+        check=False,
+    )
     assert (done.returncode, done.stdout) == (0, "60000\n"), done.stderr

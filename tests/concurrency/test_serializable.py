@@ -1,4 +1,5 @@
 """Random concurrent transactions are serializable; the schedules that usually are not are refused."""
+
 from __future__ import annotations
 
 import itertools
@@ -20,33 +21,62 @@ from tests.support.workers import SMALL, and_then, run_together, until
 # ---------------------------------------------------------------- the checker can fail
 
 
-def made(name: int, began: float, returned: float, reads: dict[bytes, Elements] | None = None,
-         appends: dict[bytes, Elements] | None = None, timestamp: int = 0) -> Transaction:
+def made(
+    name: int,
+    began: float,
+    returned: float,
+    reads: dict[bytes, Elements] | None = None,
+    appends: dict[bytes, Elements] | None = None,
+    timestamp: int = 0,
+) -> Transaction:
     return Transaction(name, began, returned, timestamp, reads or {}, appends or {})
 
 
 def test_the_checker_accepts_a_good_history() -> None:
-    history = [made(1, 0, 1, {b"a": ()}, {b"a": (1,)}, 2), made(2, 2, 3, {b"a": (1,), b"b": ()}, {b"a": (2, 3)}, 4),
-               made(3, 2, 5, {b"a": (1, 2, 3)}, {}, 4)]
+    history = [
+        made(1, 0, 1, {b"a": ()}, {b"a": (1,)}, 2),
+        made(2, 2, 3, {b"a": (1,), b"b": ()}, {b"a": (2, 3)}, 4),
+        made(3, 2, 5, {b"a": (1, 2, 3)}, {}, 4),
+    ]
     final = {b"a": (1, 2, 3)}
     check_history(history, final)
     check_timestamps(history, final)
 
 
-@pytest.mark.parametrize("history, final, message", [
-    ([made(1, 0, 9, {b"a": (), b"b": ()}, {b"a": (1,)}), made(2, 0, 9, {b"a": (), b"b": ()}, {b"b": (2,)})],
-     {b"a": (1,), b"b": (2,)}, "cycle"),                                            # write skew
-    ([made(1, 0, 9, {b"a": ()}, {b"a": (1,)}), made(2, 0, 9, {b"a": ()}, {b"a": (2,)})],
-     {b"a": (2,)}, "lost"),                                                         # lost update
-    ([made(1, 0, 1, {b"a": ()}, {b"a": (1,)}), made(2, 2, 3, {b"a": ()})],
-     {b"a": (1,)}, "cycle"),                                                        # read of the past
-    ([made(1, 0, 9, {}, {b"a": (1,), b"b": (2,)}), made(2, 0, 9, {b"a": (1,), b"b": ()})],
-     {b"a": (1,), b"b": (2,)}, "cycle"),                                            # half of a commit
-    ([made(1, 0, 9, {b"a": ()}, {b"a": (1,)}), made(2, 0, 9, {b"a": (7,)})],
-     {b"a": (1,)}, "never the list"),                                               # a write that was rolled back
-], ids=["write skew", "lost update", "stale read", "fractured read", "dirty read"])
-def test_the_checker_refuses_bad_histories(history: list[Transaction], final: dict[bytes, Elements],
-                                           message: str) -> None:
+@pytest.mark.parametrize(
+    "history, final, message",
+    [
+        (
+            [made(1, 0, 9, {b"a": (), b"b": ()}, {b"a": (1,)}), made(2, 0, 9, {b"a": (), b"b": ()}, {b"b": (2,)})],
+            {b"a": (1,), b"b": (2,)},
+            "cycle",
+        ),  # write skew
+        (
+            [made(1, 0, 9, {b"a": ()}, {b"a": (1,)}), made(2, 0, 9, {b"a": ()}, {b"a": (2,)})],
+            {b"a": (2,)},
+            "lost",
+        ),  # lost update
+        (
+            [made(1, 0, 1, {b"a": ()}, {b"a": (1,)}), made(2, 2, 3, {b"a": ()})],
+            {b"a": (1,)},
+            "cycle",
+        ),  # read of the past
+        (
+            [made(1, 0, 9, {}, {b"a": (1,), b"b": (2,)}), made(2, 0, 9, {b"a": (1,), b"b": ()})],
+            {b"a": (1,), b"b": (2,)},
+            "cycle",
+        ),  # half of a commit
+        (
+            [made(1, 0, 9, {b"a": ()}, {b"a": (1,)}), made(2, 0, 9, {b"a": (7,)})],
+            {b"a": (1,)},
+            "never the list",
+        ),  # a write that was rolled back
+    ],
+    ids=["write skew", "lost update", "stale read", "fractured read", "dirty read"],
+)
+def test_the_checker_refuses_bad_histories(
+    history: list[Transaction], final: dict[bytes, Elements], message: str
+) -> None:
     with pytest.raises(AssertionError, match=message):
         check_history(history, final)
 
@@ -58,11 +88,13 @@ def test_find_cycle_returns_a_cycle_or_none_for_an_acyclic_graph() -> None:
 
 def test_the_timestamp_check_refuses_bad_histories() -> None:
     with pytest.raises(AssertionError, match="past"):
-        check_timestamps([made(1, 0, 1, {}, {b"a": (1,)}, 4), made(2, 2, 3, {}, {b"b": (2,)}, 2)],
-                         {b"a": (1,), b"b": (2,)})
+        check_timestamps(
+            [made(1, 0, 1, {}, {b"a": (1,)}, 4), made(2, 2, 3, {}, {b"b": (2,)}, 2)], {b"a": (1,), b"b": (2,)}
+        )
     with pytest.raises(AssertionError, match="did not see"):
-        check_timestamps([made(1, 0, 9, {}, {b"a": (1,)}, 2), made(2, 0, 9, {b"a": ()}, {b"b": (2,)}, 4)],
-                         {b"a": (1,), b"b": (2,)})
+        check_timestamps(
+            [made(1, 0, 9, {}, {b"a": (1,)}, 2), made(2, 0, 9, {b"a": ()}, {b"b": (2,)}, 4)], {b"a": (1,), b"b": (2,)}
+        )
 
 
 # ---------------------------------------------------------------- random transactions
@@ -99,20 +131,20 @@ class ListAppend:
         for step in range(self.choose.randint(1, 4)):
             key = self.choose.choice(KEYS)
             action = self.choose.random()
-            if action < 0.5:                                     # append
+            if action < 0.5:  # append
                 elements = decode(txn.kv.get(key))
                 if key not in appends:
                     reads.setdefault(key, elements)
                 element = name * 10 + step
                 txn.kv.put(key, encode((*elements, element)))
                 appends[key] = (*appends.get(key, ()), element)
-            elif action < 0.75:                                  # read one
+            elif action < 0.75:  # read one
                 elements = decode(txn.kv.get(key))
                 if key not in appends:
                     reads.setdefault(key, elements)
                 else:
-                    assert elements[-len(appends[key]):] == appends[key]
-            else:                                                # read several, absent ones included
+                    assert elements[-len(appends[key]) :] == appends[key]
+            else:  # read several, absent ones included
                 other = self.choose.choice(KEYS)
                 start, stop = min(key, other), max(key, other)
                 rows = {row[0]: decode(row[1]) for row in txn.kv.scan(start, stop, reverse=self.choose.random() < 0.5)}
@@ -148,6 +180,7 @@ def list_append(path: Path, threads: int, transactions: int, seed: int, **option
         def all_done() -> None:
             for _ in workers:
                 done.acquire()
+
         counted = [lambda work=work: (work(), done.release()) for work in working]
         run_together([*counted, and_then(all_done, stop), until(stop, upkeep)])
         final = {key: decode(value) for key, value in db.kv.scan()}
@@ -157,8 +190,11 @@ def list_append(path: Path, threads: int, transactions: int, seed: int, **option
     return len(history), sum(worker.refused for worker in workers)
 
 
-@pytest.mark.parametrize("options", [{}, {"partitions": 4}, {"durability": "commit", "partitions": 2}],
-                         ids=["one partition", "four partitions", "synced"])
+@pytest.mark.parametrize(
+    "options",
+    [{}, {"partitions": 4}, {"durability": "commit", "partitions": 2}],
+    ids=["one partition", "four partitions", "synced"],
+)
 def test_random_transactions_are_strictly_serializable(tmp_path: Path, options: dict[str, Any]) -> None:
     committed, refused = list_append(tmp_path / "db", 4, 80, 1, **options)
     assert committed > 50
@@ -169,10 +205,12 @@ def test_random_transactions_are_strictly_serializable(tmp_path: Path, options: 
 @pytest.mark.parametrize("seed", range(4))
 @pytest.mark.parametrize("partitions", [1, 4])
 @pytest.mark.parametrize("durability", ["none", "commit"])
-def test_many_random_transactions_are_strictly_serializable(tmp_path: Path, seed: int, partitions: int,
-                                                            durability: str) -> None:
-    list_append(tmp_path / "db", 8, 1000 if durability == "none" else 300, seed, partitions=partitions,
-                durability=durability)
+def test_many_random_transactions_are_strictly_serializable(
+    tmp_path: Path, seed: int, partitions: int, durability: str
+) -> None:
+    list_append(
+        tmp_path / "db", 8, 1000 if durability == "none" else 300, seed, partitions=partitions, durability=durability
+    )
 
 
 # ---------------------------------------------------------------- by hand: who must be refused
@@ -187,11 +225,13 @@ def db(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[phantomdb.Dat
 @pytest.fixture(params=["memtable", "flushed", "compacted"])
 def settle(request: pytest.FixtureRequest, db: phantomdb.Database) -> Callable[[], None]:
     """Moves what was committed to where validation must find it as well."""
+
     def move() -> None:
         if request.param != "memtable":
             db.flush()
         if request.param == "compacted":
             db.compact()
+
     return move
 
 
@@ -199,8 +239,8 @@ def test_write_skew_is_refused_only_at_serializable(db: phantomdb.Database, sett
     """Two doctors on call; each may leave when the other stays."""
     for isolation, both in (("serializable", False), ("snapshot", True)):
         db.kv.write([(b"alice", b"on"), (b"bob", b"on")])
-        one = db.transaction(isolation=isolation)                # type: ignore[arg-type]
-        other = db.transaction(isolation=isolation)              # type: ignore[arg-type]
+        one = db.transaction(isolation=isolation)  # type: ignore[arg-type]
+        other = db.transaction(isolation=isolation)  # type: ignore[arg-type]
         for txn, leaving in ((one, b"alice"), (other, b"bob")):
             assert [txn.kv.get(b"alice"), txn.kv.get(b"bob")] == [b"on", b"on"]
             txn.kv.put(leaving, b"off")
@@ -223,7 +263,7 @@ def test_blocks_are_not_freed_while_validation_reads_them(tmp_path: Path) -> Non
     poison_freed_frames(True)
     try:
         with phantomdb.open(tmp_path / "db", **options) as db:
-            db.kv.write([(key, b"old" * 200) for key in keys])       # each in a block of its own
+            db.kv.write([(key, b"old" * 200) for key in keys])  # each in a block of its own
             db.compact()
             for changed in keys:
                 txn = db.transaction()
@@ -239,12 +279,13 @@ def test_blocks_are_not_freed_while_validation_reads_them(tmp_path: Path) -> Non
 
 
 @pytest.mark.parametrize("reverse", [False, True])
-def test_a_phantom_is_refused_only_at_serializable(db: phantomdb.Database, settle: Callable[[], None],
-                                                   reverse: bool) -> None:
+def test_a_phantom_is_refused_only_at_serializable(
+    db: phantomdb.Database, settle: Callable[[], None], reverse: bool
+) -> None:
     for isolation, allowed in (("serializable", False), ("snapshot", True)):
         db.kv.delete_range()
         db.kv.write([(b"task1", b"3"), (b"task2", b"4")])
-        txn = db.transaction(isolation=isolation)                # type: ignore[arg-type]
+        txn = db.transaction(isolation=isolation)  # type: ignore[arg-type]
         total = sum(int(value) for _, value in txn.kv.scan(b"task", b"tasl", reverse=reverse))
         txn.kv.put(b"total", b"%d" % total)
         db.kv.put(b"task15", b"1")
@@ -277,8 +318,8 @@ def test_phantoms_by_delete_and_range_delete_are_refused(db: phantomdb.Database,
 def test_a_lost_update_is_refused_at_both_levels(db: phantomdb.Database, settle: Callable[[], None]) -> None:
     db.kv.put(b"counter", b"0")
     for isolation in ("serializable", "snapshot"):
-        one = db.transaction(isolation=isolation)                # type: ignore[arg-type]
-        other = db.transaction(isolation=isolation)              # type: ignore[arg-type]
+        one = db.transaction(isolation=isolation)  # type: ignore[arg-type]
+        other = db.transaction(isolation=isolation)  # type: ignore[arg-type]
         for txn in (one, other):
             txn.kv.put(b"counter", b"%d" % (int(txn.kv.get(b"counter") or 0) + 1))
         one.commit()
@@ -288,8 +329,9 @@ def test_a_lost_update_is_refused_at_both_levels(db: phantomdb.Database, settle:
     assert db.kv.get(b"counter") == b"2"
 
 
-def test_snapshot_isolation_refuses_writes_that_meet_as_ranges(db: phantomdb.Database,
-                                                               settle: Callable[[], None]) -> None:
+def test_snapshot_isolation_refuses_writes_that_meet_as_ranges(
+    db: phantomdb.Database, settle: Callable[[], None]
+) -> None:
     db.kv.put(b"m", b"1")
     deleting = db.transaction(isolation="snapshot")
     deleting.kv.delete_range(b"a", b"z")
@@ -325,16 +367,20 @@ def test_blind_writes_never_conflict_at_the_default(db: phantomdb.Database) -> N
     one, other = db.transaction(), db.transaction()
     for txn, value in ((one, b"1"), (other, b"2")):
         txn.kv.put(b"a", value)
-        assert txn.kv.get(b"a") == value                         # its own: nothing of the database was read
+        assert txn.kv.get(b"a") == value  # its own: nothing of the database was read
     other.commit()
     one.commit()
     assert db.kv.get(b"a") == b"1"
 
 
 def test_absent_keys_and_empty_ranges_are_validated(db: phantomdb.Database, settle: Callable[[], None]) -> None:
-    for read in (lambda txn: txn.kv.get(b"q"), lambda txn: list(txn.kv.scan(b"q", b"r")),
-                 lambda txn: list(txn.kv.scan(b"q", b"r", reverse=True)), lambda txn: b"q" in txn.kv,
-                 lambda txn: txn.kv.multi_get([b"q"])):
+    for read in (
+        lambda txn: txn.kv.get(b"q"),
+        lambda txn: list(txn.kv.scan(b"q", b"r")),
+        lambda txn: list(txn.kv.scan(b"q", b"r", reverse=True)),
+        lambda txn: b"q" in txn.kv,
+        lambda txn: txn.kv.multi_get([b"q"]),
+    ):
         db.kv.delete(b"q")
         settle()
         txn = db.transaction()
@@ -347,8 +393,9 @@ def test_absent_keys_and_empty_ranges_are_validated(db: phantomdb.Database, sett
 
 
 @pytest.mark.parametrize("reverse", [False, True])
-def test_a_scan_conflicts_within_what_it_read_and_nowhere_else(db: phantomdb.Database, settle: Callable[[], None],
-                                                               reverse: bool) -> None:
+def test_a_scan_conflicts_within_what_it_read_and_nowhere_else(
+    db: phantomdb.Database, settle: Callable[[], None], reverse: bool
+) -> None:
     keys = [b"%02d" % number for number in range(0, 20, 2)]
     order = keys[::-1] if reverse else keys
 

@@ -1,4 +1,5 @@
 """Beanie, a mapper for asyncio that takes a client object, does its ordinary work on PhantomDB."""
+
 from __future__ import annotations
 
 import asyncio
@@ -49,8 +50,9 @@ async def work(folder: Path) -> None:
     found = await Product.aggregate([{"$group": {"_id": "$category.name", "total": {"$sum": "$price"}}}]).to_list()
     assert found == [{"_id": "sweets", "total": 41.5}]
     for _ in range(2):
-        await Product.find_one(Product.name == "new").upsert({"$set": {"price": 3.0}},
-                                                             on_insert=Product(name="new", price=1.0))
+        await Product.find_one(Product.name == "new").upsert(
+            {"$set": {"price": 3.0}}, on_insert=Product(name="new", price=1.0)
+        )
     assert [one.price for one in await Product.find(Product.name == "new").to_list()] == [3.0]
 
     async with client.start_session() as session:

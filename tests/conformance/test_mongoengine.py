@@ -1,4 +1,5 @@
 """MongoEngine, a mapper that stands on PyMongo's client, does its ordinary work on PhantomDB."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -35,8 +36,12 @@ class Post(me.Document):
 
 @pytest.fixture(scope="module", autouse=True)
 def connection(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
-    me.connect("blog", host=str(tmp_path_factory.mktemp("blog")), mongo_client_class=phantomdb.MongoClient,
-               uuidRepresentation="standard")
+    me.connect(
+        "blog",
+        host=str(tmp_path_factory.mktemp("blog")),
+        mongo_client_class=phantomdb.MongoClient,
+        uuidRepresentation="standard",
+    )
     yield
     me.disconnect_all()
 
@@ -47,8 +52,14 @@ def posts() -> None:
     Author.drop_collection()
     ada, bob = Author(name="Ada", tags=["x", "y"]).save(), Author(name="Bob").save()
     for number in range(10):
-        Post(title=f"t{number}", author=ada if number % 2 else bob, about=ada, price="2.50", views=number,
-             comments=[Comment(text="c", votes=number)]).save()
+        Post(
+            title=f"t{number}",
+            author=ada if number % 2 else bob,
+            about=ada,
+            price="2.50",
+            views=number,
+            comments=[Comment(text="c", votes=number)],
+        ).save()
 
 
 def titles(found: object) -> list[str]:
@@ -69,9 +80,14 @@ def test_references_are_followed_and_joined() -> None:
     post = Post.objects(title="t1").first()
     assert post.author.name == post.about.name == "Ada"
     assert Post.objects(about=post.about).count() == 10
-    joined = Post.objects.aggregate([
-        {"$lookup": {"from": "author", "localField": "author", "foreignField": "_id", "as": "a"}}, {"$unwind": "$a"},
-        {"$group": {"_id": "$a.name", "n": {"$sum": "$views"}}}, {"$sort": {"_id": 1}}])
+    joined = Post.objects.aggregate(
+        [
+            {"$lookup": {"from": "author", "localField": "author", "foreignField": "_id", "as": "a"}},
+            {"$unwind": "$a"},
+            {"$group": {"_id": "$a.name", "n": {"$sum": "$views"}}},
+            {"$sort": {"_id": 1}},
+        ]
+    )
     assert list(joined) == [{"_id": "Ada", "n": 25}, {"_id": "Bob", "n": 20}]
     post.author.delete()
     assert Post.objects.count() == 5

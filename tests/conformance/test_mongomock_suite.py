@@ -5,6 +5,7 @@
 
 OTHERWISE lists the tests that fail, by the reason; one that passes has to go from there. A star: of the comparisons.
 """
+
 from __future__ import annotations
 
 import copy
@@ -26,8 +27,10 @@ from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.frontends.document.collection import Collection
 from phantomdb.frontends.document.values import order_key
 
-OTHERWISE = {reason: frozenset(names.split()) for reason, names in {
-    "they look into mongomock, its clients or its texts of errors": """
+OTHERWISE = {
+    reason: frozenset(names.split())
+    for reason, names in {
+        "they look into mongomock, its clients or its texts of errors": """
         aggregate_graph_lookup_depth_filed_not_string aggregate_graph_lookup_max_depth_not_number
         aggregate_graph_lookup_missing_operator aggregate_graph_lookup_restrict_not_dict
         aggregate_graphlookup_operator_not_string aggregate_lookup_missing_operator
@@ -38,7 +41,7 @@ OTHERWISE = {reason: frozenset(names.split()) for reason, names in {
         estimated_document_count* filter_unknown_op filter_unknown_top_level get_collection_read_concern_option
         get_subcollections_by_attribute_underscore insert_bson_validation insert_many_write_errors
         strcmp_not_enough_params substr_not_enough_params""",
-    "mongomock has not what is here, or takes what MongoDB refuses": """
+        "mongomock has not what is here, or takes what MongoDB refuses": """
         aggregate_date_from_parts aggregate_date_to_string aggregate_exception*
         aggregate_graph_lookup_dot_in_as_field aggregate_lookup_dot_in_as aggregate_lookup_not_implemented_operators
         aggregate_not_implemented aggregate_string_operation_split_exceptions aggregate_string_operations
@@ -49,23 +52,24 @@ OTHERWISE = {reason: frozenset(names.split()) for reason, names in {
         list_collection_names_filter not_implemented_methods regex_options rename_unsupported
         ttl_applied_to_compound_key_is_ignored ttl_with_non_integer_value_is_ignored unwind_no_prefix
         update_many_array_filters update_many_let update_one_hint""",
-    "not here: $where, geography, DBRef, with_options()": """
+        "not here: $where, geography, DBRef, with_options()": """
         aggregate_group_by_dbref* aggregate_group_dbref_key codec_options codec_options_without_pymongo
         configure_client_tz_aware find_where
         get_sibling_collection insert_zero_timestamp list_of_dates not_implemented_operator read_preference
         read_preference_default with_options with_options_different_read_concern
         with_options_different_read_preference with_options_different_write_concern with_options_not_implemented
         with_options_wrong_kwarg with_options_wrong_type write_concern""",
-    "MongoDB 8 and PyMongo 4 do it as PhantomDB": """
+        "MongoDB 8 and PyMongo 4 do it as PhantomDB": """
         aggregate_project_out aggregate_select_nested aggregate_unwind_push_first find_and_project
         insert_bson_invalid_encode_type sparse_unique_index update_bson_invalid_encode_type""",
-    "PhantomDB's own way: the order of _id without a sort, when expired documents go, UUIDs, errors at once": """
+        "PhantomDB's own way: the order of _id without a sort, when expired documents go, UUIDs, errors at once": """
         aggregate_facet cursor_alive fail_at_uuid_encoding* ordered_insert_find
         projection_slice_list_select_subfield* projection_slice_list_wrong_num_slice*
         projection_slice_list_wrong_slice_type* projection_slice_list_wrong_slice_value_type* set_union
         ttl_expiry_with_mock ttl_index_is_removed_when_index_is_dropped
         ttl_index_removes_expired_documents_prior_to_removal""",
-}.items()}
+    }.items()
+}
 
 FOLDER = Path(__file__).parent / "mongomock"
 
@@ -79,8 +83,13 @@ class Database:
 
     def __init__(self, client: Client, name: str) -> None:
         self.client, self.name = client, name
-        self.opened = _free.pop() if _free else phantomdb.open(
-            f"/{next(_numbers)}", file_system=MemoryFileSystem(), durability="none", memtable_bytes=1 << 20)
+        self.opened = (
+            _free.pop()
+            if _free
+            else phantomdb.open(
+                f"/{next(_numbers)}", file_system=MemoryFileSystem(), durability="none", memtable_bytes=1 << 20
+            )
+        )
 
         self.collections: dict[str, SubCollection] = {}
 
@@ -131,7 +140,7 @@ class SubCollection(Collection):
         super().__init__(parent.opened.documents, name)
         self.parent = parent
 
-    full_name = property(lambda self: f"{self.parent.name}.{self.name}")     # type: ignore[assignment]
+    full_name = property(lambda self: f"{self.parent.name}.{self.name}")  # type: ignore[assignment]
     _store = property(Store)
 
     def __getitem__(self, name: str) -> Any:
@@ -143,9 +152,26 @@ class SubCollection(Collection):
         return self[name]
 
 
-NO_COLLECTIONS = {"with_options", "codec_options", "read_preference", "write_concern", "read_concern", "insert", "save",
-                  "find_raw_batches", "count", "update", "remove", "find_and_modify", "ensure_index", "map_reduce",
-                  "group", "inline_map_reduce", "reindex", "aggregate_raw_batches"}
+NO_COLLECTIONS = {
+    "with_options",
+    "codec_options",
+    "read_preference",
+    "write_concern",
+    "read_concern",
+    "insert",
+    "save",
+    "find_raw_batches",
+    "count",
+    "update",
+    "remove",
+    "find_and_modify",
+    "ensure_index",
+    "map_reduce",
+    "group",
+    "inline_map_reduce",
+    "reindex",
+    "aggregate_raw_batches",
+}
 
 
 class Client:
@@ -206,6 +232,7 @@ class Caller:
                     results[key] = error
             self._check(list(results.values()))
             return results
+
         return call
 
 
@@ -228,12 +255,13 @@ def both_fail(results: list[Any]) -> None:
 
 # -------------------------------------------------------------------- the tests
 
+
 def load(name: str) -> ModuleType:
     """Their module, with our client for MongoDB's."""
     helpers = ModuleType("tests.multicollection")
-    helpers.MultiCollection = Both                           # type: ignore[attr-defined]
+    helpers.MultiCollection = Both  # type: ignore[attr-defined]
     difference = ModuleType("tests.diff")
-    difference.diff = lambda a, b: [] if comparable(a) == comparable(b) else [a, b]    # type: ignore[attr-defined]
+    difference.diff = lambda a, b: [] if comparable(a) == comparable(b) else [a, b]  # type: ignore[attr-defined]
     module = ModuleType(f"mongomock_{name}")
     source = lzma.decompress((FOLDER / f"{name}.py.xz").read_bytes())
     with pytest.MonkeyPatch.context() as patch:
@@ -241,24 +269,31 @@ def load(name: str) -> ModuleType:
             patch.setitem(sys.modules, helper.__name__, helper)
         exec(compile(source, name, "exec"), module.__dict__)
     if name == "comparisons":
-        module.PymongoClient = Client                        # type: ignore[attr-defined]
+        module.PymongoClient = Client  # type: ignore[attr-defined]
     else:
         theirs = ModuleType("mongomock")
         theirs.__dict__.update(mongomock.__dict__, MongoClient=Client, Collection=Collection)
-        module.mongomock = theirs                            # type: ignore[attr-defined]
+        module.mongomock = theirs  # type: ignore[attr-defined]
     return module
 
 
 def cases() -> Iterator[Any]:
     for module, only in ((load("collection_api"), ""), (load("comparisons"), "_CollectionComparisonTest")):
         for class_ in vars(module).values():
-            if not isinstance(class_, type) or not issubclass(class_, TestCase) or class_ is TestCase or (
-                    only and only not in [base.__name__ for base in class_.__mro__]):
+            if (
+                not isinstance(class_, type)
+                or not issubclass(class_, TestCase)
+                or class_ is TestCase
+                or (only and only not in [base.__name__ for base in class_.__mro__])
+            ):
                 continue
             for name in dir(class_):
                 test = getattr(class_, name)
-                if name.startswith("test") and not getattr(class_, "__unittest_skip__", False) and not getattr(
-                        test, "__unittest_skip__", False):
+                if (
+                    name.startswith("test")
+                    and not getattr(class_, "__unittest_skip__", False)
+                    and not getattr(test, "__unittest_skip__", False)
+                ):
                     yield pytest.param(class_, name, id=f"{class_.__name__}-{name}")
 
 

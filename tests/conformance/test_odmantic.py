@@ -1,4 +1,5 @@
 """ODMantic, a mapper with references and transactions, does its ordinary work on PhantomDB."""
+
 from __future__ import annotations
 
 from pathlib import Path
@@ -31,8 +32,12 @@ def test_odmantic_saves_finds_and_removes_models(tmp_path: Path) -> None:
         engine = SyncEngine(client, database="library")
         engine.configure_database([Publisher, Book])
         house = Publisher(name="House", founded=1900)
-        engine.save_all([Book(title=f"book {number}", pages=number, publisher=house, size=Size(width=number))
-                         for number in range(20)])
+        engine.save_all(
+            [
+                Book(title=f"book {number}", pages=number, publisher=house, size=Size(width=number))
+                for number in range(20)
+            ]
+        )
         found = list(engine.find(Book, (Book.pages > 5) & (Book.size.width < 9), sort=Book.pages.desc(), limit=2))
         assert [(book.title, book.publisher.name) for book in found] == [("book 8", "House"), ("book 7", "House")]
         found[0].pages = 100

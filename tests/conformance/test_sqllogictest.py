@@ -4,6 +4,7 @@ A script is a sequence of records: statements that must succeed or fail, and que
 a line, sorted as the record says, or their number and MD5. `skipif postgresql` and `onlyif` of others are left out.
 The fast tier runs every statement of most scripts and a sample of their queries; the long tier runs all.
 """
+
 from __future__ import annotations
 
 import hashlib
@@ -23,19 +24,21 @@ from phantomdb.frontends.sql.frontend import SqlSession
 
 SCRIPTS = sorted((Path(__file__).parent / "sqllogictest").glob("*.test.xz"))
 DIALECT = "postgresql"
-SAMPLE = 0.02                        # of the queries, in the fast tier
+SAMPLE = 0.02  # of the queries, in the fast tier
 # What PostgreSQL refuses as well: (part of a script's name, beginning of a statement, SQLSTATE).
-REFUSED = [("index_view", "DROP VIEW", "2BP01"),             # of a view that another one uses
-           ("aggfunc", "SELECT total(", "42883")]            # SQLite's own
+REFUSED = [
+    ("index_view", "DROP VIEW", "2BP01"),  # of a view that another one uses
+    ("aggfunc", "SELECT total(", "42883"),
+]  # SQLite's own
 # Answers that PostgreSQL's types make others: (part of a script's name, part of the query).
 DIFFERENT = [("random_expr", "COALESCE ( - 81, + + 9, - AVG ( - 51 ) * + 47 ) / + + 14")]  # of numeric, as avg() is
-LONG_SCRIPTS = ("index_delete",)     # thousands of statements
+LONG_SCRIPTS = ("index_delete",)  # thousands of statements
 
 
 @dataclass(slots=True)
 class Record:
     line: int
-    kind: str                        # "ok", "error", or the types of a query's columns
+    kind: str  # "ok", "error", or the types of a query's columns
     sql: str
     sort: str = "nosort"
     expected: list[str] = field(default_factory=list)
@@ -50,7 +53,7 @@ def records(text: str) -> Iterator[Record]:
         lines = [line for line in lines if not line.startswith("#")]
         is_ours = True
         while lines and lines[0].split(" ")[0] in ("skipif", "onlyif", ""):
-            word, *rest = lines.pop(0).split()  or [""]
+            word, *rest = lines.pop(0).split() or [""]
             if word:
                 is_ours = is_ours and (rest[0] == DIALECT) is (word == "onlyif")
         if not lines or not is_ours:
@@ -103,8 +106,10 @@ def run(path: Path, sample: float) -> None:
                 rows = sql.execute(record.sql).fetchall()
             except PhantomError as error:
                 state = getattr(error, "sqlstate", "")
-                is_refused = any(name in path.name and record.sql.startswith(start) and state == expected
-                                 for name, start, expected in REFUSED)
+                is_refused = any(
+                    name in path.name and record.sql.startswith(start) and state == expected
+                    for name, start, expected in REFUSED
+                )
                 if record.kind != "error" and not is_refused:
                     wrong.append(f"line {record.line}: {record.sql}: {error}")
             else:
@@ -116,8 +121,11 @@ def run(path: Path, sample: float) -> None:
     assert not wrong, "\n".join([f"{len(wrong)} of {count} records", *wrong[:20]])
 
 
-@pytest.mark.parametrize("path", [path for path in SCRIPTS if not path.name.startswith(LONG_SCRIPTS)],
-                         ids=lambda path: path.name.split(".")[0])
+@pytest.mark.parametrize(
+    "path",
+    [path for path in SCRIPTS if not path.name.startswith(LONG_SCRIPTS)],
+    ids=lambda path: path.name.split(".")[0],
+)
 def test_sampled_records_give_the_expected_results(path: Path) -> None:
     run(path, SAMPLE)
 

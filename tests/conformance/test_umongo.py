@@ -1,4 +1,5 @@
 """umongo, a mapper whose documents are Marshmallow's schemas, does its ordinary work on PhantomDB."""
+
 from __future__ import annotations
 
 from pathlib import Path

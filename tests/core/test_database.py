@@ -1,4 +1,5 @@
 """The public face: what a program may give, what it gets back, and which error it meets."""
+
 from __future__ import annotations
 
 import array
@@ -42,7 +43,7 @@ def test_missing_keys_are_none(db: phantomdb.Database) -> None:
     assert list(db.kv.scan()) == []
     db.kv.delete(b"a")
     db.kv.put(b"a", b"")
-    assert db.kv.get(b"a") == b""                                # there, and empty
+    assert db.kv.get(b"a") == b""  # there, and empty
     assert b"a" in db.kv
 
 
@@ -50,11 +51,22 @@ def test_missing_keys_are_none(db: phantomdb.Database) -> None:
 def test_what_is_not_bytes_is_a_type_error(db: phantomdb.Database, wrong: Any) -> None:
     def refuses(kv: Any) -> None:
         calls: list[Callable[[], Any]] = [
-            lambda: kv.get(wrong), lambda: kv.put(wrong, b""), lambda: kv.put(b"a", wrong), lambda: kv.delete(wrong),
-            lambda: kv.write([(wrong, b"")]), lambda: kv.multi_get([b"a", wrong]), lambda: wrong in kv]
+            lambda: kv.get(wrong),
+            lambda: kv.put(wrong, b""),
+            lambda: kv.put(b"a", wrong),
+            lambda: kv.delete(wrong),
+            lambda: kv.write([(wrong, b"")]),
+            lambda: kv.multi_get([b"a", wrong]),
+            lambda: wrong in kv,
+        ]
         if wrong is not None:
-            calls += [lambda: kv.write([(b"a", wrong)]), lambda: kv.scan(wrong), lambda: kv.scan(None, wrong),
-                      lambda: kv.delete_range(wrong, b"z"), lambda: kv.delete_range(b"a", wrong)]
+            calls += [
+                lambda: kv.write([(b"a", wrong)]),
+                lambda: kv.scan(wrong),
+                lambda: kv.scan(None, wrong),
+                lambda: kv.delete_range(wrong, b"z"),
+                lambda: kv.delete_range(b"a", wrong),
+            ]
         for call in calls:
             with pytest.raises(TypeError):
                 call()
@@ -62,8 +74,11 @@ def test_what_is_not_bytes_is_a_type_error(db: phantomdb.Database, wrong: Any) -
     txn = db.transaction()
     refuses(db.kv)
     refuses(txn.kv)
-    for call in (lambda: txn.kv.get_for_update(wrong), lambda: db.kv.range_scan(b"", "5"),  # type: ignore[arg-type]
-                 lambda: db.kv.multi_get(5)):                                                # type: ignore[arg-type]
+    for call in (
+        lambda: txn.kv.get_for_update(wrong),
+        lambda: db.kv.range_scan(b"", "5"),  # type: ignore[arg-type]
+        lambda: db.kv.multi_get(5),
+    ):  # type: ignore[arg-type]
         with pytest.raises(TypeError):
             call()
     txn.commit()
@@ -88,13 +103,15 @@ def test_a_batch_that_is_refused_writes_nothing(db: phantomdb.Database) -> None:
     with pytest.raises(KeyError):
         db.kv.write(pairs())
     with pytest.raises(TypeError):
-        db.kv.write([(b"a", b"1"), (b"b", 5)])                   # type: ignore[list-item]
+        db.kv.write([(b"a", b"1"), (b"b", 5)])  # type: ignore[list-item]
     assert list(db.kv.scan()) == []
 
 
-@pytest.mark.parametrize("make", [bytearray, memoryview, lambda given: array.array("B", given),
-                                  lambda given: memoryview(b"__" + given)[2:]],
-                         ids=["bytearray", "memoryview", "array", "slice"])
+@pytest.mark.parametrize(
+    "make",
+    [bytearray, memoryview, lambda given: array.array("B", given), lambda given: memoryview(b"__" + given)[2:]],
+    ids=["bytearray", "memoryview", "array", "slice"],
+)
 def test_buffers_are_accepted_everywhere(db: phantomdb.Database, make: Callable[[bytes], Any]) -> None:
     long = b"long" * 100
     db.kv.put(make(b"a"), make(b"1"))
@@ -121,7 +138,7 @@ def test_a_buffer_with_gaps_is_refused(db: phantomdb.Database) -> None:
         db.kv.put(memoryview(b"abcdef")[::2], b"")
     buffer = bytearray(b"key")
     db.kv.put(buffer, buffer)
-    buffer.extend(b"more")                                       # no export is left open
+    buffer.extend(b"more")  # no export is left open
     assert db.kv.get(b"key") == b"key"
 
 
@@ -141,11 +158,18 @@ def test_keys_up_to_the_limit_and_no_longer(opened: Opener) -> None:
     with db.transaction() as txn:
         txn.kv.put(longest, b"2")
     txn = db.transaction()
-    for call in (lambda: db.kv.put(longest + b"k", b""), lambda: db.kv.get(longest + b"k"),
-                 lambda: db.kv.delete(longest + b"k"), lambda: db.kv.write([(longest + b"k", b"")]),
-                 lambda: db.kv.scan(longest + b"k"), lambda: db.kv.delete_range(b"", longest + b"k"),
-                 lambda: db.kv.multi_get([longest + b"k"]), lambda: txn.kv.put(longest + b"k", b""),
-                 lambda: txn.kv.get(longest + b"k"), lambda: txn.kv.get_for_update(longest + b"k")):
+    for call in (
+        lambda: db.kv.put(longest + b"k", b""),
+        lambda: db.kv.get(longest + b"k"),
+        lambda: db.kv.delete(longest + b"k"),
+        lambda: db.kv.write([(longest + b"k", b"")]),
+        lambda: db.kv.scan(longest + b"k"),
+        lambda: db.kv.delete_range(b"", longest + b"k"),
+        lambda: db.kv.multi_get([longest + b"k"]),
+        lambda: txn.kv.put(longest + b"k", b""),
+        lambda: txn.kv.get(longest + b"k"),
+        lambda: txn.kv.get_for_update(longest + b"k"),
+    ):
         with pytest.raises(LimitExceeded) as refusal:
             call()
         assert refusal.value.code == "limit_exceeded"
@@ -191,11 +215,11 @@ def test_a_transaction_may_exceed_a_memtable_within_the_budget(opened: Any, part
     """It gets a memtable of its own size, within the budget, as often as one comes; and is there after a crash."""
     options: dict[str, Any] = {"memtable_bytes": 4 << 20, "value_threshold_bytes": 4096, "block_cache_bytes": 1 << 20}
     db = opened(partitions=partitions, **options)
-    db.kv.write([(b"%06d" % number, b"first" * 20) for number in range(14_000)])     # the first one finds an empty one
+    db.kv.write([(b"%06d" % number, b"first" * 20) for number in range(14_000)])  # the first one finds an empty one
     db.flush()
     for step in range(6):
         db.kv.write([(b"%06d" % number, b"%d" % step * 100) for number in range(3_000)])
-        with db.transaction() as txn:                            # 2.2 MiB; a memtable has 1 MiB, or a third of that
+        with db.transaction() as txn:  # 2.2 MiB; a memtable has 1 MiB, or a third of that
             for number in range(14_000):
                 txn.kv.put(b"%06d" % number, b"%d" % (step + 1) * 100)
         # what is lent to the cache is what is left of the memtables' budget
@@ -229,13 +253,13 @@ def test_a_scan_keeps_to_its_limit(db: phantomdb.Database) -> None:
         assert list(db.kv.scan(limit=limit)) == rows[:limit]
         assert db.kv.range_scan(b"", limit) == rows[:limit]
         assert list(db.kv.scan(reverse=True, limit=limit)) == rows[::-1][:limit]
-    for wrong in (-1, -10**30):
+    for wrong in (-1, -(10**30)):
         with pytest.raises(ValueError):
             db.kv.scan(limit=wrong)
         with pytest.raises(ValueError):
             db.kv.range_scan(b"", wrong)
     with pytest.raises(TypeError):
-        db.kv.scan(limit="5")                                    # type: ignore[arg-type]
+        db.kv.scan(limit="5")  # type: ignore[arg-type]
 
 
 def test_a_closed_scan_is_at_its_end(db: phantomdb.Database) -> None:
@@ -263,12 +287,28 @@ def test_a_scan_sees_the_moment_it_began(db: phantomdb.Database) -> None:
 
 def all_calls(db: phantomdb.Database) -> list[Callable[[], Any]]:
     return [
-        lambda: db.kv.get(b"a"), lambda: db.kv.put(b"a", b"1"), lambda: db.kv.put(b"a", b"1" * 1000),
-        lambda: db.kv.delete(b"a"), lambda: db.kv.write([(b"a", b"1")]), lambda: db.kv.multi_get([b"a"]),
-        lambda: list(db.kv.scan()), lambda: db.kv.range_scan(b"", 5), lambda: db.kv.snapshot(), lambda: b"a" in db.kv,
-        lambda: db.kv.delete_range(), lambda: db.kv.compact(), lambda: db.transaction(), lambda: db.run(lambda txn: 1),
-        lambda: db.stats(), lambda: db.sync(), lambda: db.flush(), lambda: db.compact(), lambda: db.timestamp,
-        lambda: next(db.watch(timeout_s=0.01)), lambda: db.__enter__()]
+        lambda: db.kv.get(b"a"),
+        lambda: db.kv.put(b"a", b"1"),
+        lambda: db.kv.put(b"a", b"1" * 1000),
+        lambda: db.kv.delete(b"a"),
+        lambda: db.kv.write([(b"a", b"1")]),
+        lambda: db.kv.multi_get([b"a"]),
+        lambda: list(db.kv.scan()),
+        lambda: db.kv.range_scan(b"", 5),
+        lambda: db.kv.snapshot(),
+        lambda: b"a" in db.kv,
+        lambda: db.kv.delete_range(),
+        lambda: db.kv.compact(),
+        lambda: db.transaction(),
+        lambda: db.run(lambda txn: 1),
+        lambda: db.stats(),
+        lambda: db.sync(),
+        lambda: db.flush(),
+        lambda: db.compact(),
+        lambda: db.timestamp,
+        lambda: next(db.watch(timeout_s=0.01)),
+        lambda: db.__enter__(),
+    ]
 
 
 def test_a_closed_database_refuses_each_call(opened: Opener) -> None:
@@ -280,9 +320,18 @@ def test_a_closed_database_refuses_each_call(opened: Opener) -> None:
     kv = db.kv
     db.close()
     db.close()
-    for call in [*all_calls(db), lambda: snapshot.get(b"a"), lambda: list(snapshot.scan()), lambda: txn.kv.get(b"a"),
-                 lambda: txn.commit(), lambda: list(scan), lambda: next(feed), lambda: txn.kv.put(b"a", b"1"),
-                 lambda: txn.kv.scan(), lambda: kv.get(b"a")]:
+    for call in [
+        *all_calls(db),
+        lambda: snapshot.get(b"a"),
+        lambda: list(snapshot.scan()),
+        lambda: txn.kv.get(b"a"),
+        lambda: txn.commit(),
+        lambda: list(scan),
+        lambda: next(feed),
+        lambda: txn.kv.put(b"a", b"1"),
+        lambda: txn.kv.scan(),
+        lambda: kv.get(b"a"),
+    ]:
         with pytest.raises(DatabaseClosed) as refusal:
             call()
         assert refusal.value.code == "closed"
@@ -301,9 +350,15 @@ def test_a_closed_snapshot_refuses_each_call(db: phantomdb.Database) -> None:
         assert snapshot.multi_get([b"a"]) == [b"1"]
         rows = snapshot.scan()
     snapshot.close()
-    for call in (lambda: snapshot.get(b"a"), lambda: snapshot.scan(), lambda: snapshot.multi_get([b"a"]),
-                 lambda: list(rows), lambda: b"a" in snapshot, lambda: snapshot.range_scan(b"", 1),
-                 lambda: snapshot.__enter__()):
+    for call in (
+        lambda: snapshot.get(b"a"),
+        lambda: snapshot.scan(),
+        lambda: snapshot.multi_get([b"a"]),
+        lambda: list(rows),
+        lambda: b"a" in snapshot,
+        lambda: snapshot.range_scan(b"", 1),
+        lambda: snapshot.__enter__(),
+    ):
         with pytest.raises(SnapshotClosed) as refusal:
             call()
         assert refusal.value.code == "snapshot_closed"
@@ -315,10 +370,19 @@ def test_an_ended_transaction_refuses_each_call(db: phantomdb.Database, end: str
     txn.kv.put(b"a", b"1")
     getattr(txn, end)()
     assert not txn.is_open
-    for call in (lambda: txn.kv.get(b"a"), lambda: txn.kv.put(b"a", b"2"), lambda: txn.kv.delete(b"a"),
-                 lambda: list(txn.kv.scan()), lambda: txn.kv.write([(b"a", b"")]), lambda: txn.commit(),
-                 lambda: txn.kv.get_for_update(b"a"), lambda: txn.savepoint().__enter__(), lambda: txn.__enter__(),
-                 lambda: txn.kv.delete_range(), lambda: txn.kv.multi_get([b"a"])):
+    for call in (
+        lambda: txn.kv.get(b"a"),
+        lambda: txn.kv.put(b"a", b"2"),
+        lambda: txn.kv.delete(b"a"),
+        lambda: list(txn.kv.scan()),
+        lambda: txn.kv.write([(b"a", b"")]),
+        lambda: txn.commit(),
+        lambda: txn.kv.get_for_update(b"a"),
+        lambda: txn.savepoint().__enter__(),
+        lambda: txn.__enter__(),
+        lambda: txn.kv.delete_range(),
+        lambda: txn.kv.multi_get([b"a"]),
+    ):
         with pytest.raises(TransactionClosed) as refusal:
             call()
         assert refusal.value.code == "transaction_closed"
@@ -335,7 +399,7 @@ def test_with_blocks_commit_roll_back_and_close(opened: Opener) -> None:
             txn.kv.put(b"a", b"2")
             raise KeyError
         assert txn.commit_timestamp is None
-        with db.transaction() as txn:                            # ended inside: the block adds nothing
+        with db.transaction() as txn:  # ended inside: the block adds nothing
             txn.kv.put(b"a", b"3")
             txn.rollback()
         assert db.kv.get(b"a") == b"1"
@@ -353,16 +417,30 @@ def test_a_failed_open_raises_and_an_unopened_database_can_be_deleted(tmp_path: 
     with pytest.raises(FileMissing):
         phantomdb.open(tmp_path / "none", create=False)
     database = phantomdb.Database.__new__(phantomdb.Database)
-    del database                                                 # __del__ of one that was never opened
+    del database  # __del__ of one that was never opened
 
 
 # ---------------------------------------------------------------- opening
 
 
-@pytest.mark.parametrize("options", [
-    {"durability": "always"}, {"partitions": 0}, {"partitions": 257}, {"memtable_bytes": 1}, {"memtable_bytes": 1.5},
-    {"block_cache_bytes": -1}, {"compression": "zip"}, {"retention_s": -1}, {"create": 1}, {"file_system": 5},
-    {"level0_stop_count": 3}, {"value_threshold_bytes": 40_000}, {"partitions": True}])
+@pytest.mark.parametrize(
+    "options",
+    [
+        {"durability": "always"},
+        {"partitions": 0},
+        {"partitions": 257},
+        {"memtable_bytes": 1},
+        {"memtable_bytes": 1.5},
+        {"block_cache_bytes": -1},
+        {"compression": "zip"},
+        {"retention_s": -1},
+        {"create": 1},
+        {"file_system": 5},
+        {"level0_stop_count": 3},
+        {"value_threshold_bytes": 40_000},
+        {"partitions": True},
+    ],
+)
 def test_options_are_checked(tmp_path: Path, options: dict[str, Any]) -> None:
     with pytest.raises(InvalidArgument) as refusal:
         phantomdb.open(tmp_path / "db", **options)
@@ -386,7 +464,7 @@ def test_relative_paths_survive_a_chdir(tmp_path: Path, monkeypatch: pytest.Monk
     for path in ("plain", Path("object"), "with space", "with-ümläut"):
         with phantomdb.open(path, **small) as db:
             db.kv.put(b"a", b"1")
-            monkeypatch.chdir("/")                               # a relative path is of the moment it was given
+            monkeypatch.chdir("/")  # a relative path is of the moment it was given
             db.compact()
             monkeypatch.chdir(tmp_path)
         assert (tmp_path / path).is_dir()
@@ -395,19 +473,24 @@ def test_relative_paths_survive_a_chdir(tmp_path: Path, monkeypatch: pytest.Monk
 def test_reopening_with_other_options_keeps_the_data(opened: Opener) -> None:
     rows = [(b"%04d" % number, b"%d" % number * 30) for number in range(3000)]
     variants: list[dict[str, Any]] = [
-        {"partitions": 2}, {"compression": "none", "block_bytes": 4096}, {"level_count": 7, "table_bytes": 1 << 20},
-        {"value_threshold_bytes": 4096, "block_cache_bytes": 0}, {"durability": "commit", "log_segment_bytes": 1 << 20},
-        {"level_count": 7, "memtable_bytes": 8 << 20}, {"partitions": 2, "retention_s": 3600}]
+        {"partitions": 2},
+        {"compression": "none", "block_bytes": 4096},
+        {"level_count": 7, "table_bytes": 1 << 20},
+        {"value_threshold_bytes": 4096, "block_cache_bytes": 0},
+        {"durability": "commit", "log_segment_bytes": 1 << 20},
+        {"level_count": 7, "memtable_bytes": 8 << 20},
+        {"partitions": 2, "retention_s": 3600},
+    ]
     for number, options in enumerate(variants):
         db = opened(**options)
         assert db.options.partitions == 2
-        assert list(db.kv.scan()) == rows[:number * 400]
+        assert list(db.kv.scan()) == rows[: number * 400]
         for start in range(number * 400, number * 400 + 400, 100):
-            db.kv.write(rows[start:start + 100])
+            db.kv.write(rows[start : start + 100])
         if number % 2:
             db.compact()
         db.close()
-    assert list(opened().kv.scan()) == rows[:len(variants) * 400]
+    assert list(opened().kv.scan()) == rows[: len(variants) * 400]
 
 
 def test_fewer_levels_than_before_are_never_misread(opened: Opener) -> None:
@@ -439,7 +522,7 @@ def test_a_second_process_is_refused(opened: Opener, tmp_path: Path) -> None:
     script = f"""
         import phantomdb
         try:
-            phantomdb.open({str(tmp_path / 'db')!r})
+            phantomdb.open({str(tmp_path / "db")!r})
         except phantomdb.errors.DatabaseLocked as refusal:
             print(refusal, refusal.code)
     """
@@ -451,8 +534,14 @@ def test_a_second_process_is_refused(opened: Opener, tmp_path: Path) -> None:
 
 def python(script: str, *, env: dict[str, str] | None = None) -> str:
     """Output of a child process; its standard error must be empty."""
-    done = subprocess.run([sys.executable, "-c", textwrap.dedent(script)], capture_output=True, text=True, timeout=60,
-                          env=environment() | (env or {}), check=False)
+    done = subprocess.run(
+        [sys.executable, "-c", textwrap.dedent(script)],
+        capture_output=True,
+        text=True,
+        timeout=60,
+        env=environment() | (env or {}),
+        check=False,
+    )
     assert done.stderr == ""
     assert done.returncode == 0
     return done.stdout
@@ -466,11 +555,12 @@ def test_a_forked_child_is_refused_and_does_no_harm(opened: Opener) -> None:
     scan = db.kv.scan()
     read_end, write_end = os.pipe()
     child = os.fork()
-    if child == 0:                                               # nothing here may reach pytest
+    if child == 0:  # nothing here may reach pytest
         try:
             report = ""
-            for number, call in enumerate([*all_calls(db), lambda: snapshot.get(b"a"), lambda: txn.commit(),
-                                           lambda: list(scan)]):
+            for number, call in enumerate(
+                [*all_calls(db), lambda: snapshot.get(b"a"), lambda: txn.commit(), lambda: list(scan)]
+            ):
                 try:
                     call()
                     report += f"call {number} worked; "
@@ -499,7 +589,7 @@ def test_a_process_that_exits_with_open_handles_keeps_its_data(tmp_path: Path, e
     script = f"""
         import gc, sys, threading
         import phantomdb
-        db = phantomdb.open({str(tmp_path / 'db')!r}, durability="none", memtable_bytes=256 << 10)
+        db = phantomdb.open({str(tmp_path / "db")!r}, durability="none", memtable_bytes=256 << 10)
         for number in range(3000):
             db.kv.put(b"%05d" % number, b"v" * 200)
         snapshot, scan, txn = db.kv.snapshot(), db.kv.scan(), db.transaction()
@@ -523,9 +613,10 @@ def test_a_garbage_collected_database_unlocks_its_folder(tmp_path: Path, small: 
         db.kv.put(b"%d" % number, b"x")
         kv = db.kv
         del db
-        assert kv.get(b"0") == b"x"                              # its keyspace keeps it open
+        assert kv.get(b"0") == b"x"  # its keyspace keeps it open
         del kv
         import gc
+
         gc.collect()
     with phantomdb.open(tmp_path / "db", **small) as db:
         assert len(list(db.kv.scan())) == 3
@@ -536,7 +627,7 @@ def test_sigint_interrupts_a_waiting_feed(tmp_path: Path) -> None:
         import os, signal, threading, time
         import phantomdb
         signal.signal(signal.SIGINT, signal.default_int_handler)     # whoever started the tests may ignore it
-        with phantomdb.open({str(tmp_path / 'db')!r}, durability="none") as db:
+        with phantomdb.open({str(tmp_path / "db")!r}, durability="none") as db:
             threading.Timer(0.3, lambda: os.kill(os.getpid(), signal.SIGINT)).start()
             try:
                 next(db.watch())
@@ -553,11 +644,37 @@ def test_stats_report_their_keys_with_current_values(db: phantomdb.Database) -> 
     db.kv.write([(b"%04d" % number, b"v" * 100) for number in range(1000)])
     db.compact()
     stats = db.stats()
-    assert {"partitions", "levels", "table_bytes", "value_bytes", "value_garbage_bytes", "write_amplification",
-            "read_amplification", "space_amplification", "pending_compaction_bytes", "oldest_readable_ts", "newest_ts",
-            "commits", "bytes_written", "memtables", "memtable_bytes", "memtable_entries", "log_bytes", "cache_bytes",
-            "cache_budget_bytes", "block_reads", "open_tables", "snapshots", "flushes", "flushed_bytes", "compactions",
-            "compacted_bytes", "background_error", "writes_stopped", "stall_ns"} <= stats.keys()
+    assert {
+        "partitions",
+        "levels",
+        "table_bytes",
+        "value_bytes",
+        "value_garbage_bytes",
+        "write_amplification",
+        "read_amplification",
+        "space_amplification",
+        "pending_compaction_bytes",
+        "oldest_readable_ts",
+        "newest_ts",
+        "commits",
+        "bytes_written",
+        "memtables",
+        "memtable_bytes",
+        "memtable_entries",
+        "log_bytes",
+        "cache_bytes",
+        "cache_budget_bytes",
+        "block_reads",
+        "open_tables",
+        "snapshots",
+        "flushes",
+        "flushed_bytes",
+        "compactions",
+        "compacted_bytes",
+        "background_error",
+        "writes_stopped",
+        "stall_ns",
+    } <= stats.keys()
     assert stats["commits"] == 1
     assert stats["newest_ts"] == db.timestamp
     assert stats["memtable_entries"] == 0
@@ -574,7 +691,7 @@ def test_the_oldest_readable_timestamp_can_be_read(opened: Opener) -> None:
     db.kv.put(b"a", b"1")
     db.flush()
     db.kv.put(b"a", b"2")
-    db.store.control.collectable(0, 0)                        # as a flush or compaction begins, before its edit
+    db.store.control.collectable(0, 0)  # as a flush or compaction begins, before its edit
     oldest = db.stats()["oldest_readable_ts"]
     with db.kv.snapshot(oldest) as snapshot:
         assert snapshot.get(b"a") == b"2"
@@ -586,8 +703,11 @@ def test_the_oldest_readable_timestamp_can_be_read(opened: Opener) -> None:
 
 
 def test_every_error_has_a_code_of_its_own() -> None:
-    classes = {value for value in vars(phantomdb.core.errors).values()
-               if isinstance(value, type) and issubclass(value, PhantomError)}
+    classes = {
+        value
+        for value in vars(phantomdb.core.errors).values()
+        if isinstance(value, type) and issubclass(value, PhantomError)
+    }
     assert len({cls.code for cls in classes}) == len(classes) > 10
     assert all(str(cls()) for cls in classes)
 
@@ -617,7 +737,7 @@ def test_open_tables_leave_file_descriptors_for_the_program(tmp_path: Path) -> N
     script = f"""
         import os, resource, phantomdb
         resource.setrlimit(resource.RLIMIT_NOFILE, (400, resource.getrlimit(resource.RLIMIT_NOFILE)[1]))
-        with phantomdb.open({str(tmp_path / 'db')!r}, durability="none", table_bytes=65536, compression="none") as db:
+        with phantomdb.open({str(tmp_path / "db")!r}, durability="none", table_bytes=65536, compression="none") as db:
             db.ingest((b"%09d" % number, os.urandom(2000)) for number in range(14000))
             assert sum(level["tables"] for level in db.stats()["levels"]) > 400
             assert sum(1 for _ in db.kv.scan()) == 14000

@@ -1,4 +1,5 @@
 """What a program has got from a transaction ends with it, by open() as by connect()."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -9,14 +10,32 @@ import phantomdb
 from phantomdb.errors import RetryableConflict, TransactionClosed
 
 LEVELS = ["serializable", "snapshot", "read committed"]
-STATEMENTS = ["SELECT 1", "SELECT n FROM t WHERE id = 1", "SELECT count(*) FROM t", "UPDATE t SET n = 0 WHERE id = 1",
-              "INSERT INTO t VALUES (1, 0) ON CONFLICT DO NOTHING", "DELETE FROM t WHERE id = 9", "SHOW timezone",
-              "CREATE TABLE IF NOT EXISTS u (id int)", "SET timezone = 'UTC'", "SELECT 1; SELECT 2"]
-CALLS = [lambda c: c.insert_one({}), lambda c: c.insert_many([{}, {}]), lambda c: c.find_one({"_id": 1}),
-         lambda c: list(c.find({"n": 1})), lambda c: list(c.find()), lambda c: c.count_documents({}),
-         lambda c: c.update_one({"_id": 1}, {"$set": {"m": 1}}), lambda c: c.delete_one({"_id": 9}),
-         lambda c: list(c.aggregate([{"$match": {}}])), lambda c: c.distinct("n"), lambda c: c.index_information(),
-         lambda c: c.estimated_document_count()]
+STATEMENTS = [
+    "SELECT 1",
+    "SELECT n FROM t WHERE id = 1",
+    "SELECT count(*) FROM t",
+    "UPDATE t SET n = 0 WHERE id = 1",
+    "INSERT INTO t VALUES (1, 0) ON CONFLICT DO NOTHING",
+    "DELETE FROM t WHERE id = 9",
+    "SHOW timezone",
+    "CREATE TABLE IF NOT EXISTS u (id int)",
+    "SET timezone = 'UTC'",
+    "SELECT 1; SELECT 2",
+]
+CALLS = [
+    lambda c: c.insert_one({}),
+    lambda c: c.insert_many([{}, {}]),
+    lambda c: c.find_one({"_id": 1}),
+    lambda c: list(c.find({"n": 1})),
+    lambda c: list(c.find()),
+    lambda c: c.count_documents({}),
+    lambda c: c.update_one({"_id": 1}, {"$set": {"m": 1}}),
+    lambda c: c.delete_one({"_id": 9}),
+    lambda c: list(c.aggregate([{"$match": {}}])),
+    lambda c: c.distinct("n"),
+    lambda c: c.index_information(),
+    lambda c: c.estimated_document_count(),
+]
 
 
 @pytest.fixture
@@ -33,19 +52,28 @@ def db() -> Iterator[phantomdb.Database]:
 def test_what_is_kept_of_an_ended_transaction_refuses_every_call(db, isolation, end) -> None:
     txn = db.transaction(isolation=isolation)
     sql, collection, graphql = txn.frontend("sql"), txn.collection("c"), txn.frontend("graphql")
-    calls = [*(lambda text=text: sql.execute(text) for text in STATEMENTS),
-             *(lambda call=call: call(collection) for call in CALLS)]
+    calls = [
+        *(lambda text=text: sql.execute(text) for text in STATEMENTS),
+        *(lambda call=call: call(collection) for call in CALLS),
+    ]
     for call in calls:
-        for _ in range(3):                                   # so that it has its fast path
+        for _ in range(3):  # so that it has its fast path
             call()
     cursor, before = collection.find(), db.timestamp
     getattr(txn, end)()
     after = db.timestamp
     assert (after > before) == (end == "commit")
-    for call in [*calls, lambda: list(cursor), collection.drop, lambda: collection.create_index("m"), collection.watch,
-                 lambda: sql.live("SELECT * FROM t"), lambda: sql.execute_many("INSERT INTO t VALUES (?)", [[5], [6]]),
-                 lambda: graphql.execute("{t{id}}"),
-                 *(lambda text=text: sql.execute(text) for text in ("BEGIN", "COMMIT", "ROLLBACK"))]:
+    for call in [
+        *calls,
+        lambda: list(cursor),
+        collection.drop,
+        lambda: collection.create_index("m"),
+        collection.watch,
+        lambda: sql.live("SELECT * FROM t"),
+        lambda: sql.execute_many("INSERT INTO t VALUES (?)", [[5], [6]]),
+        lambda: graphql.execute("{t{id}}"),
+        *(lambda text=text: sql.execute(text) for text in ("BEGIN", "COMMIT", "ROLLBACK")),
+    ]:
         with pytest.raises(TransactionClosed):
             call()
     assert db.timestamp == after
@@ -73,5 +101,5 @@ def test_results_are_read_after_the_block(db) -> None:
     assert (result.fetchall(), response.data, list(totals)) == ([(1,)], {"t": [{"id": 1}]}, [{"all": 1}])
     assert len(list(indexes)) == 2
     db["c"].update_one({"_id": 1}, {"$set": {"n": 2}})
-    with stream:                                             # it tells of later commits, so it outlives the block
+    with stream:  # it tells of later commits, so it outlives the block
         assert next(stream)["fullDocument"] == {"_id": 1, "n": 2}

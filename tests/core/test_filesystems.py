@@ -1,4 +1,5 @@
 """The disk in memory keeps after a crash what it must, and only what it may; faults strike where told."""
+
 from __future__ import annotations
 
 import errno
@@ -38,6 +39,7 @@ def durable(disk: FileSystemLike, path: str, data: bytes) -> None:
 
 
 # ---- what a crash keeps
+
 
 def test_a_file_survives_a_crash_only_after_sync_and_sync_dir() -> None:
     disk = MemoryFileSystem()
@@ -96,9 +98,9 @@ def test_syncing_the_target_folder_makes_a_rename_durable() -> None:
     disk.rename("/x/a", "/y/a")
     disk.sync_dir("/y")
     image = disk.crash_image("lost")
-    assert image.list_dir("/x") == []            # `other` is of no concern to /y
+    assert image.list_dir("/x") == []  # `other` is of no concern to /y
     assert read(image, "/y/a") == b"data"
-    for seed in range(20):                       # and the earlier creation never reappears
+    for seed in range(20):  # and the earlier creation never reappears
         assert disk.crash_image("torn", seed).list_dir("/x") in ([], ["other"])
 
 
@@ -121,7 +123,7 @@ def test_a_torn_image_mixes_old_and_new_sectors() -> None:
     for seed in range(200):
         data = read(disk.crash_image("torn", seed), "/a")
         assert len(data) == SECTOR_BYTES * 8
-        sectors = [data[start:start + SECTOR_BYTES] for start in range(0, len(data), SECTOR_BYTES)]
+        sectors = [data[start : start + SECTOR_BYTES] for start in range(0, len(data), SECTOR_BYTES)]
         assert all(sector in (b"o" * SECTOR_BYTES, b"n" * SECTOR_BYTES) for sector in sectors)
         assert sectors[0] == sectors[7] == b"o" * SECTOR_BYTES
         mixes.add("".join(chr(sector[0]) for sector in sectors[1:7]))
@@ -213,11 +215,21 @@ def test_a_crash_image_has_no_locks() -> None:
 
 def test_an_unknown_crash_mode_is_refused() -> None:
     with pytest.raises(ValueError, match="torn"):
-        MemoryFileSystem().crash_image("half")       # type: ignore[arg-type]
+        MemoryFileSystem().crash_image("half")  # type: ignore[arg-type]
 
 
-@given(st.lists(st.tuples(st.sampled_from(["write", "truncate", "allocate", "sync"]), st.integers(0, 2000),
-                          st.binary(min_size=1, max_size=30), st.integers(1, 60)), max_size=30), st.integers(0, 99))
+@given(
+    st.lists(
+        st.tuples(
+            st.sampled_from(["write", "truncate", "allocate", "sync"]),
+            st.integers(0, 2000),
+            st.binary(min_size=1, max_size=30),
+            st.integers(1, 60),
+        ),
+        max_size=30,
+    ),
+    st.integers(0, 99),
+)
 def test_synced_data_is_what_was_there_at_the_sync(steps: list[tuple[str, int, bytes, int]], seed: int) -> None:
     disk = MemoryFileSystem()
     durable(disk, "/a", b"")
@@ -228,7 +240,7 @@ def test_synced_data_is_what_was_there_at_the_sync(steps: list[tuple[str, int, b
         if action == "write":
             file.pwrite(piece * times, number)
             current = current.ljust(number, b"\0")
-            current = current[:number] + piece * times + current[number + len(piece * times):]
+            current = current[:number] + piece * times + current[number + len(piece * times) :]
         elif action == "truncate":
             file.truncate(number)
             current = current[:number].ljust(number, b"\0")
@@ -240,7 +252,7 @@ def test_synced_data_is_what_was_there_at_the_sync(steps: list[tuple[str, int, b
             synced, touched = current, set()
         if current != before:
             longer = max(len(current), len(before))
-            changed = (i for i in range(longer) if current[i:i + 1] != before[i:i + 1])
+            changed = (i for i in range(longer) if current[i : i + 1] != before[i : i + 1])
             touched |= {i // SECTOR_BYTES for i in changed}
         assert read(disk.crash_image("kept"), "/a") == current
         assert read(disk.crash_image("lost"), "/a") == synced
@@ -256,8 +268,10 @@ def test_synced_data_is_what_was_there_at_the_sync(steps: list[tuple[str, int, b
 
 # ---- crash sweeps
 
+
 def test_an_atomic_write_is_old_or_new_at_every_step() -> None:
     """The sweep that the module's docstring describes, on the one operation everybody relies on."""
+
     class PowerCut(Exception):
         pass
 
@@ -270,6 +284,7 @@ def test_an_atomic_write_is_old_or_new_at_every_step() -> None:
         def cut(number: int, operation: str, path: str) -> None:
             if step is not None and number >= first + step:
                 raise PowerCut
+
         disk.before_operation = cut
         try:
             fs.write_file_atomically("/CURRENT", b"new" * 500)
@@ -278,7 +293,7 @@ def test_an_atomic_write_is_old_or_new_at_every_step() -> None:
             assert disk.operations == first + (step or 0)
         else:
             assert step is None
-            assert disk.operations == first + 5          # open, pwrite, sync, rename, sync_dir
+            assert disk.operations == first + 5  # open, pwrite, sync, rename, sync_dir
         disk.before_operation = None
         return disk
 
@@ -337,6 +352,7 @@ def test_hook_sees_every_changing_operation_and_may_take_images() -> None:
 
 # ---- a full disk
 
+
 def test_a_full_disk_refuses_to_grow() -> None:
     disk = MemoryFileSystem(capacity_bytes=1000)
     file = disk.open("/a", CREATE)
@@ -346,15 +362,15 @@ def test_a_full_disk_refuses_to_grow() -> None:
     with pytest.raises(OSError) as caught:
         other.pwrite(b"x" * 500, 0)
     assert caught.value.errno == errno.ENOSPC
-    assert other.size() == 400                       # a full disk takes what fits
-    file.pwrite(b"y" * 600, 0)                       # reserved
+    assert other.size() == 400  # a full disk takes what fits
+    file.pwrite(b"y" * 600, 0)  # reserved
     with pytest.raises(OSError):
         file.pwrite(b"y", 600)
     for grow in (other.truncate, other.allocate):
         with pytest.raises(OSError):
             grow(401)
     disk.unlink("/a")
-    assert disk.used_bytes == 1000                   # still open
+    assert disk.used_bytes == 1000  # still open
     file.close()
     assert disk.used_bytes == 400
     other.pwrite(b"x" * 600, 400)
@@ -372,6 +388,7 @@ def test_a_full_disk_reaches_the_extensions_as_disk_full() -> None:
 
 
 # ---- faults
+
 
 def test_fault_strikes_the_operation_it_names() -> None:
     faulty = FaultyFileSystem(MemoryFileSystem())
@@ -402,21 +419,48 @@ def test_a_lasting_fault_strikes_until_it_is_healed() -> None:
     assert faulty.failures == 3
 
 
-@pytest.mark.parametrize("operation", ["open", "rename", "link", "unlink", "sync_dir", "list_dir", "make_dir", "exists",
-                                       "lock", "pread", "pwrite", "sync", "allocate", "truncate", "size"])
+@pytest.mark.parametrize(
+    "operation",
+    [
+        "open",
+        "rename",
+        "link",
+        "unlink",
+        "sync_dir",
+        "list_dir",
+        "make_dir",
+        "exists",
+        "lock",
+        "pread",
+        "pwrite",
+        "sync",
+        "allocate",
+        "truncate",
+        "size",
+    ],
+)
 def test_each_operation_can_fail(operation: str) -> None:
     disk = MemoryFileSystem()
     faulty = FaultyFileSystem(disk)
     write(faulty, "/a", b"data")
     file = faulty.open("/a", WRITE)
     calls = {
-        "open": lambda: faulty.open("/b", CREATE), "rename": lambda: faulty.rename("/a", "/b"),
-        "link": lambda: faulty.link("/a", "/b"), "unlink": lambda: faulty.unlink("/a"),
-        "sync_dir": lambda: faulty.sync_dir("/"), "list_dir": lambda: faulty.list_dir("/"),
-        "make_dir": lambda: faulty.make_dir("/b"), "exists": lambda: faulty.exists("/a"),
-        "lock": lambda: faulty.lock("/b"), "pread": lambda: file.pread(1, 0), "pwrite": lambda: file.pwrite(b"x", 0),
-        "sync": file.sync, "allocate": lambda: file.allocate(100), "truncate": lambda: file.truncate(0),
-        "size": file.size}
+        "open": lambda: faulty.open("/b", CREATE),
+        "rename": lambda: faulty.rename("/a", "/b"),
+        "link": lambda: faulty.link("/a", "/b"),
+        "unlink": lambda: faulty.unlink("/a"),
+        "sync_dir": lambda: faulty.sync_dir("/"),
+        "list_dir": lambda: faulty.list_dir("/"),
+        "make_dir": lambda: faulty.make_dir("/b"),
+        "exists": lambda: faulty.exists("/a"),
+        "lock": lambda: faulty.lock("/b"),
+        "pread": lambda: file.pread(1, 0),
+        "pwrite": lambda: file.pwrite(b"x", 0),
+        "sync": file.sync,
+        "allocate": lambda: file.allocate(100),
+        "truncate": lambda: file.truncate(0),
+        "size": file.size,
+    }
     faulty.fail(operation)
     before = disk.operations
     with pytest.raises(OSError):
@@ -450,7 +494,7 @@ def test_data_of_a_failed_sync_never_reaches_the_disk() -> None:
     file.pwrite(b"new", 0)
     with pytest.raises(OSError):
         file.sync()
-    file.sync()                                      # reports success, as Linux does
+    file.sync()  # reports success, as Linux does
     assert file.pread(3, 0) == b"new"
     assert read(disk.crash_image("lost"), "/a") == b"old"
 

@@ -1,4 +1,5 @@
 """What is in a database's folder, or beside a file that is written, and is not the database's: it stays as it is."""
+
 from __future__ import annotations
 
 import os
@@ -18,8 +19,18 @@ from phantomdb.core.support.temporary import TemporaryFolder
 from phantomdb.server import keys
 
 TEXT = "a week of work"
-OTHERS = ["notes.tmp", "000000000009.tmp", "prices.table", "a.values", "app.log", "202612221530.log",
-          "202612221530.table", "MANIFEST", "keys.tmp", "CURRENT.bak"]
+OTHERS = [
+    "notes.tmp",
+    "000000000009.tmp",
+    "prices.table",
+    "a.values",
+    "app.log",
+    "202612221530.log",
+    "202612221530.table",
+    "MANIFEST",
+    "keys.tmp",
+    "CURRENT.bak",
+]
 
 
 def put(folder: Path, names: list[str]) -> Callable[[], bool]:
@@ -77,7 +88,7 @@ def test_a_database_of_another_program_is_left_alone(tmp_path: Path) -> None:
 def test_a_log_without_current_is_no_new_database(tmp_path: Path) -> None:
     with phantomdb.open(tmp_path) as db:
         db.kv.put(b"a", b"1")
-        copied = {path.name: path.read_bytes() for path in tmp_path.glob("*.log")}      # before the log is emptied
+        copied = {path.name: path.read_bytes() for path in tmp_path.glob("*.log")}  # before the log is emptied
     (tmp_path / "CURRENT").unlink()
     for name, data in copied.items():
         (tmp_path / name).write_bytes(data)
@@ -99,6 +110,7 @@ def test_a_failed_checkpoint_removes_only_its_own_files() -> None:
         def write_beside(_number: int, operation: str, path: str) -> None:
             if operation == "rename" and path.startswith("/copy/CURRENT"):
                 raise Busy
+
         disk.inner.before_operation = write_beside
         with pytest.raises((Busy, StorageError)):
             db.checkpoint("/copy")
@@ -138,7 +150,7 @@ os.kill(os.getpid(), signal.SIGKILL)
 
 def test_open_removes_only_the_temporary_folders_of_dead_programs(tmp_path: Path) -> None:
     temporary = tmp_path / "tmp"
-    (temporary / "phantomdb-notes").mkdir(parents=True)                  # somebody else's
+    (temporary / "phantomdb-notes").mkdir(parents=True)  # somebody else's
     alive = TemporaryFolder(str(temporary))
     program = KILLED.format(folder=str(tmp_path / "db"), temporary=str(temporary))
     subprocess.run([sys.executable, "-c", program], check=False)

@@ -1,4 +1,5 @@
 """Who opens a folder that this process has open shares it; it is closed with the last one who has it."""
+
 from __future__ import annotations
 
 import copy
@@ -38,8 +39,15 @@ def test_opening_again_shares_the_database(tmp_path: Path) -> None:
     keys = first.kv
     first.close()
     first.close()
-    for call in (lambda: first.sql("SELECT 1"), lambda: first.kv.get(b"a"), first.transaction, first.stats,
-                 lambda: first.run(lambda _: None), lambda: first.collection("item").find_one(), first.session):
+    for call in (
+        lambda: first.sql("SELECT 1"),
+        lambda: first.kv.get(b"a"),
+        first.transaction,
+        first.stats,
+        lambda: first.run(lambda _: None),
+        lambda: first.collection("item").find_one(),
+        first.session,
+    ):
         with pytest.raises(DatabaseClosed):
             call()
     assert "closed" in repr(first) and "closed" not in repr(second)
@@ -85,8 +93,12 @@ def test_in_memory_databases_are_shared_only_by_name() -> None:
 
 
 def test_handles_are_neither_copied_nor_pickled(tmp_path: Path) -> None:
-    with phantomdb.open(tmp_path) as db, db.transaction() as transaction, db.kv.snapshot() as snapshot, \
-            phantomdb.dbapi.connect(tmp_path) as connection:
+    with (
+        phantomdb.open(tmp_path) as db,
+        db.transaction() as transaction,
+        db.kv.snapshot() as snapshot,
+        phantomdb.dbapi.connect(tmp_path) as connection,
+    ):
         db.sql("CREATE TABLE t (a integer)")
         live = db.live("SELECT a FROM t")
         for thing in (db, db.kv, transaction, transaction.kv, snapshot, connection, live):
@@ -109,7 +121,7 @@ def test_a_removed_or_replaced_folder_is_opened_anew(tmp_path: Path) -> None:
             assert again.kv.get(b"a") is None
             again.kv.put(b"a", b"3")
             with pytest.raises(DatabaseClosed):
-                db.kv.put(b"a", b"4")                            # it would be lost
+                db.kv.put(b"a", b"4")  # it would be lost
             (tmp_path / "data").rename(tmp_path / "old")
             (tmp_path / "copy").rename(tmp_path / "data")
             with phantomdb.open(tmp_path / "data") as restored:
@@ -132,8 +144,9 @@ if not (child := os.fork()):
     sys.exit(3)
 sys.exit(os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]))
 """
-    ended = subprocess.run([sys.executable, "-c", program, tmp_path], check=False, capture_output=True, text=True,
-                           timeout=60)
+    ended = subprocess.run(
+        [sys.executable, "-c", program, tmp_path], check=False, capture_output=True, text=True, timeout=60
+    )
     assert (ended.returncode, ended.stderr) == (3, "")
 
 
@@ -141,9 +154,13 @@ def test_errors_come_whole_out_of_a_process_pool(tmp_path: Path) -> None:
     with phantomdb.open(tmp_path) as db:
         notes = db.collection("note")
         notes.insert_one({"_id": 1})
-        calls = [lambda: db.sql("SELEC 1"), lambda: db.sql("SELECT 1 / 0").fetchall(),
-                 lambda: notes.insert_one({"_id": 1}), lambda: notes.update_one({}, {"$no": 1}),
-                 lambda: phantomdb.open(tmp_path / "no", create=False)]
+        calls = [
+            lambda: db.sql("SELEC 1"),
+            lambda: db.sql("SELECT 1 / 0").fetchall(),
+            lambda: notes.insert_one({"_id": 1}),
+            lambda: notes.update_one({}, {"$no": 1}),
+            lambda: phantomdb.open(tmp_path / "no", create=False),
+        ]
         for call in calls:
             with pytest.raises(phantomdb.PhantomError) as caught:
                 call()
@@ -192,8 +209,14 @@ def test_a_forgotten_transaction_lets_go_of_its_locks(tmp_path: Path) -> None:
             gc.enable()
 
 
-@pytest.mark.parametrize("text", ["CREATE TABLE other (id integer)", "SELECT state, count(*) FROM job GROUP BY state",
-                                  "UPDATE job SET state = now()::text"])
+@pytest.mark.parametrize(
+    "text",
+    [
+        "CREATE TABLE other (id integer)",
+        "SELECT state, count(*) FROM job GROUP BY state",
+        "UPDATE job SET state = now()::text",
+    ],
+)
 def test_a_statement_leaves_no_transaction_to_the_garbage_collector(text: str) -> None:
     with phantomdb.open(":memory:") as db:
         db.sql("CREATE TABLE job (id integer PRIMARY KEY, state text)")
@@ -216,7 +239,7 @@ def test_closing_goes_on_after_ctrl_c(tmp_path: Path, delay_s: float) -> None:
     try:
         thread.start()
         db.close()
-        time.sleep(120)                                      # until the signal comes
+        time.sleep(120)  # until the signal comes
     except KeyboardInterrupt:
         pass
     thread.join()

@@ -1,4 +1,5 @@
 """Checkpoint and verify: whole copies, and no damage unnoticed."""
+
 from __future__ import annotations
 
 import errno
@@ -36,6 +37,7 @@ from tests.support.storage.disks import (
 
 # ------------------------------------------------------------------ checkpoint
 
+
 @PARTITIONS
 def test_a_checkpoint_holds_what_was_committed(partitions: int) -> None:
     disk, _ = build(partitions)
@@ -61,7 +63,7 @@ def test_a_checkpoint_holds_what_was_committed(partitions: int) -> None:
 def test_a_checkpoint_of_an_empty_database_opens() -> None:
     disk = MemoryFileSystem()
     with opened(disk) as db:
-        disk.make_dir("/copy")                           # an empty folder will do
+        disk.make_dir("/copy")  # an empty folder will do
         db.checkpoint("/copy")
     assert state_of(disk, "/copy") == {}
 
@@ -73,7 +75,7 @@ def test_a_checkpoint_shares_files(tmp_path: Path) -> None:
         shared = [path for path in (tmp_path / "copy").iterdir() if path.suffix in (".table", ".values")]
         assert len(shared) == 2
         assert all(path.stat().st_nlink == 2 for path in shared)
-        db.kv.put(b"b", b"2" * 1000)                     # goes to another file
+        db.kv.put(b"b", b"2" * 1000)  # goes to another file
         db.flush()
         assert (tmp_path / "copy" / shared[0].name).stat().st_size == shared[0].stat().st_size
     with phantomdb.open(tmp_path / "copy", create=False) as copy:
@@ -89,8 +91,9 @@ def test_a_checkpoint_on_another_device_copies() -> None:
     assert state_of(memory, "/copy") == expected
 
 
-@pytest.mark.parametrize("fault", [("link", ".table"), ("pwrite", "MANIFEST"), ("sync_dir", "/copy"),
-                                   ("rename", "CURRENT")])
+@pytest.mark.parametrize(
+    "fault", [("link", ".table"), ("pwrite", "MANIFEST"), ("sync_dir", "/copy"), ("rename", "CURRENT")]
+)
 def test_a_checkpoint_that_fails_leaves_an_empty_folder(fault: tuple[str, str]) -> None:
     memory, expected = build()
     disk = FaultyFileSystem(memory)
@@ -154,7 +157,7 @@ def checkpoint_crashes(partitions: int, stride: int) -> int:
         if number % stride:
             return
         for mode, seed in (("lost", 0), ("kept", 0), ("torn", number), ("torn", number + 1)):
-            image = disk.crash_image(mode, seed)         # type: ignore[arg-type]
+            image = disk.crash_image(mode, seed)  # type: ignore[arg-type]
             images += 1
             try:
                 if image.exists("/copy"):
@@ -162,7 +165,7 @@ def checkpoint_crashes(partitions: int, stride: int) -> int:
                         found = dict(copy.kv.scan())
                         if found != expected and (found or copy.store.tree.last_ts):
                             failures.append(f"{number} {name} {path} {mode}: {len(found)} rows")
-            except CorruptionError as error:             # files, and no CURRENT: it does not pass for a database
+            except CorruptionError as error:  # files, and no CURRENT: it does not pass for a database
                 if "CURRENT" not in str(error):
                     failures.append(f"{number} {name} {path} {mode}: {error}")
 
@@ -170,7 +173,7 @@ def checkpoint_crashes(partitions: int, stride: int) -> int:
     db.checkpoint("/copy")
     disk.before_operation = None
     for mode in ("lost", "kept"):
-        image = disk.crash_image(mode)                   # type: ignore[arg-type]
+        image = disk.crash_image(mode)  # type: ignore[arg-type]
         assert state_of(image, "/copy") == expected
     db.close()
     assert not failures, failures[:3]
@@ -190,6 +193,7 @@ def test_a_crash_at_every_step_of_a_checkpoint_leaves_a_whole_copy_or_none(parti
 
 # ------------------------------------------------------------------ verify
 
+
 @PARTITIONS
 def test_verify_reads_everything_and_tells_how_much(partitions: int) -> None:
     disk, state = build(partitions)
@@ -201,11 +205,12 @@ def test_verify_reads_everything_and_tells_how_much(partitions: int) -> None:
     assert counts["value_files"] >= 1
     assert counts["log_records"] >= 31
     assert {name for name, _, _ in seen} >= {
-        name for name in names if name.endswith((".log", ".values")) or name in ("FORMAT", "CURRENT")}
+        name for name in names if name.endswith((".log", ".values")) or name in ("FORMAT", "CURRENT")
+    }
     assert [done for _, done, _ in seen] == sorted(done for _, done, _ in seen)
     assert all(done <= total for _, done, total in seen)
     assert seen[-1][1] == counts["bytes"]
-    assert set(disk.list_dir("/db")) == {*names, "LOCK"}           # nothing is changed
+    assert set(disk.list_dir("/db")) == {*names, "LOCK"}  # nothing is changed
     assert state_of(disk) == state
 
 
@@ -213,6 +218,7 @@ def test_verify_reads_everything_and_tells_how_much(partitions: int) -> None:
 def test_an_open_database_is_verified_while_it_is_written(partitions: int) -> None:
     stop = threading.Event()
     with opened(MemoryFileSystem(), partitions=partitions, durability="none") as db:
+
         def work() -> None:
             number = 0
             while not stop.is_set():
@@ -227,7 +233,7 @@ def test_an_open_database_is_verified_while_it_is_written(partitions: int) -> No
         finally:
             stop.set()
             thread.join()
-        db.compact()                    # else a flush may add a table between the two counts
+        db.compact()  # else a flush may add a table between the two counts
         settle(db)
         assert db.verify()["tables"] == sum(1 for _ in db.store.tree.tables())
 
@@ -264,9 +270,18 @@ def test_no_flipped_bit_in_tables_goes_unnoticed(partitions: int) -> None:
 def test_damage_in_each_kind_of_file_is_named() -> None:
     disk, _ = build()
     manifest, log, values = (files_of(disk, kind)[0] for kind in ("MANIFEST", ".log", ".values"))
-    where = read(disk, f"/db/{values}").index(key(420)) + 10     # in the value, which is in use
-    for name, offset in ((manifest, 3), (manifest, 200), (log, 0), (log, 70), (log, 200), (values, 2), (values, where),
-                         ("CURRENT", 3), ("CURRENT", 15)):
+    where = read(disk, f"/db/{values}").index(key(420)) + 10  # in the value, which is in use
+    for name, offset in (
+        (manifest, 3),
+        (manifest, 200),
+        (log, 0),
+        (log, 70),
+        (log, 200),
+        (values, 2),
+        (values, where),
+        ("CURRENT", 3),
+        ("CURRENT", 15),
+    ):
         image = disk.crash_image("kept")
         image.flip_bit(f"/db/{name}", offset, 1)
         with pytest.raises(CorruptionError) as caught:
@@ -304,8 +319,11 @@ def test_an_open_database_finds_damage_too() -> None:
         assert caught.value.path == f"/db/{table.number:012d}.table"
         disk.flip_bit(f"/db/{table.number:012d}.table", 30)
         db.verify()
-        log = max(name for name in disk.list_dir("/db") if name.endswith(".log") and read(disk, f"/db/{name}")[64:72]
-                  != bytes(8))
+        log = max(
+            name
+            for name in disk.list_dir("/db")
+            if name.endswith(".log") and read(disk, f"/db/{name}")[64:72] != bytes(8)
+        )
         disk.flip_bit(f"/db/{log}", 100)
         with pytest.raises(CorruptionError):
             db.verify()
@@ -354,6 +372,7 @@ def test_a_pointer_must_lead_to_the_value_of_its_key() -> None:
 def test_large_values_that_are_written_anew_give_their_space_back(tmp_path: Path) -> None:
     """Also those that never came into a table, and while everybody writes on."""
     with phantomdb.open(tmp_path, durability="none", retention_s=0, value_file_bytes=1 << 20) as db:
+
         def value_files() -> int:
             return len(list(tmp_path.glob("*.values")))
 
@@ -371,7 +390,7 @@ def test_large_values_that_are_written_anew_give_their_space_back(tmp_path: Path
             thread.start()
         while any(thread.is_alive() for thread in threads) and not is_enough.is_set():
             time.sleep(0.01)
-            if rounds > 300 and value_files() < 12:              # of 30 that were begun
+            if rounds > 300 and value_files() < 12:  # of 30 that were begun
                 is_enough.set()
         for thread in threads:
             thread.join()

@@ -1,4 +1,5 @@
 """What a transaction sees is of one moment, in every language; what AS OF shows, of the moment asked for."""
+
 from __future__ import annotations
 
 import datetime
@@ -18,7 +19,7 @@ def test_documents_expire_by_the_clock_of_the_transaction() -> None:
             with db.transaction() as transaction:
                 inside = transaction.collection("login")
                 found = inside.count_documents({})
-                if login.count_documents({}) == 0:           # the machine has paused for that second
+                if login.count_documents({}) == 0:  # the machine has paused for that second
                     continue
                 until(lambda: login.count_documents({}) == 0)
                 assert found == inside.count_documents({}) == 1 and inside.find_one({"_id": 1}) is not None
@@ -30,7 +31,7 @@ def test_rows_that_have_expired_since_are_there_in_the_past() -> None:
     with phantomdb.open(":memory:") as db:
         db.sql("CREATE TABLE login (id integer PRIMARY KEY, seen timestamptz)")
         db.sql("CREATE INDEX login_seen ON login (seen) WITH (expire_after = '1 second')")
-        while not db.sql("SELECT id FROM login").fetchall():     # again if the machine has paused for that second
+        while not db.sql("SELECT id FROM login").fetchall():  # again if the machine has paused for that second
             db.sql("TRUNCATE login; INSERT INTO login VALUES (1, now()), (2, now() - interval '1 minute')")
             moment = db.timestamp
         until(lambda: db.sql("SELECT id FROM login").fetchall() == [])
@@ -72,8 +73,10 @@ def test_as_of_reads_use_the_definitions_of_that_time() -> None:
             for moment, rows in zip(moments, expected, strict=True):
                 assert db.sql(text, [moment]).fetchall() == rows
                 assert db.sql(text.replace("?", f"'{moment}'")).fetchall() == rows
-        rows = db.sql(f"SELECT i.cost, o.name, v.price FROM item i, old AS OF SYSTEM TIME '{moments[0]}' AS o, "
-                      f"cheap AS OF SYSTEM TIME '{moments[1]}' AS v WHERE i.id = o.id").fetchall()
+        rows = db.sql(
+            f"SELECT i.cost, o.name, v.price FROM item i, old AS OF SYSTEM TIME '{moments[0]}' AS o, "
+            f"cheap AS OF SYSTEM TIME '{moments[1]}' AS v WHERE i.id = o.id"
+        ).fetchall()
         assert rows == [("10", "cup", 10)]
         db.sql(f"CREATE TABLE old AS SELECT * FROM old AS OF SYSTEM TIME '{moments[0]}'")
         assert db.sql("SELECT * FROM old").fetchall() == [(1, "cup")]
@@ -83,10 +86,14 @@ def test_as_of_reads_use_the_definitions_of_that_time() -> None:
             db.sql(f"SELECT * FROM cheap AS OF SYSTEM TIME '{moments[2]}'")
 
 
-@pytest.mark.parametrize(("text", "shown"), [
-    ("CREATE TABLE copy AS SELECT id FROM item AS OF SYSTEM TIME '{}'", "copy"),
-    ("SELECT id INTO copy FROM item AS OF SYSTEM TIME '{}'", "copy"),
-    ("CREATE VIEW past AS SELECT id FROM item AS OF SYSTEM TIME '{}'", "past")])
+@pytest.mark.parametrize(
+    ("text", "shown"),
+    [
+        ("CREATE TABLE copy AS SELECT id FROM item AS OF SYSTEM TIME '{}'", "copy"),
+        ("SELECT id INTO copy FROM item AS OF SYSTEM TIME '{}'", "copy"),
+        ("CREATE VIEW past AS SELECT id FROM item AS OF SYSTEM TIME '{}'", "past"),
+    ],
+)
 def test_create_table_as_and_views_obey_as_of_system_time(text: str, shown: str) -> None:
     with phantomdb.open(":memory:") as db:
         db.sql("CREATE TABLE item (id integer)")

@@ -1,4 +1,5 @@
 """Options: every bound at its edge, and the table for the documentation."""
+
 from __future__ import annotations
 
 import dataclasses
@@ -13,8 +14,9 @@ from phantomdb.core.options import Options
 from phantomdb.core.storage import limits
 from phantomdb.server import ServerOptions
 
-BOUNDED = [(kind, item) for kind in (Options, ServerOptions) for item in dataclasses.fields(kind)
-           if "low" in item.metadata]
+BOUNDED = [
+    (kind, item) for kind in (Options, ServerOptions) for item in dataclasses.fields(kind) if "low" in item.metadata
+]
 # Others that must follow for the three level-0 counts to stay in order.
 COMPANIONS: dict[tuple[str, str], dict[str, Any]] = {
     ("level0_compaction_count", "high"): {"level0_slowdown_count": 1000, "level0_stop_count": 1001},
@@ -27,7 +29,11 @@ COMPANIONS: dict[tuple[str, str], dict[str, Any]] = {
 def test_defaults_are_the_promised_ones() -> None:
     options = Options()
     assert (options.durability, options.partitions, options.memtable_bytes, options.block_cache_bytes) == (
-        "commit", None, 64 << 20, 256 << 20)
+        "commit",
+        None,
+        64 << 20,
+        256 << 20,
+    )
     assert (options.level_count, options.level_ratio, options.table_bytes, options.retention_s) == (7, 10, 16 << 20, 60)
 
 
@@ -43,12 +49,25 @@ def test_a_value_beyond_a_bound_is_refused_by_name(kind: type[Any], item: datacl
     assert f"{bound:,}" in str(caught.value)
 
 
-@pytest.mark.parametrize(("name", "value"), [
-    ("durability", "fsync"), ("durability", None), ("compression", "zstd"), ("compression", 1),
-    ("memtable_bytes", "64M"), ("memtable_bytes", 1e8), ("memtable_bytes", True), ("memtable_bytes", None),
-    ("partitions", 1.0), ("retention_s", math.nan), ("retention_s", math.inf), ("retention_s", "60"),
-    ("create", 1), ("file_system", "disk"),
-])
+@pytest.mark.parametrize(
+    ("name", "value"),
+    [
+        ("durability", "fsync"),
+        ("durability", None),
+        ("compression", "zstd"),
+        ("compression", 1),
+        ("memtable_bytes", "64M"),
+        ("memtable_bytes", 1e8),
+        ("memtable_bytes", True),
+        ("memtable_bytes", None),
+        ("partitions", 1.0),
+        ("retention_s", math.nan),
+        ("retention_s", math.inf),
+        ("retention_s", "60"),
+        ("create", 1),
+        ("file_system", "disk"),
+    ],
+)
 def test_wrong_values_name_their_option(name: str, value: Any) -> None:
     with pytest.raises(InvalidArgument, match=name):
         Options(**{name: value})
@@ -70,7 +89,7 @@ def test_valid_values_are_accepted() -> None:
 def test_options_are_immutable_and_checked_when_replaced() -> None:
     options = Options()
     with pytest.raises(dataclasses.FrozenInstanceError):
-        options.partitions = 2       # type: ignore[misc]
+        options.partitions = 2  # type: ignore[misc]
     with pytest.raises(InvalidArgument):
         dataclasses.replace(options, partitions=0)
 

@@ -1,4 +1,5 @@
 """Databases in folders that may not be written, or that are only to be read."""
+
 from __future__ import annotations
 
 import os
@@ -31,7 +32,7 @@ def folder(tmp_path: Path) -> Path:
         db.kv.put(b"large", b"x" * 10_000)
         db.flush()
         db.sql("INSERT INTO item VALUES (2, 'pot')")
-        db.store.abandon()                                   # the log has the rest
+        db.store.abandon()  # the log has the rest
     return path
 
 
@@ -43,8 +44,12 @@ def test_reading_changes_nothing(folder: Path) -> None:
     before = contents(folder)
     with phantomdb.open(folder, read_only=True) as db:
         assert db.sql("SELECT id FROM item ORDER BY id").fetchall() == [(1,), (2,)] and db.path == str(folder)
-        changes = (lambda: db.sql("INSERT INTO item VALUES (3, 'pan')"), lambda: db.kv.put(b"a", b"b"),
-                   lambda: db.collection("thing").insert_one({}), lambda: db.sql("CREATE TABLE other (id integer)"))
+        changes = (
+            lambda: db.sql("INSERT INTO item VALUES (3, 'pan')"),
+            lambda: db.kv.put(b"a", b"b"),
+            lambda: db.collection("thing").insert_one({}),
+            lambda: db.sql("CREATE TABLE other (id integer)"),
+        )
         for change in changes:
             with pytest.raises(ReadOnlyDatabase):
                 change()
@@ -69,8 +74,9 @@ def test_a_folder_of_another_user_can_be_read(folder: Path) -> None:
 
 def test_a_writer_keeps_read_only_openers_out(folder: Path, tmp_path: Path) -> None:
     program = "import sys, phantomdb; db = phantomdb.open(sys.argv[1]); print(1, flush=True); sys.stdin.read()"
-    with subprocess.Popen([sys.executable, "-c", program, folder], stdin=subprocess.PIPE, stdout=subprocess.PIPE
-                          ) as process:
+    with subprocess.Popen(
+        [sys.executable, "-c", program, folder], stdin=subprocess.PIPE, stdout=subprocess.PIPE
+    ) as process:
         assert process.stdout is not None and process.stdout.readline() == b"1\n"
         with pytest.raises(DatabaseLocked):
             phantomdb.open(folder, read_only=True)
@@ -79,13 +85,14 @@ def test_a_writer_keeps_read_only_openers_out(folder: Path, tmp_path: Path) -> N
 
 
 @pytest.mark.parametrize("can_lock", [True, False])
-def test_a_checkpoint_is_read_without_ever_being_opened_for_writing(folder: Path, tmp_path: Path,
-                                                                    can_lock: bool) -> None:
+def test_a_checkpoint_is_read_without_ever_being_opened_for_writing(
+    folder: Path, tmp_path: Path, can_lock: bool
+) -> None:
     copy = tmp_path / "copy"
     with phantomdb.open(folder) as db:
         db.checkpoint(copy)
     assert not (copy / "LOCK").exists()
-    if not can_lock:                                         # as on a disk that cannot be written
+    if not can_lock:  # as on a disk that cannot be written
         (copy / "LOCK").symlink_to(tmp_path / "no folder" / "LOCK")
     for _ in range(2):
         with phantomdb.open(copy, read_only=True) as db:

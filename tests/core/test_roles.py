@@ -1,4 +1,5 @@
 """What each role may do: every kind of statement, whichever way it runs."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -23,19 +24,36 @@ CREATE SEQUENCE counter; CREATE VIEW names AS SELECT name FROM item
 # Each may be run again and again by whoever may run it. {file}: one that is there.
 STATEMENTS: dict[Role, tuple[str, ...]] = {
     Role.READER: (
-        "SELECT * FROM item", "SELECT name FROM item WHERE id = 1", "SELECT count(*) FROM names", "TABLE item",
-        "EXPLAIN ANALYZE SELECT * FROM item", "EXPLAIN DELETE FROM item", "SET search_path = public", "SHOW timezone",
-        "BEGIN; SELECT 1; COMMIT", "VALUES (1)"),
+        "SELECT * FROM item",
+        "SELECT name FROM item WHERE id = 1",
+        "SELECT count(*) FROM names",
+        "TABLE item",
+        "EXPLAIN ANALYZE SELECT * FROM item",
+        "EXPLAIN DELETE FROM item",
+        "SET search_path = public",
+        "SHOW timezone",
+        "BEGIN; SELECT 1; COMMIT",
+        "VALUES (1)",
+    ),
     Role.WRITER: (
-        "INSERT INTO item VALUES (3, 'three') ON CONFLICT DO NOTHING", "UPDATE item SET name = 'x' WHERE id = 1",
-        "UPDATE item SET name = 'x'", "DELETE FROM item WHERE id = 9", "DELETE FROM item WHERE id = 9 RETURNING *",
+        "INSERT INTO item VALUES (3, 'three') ON CONFLICT DO NOTHING",
+        "UPDATE item SET name = 'x' WHERE id = 1",
+        "UPDATE item SET name = 'x'",
+        "DELETE FROM item WHERE id = 9",
+        "DELETE FROM item WHERE id = 9 RETURNING *",
         "MERGE INTO item USING (VALUES (9)) s(id) ON item.id = s.id WHEN MATCHED THEN DELETE",
-        "WITH gone AS (SELECT 9 AS id) DELETE FROM item USING gone WHERE item.id = gone.id", "TRUNCATE TABLE item",
-        "SELECT nextval('counter')", "SELECT setval('counter', 5)",
-        "ALTER SEQUENCE counter RESTART", "SELECT id FROM item FOR UPDATE",
-        "BEGIN; LOCK TABLE item; COMMIT", "EXPLAIN ANALYZE DELETE FROM item WHERE id = 9", "ANALYZE item",
+        "WITH gone AS (SELECT 9 AS id) DELETE FROM item USING gone WHERE item.id = gone.id",
+        "TRUNCATE TABLE item",
+        "SELECT nextval('counter')",
+        "SELECT setval('counter', 5)",
+        "ALTER SEQUENCE counter RESTART",
+        "SELECT id FROM item FOR UPDATE",
+        "BEGIN; LOCK TABLE item; COMMIT",
+        "EXPLAIN ANALYZE DELETE FROM item WHERE id = 9",
+        "ANALYZE item",
         "DEALLOCATE ALL; PREPARE a AS DELETE FROM item WHERE id = $1; EXECUTE a(9)",
-        "SET default_transaction_read_only = off; DELETE FROM item WHERE id = 9"),
+        "SET default_transaction_read_only = off; DELETE FROM item WHERE id = 9",
+    ),
     Role.ADMIN: (
         "CREATE TABLE other (x integer); DROP TABLE other",
         "ALTER TABLE item ADD COLUMN x integer; ALTER TABLE item DROP COLUMN x",
@@ -43,8 +61,13 @@ STATEMENTS: dict[Role, tuple[str, ...]] = {
         "COMMENT ON TABLE item IS 'x'",
         "CREATE TABLE other AS SELECT * FROM item; DROP TABLE other",
         "CREATE OR REPLACE VIEW names AS SELECT name FROM item",
-        "CREATE SCHEMA s; DROP SCHEMA s", "COPY item TO '{file}'",
-        "COPY (SELECT 1) TO '{file}'", "COPY item FROM '{file}'", "CHECKPOINT")}
+        "CREATE SCHEMA s; DROP SCHEMA s",
+        "COPY item TO '{file}'",
+        "COPY (SELECT 1) TO '{file}'",
+        "COPY item FROM '{file}'",
+        "CHECKPOINT",
+    ),
+}
 CASES = [(least, text) for least, texts in STATEMENTS.items() for text in texts]
 
 
@@ -60,7 +83,7 @@ def test_a_statement_needs_exactly_its_role(database: Database, least: Role, tex
     file.touch()
     text = text.format(file=file)
     sessions = {role: SqlSession(database.session(role=role)) for role in Role}
-    for _ in range(2):                                       # the second time in a shorter way, where there is one
+    for _ in range(2):  # the second time in a shorter way, where there is one
         sessions[least].execute(text)
     file.write_text("0\n")
     before = database.timestamp
@@ -99,22 +122,43 @@ def test_a_reader_cannot_write_by_parameters_or_batches(database: Database) -> N
 
 # Each gives the same however often it runs.
 DOCUMENT_CALLS: dict[Role, tuple[tuple[str, tuple[Any, ...]], ...]] = {
-    Role.READER: (("find_one", ({},)), ("count_documents", ({},)), ("distinct", ("name",)), ("aggregate", ([],)),
-                  ("aggregate", ([{"$match": {"id": 1}}, {"$count": "n"}],))),
+    Role.READER: (
+        ("find_one", ({},)),
+        ("count_documents", ({},)),
+        ("distinct", ("name",)),
+        ("aggregate", ([],)),
+        ("aggregate", ([{"$match": {"id": 1}}, {"$count": "n"}],)),
+    ),
     Role.WRITER: (
-        ("insert_one", ({},)), ("insert_many", ([{}],)), ("update_one", ({}, {"$set": {"x": 1}})),
-        ("update_many", ({}, {"$set": {"x": 2}})), ("replace_one", ({"id": 1}, {"id": 1})), ("delete_one", ({},)),
-        ("delete_many", ({},)), ("find_one_and_update", ({}, {"$set": {"x": 2}})), ("find_one_and_delete", ({},)),
-        ("find_one_and_replace", ({"id": 1}, {"id": 1})), ("aggregate", ([{"$match": {}}, {"$merge": "thing"}],))),
-    Role.ADMIN: (("create_index", ("x",)), ("drop_index", ("x_1",)), ("aggregate", ([{"$match": {}}, {"$out": "o"}],)),
-                 ("drop", ()))}
+        ("insert_one", ({},)),
+        ("insert_many", ([{}],)),
+        ("update_one", ({}, {"$set": {"x": 1}})),
+        ("update_many", ({}, {"$set": {"x": 2}})),
+        ("replace_one", ({"id": 1}, {"id": 1})),
+        ("delete_one", ({},)),
+        ("delete_many", ({},)),
+        ("find_one_and_update", ({}, {"$set": {"x": 2}})),
+        ("find_one_and_delete", ({},)),
+        ("find_one_and_replace", ({"id": 1}, {"id": 1})),
+        ("aggregate", ([{"$match": {}}, {"$merge": "thing"}],)),
+    ),
+    Role.ADMIN: (
+        ("create_index", ("x",)),
+        ("drop_index", ("x_1",)),
+        ("aggregate", ([{"$match": {}}, {"$out": "o"}],)),
+        ("drop", ()),
+    ),
+}
 
 
 @pytest.mark.parametrize("kind", ["collection", "table"])
 def test_a_call_of_a_collection_needs_exactly_its_role(kind: str) -> None:
     """What the least role may do the ones below may not; also when others have just done it."""
-    with sql_database("CREATE TABLE thing (id integer GENERATED BY DEFAULT AS IDENTITY PRIMARY KEY, x integer)"
-                      if kind == "table" else "") as sql:
+    with sql_database(
+        "CREATE TABLE thing (id integer GENERATED BY DEFAULT AS IDENTITY PRIMARY KEY, x integer)"
+        if kind == "table"
+        else ""
+    ) as sql:
         database = sql.session._database
         database.collection("thing").insert_many([{"x": n} for n in range(20)])
         sessions = {role: database.session(role=role) for role in Role}
@@ -138,19 +182,24 @@ def test_a_call_of_a_collection_needs_exactly_its_role(kind: str) -> None:
 
 # Each makes the collection "new" by its first document.
 FIRST_DOCUMENTS: tuple[tuple[str, tuple[Any, ...], dict[str, Any]], ...] = (
-    ("insert_one", ({"x": 1},), {}), ("insert_many", ([{"x": 1}],), {}), ("bulk_write", ([InsertOne({"x": 1})],), {}),
+    ("insert_one", ({"x": 1},), {}),
+    ("insert_many", ([{"x": 1}],), {}),
+    ("bulk_write", ([InsertOne({"x": 1})],), {}),
     ("update_one", ({"x": 1}, {"$set": {"y": 1}}), {"upsert": True}),
     ("replace_one", ({"x": 1}, {"x": 1}), {"upsert": True}),
-    ("find_one_and_update", ({"x": 1}, {"$set": {"y": 1}}), {"upsert": True}))
+    ("find_one_and_update", ({"x": 1}, {"$set": {"y": 1}}), {"upsert": True}),
+)
 
 
 @pytest.mark.parametrize(("name", "arguments", "more"), FIRST_DOCUMENTS, ids=[call[0] for call in FIRST_DOCUMENTS])
 def test_a_writer_makes_a_collection_by_its_first_document(
-        name: str, arguments: tuple[Any, ...], more: dict[str, Any]) -> None:
+    name: str, arguments: tuple[Any, ...], more: dict[str, Any]
+) -> None:
     """As with MongoDB's readWrite; a reader does not. All else about a collection is an admin's to say."""
     with sql_database("") as sql:
-        reader, writer = (sql.session._database.session(role=role).frontend("document")
-                          for role in (Role.READER, Role.WRITER))
+        reader, writer = (
+            sql.session._database.session(role=role).frontend("document") for role in (Role.READER, Role.WRITER)
+        )
         with pytest.raises(InsufficientPrivilege):
             getattr(reader.collection("new"), name)(*deepcopy(arguments), **more)
         assert not list(writer.list_collections())
@@ -158,9 +207,13 @@ def test_a_writer_makes_a_collection_by_its_first_document(
         assert list(writer.list_collections()) == [{"name": "new", "type": "collection", "options": {}}]
         assert writer.collection("new").count_documents({"x": 1}) == 1
         assert list(writer.collection("new").index_information()) == ["_id_"]
-        for refused in (lambda: writer.create_collection("other"), lambda: writer.collection("other").create_index("x"),
-                        lambda: list(writer.collection("new").aggregate([{"$merge": "other"}])),
-                        lambda: writer.collection("new").rename("other"), lambda: writer.collection("new").drop()):
+        for refused in (
+            lambda: writer.create_collection("other"),
+            lambda: writer.collection("other").create_index("x"),
+            lambda: list(writer.collection("new").aggregate([{"$merge": "other"}])),
+            lambda: writer.collection("new").rename("other"),
+            lambda: writer.collection("new").drop(),
+        ):
             with pytest.raises(InsufficientPrivilege):
                 refused()
         assert [found["name"] for found in writer.list_collections()] == ["new"]
@@ -168,14 +221,20 @@ def test_a_writer_makes_a_collection_by_its_first_document(
 
 # -------------------------------------------------------------------- GraphQL
 
-@pytest.mark.parametrize(("least", "text"), [
-    (Role.READER, "{ thing { id x } }"), (Role.READER, "{ __schema { types { name } } }"),
-    (Role.WRITER, "mutation { insertThing(rows: [{x: 1}]) { id } }"),
-    (Role.WRITER, "mutation { upsertThing(rows: [{id: 1, x: 1}]) { id } }"),
-    (Role.WRITER, "mutation { updateThing(where: {}, set: {x: 3}) { id } }"),
-    (Role.WRITER, "mutation { updateThingById(id: 1, set: {x: 3}) { id } }"),
-    (Role.WRITER, "mutation { deleteThing(where: {x: {eq: 9}}) { id } }"),
-    (Role.WRITER, "mutation { deleteThingById(id: 9) { id } }")])
+
+@pytest.mark.parametrize(
+    ("least", "text"),
+    [
+        (Role.READER, "{ thing { id x } }"),
+        (Role.READER, "{ __schema { types { name } } }"),
+        (Role.WRITER, "mutation { insertThing(rows: [{x: 1}]) { id } }"),
+        (Role.WRITER, "mutation { upsertThing(rows: [{id: 1, x: 1}]) { id } }"),
+        (Role.WRITER, "mutation { updateThing(where: {}, set: {x: 3}) { id } }"),
+        (Role.WRITER, "mutation { updateThingById(id: 1, set: {x: 3}) { id } }"),
+        (Role.WRITER, "mutation { deleteThing(where: {x: {eq: 9}}) { id } }"),
+        (Role.WRITER, "mutation { deleteThingById(id: 9) { id } }"),
+    ],
+)
 def test_a_graphql_operation_needs_exactly_its_role(things: Database, least: Role, text: str) -> None:
     for role in (Role.ADMIN, *Role):
         before = things.timestamp
@@ -188,6 +247,8 @@ def test_a_graphql_operation_needs_exactly_its_role(things: Database, least: Rol
 
 @pytest.fixture(scope="module")
 def things() -> Iterator[Database]:
-    with sql_database("CREATE TABLE thing (id integer GENERATED BY DEFAULT AS IDENTITY PRIMARY KEY, x integer);"
-                      "INSERT INTO thing (x) VALUES (1), (2)") as sql:
+    with sql_database(
+        "CREATE TABLE thing (id integer GENERATED BY DEFAULT AS IDENTITY PRIMARY KEY, x integer);"
+        "INSERT INTO thing (x) VALUES (1), (2)"
+    ) as sql:
         yield sql.session._database

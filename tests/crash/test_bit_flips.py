@@ -1,4 +1,5 @@
 """One bit flipped anywhere in any file: reads give the right answer or an error that names the file."""
+
 from __future__ import annotations
 
 import random
@@ -14,9 +15,15 @@ from phantomdb.core.filesystems import MemoryFileSystem
 from tests.support.storage.sweep import ROOT, SMALL, State
 
 OPTIONS: dict[str, Any] = {**SMALL, "value_threshold_bytes": 64, "level0_compaction_count": 4}
-SAMPLE = 60                          # flips of each file in the fast tier
-KINDS = {"table": r"\d{12}\.table", "values": r"\d{12}\.values", "log": r"\d{12}\.log", "manifest": r"MANIFEST-\d+",
-         "current": "CURRENT", "format": "FORMAT"}
+SAMPLE = 60  # flips of each file in the fast tier
+KINDS = {
+    "table": r"\d{12}\.table",
+    "values": r"\d{12}\.values",
+    "log": r"\d{12}\.log",
+    "manifest": r"MANIFEST-\d+",
+    "current": "CURRENT",
+    "format": "FORMAT",
+}
 
 
 def rows_of(choose: random.Random, count: int, keys: int) -> State:
@@ -40,7 +47,7 @@ def build(durability: str, closed: bool) -> tuple[MemoryFileSystem, list[State]]
             db.flush()
         if step == 3:
             db.compact()
-    for key in (b"last but one", b"last"):       # so that no commit but one is the last that was synced
+    for key in (b"last but one", b"last"):  # so that no commit but one is the last that was synced
         db.kv.put(key, b"1")
         history.append({**history[-1], key: b"1"})
     if closed:
@@ -80,7 +87,7 @@ def read_everything(disk: MemoryFileSystem, durability: str, expected: State, al
             assert error.path in str(error)
             messages.append(error.path)
         else:
-            allowed = [state for state in allowed if found == right(state)]      # all reads see one and the same
+            allowed = [state for state in allowed if found == right(state)]  # all reads see one and the same
             assert allowed, "wrong data"
 
     try:
@@ -93,7 +100,7 @@ def read_everything(disk: MemoryFileSystem, durability: str, expected: State, al
         attempt(lambda: list(db.kv.scan(reverse=True)), lambda state: sorted(state.items(), reverse=True))
         attempt(lambda: db.kv.multi_get(list(expected)), lambda state: [state.get(key) for key in expected])
         for key in [*list(expected)[::5], b"k", b"k0005", b"zz"]:
-            attempt(lambda key=key: db.kv.get(key), lambda state, key=key: state.get(key))      # type: ignore[misc]
+            attempt(lambda key=key: db.kv.get(key), lambda state, key=key: state.get(key))  # type: ignore[misc]
     finally:
         db.store.abandon()
     return messages[0] if messages else "right"
@@ -103,9 +110,9 @@ def check_flips(durability: str, closed: bool, kind: str, count: int | None) -> 
     disk, history = build(durability, closed)
     expected, allowed = history[-1], history[-1:]
     if durability == "none" and not closed and kind in ("log", "values"):
-        allowed = history                        # where nothing was synced, damage looks like a write that was lost
+        allowed = history  # where nothing was synced, damage looks like a write that was lost
     elif kind == "log":
-        allowed = history[-2:]                   # nobody proves that the last record was synced
+        allowed = history[-2:]  # nobody proves that the last record was synced
     outcomes = {"right": 0, "refused": 0}
     paths = paths_of(disk, kind)
     assert paths or (kind == "log" and closed)

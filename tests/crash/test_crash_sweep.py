@@ -1,4 +1,5 @@
 """Crash at every file operation of every write path: what was acknowledged is there, and nothing by halves."""
+
 from __future__ import annotations
 
 import functools
@@ -13,7 +14,7 @@ from phantomdb.core.filesystems import FaultyFileSystem, MemoryFileSystem
 from phantomdb.core.storage import limits
 from tests.support.storage.sweep import ROOT, SCENARIOS, SMALL, Run, Scenario, check_recovery, count_operations, sweep
 
-SAMPLE = 16                          # operations of each scenario at which the fast tier looks
+SAMPLE = 16  # operations of each scenario at which the fast tier looks
 ALL = [pytest.param(scenario, id=scenario.name) for scenario in SCENARIOS]
 
 
@@ -38,9 +39,21 @@ def test_a_crash_at_every_step_loses_nothing(scenario: Scenario, seed: int) -> N
 
 
 def recovery_scenarios() -> list[Scenario]:
-    return [scenario for scenario in SCENARIOS if scenario.name in {
-        "commit", "commit-none", "values", "values-none", "recycling-none", "partitions-none", "reopening",
-        "compaction"}]
+    return [
+        scenario
+        for scenario in SCENARIOS
+        if scenario.name
+        in {
+            "commit",
+            "commit-none",
+            "values",
+            "values-none",
+            "recycling-none",
+            "partitions-none",
+            "reopening",
+            "compaction",
+        }
+    ]
 
 
 @pytest.mark.parametrize("scenario", recovery_scenarios(), ids=lambda scenario: scenario.name)
@@ -62,7 +75,7 @@ class Threads:
     def __init__(self, durability: str, count: int, commits: int) -> None:
         self.durability, self.count, self.commits = durability, count, commits
         self.disk = MemoryFileSystem()
-        self.timestamps: list[list[int]] = [[] for _ in range(count)]    # of acknowledged commits, by thread
+        self.timestamps: list[list[int]] = [[] for _ in range(count)]  # of acknowledged commits, by thread
         self.options = {**SMALL, "durability": durability, "partitions": 2}
         self.failures: list[BaseException] = []
 
@@ -79,7 +92,7 @@ class Threads:
 
     def check(self, mode: str, seed: int) -> None:
         acknowledged = [list(timestamps) for timestamps in self.timestamps]
-        image = self.disk.crash_image(mode, seed)        # type: ignore[arg-type]
+        image = self.disk.crash_image(mode, seed)  # type: ignore[arg-type]
         with phantomdb.open(ROOT, file_system=image, **self.options) as db:
             rows = dict(db.kv.scan())
         there = []
@@ -89,8 +102,14 @@ class Threads:
             there.append(int(found.pop()))
             if mode == "kept" or self.durability == "commit":
                 assert there[-1] >= len(timestamps), f"thread {number} lost acknowledged commits"
-        newest = max((timestamps[min(n, len(timestamps)) - 1]
-                      for n, timestamps in zip(there, acknowledged, strict=True) if n and timestamps), default=0)
+        newest = max(
+            (
+                timestamps[min(n, len(timestamps)) - 1]
+                for n, timestamps in zip(there, acknowledged, strict=True)
+                if n and timestamps
+            ),
+            default=0,
+        )
         for number, (n, timestamps) in enumerate(zip(there, acknowledged, strict=True)):
             older = sum(timestamp <= newest for timestamp in timestamps)
             assert n >= older, f"a commit of thread {number} is missing that is older than one that is there"
@@ -152,14 +171,17 @@ def test_a_sync_claims_no_record_whose_value_came_later(mode: Literal["lost", "k
     db.kv.put(b"c", b"small")
     assert isinstance(disk.inner, MemoryFileSystem)
     for path in (f"{ROOT}/{name}" for name in disk.list_dir(ROOT) if name.endswith(".log")):
-        disk.inner.open(path, 2).sync()                  # the system writes the log back first, by chance
+        disk.inner.open(path, 2).sync()  # the system writes the log back first, by chance
     image = disk.inner.crash_image(mode, seed=1)
     db.store.abandon()
     with phantomdb.open(ROOT, file_system=image, **options) as db:
         rows = dict(db.kv.scan())
         assert rows.pop(b"a") == b"a" * 1000
-        assert rows in ([{b"b": b"b" * 1000, b"c": b"small"}] if mode == "kept" else
-                        [{}, {b"b": b"b" * 1000}, {b"b": b"b" * 1000, b"c": b"small"}])
+        assert rows in (
+            [{b"b": b"b" * 1000, b"c": b"small"}]
+            if mode == "kept"
+            else [{}, {b"b": b"b" * 1000}, {b"b": b"b" * 1000, b"c": b"small"}]
+        )
 
 
 @pytest.mark.long
@@ -170,10 +192,11 @@ def test_a_crash_at_every_step_of_concurrent_commits_keeps_their_order(durabilit
 
 def test_the_sweep_finds_a_lost_write() -> None:
     """The proof must be able to fail: a history that claims more than was written is found out."""
+
     def liar(run: Run) -> None:
         run.write([(b"a", b"1")])
         with run.history.batch([(b"b", b"2")]):
-            pass                                 # acknowledged, but never written
+            pass  # acknowledged, but never written
         run.write([(b"c", b"3")])
 
     with pytest.raises(AssertionError, match="crash before operation"):

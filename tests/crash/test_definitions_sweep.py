@@ -7,6 +7,7 @@
 An index over rows is made in steps, each a commit: a crash in between leaves it in the making, and the opened database
 goes on with it by itself. The check waits for that, and then asks the same.
 """
+
 from __future__ import annotations
 
 import time
@@ -26,42 +27,78 @@ from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.storage.sweep import ROOT, SMALL
 
 ROWS = 40
-SAMPLE = 6                               # operations of each scenario at which the fast tier looks
+SAMPLE = 6  # operations of each scenario at which the fast tier looks
 BUILD_TIMEOUT_S = 60.0
 OPTIONS = {**SMALL, "durability": "commit"}
-STOCK = (f"CREATE TABLE item (id integer PRIMARY KEY, name text, price numeric);"
-         f"INSERT INTO item SELECT n, 'item ' || n, n * 1.5 FROM generate_series(1, {ROWS}) n;")
+STOCK = (
+    f"CREATE TABLE item (id integer PRIMARY KEY, name text, price numeric);"
+    f"INSERT INTO item SELECT n, 'item ' || n, n * 1.5 FROM generate_series(1, {ROWS}) n;"
+)
 
 SCENARIOS: dict[str, tuple[str, list[str]]] = {
-    "create table": ("", [
-        "CREATE TABLE a (id serial PRIMARY KEY, b text UNIQUE DEFAULT 'x', CHECK (id > 0))",
-        "CREATE TABLE b (a integer REFERENCES a, c integer GENERATED ALWAYS AS (a * 2) STORED)",
-        "INSERT INTO a VALUES (5)"]),                        # not by the sequence: a crash may skip numbers
+    "create table": (
+        "",
+        [
+            "CREATE TABLE a (id serial PRIMARY KEY, b text UNIQUE DEFAULT 'x', CHECK (id > 0))",
+            "CREATE TABLE b (a integer REFERENCES a, c integer GENERATED ALWAYS AS (a * 2) STORED)",
+            "INSERT INTO a VALUES (5)",
+        ],
+    ),  # not by the sequence: a crash may skip numbers
     "create table as": (STOCK, ["CREATE TABLE copied AS SELECT * FROM item WHERE id > 10"]),
-    "create index": (STOCK, [
-        "CREATE INDEX by_name ON item (name)", "CREATE UNIQUE INDEX by_price ON item ((price * 2) DESC) WHERE id > 5"]),
-    "refused index": (STOCK + "UPDATE item SET name = 'same' WHERE id > 30;", [
-        "CREATE UNIQUE INDEX by_name ON item (name)"]),
-    "drop": (STOCK + "CREATE INDEX by_name ON item (name); CREATE VIEW v AS SELECT id FROM item;", [
-        "DROP VIEW v", "DROP INDEX by_name", "DROP TABLE item"]),
-    "drop cascade": (STOCK + "CREATE VIEW v AS SELECT id FROM item;"
-                     "CREATE TABLE child (item integer REFERENCES item ON DELETE CASCADE);", [
-        "DROP TABLE item CASCADE"]),
-    "alter": (STOCK, [
-        "ALTER TABLE item ADD COLUMN stock integer NOT NULL DEFAULT 7", "ALTER TABLE item ALTER COLUMN price TYPE text",
-        "ALTER TABLE item DROP COLUMN name", "ALTER TABLE item RENAME TO goods",
-        "ALTER TABLE goods ADD CONSTRAINT low CHECK (stock < 100), ADD UNIQUE (stock, id)"]),
-    "another key": (STOCK + "CREATE INDEX by_price ON item (price);", [
-        "ALTER TABLE item DROP CONSTRAINT item_pkey", "ALTER TABLE item ADD PRIMARY KEY (name)"]),
-    "truncate": (STOCK + "CREATE INDEX by_name ON item (name);", [
-        "TRUNCATE item", "INSERT INTO item VALUES (1, 'new', 1)"]),
-    "views and sequences": (STOCK, [
-        "CREATE VIEW v AS SELECT name FROM item WHERE id < 5", "CREATE SEQUENCE s START WITH 5 CACHE 10",
-        "CREATE OR REPLACE VIEW v AS SELECT name, price FROM item", "ALTER SEQUENCE s RESTART WITH 100",
-        "DROP SEQUENCE s"]),
-    "several in a transaction": (STOCK, [
-        ("BEGIN; CREATE TABLE a (id integer PRIMARY KEY); INSERT INTO a SELECT id FROM item; CREATE INDEX ON a (id);"
-         "ALTER TABLE item DROP COLUMN price; DROP TABLE IF EXISTS nosuch; COMMIT")]),
+    "create index": (
+        STOCK,
+        ["CREATE INDEX by_name ON item (name)", "CREATE UNIQUE INDEX by_price ON item ((price * 2) DESC) WHERE id > 5"],
+    ),
+    "refused index": (
+        STOCK + "UPDATE item SET name = 'same' WHERE id > 30;",
+        ["CREATE UNIQUE INDEX by_name ON item (name)"],
+    ),
+    "drop": (
+        STOCK + "CREATE INDEX by_name ON item (name); CREATE VIEW v AS SELECT id FROM item;",
+        ["DROP VIEW v", "DROP INDEX by_name", "DROP TABLE item"],
+    ),
+    "drop cascade": (
+        STOCK + "CREATE VIEW v AS SELECT id FROM item;"
+        "CREATE TABLE child (item integer REFERENCES item ON DELETE CASCADE);",
+        ["DROP TABLE item CASCADE"],
+    ),
+    "alter": (
+        STOCK,
+        [
+            "ALTER TABLE item ADD COLUMN stock integer NOT NULL DEFAULT 7",
+            "ALTER TABLE item ALTER COLUMN price TYPE text",
+            "ALTER TABLE item DROP COLUMN name",
+            "ALTER TABLE item RENAME TO goods",
+            "ALTER TABLE goods ADD CONSTRAINT low CHECK (stock < 100), ADD UNIQUE (stock, id)",
+        ],
+    ),
+    "another key": (
+        STOCK + "CREATE INDEX by_price ON item (price);",
+        ["ALTER TABLE item DROP CONSTRAINT item_pkey", "ALTER TABLE item ADD PRIMARY KEY (name)"],
+    ),
+    "truncate": (
+        STOCK + "CREATE INDEX by_name ON item (name);",
+        ["TRUNCATE item", "INSERT INTO item VALUES (1, 'new', 1)"],
+    ),
+    "views and sequences": (
+        STOCK,
+        [
+            "CREATE VIEW v AS SELECT name FROM item WHERE id < 5",
+            "CREATE SEQUENCE s START WITH 5 CACHE 10",
+            "CREATE OR REPLACE VIEW v AS SELECT name, price FROM item",
+            "ALTER SEQUENCE s RESTART WITH 100",
+            "DROP SEQUENCE s",
+        ],
+    ),
+    "several in a transaction": (
+        STOCK,
+        [
+            (
+                "BEGIN; CREATE TABLE a (id integer PRIMARY KEY); INSERT INTO a SELECT id FROM item; CREATE INDEX ON a (id);"
+                "ALTER TABLE item DROP COLUMN price; DROP TABLE IF EXISTS nosuch; COMMIT"
+            )
+        ],
+    ),
     "schemas": ("", ["CREATE SCHEMA s", "CREATE TABLE s.t (id integer)", "DROP SCHEMA s CASCADE"]),
 }
 
@@ -82,14 +119,25 @@ def state_of(db: phantomdb.Database) -> State:
                 case Table():
                     names = {column.id: column.name for column in item.columns}
                     found[key] = (
-                        [(column.name, str(column.type), column.is_nullable, _text(column.default),
-                          _text(column.generated)) for column in item.columns],
+                        [
+                            (
+                                column.name,
+                                str(column.type),
+                                column.is_nullable,
+                                _text(column.default),
+                                _text(column.generated),
+                            )
+                            for column in item.columns
+                        ],
                         [names[number] for number in item.primary_key if number in names],
-                        sorted((index.name, index.state.name, index.is_unique, _text(index.predicate))
-                               for index in item.indexes),
+                        sorted(
+                            (index.name, index.state.name, index.is_unique, _text(index.predicate))
+                            for index in item.indexes
+                        ),
                         sorted(_text(check.condition) for check in item.checks),
                         sorted(foreign.name for foreign in item.foreign_keys),
-                        sorted((row for _, row in rows.scan(rows.layout(item.id))), key=repr))
+                        sorted((row for _, row in rows.scan(rows.layout(item.id))), key=repr),
+                    )
                 case View():
                     found[key] = (item.column_names, item.text)
                 case Sequence():
@@ -108,9 +156,9 @@ class Sweep:
     """Runs a scenario, and looks at what a crash before each operation, or so many of them, would leave."""
 
     name: str
-    sample: int | None = None                                # at how many operations; None: at all
+    sample: int | None = None  # at how many operations; None: at all
     torn_seeds: int = 1
-    states: list[State] = field(default_factory=list)        # after each statement, the first before all
+    states: list[State] = field(default_factory=list)  # after each statement, the first before all
     disk: MemoryFileSystem = field(default_factory=MemoryFileSystem)
     is_rehearsal: bool = True
     stride: int = 1
@@ -161,11 +209,13 @@ class Sweep:
         torn = [("torn", self.operations * 10 + number) for number in range(self.torn_seeds)]
         for mode, seed in [("lost", 0), ("kept", 0), *torn]:
             try:
-                self._check(self.disk.crash_image(mode, seed), acknowledged, begun)       # type: ignore[arg-type]
+                self._check(self.disk.crash_image(mode, seed), acknowledged, begun)  # type: ignore[arg-type]
                 self.checked += 1
             except BaseException as error:
-                error.add_note(f"crash before operation {self.operations} ({operation} {path}), {mode} {seed}, in "
-                               f"statement {begun} of {self.name!r}")
+                error.add_note(
+                    f"crash before operation {self.operations} ({operation} {path}), {mode} {seed}, in "
+                    f"statement {begun} of {self.name!r}"
+                )
                 self.failures.append(error)
                 return
 
@@ -175,8 +225,10 @@ class Sweep:
             found = state_of(db)
             place = next((at for at in range(acknowledged, begun + 1) if self.states[at] == found), None)
             if place is None:
-                raise AssertionError(f"neither the state after statement {acknowledged} nor after {begun}: "
-                                     f"{difference(found, self.states[begun])}")
+                raise AssertionError(
+                    f"neither the state after statement {acknowledged} nor after {begun}: "
+                    f"{difference(found, self.states[begun])}"
+                )
             check_all(db)
             # and on: the rest can be done, and comes to the same end
             session = SqlSession(db.session())
@@ -196,8 +248,11 @@ def check_all(db: phantomdb.Database) -> None:
 
 
 def difference(found: State, expected: State) -> str:
-    return "; ".join(f"{key}: {found.get(key)!r:.300} not {expected.get(key)!r:.300}"
-                     for key in sorted({*found, *expected}) if found.get(key) != expected.get(key))
+    return "; ".join(
+        f"{key}: {found.get(key)!r:.300} not {expected.get(key)!r:.300}"
+        for key in sorted({*found, *expected})
+        if found.get(key) != expected.get(key)
+    )
 
 
 def wait_for_builds(db: phantomdb.Database) -> None:

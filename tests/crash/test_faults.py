@@ -1,4 +1,5 @@
 """Disks that say no: a clear error, no lie, nothing acknowledged lost, and it goes on when the disk does."""
+
 from __future__ import annotations
 
 import contextlib
@@ -29,11 +30,21 @@ from tests.support.storage.sweep import (
 
 T = TypeVar("T")
 
-HANG_S = 60.0                        # far more than any step takes, even on a busy machine
+HANG_S = 60.0  # far more than any step takes, even on a busy machine
 RESUME_S = 20.0
-FIRST_LOG = "000000000001.log"       # later ones are synced by the background, too, when they are made
-NAMES = ["commit", "commit-none", "flush", "compaction", "manifest-roll", "recycling", "values", "values-none",
-         "partitions", "reopening"]
+FIRST_LOG = "000000000001.log"  # later ones are synced by the background, too, when they are made
+NAMES = [
+    "commit",
+    "commit-none",
+    "flush",
+    "compaction",
+    "manifest-roll",
+    "recycling",
+    "values",
+    "values-none",
+    "partitions",
+    "reopening",
+]
 
 
 def within(function: Callable[[], T], seconds: float = HANG_S) -> T:
@@ -53,7 +64,7 @@ def within(function: Callable[[], T], seconds: float = HANG_S) -> T:
     fine, value = outcome[0]
     if not fine:
         raise value
-    return value                                                 # type: ignore[no-any-return]
+    return value  # type: ignore[no-any-return]
 
 
 def resume(run: Run) -> bool:
@@ -65,13 +76,20 @@ def resume(run: Run) -> bool:
             return True
         except WritesStopped:
             return False
-        except StorageError:                                     # the background has not tried again yet
+        except StorageError:  # the background has not tried again yet
             assert time.monotonic() < deadline, "writing does not resume"
             time.sleep(0.02)
 
 
-def check_fault(name: str, arm: Callable[[FaultyFileSystem, Run], None], heal: Callable[[FaultyFileSystem], None],
-                *, expected: type[PhantomError] = StorageError, sync_fails: bool = False, seed: int = 1) -> bool:
+def check_fault(
+    name: str,
+    arm: Callable[[FaultyFileSystem, Run], None],
+    heal: Callable[[FaultyFileSystem], None],
+    *,
+    expected: type[PhantomError] = StorageError,
+    sync_fails: bool = False,
+    seed: int = 1,
+) -> bool:
     """Runs a scenario on a disk with a fault. Whether it was hit."""
     run = new_run(scenario(name), seed)
     disk = run.disk = FaultyFileSystem(run.disk)
@@ -98,7 +116,7 @@ def check_fault(name: str, arm: Callable[[FaultyFileSystem, Run], None], heal: C
     db = run.open()
     found = state_of(db)
     allowed = [run.history.states[run.history.acknowledged]]
-    if sync_fails:                                               # what reached the disk is unknown
+    if sync_fails:  # what reached the disk is unknown
         allowed += run.history.refused
     assert found in allowed, f"{int(found.get(COUNTER, b'0'))} found, {run.history.acknowledged} acknowledged"
     db.kv.put(b"after", b"fault")
@@ -126,37 +144,57 @@ def nth_operation_fails(name: str, n: int, number: int, *, once: bool, seed: int
     hook = _NthOperation(n, number, once)
 
     def arm(disk: FaultyFileSystem, run: Run) -> None:
-        disk.inner.before_operation = hook                       # type: ignore[attr-defined]
+        disk.inner.before_operation = hook  # type: ignore[attr-defined]
 
     def heal(disk: FaultyFileSystem) -> None:
         hook.on = False
 
     # What an unlink or a spare segment fails at is not reported to anyone; a failed sync of a folder stops the value
     # log, as does that of a file.
-    return within(lambda: check_fault(name, arm, heal, expected=DiskFull if number == errno.ENOSPC else StorageError,
-                                      sync_fails=True, seed=seed))
+    return within(
+        lambda: check_fault(
+            name, arm, heal, expected=DiskFull if number == errno.ENOSPC else StorageError, sync_fails=True, seed=seed
+        )
+    )
 
 
 def nth_sync_fails(name: str, n: int, path: str, *, count: int | None, seed: int = 1) -> bool:
-    return within(lambda: check_fault(
-        name, lambda disk, run: disk.fail("sync", path, after=n, count=count), lambda disk: disk.heal(),
-        sync_fails=True, seed=seed))
+    return within(
+        lambda: check_fault(
+            name,
+            lambda disk, run: disk.fail("sync", path, after=n, count=count),
+            lambda disk: disk.heal(),
+            sync_fails=True,
+            seed=seed,
+        )
+    )
 
 
 @pytest.mark.parametrize("number", [errno.EIO, errno.ENOSPC], ids=["EIO", "ENOSPC"])
 @pytest.mark.parametrize("name", NAMES)
 def test_a_failing_operation_loses_nothing_acknowledged(name: str, number: int) -> None:
     total = count_operations(scenario(name))
-    hits = [nth_operation_fails(name, n, number, once=once)
-            for once in (True, False) for n in range(total // 8, total, max(1, total // 4))]
+    hits = [
+        nth_operation_fails(name, n, number, once=once)
+        for once in (True, False)
+        for n in range(total // 8, total, max(1, total // 4))
+    ]
     assert any(hits)
 
 
 @pytest.mark.parametrize("name", [name for name in NAMES if name != "commit-none"])
 def test_a_failing_sync_loses_nothing_acknowledged(name: str) -> None:
-    hits = [nth_sync_fails(name, n, path, count=count)
-            for path, n, count in ((".log", 1, 1), (".log", 4, None), (".table", 0, 1), ("MANIFEST", 2, 1),
-                                   (".values", 1, 1), ("", 9, 1))]
+    hits = [
+        nth_sync_fails(name, n, path, count=count)
+        for path, n, count in (
+            (".log", 1, 1),
+            (".log", 4, None),
+            (".table", 0, 1),
+            ("MANIFEST", 2, 1),
+            (".values", 1, 1),
+            ("", 9, 1),
+        )
+    ]
     assert any(hits)
 
 
@@ -180,6 +218,7 @@ def test_no_failing_sync_loses_acknowledged_data(name: str) -> None:
 
 # ---------------------------------------------------------------- a full disk
 
+
 def fill(run: Run, value_bytes: int) -> None:
     """Writes until the disk is full."""
     with pytest.raises(DiskFull) as caught:
@@ -188,20 +227,29 @@ def fill(run: Run, value_bytes: int) -> None:
     assert caught.value.code == "disk_full" and caught.value.retry
 
 
-@pytest.mark.parametrize(("durability", "value_bytes", "options"), [
-    ("commit", 100, {}), ("none", 1000, {}), ("interval", 1000, {"partitions": 3}), ("commit", 3000, {}),
-    ("none", 5000, {"value_threshold_bytes": 64}), ("commit", 300, {"value_threshold_bytes": 64})])
-def test_a_full_disk_refuses_writes_until_there_is_space(durability: str, value_bytes: int,
-                                                         options: dict[str, Any]) -> None:
+@pytest.mark.parametrize(
+    ("durability", "value_bytes", "options"),
+    [
+        ("commit", 100, {}),
+        ("none", 1000, {}),
+        ("interval", 1000, {"partitions": 3}),
+        ("commit", 3000, {}),
+        ("none", 5000, {"value_threshold_bytes": 64}),
+        ("commit", 300, {"value_threshold_bytes": 64}),
+    ],
+)
+def test_a_full_disk_refuses_writes_until_there_is_space(
+    durability: str, value_bytes: int, options: dict[str, Any]
+) -> None:
     run = new_run(Scenario("full", lambda run: None, options, durability))
     disk: MemoryFileSystem = run.disk
     run.open()
     for _ in range(20):
         run.write(run.some_pairs(4))
     disk.capacity_bytes = disk.used_bytes + 300_000
-    for _ in range(2):                                           # full, more room, full again
+    for _ in range(2):  # full, more room, full again
         within(lambda: fill(run, value_bytes))
-        for _ in range(3):                                       # an error each time, at once
+        for _ in range(3):  # an error each time, at once
             with pytest.raises(DiskFull):
                 within(lambda: run.write([(b"g", run.random.randbytes(3_000_000))]))
         assert state_of(run.db) == run.history.states[-1]
@@ -211,10 +259,10 @@ def test_a_full_disk_refuses_writes_until_there_is_space(durability: str, value_
     disk.capacity_bytes = None
     assert within(lambda: resume(run))
     run.db.flush()
-    within(lambda: [run.write([(b"g%05d" % i, run.random.randbytes(4000))]) for i in range(700)])    # waits, no error
+    within(lambda: [run.write([(b"g%05d" % i, run.random.randbytes(4000))]) for i in range(700)])  # waits, no error
     disk.capacity_bytes = disk.used_bytes
     within(run.db.close)
-    with contextlib.suppress(DiskFull):                          # opening may need room; it loses nothing
+    with contextlib.suppress(DiskFull):  # opening may need room; it loses nothing
         within(run.open).close()
     disk.capacity_bytes = None
     db = within(run.open)
@@ -239,7 +287,7 @@ def test_read_errors_are_raised_and_reads_succeed_once_the_disk_is_healed() -> N
                 db.kv.multi_get(list(rows))
             with pytest.raises(StorageError):
                 [db.kv.get(key) for key in rows]
-            db.kv.put(b"000", rows[b"000"])                      # writing needs no reading
+            db.kv.put(b"000", rows[b"000"])  # writing needs no reading
             disk.heal()
             assert dict(db.kv.scan()) == rows
             assert db.kv.multi_get(list(rows)) == list(rows.values())
@@ -264,6 +312,7 @@ def test_opening_fails_and_leaves_nothing_locked(operation: str) -> None:
 
 # ---------------------------------------------------------------- failed syncs
 
+
 def test_a_failed_sync_stops_writing() -> None:
     disk = FaultyFileSystem(MemoryFileSystem())
     db = phantomdb.open(ROOT, file_system=disk, **SMALL)
@@ -272,8 +321,13 @@ def test_a_failed_sync_stops_writing() -> None:
     with pytest.raises(WritesStopped) as caught:
         db.kv.put(b"a", b"2")
     assert caught.value.code == "writes_stopped" and caught.value.errno == errno.EIO
-    for attempt in (lambda: db.kv.put(b"b", b"1"), lambda: db.kv.delete(b"a"), lambda: db.kv.write([(b"b", b"1")]),
-                    lambda: db.run(lambda txn: txn.kv.put(b"b", b"1")), db.sync):
+    for attempt in (
+        lambda: db.kv.put(b"b", b"1"),
+        lambda: db.kv.delete(b"a"),
+        lambda: db.kv.write([(b"b", b"1")]),
+        lambda: db.run(lambda txn: txn.kv.put(b"b", b"1")),
+        db.sync,
+    ):
         with pytest.raises(WritesStopped):
             within(attempt)
     assert db.kv.get(b"a") == b"1" and db.kv.get(b"b") is None
@@ -315,13 +369,13 @@ def test_a_failed_sync_fails_all_who_wait_for_it(value_bytes: int) -> None:
         thread.join(HANG_S)
     assert not any(thread.is_alive() for thread in threads)
     assert len(refused) == 8 and all(isinstance(error, WritesStopped) for error in refused)
-    visible = [int(db.kv.get(b"%d" % i).split(b".")[0]) for i in range(8)]    # type: ignore[union-attr]
+    visible = [int(db.kv.get(b"%d" % i).split(b".")[0]) for i in range(8)]  # type: ignore[union-attr]
     assert visible == acknowledged
     within(db.close)
-    image = disk.inner.crash_image("lost")                                    # type: ignore[attr-defined]
+    image = disk.inner.crash_image("lost")  # type: ignore[attr-defined]
     with phantomdb.open(ROOT, file_system=image, **options) as db:
         for i in range(8):
-            found = int(db.kv.get(b"%d" % i).split(b".")[0])                  # type: ignore[union-attr]
+            found = int(db.kv.get(b"%d" % i).split(b".")[0])  # type: ignore[union-attr]
             assert acknowledged[i] <= found <= acknowledged[i] + 1
 
 

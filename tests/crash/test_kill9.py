@@ -1,8 +1,9 @@
 """Real processes, really killed: SIGKILL at a random moment, reopen, and all that was acknowledged is there.
 
-    child   writes, and reports each acknowledged commit through a pipe   <- the kernel keeps what was reported
-    parent  waits a little, kills, reads the pipe to its end, opens the database, compares
+child   writes, and reports each acknowledged commit through a pipe   <- the kernel keeps what was reported
+parent  waits a little, kills, reads the pipe to its end, opens the database, compares
 """
+
 from __future__ import annotations
 
 import os
@@ -23,7 +24,7 @@ from tests.support.storage.sweep import SMALL
 
 START_S = 60.0
 THREADS = 3
-KEYS = 8                             # of each thread; all hold the same number in a whole commit
+KEYS = 8  # of each thread; all hold the same number in a whole commit
 
 CHILD = """
 import os, sys, threading
@@ -55,8 +56,9 @@ work(threads - 1)
 """
 
 
-def start(directory: Path, options: dict[str, Any], how: str, threads: int,
-          first: list[int]) -> subprocess.Popen[bytes]:
+def start(
+    directory: Path, options: dict[str, Any], how: str, threads: int, first: list[int]
+) -> subprocess.Popen[bytes]:
     code = CHILD.format(directory=str(directory), options=options, how=how, threads=threads, keys=KEYS, first=first)
     return subprocess.Popen([sys.executable, "-c", code], stdout=subprocess.PIPE, stderr=subprocess.PIPE)
 
@@ -109,7 +111,7 @@ def check(directory: Path, options: dict[str, Any], how: str, acknowledged: list
             assert found == sorted(found, reverse=True)
             assert all(value.count(b".") == step * 37 % 300 for value, step in zip(values, found, strict=True) if step)
             steps.append(found[-1] if how == "put" else found[0])
-            key_count += sum(step > 0 for step in found)     # a thread may be killed before its first commit
+            key_count += sum(step > 0 for step in found)  # a thread may be killed before its first commit
         assert len(list(db.kv.scan())) == key_count
     return steps
 

@@ -1,4 +1,5 @@
 """A program that ends without closing anything: no word on stderr, and its data is there."""
+
 from __future__ import annotations
 
 import os
@@ -92,24 +93,36 @@ LEFT_OPEN = {
 ENDINGS = {
     "at the end": ("", 0),
     "by sys.exit": ("sys.exit(3)", 3),
-    "by sys.exit in with": (
-        "with db, db.transaction() as txn:\n    txn.kv.put(b'key', b'no')\n    sys.exit(4)", 4),
+    "by sys.exit in with": ("with db, db.transaction() as txn:\n    txn.kv.put(b'key', b'no')\n    sys.exit(4)", 4),
     "by os._exit": ("os._exit(5)", 5),
 }
 
 
-def run(directory: Path, *, left_open: str = "", ending: str = "",
-        durability: str = "none") -> subprocess.CompletedProcess[str]:
-    code = textwrap.dedent("""
+def run(
+    directory: Path, *, left_open: str = "", ending: str = "", durability: str = "none"
+) -> subprocess.CompletedProcess[str]:
+    code = (
+        textwrap.dedent("""
         import os, sys
         import phantomdb
         directory = sys.argv[1]
         db = phantomdb.open(directory, durability=sys.argv[2], **{options!r})
         db.kv.put(b"key", b"value")
-        """).format(options=SMALL) + textwrap.dedent(left_open) + "\n" + ending + "\n"
-    environment = {**os.environ, "MALLOC_PERTURB_": "85"}         # what is used after it was freed shall not work
-    return subprocess.run([sys.executable, "-X", "dev", "-c", code, str(directory), durability], text=True,
-                          env=environment, capture_output=True, timeout=TIMEOUT_S, check=False)
+        """).format(options=SMALL)
+        + textwrap.dedent(left_open)
+        + "\n"
+        + ending
+        + "\n"
+    )
+    environment = {**os.environ, "MALLOC_PERTURB_": "85"}  # what is used after it was freed shall not work
+    return subprocess.run(
+        [sys.executable, "-X", "dev", "-c", code, str(directory), durability],
+        text=True,
+        env=environment,
+        capture_output=True,
+        timeout=TIMEOUT_S,
+        check=False,
+    )
 
 
 @pytest.mark.parametrize("left_open", LEFT_OPEN)
@@ -144,7 +157,9 @@ def test_an_uncaught_error_prints_one_traceback_and_keeps_the_data(tmp_path: Pat
 
 def test_a_forked_child_is_refused_and_exits_silently(tmp_path: Path) -> None:
     """A child gets ForkedProcess for everything, ends without a word, and disturbs nobody."""
-    done = run(tmp_path / "db", left_open="""
+    done = run(
+        tmp_path / "db",
+        left_open="""
         from phantomdb.core.errors import ForkedProcess
         snapshot, txn, rows = db.kv.snapshot(), db.transaction(), db.kv.scan()
         txn.kv.put(b"t", b"1")
@@ -180,7 +195,8 @@ def test_a_forked_child_is_refused_and_exits_silently(tmp_path: Path) -> None:
             assert os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]) == 7
             db.kv.put(b"parent", ending.encode())
         txn.commit()
-        """)
+        """,
+    )
     # Python 3.12 and newer warn of forks of processes with threads, which is the caller's business.
     lines = [line for line in done.stderr.splitlines() if "fork" not in line]
     assert (lines, done.stdout, done.returncode) == ([], "", 0)
@@ -189,7 +205,9 @@ def test_a_forked_child_is_refused_and_exits_silently(tmp_path: Path) -> None:
 
 
 def test_a_child_may_open_after_the_parent_closed(tmp_path: Path) -> None:
-    done = run(tmp_path / "db", left_open="""
+    done = run(
+        tmp_path / "db",
+        left_open="""
         db.close()
         pid = os.fork()
         if pid == 0:
@@ -197,7 +215,8 @@ def test_a_child_may_open_after_the_parent_closed(tmp_path: Path) -> None:
                 again.kv.put(b"child", b"1")
             sys.exit(0)
         assert os.waitpid(pid, 0)[1] == 0
-        """)
+        """,
+    )
     assert done.returncode == 0 and [line for line in done.stderr.splitlines() if "fork" not in line] == []
     with phantomdb.open(tmp_path / "db", **SMALL) as db:
         assert db.kv.get(b"child") == b"1"

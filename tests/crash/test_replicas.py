@@ -1,4 +1,5 @@
 """Power cuts and flipped bits in the log of a replicated database: entries cut off, taken back, committed by others."""
+
 from __future__ import annotations
 
 import random
@@ -17,12 +18,17 @@ from phantomdb.core.storage.tree import Edit
 from phantomdb.core.storage.verification import operations_of
 from tests.support.storage.sweep import SMALL
 
-OPTIONS: dict[str, Any] = {**SMALL, "memtable_bytes": 1 << 20, "value_threshold_bytes": 300,
-                           "log_kept_bytes": 128 << 10, "replicated": True}
+OPTIONS: dict[str, Any] = {
+    **SMALL,
+    "memtable_bytes": 1 << 20,
+    "value_threshold_bytes": 300,
+    "log_kept_bytes": 128 << 10,
+    "replicated": True,
+}
 KV = 0x6B
 ONE = Members(voters=(1,), newest_id=1)
 
-Entry = tuple[int, bytes, bytes]                 # index, key, value; of a mark both are empty
+Entry = tuple[int, bytes, bytes]  # index, key, value; of a mark both are empty
 
 
 class Node:
@@ -42,7 +48,7 @@ class Node:
             at = 0
             while at < len(data):
                 index, size = unpack_from("<QQ", data, at)
-                [(_, _, key, value)] = operations_of(index, data[at + 16:at + 16 + size])
+                [(_, _, key, value)] = operations_of(index, data[at + 16 : at + 16 + size])
                 found.append((index, key[1:], value))
                 at += 16 + size
             if last == after:
@@ -112,8 +118,9 @@ class Life:
         del self.histories[:-1]
 
     def step(self) -> None:
-        work = self.choose.choices([self.write, self.mark, self.cut, self.commit, self.sync, self.node.db.flush],
-                                   [60, 3, 5, 8, 5, 2])[0]
+        work = self.choose.choices(
+            [self.write, self.mark, self.cut, self.commit, self.sync, self.node.db.flush], [60, 3, 5, 8, 5, 2]
+        )[0]
         work()
 
     def check(self, image: MemoryFileSystem, histories: list[list[Entry]], needed: int) -> None:
@@ -123,7 +130,8 @@ class Life:
             for history in reversed(histories):
                 there = [entry for entry in history if entry[0] <= max(node.log.last, start)]
                 if found in (None, [entry for entry in there if entry[0] > start]) and there[-1:] == [
-                        entry for entry in history if entry[0] == node.log.last]:
+                    entry for entry in history if entry[0] == node.log.last
+                ]:
                     break
             else:
                 raise AssertionError("the log says what it never said")
@@ -187,7 +195,7 @@ def test_a_flipped_bit_is_harmless_or_raises_an_error_that_names_the_file() -> N
         life.cut()
         life.mark()
         life.sync()
-    for _ in range(3):                           # each sync is known to the records after it
+    for _ in range(3):  # each sync is known to the records after it
         life.write()
         life.sync()
     image = life.disk.crash_image("kept")

@@ -1,5 +1,6 @@
 """The server as a process: killed, or told to end, while clients write. What was acknowledged is there, and who has
 subscribed goes on in the next server where the last one left it."""
+
 from __future__ import annotations
 
 import json
@@ -65,9 +66,20 @@ class Subscriber:
         try:
             with connect(address.replace("http", "ws") + "/graphql", subprotocols=["graphql-transport-ws"]) as socket:
                 socket.send('{"type": "connection_init"}')
-                socket.send(json.dumps({"type": "subscribe", "id": "1", "payload": {"query": """
+                socket.send(
+                    json.dumps(
+                        {
+                            "type": "subscribe",
+                            "id": "1",
+                            "payload": {
+                                "query": """
                     subscription ($since: BigInt) { _changes(tables: ["item"], since: $since) { token changes { new } }
-                    }""", "variables": {"since": self._token}}}))
+                    }""",
+                                "variables": {"since": self._token},
+                            },
+                        }
+                    )
+                )
                 while until is None or not until <= set(self.rows):
                     message = json.loads(socket.recv(timeout=60))
                     if message["type"] == "next":
@@ -86,7 +98,7 @@ def test_a_server_killed_under_load_loses_nothing_acknowledged(tmp_path: Path, e
         db.sql("CREATE TABLE item (id integer PRIMARY KEY)")
         subscriber = Subscriber(db.timestamp)
     acknowledged: set[int] = set()
-    for turn in range(2):                                    # clients find what they wrote in the next server
+    for turn in range(2):  # clients find what they wrote in the next server
         with serving(folder) as (process, address):
             found = httpx.post(f"{address}/sql", json={"sql": "SELECT id FROM item"}, timeout=30).json()["rows"]
             assert acknowledged <= {row[0] for row in found}
@@ -107,7 +119,7 @@ def test_a_server_killed_under_load_loses_nothing_acknowledged(tmp_path: Path, e
         subscriber.follow(address, until={row[0] for row in found})
     with phantomdb.open(folder) as db:
         rows = {row[0] for row in db.sql("SELECT id FROM item")}
-        assert sorted(subscriber.rows) == sorted(rows)       # each of them, once
-        assert acknowledged <= rows and len(rows - acknowledged) <= 2 * CLIENTS      # those whose answer was under way
+        assert sorted(subscriber.rows) == sorted(rows)  # each of them, once
+        assert acknowledged <= rows and len(rows - acknowledged) <= 2 * CLIENTS  # those whose answer was under way
         if end is signal.SIGTERM:
-            assert rows == acknowledged                      # each request that was taken got its answer
+            assert rows == acknowledged  # each request that was taken got its answer

@@ -1,4 +1,5 @@
 """DB-API 2.0: each rule of PEP 249 once, and what goes beyond it."""
+
 from __future__ import annotations
 
 import datetime
@@ -35,6 +36,7 @@ def count(connection: dbapi.Connection) -> int:
 
 # -------------------------------------------------------------------- the module
 
+
 def test_the_module_declares_its_level_and_style() -> None:
     assert (dbapi.apilevel, dbapi.threadsafety, dbapi.paramstyle) == ("2.0", 1, "qmark")
 
@@ -42,8 +44,14 @@ def test_the_module_declares_its_level_and_style() -> None:
 def test_exceptions_form_the_tree_of_pep_249() -> None:
     assert issubclass(dbapi.Warning, Exception) and not issubclass(dbapi.Warning, dbapi.Error)
     assert issubclass(dbapi.InterfaceError, dbapi.Error) and not issubclass(dbapi.InterfaceError, dbapi.DatabaseError)
-    for kind in (dbapi.DataError, dbapi.OperationalError, dbapi.IntegrityError, dbapi.InternalError,
-                 dbapi.ProgrammingError, dbapi.NotSupportedError):
+    for kind in (
+        dbapi.DataError,
+        dbapi.OperationalError,
+        dbapi.IntegrityError,
+        dbapi.InternalError,
+        dbapi.ProgrammingError,
+        dbapi.NotSupportedError,
+    ):
         assert issubclass(kind, dbapi.DatabaseError)
         assert getattr(dbapi.Connection, kind.__name__) is kind
 
@@ -67,10 +75,10 @@ def test_connections_to_one_path_share_a_database(tmp_path: Path) -> None:
         dbapi.connect(tmp_path / "db", durability="commit")
     first.close()
     assert second.execute("SELECT 1").fetchall() == [(1,)]
-    with phantomdb.open(tmp_path / "db") as db:              # as does open()
+    with phantomdb.open(tmp_path / "db") as db:  # as does open()
         assert db.store is second.database.store
     second.close()
-    phantomdb.open(tmp_path / "db", durability="commit").close()         # nobody has it any more
+    phantomdb.open(tmp_path / "db", durability="commit").close()  # nobody has it any more
 
 
 def test_one_thread_closes_the_last_connection_while_others_connect(tmp_path: Path) -> None:
@@ -105,13 +113,14 @@ def test_connect_refuses_an_unknown_database_isolation_level_or_folder(tmp_path:
     with pytest.raises(dbapi.ProgrammingError, match='database "other"'):
         dbapi.connect(tmp_path / "db", name="other")
     with pytest.raises(dbapi.InterfaceError, match="isolation"):
-        dbapi.connect(tmp_path / "db", isolation="none")     # type: ignore[arg-type]
+        dbapi.connect(tmp_path / "db", isolation="none")  # type: ignore[arg-type]
     with pytest.raises(dbapi.OperationalError):
         dbapi.connect(tmp_path / "nowhere", create=False)
-    phantomdb.open(tmp_path / "db").close()                  # the failed ones hold nothing
+    phantomdb.open(tmp_path / "db").close()  # the failed ones hold nothing
 
 
 # -------------------------------------------------------------------- connections
+
 
 def test_commit_and_rollback_end_the_transaction(connection: dbapi.Connection) -> None:
     assert not connection.in_transaction
@@ -124,7 +133,7 @@ def test_commit_and_rollback_end_the_transaction(connection: dbapi.Connection) -
     connection.rollback()
     assert count(connection) == 1
     connection.rollback()
-    connection.commit()                                      # nothing to do is fine
+    connection.commit()  # nothing to do is fine
     assert not connection.in_transaction
 
 
@@ -141,9 +150,17 @@ def test_closing_rolls_back(tmp_path: Path) -> None:
 def test_a_closed_connection_refuses_everything(connection: dbapi.Connection) -> None:
     cursor = connection.execute("SELECT 1")
     connection.close()
-    calls: list[Any] = [connection.cursor, connection.commit, connection.rollback, connection.__enter__,
-                        lambda: connection.execute("SELECT 1"), lambda: cursor.execute("SELECT 1"), cursor.fetchone,
-                        lambda: connection.executemany("SELECT 1", []), lambda: cursor.executemany("SELECT 1", [])]
+    calls: list[Any] = [
+        connection.cursor,
+        connection.commit,
+        connection.rollback,
+        connection.__enter__,
+        lambda: connection.execute("SELECT 1"),
+        lambda: cursor.execute("SELECT 1"),
+        cursor.fetchone,
+        lambda: connection.executemany("SELECT 1", []),
+        lambda: cursor.executemany("SELECT 1", []),
+    ]
     for call in calls:
         with pytest.raises(dbapi.InterfaceError, match="closed"):
             call()
@@ -161,7 +178,7 @@ def test_context_manager_commits_or_rolls_back(connection: dbapi.Connection) -> 
 
 def test_autocommit_opens_no_transaction(connection: dbapi.Connection) -> None:
     connection.execute("INSERT INTO item VALUES (1, 'a', 1)")
-    connection.autocommit = True                             # commits
+    connection.autocommit = True  # commits
     assert not connection.in_transaction
     connection.execute("INSERT INTO item VALUES (2, 'a', 1)")
     assert not connection.in_transaction
@@ -215,7 +232,7 @@ def test_another_thread_interrupts_a_statement(connection: dbapi.Connection) -> 
     timer.join()
     assert caught.value.sqlstate == "57014"
     connection.rollback()
-    connection.interrupt()                                   # nothing runs
+    connection.interrupt()  # nothing runs
     assert connection.execute("SELECT 1").fetchall() == [(1,)]
 
 
@@ -234,6 +251,7 @@ def test_what_is_collected_together_cleans_up_in_any_order(tmp_path: Path) -> No
 
 
 # -------------------------------------------------------------------- cursors
+
 
 def test_description_names_columns_and_types(connection: dbapi.Connection) -> None:
     cursor = connection.cursor()
@@ -297,11 +315,16 @@ def test_a_closed_cursor_raises_interface_error(connection: dbapi.Connection) ->
             call()
 
 
-@pytest.mark.parametrize(("text", "parameters"), [
-    ("SELECT ?, ?", (1, "a")), ("SELECT $1, $2", [1, "a"]), ("SELECT :1, :2", (1, "a")), ("SELECT $2 + 0, $1",
-    ("a", 1)),
-    ("SELECT :n, :t", {"n": 1, "t": "a"}),
-])
+@pytest.mark.parametrize(
+    ("text", "parameters"),
+    [
+        ("SELECT ?, ?", (1, "a")),
+        ("SELECT $1, $2", [1, "a"]),
+        ("SELECT :1, :2", (1, "a")),
+        ("SELECT $2 + 0, $1", ("a", 1)),
+        ("SELECT :n, :t", {"n": 1, "t": "a"}),
+    ],
+)
 def test_each_style_of_parameters_is_taken(connection: dbapi.Connection, text: str, parameters: Any) -> None:
     assert connection.execute(text, parameters).fetchall() == [(1, "a")]
 
@@ -315,8 +338,20 @@ def test_missing_parameters_are_refused(connection: dbapi.Connection) -> None:
 
 def test_a_parameter_of_each_type_is_selected_back_unchanged(connection: dbapi.Connection) -> None:
     moment = datetime.datetime(2024, 2, 29, 1, 2, 3, 4)
-    for value in (1, -2**40, 1.5, "ä", b"\x00\xff", Decimal("1.50"), None, True, moment, moment.date(), moment.time(),
-                  moment.replace(tzinfo=datetime.UTC)):
+    for value in (
+        1,
+        -(2**40),
+        1.5,
+        "ä",
+        b"\x00\xff",
+        Decimal("1.50"),
+        None,
+        True,
+        moment,
+        moment.date(),
+        moment.time(),
+        moment.replace(tzinfo=datetime.UTC),
+    ):
         assert connection.execute("SELECT ?", (value,)).fetchall() == [(value,)]
 
 
@@ -325,38 +360,57 @@ def test_executemany_counts_all_its_rows(connection: dbapi.Connection) -> None:
     rows = [(number, f"n{number}", Decimal(number)) for number in range(100)]
     assert cursor.executemany("INSERT INTO item VALUES (?, ?, ?)", iter(rows)).rowcount == 100
     assert cursor.description is None
-    assert cursor.executemany("UPDATE item SET name = :name WHERE id = :id",
-                              [{"id": 1, "name": "x"}, {"id": 2, "name": None}, {"id": -1, "name": "y"}]).rowcount == 2
+    assert (
+        cursor.executemany(
+            "UPDATE item SET name = :name WHERE id = :id",
+            [{"id": 1, "name": "x"}, {"id": 2, "name": None}, {"id": -1, "name": "y"}],
+        ).rowcount
+        == 2
+    )
     assert connection.execute("SELECT id, name FROM item WHERE id IN (1, 2) ORDER BY id").fetchall() == [
-        (1, "x"), (2, None)]
+        (1, "x"),
+        (2, None),
+    ]
     assert cursor.executemany("DELETE FROM item WHERE id = ?", []).rowcount == 0
 
 
 def test_executemany_takes_values_of_mixed_types(connection: dbapi.Connection) -> None:
-    connection.executemany("INSERT INTO item VALUES (?, ?, ?)",
-                           [(1, None, 1), (2, "b", 2.5), (3, "c", Decimal("3.25"))])
+    connection.executemany(
+        "INSERT INTO item VALUES (?, ?, ?)", [(1, None, 1), (2, "b", 2.5), (3, "c", Decimal("3.25"))]
+    )
     assert connection.execute("SELECT price FROM item ORDER BY id").fetchall() == [
-        (Decimal("1.00"),), (Decimal("2.50"),), (Decimal("3.25"),)]
+        (Decimal("1.00"),),
+        (Decimal("2.50"),),
+        (Decimal("3.25"),),
+    ]
     connection.execute("CREATE TABLE d (d date)")
     days = ["2024-02-29", datetime.date(2024, 3, 1), None]
     assert connection.executemany("INSERT INTO d VALUES (?)", [(day,) for day in days]).rowcount == 3
     assert connection.execute("SELECT d FROM d ORDER BY d").fetchall() == [
-        (datetime.date(2024, 2, 29),), (datetime.date(2024, 3, 1),), (None,)]
+        (datetime.date(2024, 2, 29),),
+        (datetime.date(2024, 3, 1),),
+        (None,),
+    ]
 
 
 DAY, WEEK = datetime.timedelta(1), datetime.timedelta(7, 3)
 
 
-@pytest.mark.parametrize("type_, value, rows, stored", [
-    ("interval", "?", [DAY, None, WEEK], [Interval(0, 1, 0), None, Interval(0, 7, 3_000_000)]),
-    ("integer[]", "?", [[1], None, [2, None]], [[1], None, [2, None]]),
-    ("integer[]", "?::INTEGER[]", [[1], [], [None]], [[1], [], [None]]),
-    ("bigint[]", "?::BIGINT[]", [[1], [2**40], []], [[1], [2**40], []]),
-    ("text[]", "?", [["a"], [], ("b",)], [["a"], [], ["b"]]),
-    ("bytea", "?", [bytearray(b"a"), memoryview(b"b"), b"c"], [b"a", b"b", b"c"]),
-    ("numeric", "?", [-2**63, 2**63, 1], [Decimal(-2**63), Decimal(2**63), Decimal(1)])])
-def test_executemany_converts_each_value(connection: dbapi.Connection, type_: str, value: str, rows: list[Any],
-                                         stored: list[Any]) -> None:
+@pytest.mark.parametrize(
+    "type_, value, rows, stored",
+    [
+        ("interval", "?", [DAY, None, WEEK], [Interval(0, 1, 0), None, Interval(0, 7, 3_000_000)]),
+        ("integer[]", "?", [[1], None, [2, None]], [[1], None, [2, None]]),
+        ("integer[]", "?::INTEGER[]", [[1], [], [None]], [[1], [], [None]]),
+        ("bigint[]", "?::BIGINT[]", [[1], [2**40], []], [[1], [2**40], []]),
+        ("text[]", "?", [["a"], [], ("b",)], [["a"], [], ["b"]]),
+        ("bytea", "?", [bytearray(b"a"), memoryview(b"b"), b"c"], [b"a", b"b", b"c"]),
+        ("numeric", "?", [-(2**63), 2**63, 1], [Decimal(-(2**63)), Decimal(2**63), Decimal(1)]),
+    ],
+)
+def test_executemany_converts_each_value(
+    connection: dbapi.Connection, type_: str, value: str, rows: list[Any], stored: list[Any]
+) -> None:
     connection.execute(f"CREATE TABLE many (id integer, v {type_})")
     for _ in range(2):
         connection.executemany(f"INSERT INTO many VALUES (?, {value})", list(enumerate(rows)))
@@ -371,11 +425,16 @@ def test_executemany_takes_moments_with_and_without_zones(connection: dbapi.Conn
     aware = plain.replace(tzinfo=datetime.timezone(datetime.timedelta(hours=2)))
     connection.execute("CREATE TABLE many (id integer, a timestamp, b timestamptz)")
     for _ in range(3):
-        for rows in ([(plain, aware), (None, aware), (plain, None)], [(aware, plain)],
-                     [(aware, aware), (plain, plain)]):
+        for rows in (
+            [(plain, aware), (None, aware), (plain, None)],
+            [(aware, plain)],
+            [(aware, aware), (plain, plain)],
+        ):
             connection.executemany("INSERT INTO many VALUES (?, ?, ?)", [(n, *row) for n, row in enumerate(rows)])
-            stored = [(a and a.hour, b and b.astimezone(datetime.UTC).hour) for a, b in
-                      connection.execute("SELECT a, b FROM many ORDER BY id").fetchall()]
+            stored = [
+                (a and a.hour, b and b.astimezone(datetime.UTC).hour)
+                for a, b in connection.execute("SELECT a, b FROM many ORDER BY id").fetchall()
+            ]
             hours = {None: None, plain: 7, aware: 5}
             assert stored == [tuple(hours[value] for value in row) for row in rows]
             connection.execute("DELETE FROM many")
@@ -384,7 +443,7 @@ def test_executemany_takes_moments_with_and_without_zones(connection: dbapi.Conn
 def test_executemany_checks_the_bounds_of_each_value(connection: dbapi.Connection) -> None:
     connection.execute("CREATE TABLE many (v integer)")
     connection.commit()
-    for rows in ([(-2**31,), (2**31,)], [(1,), (2**63,)]):
+    for rows in ([(-(2**31),), (2**31,)], [(1,), (2**63,)]):
         with pytest.raises(dbapi.DataError):
             connection.executemany("INSERT INTO many VALUES (?)", rows)
         connection.rollback()
@@ -392,8 +451,9 @@ def test_executemany_checks_the_bounds_of_each_value(connection: dbapi.Connectio
 
 def test_executemany_runs_a_subquery_for_each_row(connection: dbapi.Connection) -> None:
     connection.execute("INSERT INTO item VALUES (1, 'a', 1), (2, 'b', 2)")
-    connection.executemany("INSERT INTO item VALUES (? + 10, (SELECT name FROM item WHERE id = ?), 0)",
-                           [(1, 1), (2, 2)])
+    connection.executemany(
+        "INSERT INTO item VALUES (? + 10, (SELECT name FROM item WHERE id = ?), 0)", [(1, 1), (2, 2)]
+    )
     assert connection.execute("SELECT name FROM item WHERE id > 10 ORDER BY id").fetchall() == [("a",), ("b",)]
 
 
@@ -433,13 +493,20 @@ def test_optional_methods_answer_or_refuse(connection: dbapi.Connection) -> None
 
 # -------------------------------------------------------------------- errors
 
-@pytest.mark.parametrize(("text", "kind", "sqlstate"), [
-    ("SELEC 1", dbapi.ProgrammingError, "42601"), ("SELECT * FROM nowhere", dbapi.ProgrammingError, "42P01"),
-    ("SELECT 1 / 0", dbapi.DataError, "22012"), ("SELECT 'x'::int", dbapi.DataError, "22P02"),
-    ("INSERT INTO item VALUES (NULL, 'a', 1)", dbapi.IntegrityError, "23502"),
-    ("LISTEN x", dbapi.NotSupportedError, "0A000"), ("SAVEPOINT a; RELEASE b", dbapi.InternalError, "3B001"),
-    ("DO $$ BEGIN RAISE EXCEPTION 'no'; END $$", dbapi.ProgrammingError, "P0001"),
-])
+
+@pytest.mark.parametrize(
+    ("text", "kind", "sqlstate"),
+    [
+        ("SELEC 1", dbapi.ProgrammingError, "42601"),
+        ("SELECT * FROM nowhere", dbapi.ProgrammingError, "42P01"),
+        ("SELECT 1 / 0", dbapi.DataError, "22012"),
+        ("SELECT 'x'::int", dbapi.DataError, "22P02"),
+        ("INSERT INTO item VALUES (NULL, 'a', 1)", dbapi.IntegrityError, "23502"),
+        ("LISTEN x", dbapi.NotSupportedError, "0A000"),
+        ("SAVEPOINT a; RELEASE b", dbapi.InternalError, "3B001"),
+        ("DO $$ BEGIN RAISE EXCEPTION 'no'; END $$", dbapi.ProgrammingError, "P0001"),
+    ],
+)
 def test_errors_have_a_class_and_a_state(connection: dbapi.Connection, text: str, kind: Any, sqlstate: str) -> None:
     with pytest.raises(kind) as caught:
         connection.execute(text)

@@ -1,4 +1,5 @@
 """Transactions that meet a conflict are repeated where nobody can tell, and only there."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -13,7 +14,7 @@ from sqlalchemy.dialects import registry
 from phantomdb import dbapi
 from tests.support.server.served import shared_database
 
-registry.register("phantomdb", "phantomdb.sqlalchemy", "PhantomDialect")         # the entry point needs an installation
+registry.register("phantomdb", "phantomdb.sqlalchemy", "PhantomDialect")  # the entry point needs an installation
 
 Pair = tuple[dbapi.Connection, dbapi.Connection]
 
@@ -46,9 +47,15 @@ def rows(connection: dbapi.Connection) -> list[Any]:
 BUMP = "UPDATE item SET n = n + 1 WHERE id = 1"
 
 
-@pytest.mark.parametrize("statements", [
-    [BUMP], ["SELECT id FROM item WHERE id = 1", BUMP], ["SAVEPOINT a", BUMP, "ROLLBACK TO a", BUMP, "RELEASE a"],
-    ["INSERT INTO item VALUES (3, 0)", BUMP, "DELETE FROM item WHERE id = 3"]])
+@pytest.mark.parametrize(
+    "statements",
+    [
+        [BUMP],
+        ["SELECT id FROM item WHERE id = 1", BUMP],
+        ["SAVEPOINT a", BUMP, "ROLLBACK TO a", BUMP, "RELEASE a"],
+        ["INSERT INTO item VALUES (3, 0)", BUMP, "DELETE FROM item WHERE id = 3"],
+    ],
+)
 def test_a_conflicting_transaction_with_unchanged_results_is_repeated(pair: Pair, statements: list[str]) -> None:
     one, two = pair
     for statement in statements:
@@ -66,9 +73,16 @@ def test_many_rows_of_parameters_are_repeated(pair: Pair) -> None:
     assert rows(one) == [(1, 11), (2, 2)]
 
 
-@pytest.mark.parametrize("statement", [
-    "SELECT n FROM item WHERE id = 1", "UPDATE item SET n = n + 1 WHERE id = 1 RETURNING n", "SELECT sum(n) FROM item",
-    "UPDATE item SET n = 5 WHERE n < 10", "CREATE TABLE other (id integer)"])
+@pytest.mark.parametrize(
+    "statement",
+    [
+        "SELECT n FROM item WHERE id = 1",
+        "UPDATE item SET n = n + 1 WHERE id = 1 RETURNING n",
+        "SELECT sum(n) FROM item",
+        "UPDATE item SET n = 5 WHERE n < 10",
+        "CREATE TABLE other (id integer)",
+    ],
+)
 def test_a_transaction_whose_results_would_differ_conflicts_instead_of_repeating(pair: Pair, statement: str) -> None:
     """Nothing is lost: it would be, if the number that the program has computed were written."""
     one, two = pair
@@ -104,7 +118,7 @@ def test_after_a_conflict_the_program_has_to_roll_back(pair: Pair) -> None:
     one, two = pair
     one.execute("SELECT n FROM item WHERE id = 1")
     change(two)
-    with pytest.raises(dbapi.OperationalError):              # it locks, and so meets the conflict before the end
+    with pytest.raises(dbapi.OperationalError):  # it locks, and so meets the conflict before the end
         one.execute("SELECT n FROM item WHERE id = 1 FOR UPDATE")
         one.execute("UPDATE item SET n = 1 WHERE id = 1")
         one.commit()

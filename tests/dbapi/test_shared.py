@@ -1,4 +1,5 @@
 """phantomdb.dbapi and SQLAlchemy over a database in another process: the same as in this one."""
+
 from __future__ import annotations
 
 import asyncio
@@ -76,7 +77,7 @@ class Book(Base):
 def test_sqlalchemy_queries_and_reflects_over_a_connection(url: str) -> None:
     engine = sa.create_engine(url)
     Base.metadata.create_all(engine)
-    Base.metadata.create_all(engine)                         # finds that they are there
+    Base.metadata.create_all(engine)  # finds that they are there
     with Session(engine) as session:
         session.add(Author(name="Ada", books=[Book(title="Notes"), Book(title="More")]))
         session.commit()
@@ -103,9 +104,13 @@ def test_sqlalchemy_works_in_asyncio_over_a_connection(url: str) -> None:
 
 def test_the_shell_works_over_a_connection(url: str) -> None:
     done = subprocess.run(
-        [sys.executable, "-m", "phantomdb.cli", "shell", url, "--format", "csv"], capture_output=True, text=True,
-        timeout=100, check=False,
-        input="BEGIN;\nINSERT INTO item VALUES (1, 'cup');\nTABLE item;\nCOMMIT;\n\\d item\nSELECT nothing;")
+        [sys.executable, "-m", "phantomdb.cli", "shell", url, "--format", "csv"],
+        capture_output=True,
+        text=True,
+        timeout=100,
+        check=False,
+        input="BEGIN;\nINSERT INTO item VALUES (1, 'cup');\nTABLE item;\nCOMMIT;\n\\d item\nSELECT nothing;",
+    )
     assert done.stdout.splitlines()[:2] == ["id,name", "1,cup"] and "integer" in done.stdout
     assert done.returncode == 1 and "undefined_column" in done.stderr and "^" in done.stderr
 
@@ -113,8 +118,10 @@ def test_the_shell_works_over_a_connection(url: str) -> None:
 def test_a_url_falls_back_to_its_second_server(url: str) -> None:
     """The first one is not there."""
     host = url.partition("//")[2].partition("/")[0]
-    for given in (f"phantomdb:///main?host=127.0.0.1:1&host={host}&read=nearest",
-                  f"phantomdb://127.0.0.1:1/main?host={host}&isolation=read%20committed"):
+    for given in (
+        f"phantomdb:///main?host=127.0.0.1:1&host={host}&read=nearest",
+        f"phantomdb://127.0.0.1:1/main?host={host}&isolation=read%20committed",
+    ):
         engine = sa.create_engine(given)
         with engine.begin() as connection:
             assert connection.scalar(sa.text("SELECT count(*) FROM item")) == 0
@@ -128,7 +135,7 @@ def test_a_transaction_goes_on_at_another_server(url: str) -> None:
         remote: Any = connection.connection.dbapi_connection
         remote._remote._own.transport.socket.shutdown(2)
         connection.execute(sa.text("INSERT INTO item VALUES (2, 'bowl')"))
-        remote._remote._own.transport.socket.shutdown(2)         # the commit meets it
+        remote._remote._own.transport.socket.shutdown(2)  # the commit meets it
     with engine.connect() as connection:
         assert connection.scalar(sa.text("SELECT count(*) FROM item")) == 2
     engine.dispose()

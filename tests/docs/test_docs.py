@@ -1,4 +1,5 @@
 """The pages tell the truth: their Python runs, the options are those of the code, named tests exist."""
+
 from __future__ import annotations
 
 import ast
@@ -29,7 +30,7 @@ def python_of(page: Path) -> str:
     for found in PYTHON_BLOCK.finditer(text):
         first = text.count("\n", 0, found.start(1))
         block = found[1].splitlines()
-        lines[first:first + len(block)] = block
+        lines[first : first + len(block)] = block
     return "\n".join(lines)
 
 
@@ -42,7 +43,7 @@ def test_the_python_of_each_page_runs(page: Path, tmp_path: Path, monkeypatch: p
     monkeypatch.chdir(tmp_path)
     program = tmp_path / f"{page.stem}.py"
     program.write_text(python_of(page), "utf-8")
-    for _ in range(2):                                       # as often as one likes
+    for _ in range(2):  # as often as one likes
         runpy.run_path(str(program))
 
 
@@ -74,51 +75,78 @@ def test_changelog_and_node_client_have_this_version() -> None:
 
 def module_paths() -> list[str]:
     """From the root of the project, with a slash before them."""
-    return ["/setup.py", *(f"/{path.relative_to(ROOT).as_posix()}"
-                           for folder in SOURCE_FOLDERS for path in (ROOT / folder).rglob("*.p*"))]
+    return [
+        "/setup.py",
+        *(
+            f"/{path.relative_to(ROOT).as_posix()}"
+            for folder in SOURCE_FOLDERS
+            for path in (ROOT / folder).rglob("*.p*")
+        ),
+    ]
 
 
 def test_named_modules_exist() -> None:
     """Pages name modules by the end of their path; the scripts of another project are not among them."""
     modules = module_paths()
-    wrong = {f"{page.name}: {name}" for page in PAGES for name in MODULE.findall(page.read_text("utf-8"))
-             if not any(module.endswith(f"/{name}") for module in modules)}
+    wrong = {
+        f"{page.name}: {name}"
+        for page in PAGES
+        for name in MODULE.findall(page.read_text("utf-8"))
+        if not any(module.endswith(f"/{name}") for module in modules)
+    }
     assert not wrong, wrong
 
 
 def test_named_paths_exist() -> None:
     """Folders and files of any kind, if their path begins at the root. An extension may be named without suffix."""
     paths = [(page, path) for page in PAGES for path in PATH.findall(page.read_text("utf-8"))]
-    wrong = {f"{page.name}: {path}" for page, path in paths
-             if not any((ROOT / f"{path}{suffix}").exists() for suffix in ("", ".pyx"))}
+    wrong = {
+        f"{page.name}: {path}"
+        for page, path in paths
+        if not any((ROOT / f"{path}{suffix}").exists() for suffix in ("", ".pyx"))
+    }
     assert paths and not wrong, wrong
 
 
 def headings(page: Path) -> set[str]:
     """As anchors of links."""
     text = re.sub(r"^```.*?^```", "", page.read_text("utf-8"), flags=re.MULTILINE | re.DOTALL)
-    return {re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-")
-            for heading in re.findall(r"^#+ (.*)$", text, re.MULTILINE)}
+    return {
+        re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-")
+        for heading in re.findall(r"^#+ (.*)$", text, re.MULTILINE)
+    }
 
 
 def test_links_lead_to_headings() -> None:
     """Whether the pages exist is a rule of test_tidy.py."""
-    links = [(page, *link.split("#")) for page in PAGES
-             for link in re.findall(r"\]\(((?!http)[^)\s]*#[^)\s]+)\)", page.read_text("utf-8"))]
-    wrong = [f"{page.name}: {path}#{heading}" for page, path, heading in links
-             if heading not in headings(page.parent / path if path else page)]
+    links = [
+        (page, *link.split("#"))
+        for page in PAGES
+        for link in re.findall(r"\]\(((?!http)[^)\s]*#[^)\s]+)\)", page.read_text("utf-8"))
+    ]
+    wrong = [
+        f"{page.name}: {path}#{heading}"
+        for page, path, heading in links
+        if heading not in headings(page.parent / path if path else page)
+    ]
     assert links and not wrong, wrong
 
 
 def functions(path: Path) -> set[str]:
-    return {node.name for node in ast.walk(ast.parse(path.read_text("utf-8")))
-            if isinstance(node, ast.FunctionDef | ast.ClassDef)}
+    return {
+        node.name
+        for node in ast.walk(ast.parse(path.read_text("utf-8")))
+        if isinstance(node, ast.FunctionDef | ast.ClassDef)
+    }
 
 
 def test_named_tests_exist() -> None:
     names = [name for page in PAGES for name in named_tests(page)]
-    wrong = [f"{file}::{name}" for file, name in names
-             if not (ROOT / file).is_file() or (name and name not in functions(ROOT / file))]
+    wrong = [
+        f"{file}::{name}"
+        for file, name in names
+        if not (ROOT / file).is_file() or (name and name not in functions(ROOT / file))
+    ]
     assert names and not wrong, wrong
 
 
@@ -130,11 +158,25 @@ def test_status_is_one_screen_and_leads_to_the_details() -> None:
 
 def test_types_are_read_as_their_page_says() -> None:
     table = (ROOT / "docs" / "statements.md").read_text("utf-8").partition("## Types")[2]
-    texts = {"date": "2024-05-01", "timestamp": "2024-05-01", "timestamptz": "2024-05-01", "time": "10:00",
-             "timetz": "10:00+02", "uuid": "0" * 32, "json": "{}", "jsonb": "{}", "integer[]": "{1}",
-             "inet": "127.0.0.1", "cidr": "127.0.0.0/8", "macaddr": "08:00:2b:01:02:03"}
-    said = {name: kind for names, kind in re.findall(r"^\| (`.*?`) \| `(\w+)` \|", table, re.MULTILINE)
-            for name in re.findall(r"`(.*?)`", names)}
+    texts = {
+        "date": "2024-05-01",
+        "timestamp": "2024-05-01",
+        "timestamptz": "2024-05-01",
+        "time": "10:00",
+        "timetz": "10:00+02",
+        "uuid": "0" * 32,
+        "json": "{}",
+        "jsonb": "{}",
+        "integer[]": "{1}",
+        "inet": "127.0.0.1",
+        "cidr": "127.0.0.0/8",
+        "macaddr": "08:00:2b:01:02:03",
+    }
+    said = {
+        name: kind
+        for names, kind in re.findall(r"^\| (`.*?`) \| `(\w+)` \|", table, re.MULTILINE)
+        for name in re.findall(r"`(.*?)`", names)
+    }
     with phantomdb.open(":memory:") as db:
         read = {name: type(db.sql(f"SELECT '{texts.get(name, 1)}'::{name}").scalar()).__name__ for name in said}
     assert len(said) > 20 and read == said
@@ -145,8 +187,13 @@ def test_types_are_read_as_their_page_says() -> None:
 def test_the_demo_passes_its_own_checks(tmp_path: Path) -> None:
     """Without a terminal; each line it prints with a tick is a check of its own."""
     plot = tmp_path / "plot.png"
-    done = subprocess.run([sys.executable, str(ROOT / "docs" / "examples" / "flights.py"), "--plot", str(plot)],
-                          capture_output=True, text=True, check=False, env=environment())
+    done = subprocess.run(
+        [sys.executable, str(ROOT / "docs" / "examples" / "flights.py"), "--plot", str(plot)],
+        capture_output=True,
+        text=True,
+        check=False,
+        env=environment(),
+    )
     assert done.returncode == 0, done.stdout + done.stderr
     assert "Everything held" in done.stdout and "FAILED" not in done.stdout and not done.stderr
     assert done.stdout.count("✓") > 40 and plot.stat().st_size > 10_000

@@ -1,4 +1,5 @@
 """docs/documents.md says what the tables of the document frontend hold."""
+
 from __future__ import annotations
 
 import runpy
@@ -15,5 +16,6 @@ def test_the_page_is_up_to_date() -> None:
 
 def test_the_page_names_every_expression() -> None:
     from phantomdb.frontends.document.expressions.compiler import OPERATORS
+
     text = (DOCS / "documents.md").read_text("utf-8")
     assert [name for name in OPERATORS if f"`{name}`" not in text] == []

@@ -1,4 +1,5 @@
 """docs/functions.md says what the registry has."""
+
 from __future__ import annotations
 
 import json
@@ -59,8 +60,12 @@ def test_index_names_what_each_module_defines() -> None:
 @pytest.mark.parametrize("first", ["->", "@>", "sha256", "regexp_match", "now", "md5"])
 def test_the_order_of_overloads_does_not_depend_on_the_first_call(first: str) -> None:
     """Whichever function a process calls first."""
-    program = ("import sys; from phantomdb.core.functions import registry; registry.overloads(sys.argv[1]); "
-               "print([(overload.name, overload.arguments) for overload in registry.all_overloads()])")
-    orders = {subprocess.run([sys.executable, "-c", program, name], capture_output=True, check=True).stdout
-              for name in ("=", first)}
+    program = (
+        "import sys; from phantomdb.core.functions import registry; registry.overloads(sys.argv[1]); "
+        "print([(overload.name, overload.arguments) for overload in registry.all_overloads()])"
+    )
+    orders = {
+        subprocess.run([sys.executable, "-c", program, name], capture_output=True, check=True).stdout
+        for name in ("=", first)
+    }
     assert len(orders) == 1

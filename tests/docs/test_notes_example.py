@@ -1,4 +1,5 @@
 """The application in docs/examples/notes, started by the commands of its README: over HTTP, and in Chromium."""
+
 from __future__ import annotations
 
 import os
@@ -37,8 +38,12 @@ def application(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Applicatio
     home = tmp_path_factory.mktemp("notes")
     (home / "site").mkdir()
     *setup, serve, _ = (FOLDER / "README.md").read_text("utf-8").split("```sh\n")[1].split("\n```")[0].splitlines()
-    shell = {"shell": True, "cwd": FOLDER, "env": os.environ | {
-        "HOME": str(home), "PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"}}
+    shell = {
+        "shell": True,
+        "cwd": FOLDER,
+        "env": os.environ
+        | {"HOME": str(home), "PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"},
+    }
     for command in setup:
         subprocess.run(command, check=True, timeout=PATIENCE_S, **shell)
     with ThreadingHTTPServer(("127.0.0.1", 0), partial(_Quiet, directory=home / "site")) as site:
@@ -48,8 +53,9 @@ def application(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Applicatio
             threading.Thread(target=site.serve_forever, args=(0.05,)).start()
             try:
                 url = server.stdout.readline().split()[-1] + "/graphql"
-                (home / "site" / "index.html").write_text((FOLDER / "index.html").read_text("utf-8").replace(
-                    "http://localhost:8642/graphql", url), "utf-8")
+                (home / "site" / "index.html").write_text(
+                    (FOLDER / "index.html").read_text("utf-8").replace("http://localhost:8642/graphql", url), "utf-8"
+                )
                 yield Application(page, url)
             finally:
                 site.shutdown()
@@ -73,8 +79,13 @@ class Person:
         return self._browser
 
     def find(self, selector: str) -> Any:
-        return self.browser.wait(selector, lambda: next((one for one in self._browser.driver.find_elements(
-            "css selector", selector) if one.is_displayed()), None))
+        return self.browser.wait(
+            selector,
+            lambda: next(
+                (one for one in self._browser.driver.find_elements("css selector", selector) if one.is_displayed()),
+                None,
+            ),
+        )
 
     def type(self, selector: str, text: str) -> None:
         self.find(selector).send_keys(self._browser.keys.CONTROL, "a", self._browser.keys.NULL, text)
@@ -97,9 +108,16 @@ class Person:
 
     def sees(self, list_: str, *cards: tuple[str, str, bool]) -> None:
         """Waits for these notes: title, text, and whether it can be edited."""
-        self.browser.wait(str(cards), lambda: [*map(list, cards)] == self._browser.run(
-            f"return [...document.querySelectorAll('#{list_} article')].map(card => [card.querySelector('h3')"
-            ".textContent, card.querySelector('textarea').value, !card.querySelector('textarea').readOnly])"))
+        self.browser.wait(
+            str(cards),
+            lambda: (
+                [*map(list, cards)]
+                == self._browser.run(
+                    f"return [...document.querySelectorAll('#{list_} article')].map(card => [card.querySelector('h3')"
+                    ".textContent, card.querySelector('textarea').value, !card.querySelector('textarea').readOnly])"
+                )
+            ),
+        )
 
     def reads(self, text: str) -> None:
         self.browser.wait(text, lambda: text in self._browser.text())
@@ -146,18 +164,35 @@ def test_notes_shared_in_the_browser_reach_only_their_recipient(application: App
 
 def test_direct_graphql_requests_cannot_reach_the_notes_of_others(application: Application) -> None:
     def ask(token: str | None, query: str, **variables: Any) -> Any:
-        answer = httpx.post(application.graphql, json={"query": query, "variables": variables}, timeout=PATIENCE_S,
-                            headers={"authorization": f"Bearer {token}"} if token else {}).json()
+        answer = httpx.post(
+            application.graphql,
+            json={"query": query, "variables": variables},
+            timeout=PATIENCE_S,
+            headers={"authorization": f"Bearer {token}"} if token else {},
+        ).json()
         return answer["errors"][0]["extensions"]["code"] if "errors" in answer else next(iter(answer["data"].values()))
 
     cleo, dan = (ask(None, f'mutation {{ signUp(name: "{name}", password: "12345678") }}') for name in ("Cleo", "Dan"))
     [note] = ask(cleo, 'mutation { insertNote(rows: {title: "mine"}) { id } }')
     assert ask(dan, "{ note { id } }") == ask(dan, "mutation { deleteNote(where: {}) { id } }") == []
-    assert ask(dan, "mutation ($id: UUID!, $me: UUID!) { insertShare(rows: {noteId: $id, personId: $me}) { noteId } }",
-               id=note["id"], me=ask(dan, "{ me }")) == "check_violation"
+    assert (
+        ask(
+            dan,
+            "mutation ($id: UUID!, $me: UUID!) { insertShare(rows: {noteId: $id, personId: $me}) { noteId } }",
+            id=note["id"],
+            me=ask(dan, "{ me }"),
+        )
+        == "check_violation"
+    )
     assert ask(dan, 'mutation ($id: UUID!) { shareNote(note: $id, withName: "Cleo") }', **note) == (
-        "foreign_key_violation")
-    for token, query in ((dan, "{ person { passwordHash } }"), (None, "{ note { id } }"), (None, "{ person { name } }"),
-                         (dan, "{ privateSigningKey { k } }"), (dan, "{ privateSecret { key } }")):
+        "foreign_key_violation"
+    )
+    for token, query in (
+        (dan, "{ person { passwordHash } }"),
+        (None, "{ note { id } }"),
+        (None, "{ person { name } }"),
+        (dan, "{ privateSigningKey { k } }"),
+        (dan, "{ privateSecret { key } }"),
+    ):
         assert ask(token, query) == "GRAPHQL_VALIDATION_FAILED"
     assert ask(cleo, "{ note { title } }") == [{"title": "mine"}]

@@ -1,4 +1,5 @@
 """dir() of an object that users hold shows what the manual has. Other attributes need an underscore, or hide()."""
+
 from __future__ import annotations
 
 import re
@@ -38,6 +39,7 @@ def documented_names() -> set[str]:
 def held(request: pytest.FixtureRequest) -> Iterator[list[tuple[Any, list[str]]]]:
     """The objects that users hold, each with the names that need not be in the manual."""
     with ExitStack() as stack:
+
         def closed_later(thing: Any) -> Any:
             return stack.enter_context(closing(thing))
 
@@ -46,18 +48,35 @@ def held(request: pytest.FixtureRequest) -> Iterator[list[tuple[Any, list[str]]]
         connection = closed_later(dbapi.connect(target))
         db.sql("CREATE TABLE item (id integer PRIMARY KEY)")
         items, transaction = db.collection("item"), stack.enter_context(db.transaction())
-        ours = [db, db.kv, transaction, transaction.kv, db.sql("SELECT 1"), db.graphql("{ __typename }"),
-                closed_later(db.live("SELECT id FROM item")), closed_later(db.changes())]
-        yield [*((thing, []) for thing in ours),
-               (closed_later(db.kv.snapshot()), SNAPSHOT_INTERNALS if request.param == "open" else []),
-               (db.documents, dir(database.Database)), (items, dir(collection.Collection)),
-               (items.find(), dir(cursor.Cursor)), (items.aggregate([]), dir(command_cursor.CommandCursor)),
-               (closed_later(items.watch()), dir(change_stream.ChangeStream)),
-               (connection, PEP_249_CONNECTION), (connection.cursor(), PEP_249_CURSOR)]
+        ours = [
+            db,
+            db.kv,
+            transaction,
+            transaction.kv,
+            db.sql("SELECT 1"),
+            db.graphql("{ __typename }"),
+            closed_later(db.live("SELECT id FROM item")),
+            closed_later(db.changes()),
+        ]
+        yield [
+            *((thing, []) for thing in ours),
+            (closed_later(db.kv.snapshot()), SNAPSHOT_INTERNALS if request.param == "open" else []),
+            (db.documents, dir(database.Database)),
+            (items, dir(collection.Collection)),
+            (items.find(), dir(cursor.Cursor)),
+            (items.aggregate([]), dir(command_cursor.CommandCursor)),
+            (closed_later(items.watch()), dir(change_stream.ChangeStream)),
+            (connection, PEP_249_CONNECTION),
+            (connection.cursor(), PEP_249_CURSOR),
+        ]
 
 
 def test_public_attributes_are_in_the_manual(held: list[tuple[Any, list[str]]]) -> None:
     names = documented_names()
-    unknown = {f"{type(thing).__name__}.{name}" for thing, exempt in held for name in dir(thing)
-               if not name.startswith("_") and name not in names and name not in exempt}
+    unknown = {
+        f"{type(thing).__name__}.{name}"
+        for thing, exempt in held
+        for name in dir(thing)
+        if not name.startswith("_") and name not in names and name not in exempt
+    }
     assert not unknown, " ".join(sorted(unknown))

@@ -1,4 +1,5 @@
 """The lines of docs/server.md do what the page says they do."""
+
 from __future__ import annotations
 
 import re

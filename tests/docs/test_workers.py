@@ -1,4 +1,5 @@
 """docs/workers.md with real processes: nothing is lost or done twice, and few tries are needed."""
+
 from __future__ import annotations
 
 import re
@@ -35,16 +36,23 @@ database.RemoteTransaction = Counted
 
 
 def started(folder: Path, *arguments: str) -> subprocess.Popen[str]:
-    return subprocess.Popen([sys.executable, *arguments], cwd=folder, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                            text=True, env=environment(folder))
+    return subprocess.Popen(
+        [sys.executable, *arguments],
+        cwd=folder,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+        env=environment(folder),
+    )
 
 
 @pytest.fixture
 def url(tmp_path: Path) -> Iterator[str]:
     """Of the web application with its workers."""
     (tmp_path / "bank.py").write_text(COUNTED + WEB, "utf-8")
-    with started(tmp_path, "-m", "uvicorn", "bank:app", "--workers", str(WORKERS), "--port", "0",
-                 "--no-access-log") as server:
+    with started(
+        tmp_path, "-m", "uvicorn", "bank:app", "--workers", str(WORKERS), "--port", "0", "--no-access-log"
+    ) as server:
         try:
             assert server.stdout is not None
             lines = iter(server.stdout.readline, "")

@@ -1,5 +1,6 @@
 """Frontends are plug-ins: they use phantomdb.plugin, and the core knows none. `lint-imports` holds the Python imports;
 here is what it cannot see."""
+
 from __future__ import annotations
 
 import re
@@ -47,15 +48,19 @@ def test_no_frontend_imports_more_than_the_interface() -> None:
     found = set()
     for path in sources("frontends"):
         parts = ("phantomdb", *path.relative_to(ROOT).with_suffix("").parts)
-        found |= {(".".join(parts), module) for module in IMPORT.findall(path.read_text("utf-8"))
-                  if not module.startswith(("phantomdb.plugin", ".".join(parts[:3])))}
+        found |= {
+            (".".join(parts), module)
+            for module in IMPORT.findall(path.read_text("utf-8"))
+            if not module.startswith(("phantomdb.plugin", ".".join(parts[:3])))
+        }
     assert not found
 
 
 def test_the_core_names_no_frontend() -> None:
     named = re.compile(r"""frontend\(["']|["']phantomdb\.frontends\.\w""")
-    assert {path.relative_to(ROOT).as_posix() for path in sources("core")
-            if named.search(path.read_text("utf-8"))} <= METHODS_OF_PROGRAMS
+    assert {
+        path.relative_to(ROOT).as_posix() for path in sources("core") if named.search(path.read_text("utf-8"))
+    } <= METHODS_OF_PROGRAMS
 
 
 def test_an_installed_package_provides_a_service(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:

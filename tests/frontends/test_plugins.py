@@ -1,4 +1,5 @@
 """Frontends of other packages: how they are found, and what they add to the server."""
+
 from __future__ import annotations
 
 from pathlib import Path
@@ -58,8 +59,14 @@ class Unrouted:
 
 
 def test_broken_frontends_are_named_and_the_server_runs(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
-    entries = {"absent": "no_such_module:X", "misspelt": "broken:Nothing", "unmade": "broken:Unmade",
-               "unrouted": "broken:Unrouted", "bare": "broken:Bare", "count": "counting:CountFrontend"}
+    entries = {
+        "absent": "no_such_module:X",
+        "misspelt": "broken:Nothing",
+        "unmade": "broken:Unmade",
+        "unrouted": "broken:Unrouted",
+        "bare": "broken:Bare",
+        "count": "counting:CountFrontend",
+    }
     with installed(tmp_path, {"broken": BROKEN, "counting": COUNT}, entries), served() as client:
         assert client.get("/count/item").json() == 3
         warned = [record.args[0] for record in caplog.records if "runs without" in record.getMessage()]
@@ -77,9 +84,11 @@ def test_the_example_of_the_manual_orders_as_sql_does_and_names_what_is_missing(
     example: dict[str, Any] = {}
     exec(page.partition("```python")[2].partition("```")[0], example)
     with phantomdb.open(":memory:") as db:
-        db.sql("CREATE TYPE e AS ENUM ('z', 'a'); CREATE TABLE t (e e); INSERT INTO t VALUES ('a'), ('z');"
-               "CREATE VIEW v AS SELECT * FROM t;"
-               "CREATE TABLE p (e int) PARTITION BY LIST (e); CREATE TABLE p1 PARTITION OF p FOR VALUES IN (1)")
+        db.sql(
+            "CREATE TYPE e AS ENUM ('z', 'a'); CREATE TABLE t (e e); INSERT INTO t VALUES ('a'), ('z');"
+            "CREATE VIEW v AS SELECT * FROM t;"
+            "CREATE TABLE p (e int) PARTITION BY LIST (e); CREATE TABLE p1 PARTITION OF p FOR VALUES IN (1)"
+        )
         db["c"].insert_one({"e": 1})
         count = example["CountFrontend"]().session(db.session())
         assert count("t", "e").fetchall() == [("z", 1), ("a", 1)]

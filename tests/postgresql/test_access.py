@@ -1,4 +1,5 @@
 """The same tables, grants, policies, role and claims give the same rows and SQLSTATEs as in PostgreSQL."""
+
 from __future__ import annotations
 
 import json
@@ -23,7 +24,7 @@ def outcome(run: Run, text: str) -> object:
         rows, count = run(text)
     except (QueryError, psycopg.Error) as error:
         return error.sqlstate
-    return (None if rows is None else sorted(map(repr, rows))), max(count, 0)      # type: ignore[call-overload]
+    return (None if rows is None else sorted(map(repr, rows))), max(count, 0)  # type: ignore[call-overload]
 
 
 def as_user(run: Run, role: str, claims: str, text: str, *settings: str) -> list[object]:
@@ -42,6 +43,7 @@ def as_user(run: Run, role: str, claims: str, text: str, *settings: str) -> list
 def test_random_rules_give_postgresqls_rows_and_errors(postgresql: PostgresServer, seed: int) -> None:
     random, seen = Random(seed), Counter[str]()
     with postgresql.connect() as connection, phantomdb.open(":memory:") as db:
+
         def theirs(text: str) -> tuple[Any, int]:
             cursor = connection.execute(text.encode())
             return cursor.fetchall() if cursor.description else None, cursor.rowcount
@@ -56,8 +58,10 @@ def test_random_rules_give_postgresqls_rows_and_errors(postgresql: PostgresServe
             assert outcome(ours, text) == outcome(theirs, text), text
 
         history: list[str] = []
-        theirs("CREATE SCHEMA judged; ALTER SCHEMA public RENAME TO kept; ALTER SCHEMA judged RENAME TO public; "
-               "GRANT USAGE ON SCHEMA public TO PUBLIC")
+        theirs(
+            "CREATE SCHEMA judged; ALTER SCHEMA public RENAME TO kept; ALTER SCHEMA judged RENAME TO public; "
+            "GRANT USAGE ON SCHEMA public TO PUBLIC"
+        )
         try:
             for text in random_access.schema(random):
                 define(text)
@@ -68,15 +72,17 @@ def test_random_rules_give_postgresqls_rows_and_errors(postgresql: PostgresServe
                 asked = random.choice(random_access.ROLES), claims, random_access.statement(random)
                 wanted = as_user(theirs, *asked)
                 seen[wanted[0] if isinstance(wanted[0], str) else "rows"] += 1
-                for settings in ((), (), ("SET LOCAL phantomdb.executor = vector",)):        # fresh, warm, DuckDB
+                for settings in ((), (), ("SET LOCAL phantomdb.executor = vector",)):  # fresh, warm, DuckDB
                     got = as_user(ours, *asked, *settings)
                     if got != wanted and not _is_either(got[0], wanted[0]):
                         print(*[text for text in history if not text.startswith("INSERT")], sep=";\n")
                         assert got == wanted, (*asked, *settings)
         finally:
             theirs("ROLLBACK")
-            theirs("DROP SCHEMA public CASCADE; ALTER SCHEMA kept RENAME TO public; "
-                   f"DROP ROLE IF EXISTS {', '.join(random_access.ROLES)}")
+            theirs(
+                "DROP SCHEMA public CASCADE; ALTER SCHEMA kept RENAME TO public; "
+                f"DROP ROLE IF EXISTS {', '.join(random_access.ROLES)}"
+            )
     assert seen["rows"] > 5 and seen["42501"] > 0
 
 

@@ -1,4 +1,5 @@
 """Roles, grants and policies show in the system tables as in PostgreSQL, and come back from pg_dump."""
+
 from __future__ import annotations
 
 import subprocess
@@ -49,7 +50,8 @@ QUERIES = [
         pg_has_role(rolname, 'r_staff', 'usage'), has_table_privilege(rolname, 'app.note', 'insert with grant option')
         FROM pg_roles WHERE rolname ~ '^r[_ ]'""",
     """SELECT has_table_privilege('public', 'app.note', 'insert'), row_security_active('app.note'),
-        has_table_privilege('app.note', 'update'), has_table_privilege(0::oid, 'select')"""]
+        has_table_privilege('app.note', 'update'), has_table_privilege(0::oid, 'select')""",
+]
 
 
 def shown(connection: psycopg.Connection[Any]) -> list[object]:
@@ -57,8 +59,10 @@ def shown(connection: psycopg.Connection[Any]) -> list[object]:
     found: list[object] = []
     for role in ("NONE", "r_member"):
         connection.execute(f"SET ROLE {role}")
-        found += [sorted(str(row).replace("judge", "phantomdb") for row in connection.execute(query.encode()))
-                  for query in QUERIES]
+        found += [
+            sorted(str(row).replace("judge", "phantomdb") for row in connection.execute(query.encode()))
+            for query in QUERIES
+        ]
     return found
 
 
@@ -76,11 +80,23 @@ def test_system_tables_equal_postgresqls_also_after_a_dump(postgresql: PostgresS
     with phantomdb.open(tmp_path / "first") as db:
         assert shown_by(db) == wanted
         with served(db) as port:
-            subprocess.run([postgresql.programs / "pg_dump", "-h", "127.0.0.1", "-p", str(port), "-f",
-                            tmp_path / "dump.sql", "main"], check=True)
+            subprocess.run(
+                [
+                    postgresql.programs / "pg_dump",
+                    "-h",
+                    "127.0.0.1",
+                    "-p",
+                    str(port),
+                    "-f",
+                    tmp_path / "dump.sql",
+                    "main",
+                ],
+                check=True,
+            )
     with phantomdb.open(tmp_path / "second") as db:
         db.sql(ROLES)
-    subprocess.run([sys.executable, "-m", "phantomdb.cli", "import", tmp_path / "second", tmp_path / "dump.sql"],
-                   check=True)
+    subprocess.run(
+        [sys.executable, "-m", "phantomdb.cli", "import", tmp_path / "second", tmp_path / "dump.sql"], check=True
+    )
     with phantomdb.open(tmp_path / "second") as db:
         assert shown_by(db) == wanted

@@ -3,6 +3,7 @@
 A seed makes the tables (sample_tables.py), which both get, and the statements (random_statements.py). Where both
 answer, names, types, rows and their order are equal; what may differ stands in differences.py.
 """
+
 from __future__ import annotations
 
 import random
@@ -19,7 +20,7 @@ from tests.support.postgresql.random_statements import Queries
 from tests.support.postgresql.sample_tables import TABLES, definitions
 from tests.support.postgresql.server import PostgresServer
 
-QUERIES, CHANGES = 120, 40                                   # of a seed
+QUERIES, CHANGES = 120, 40  # of a seed
 
 
 class Both:
@@ -29,8 +30,8 @@ class Both:
         self.connection = judge_of(server.connect())
         self.connection.execute("SET statement_timeout = '20s'")
         self.session = session
-        self.errors_of_values = 0                            # here alone: few, see differences.py
-        self.have_answered = False                           # both, the last statement
+        self.errors_of_values = 0  # here alone: few, see differences.py
+        self.have_answered = False  # both, the last statement
         self.choose = random.Random(seed)
         self.run("DROP SCHEMA IF EXISTS public CASCADE; CREATE SCHEMA public")
         for statement in definitions(self.choose):
@@ -52,7 +53,7 @@ class Both:
             self.errors_of_values += is_of_values
             wrong = "" if is_of_values or is_known(REFUSED, found.sqlstate, found.message) else "refused"
         elif isinstance(expected, Refusal) and isinstance(found, Answer):
-            is_fine = (expected.sqlstate[:2] in ("22", "57") or is_known(ANSWERED, expected.sqlstate, expected.message))
+            is_fine = expected.sqlstate[:2] in ("22", "57") or is_known(ANSWERED, expected.sqlstate, expected.message)
             wrong = "" if is_fine else "not refused"
         return f"{wrong}: {sql}\n  PostgreSQL: {_short(expected)}\n  PhantomDB:  {_short(found)}" if wrong else ""
 
@@ -99,6 +100,7 @@ def test_random_statements_give_postgresqls_answers(postgresql: PostgresServer, 
 
 @pytest.mark.long
 @pytest.mark.parametrize("seed", range(1000, 1200))
-def test_many_random_statements_give_postgresqls_answers(postgresql: PostgresServer, session: SqlSession,
-                                                         seed: int) -> None:
+def test_many_random_statements_give_postgresqls_answers(
+    postgresql: PostgresServer, session: SqlSession, seed: int
+) -> None:
     compare(postgresql, session, seed, 10 * QUERIES, 10 * CHANGES)

@@ -1,4 +1,5 @@
 """Statements of DuckDB's and RisingWave's own tests: PhantomDB answers as PostgreSQL 15 did (record.py)."""
+
 from __future__ import annotations
 
 import json
@@ -13,11 +14,12 @@ from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.postgresql.answers import Answer, Refusal, difference, ours
 
-SAMPLE = 5                                                   # one of so many scripts, in the fast tier
+SAMPLE = 5  # one of so many scripts, in the fast tier
 SCRIPTS: dict[str, list[list[Any]]] = {
     f"{path.name.split('.')[0]}/{name}": statements
     for path in sorted((Path(__file__).parent / "recorded").glob("*.json.xz"))
-    for name, statements in json.loads(lzma.decompress(path.read_bytes())).items()}
+    for name, statements in json.loads(lzma.decompress(path.read_bytes())).items()
+}
 
 
 def complaints(statements: list[list[Any]]) -> list[str]:
@@ -30,8 +32,9 @@ def complaints(statements: list[list[Any]]) -> list[str]:
                 is_wrong = not isinstance(found, Refusal)
             else:
                 names, types, rows = expected
-                is_wrong = isinstance(found, Refusal) or bool(difference(
-                    Answer(names, types, [tuple(row) for row in rows]), found))
+                is_wrong = isinstance(found, Refusal) or bool(
+                    difference(Answer(names, types, [tuple(row) for row in rows]), found)
+                )
             if is_wrong:
                 wrong.append(f"{sql}\n  PostgreSQL: {str(expected)[:500]}\n  PhantomDB:  {str(found)[:500]}")
     return wrong

@@ -1,5 +1,6 @@
 """Random functions and triggers (random_routines.py) give the same results, errors, notices and rows as in PostgreSQL,
 at each isolation level."""
+
 from __future__ import annotations
 
 import random
@@ -13,7 +14,7 @@ from tests.support.postgresql.random_routines import DEFINITIONS, TABLES, Routin
 from tests.support.postgresql.server import PostgresServer
 
 LEVELS = ("read committed", "repeatable read", "serializable")
-FUNCTIONS, TRIGGERS, STATEMENTS = 6, 2, 25                   # of a seed
+FUNCTIONS, TRIGGERS, STATEMENTS = 6, 2, 25  # of a seed
 
 
 def compare(server: PostgresServer, seed: int, level: str) -> None:
@@ -30,13 +31,17 @@ def compare(server: PostgresServer, seed: int, level: str) -> None:
             wrong = complaint(expected, found, "ORDER BY g" in statement)
             if isinstance(expected, Answer) and not wrong and sorted(notices) != sorted(session.notices):
                 wrong = f"notices {notices} and {session.notices}"
-            assert not wrong, "\n".join([*history, f"{wrong}: {statement}", f"  PostgreSQL: {expected}",
-                                         f"  PhantomDB:  {found}"])
+            assert not wrong, "\n".join(
+                [*history, f"{wrong}: {statement}", f"  PostgreSQL: {expected}", f"  PhantomDB:  {found}"]
+            )
             return isinstance(expected, Answer)
 
-        made = [DEFINITIONS, f"SET default_transaction_isolation = '{level}'",
-                *[maker.function() for _ in range(FUNCTIONS)],
-                *[statement for number in range(TRIGGERS) for statement in maker.trigger(number)]]
+        made = [
+            DEFINITIONS,
+            f"SET default_transaction_isolation = '{level}'",
+            *[maker.function() for _ in range(FUNCTIONS)],
+            *[statement for number in range(TRIGGERS) for statement in maker.trigger(number)],
+        ]
         assert all(map(both, made))
         answered = 0
         for _ in range(STATEMENTS):
@@ -46,7 +51,7 @@ def compare(server: PostgresServer, seed: int, level: str) -> None:
             if not is_alone:
                 both(maker.choose.choice(["COMMIT", "COMMIT", "ROLLBACK"]))
             assert all(both(f"TABLE {table}") for table in TABLES)
-        assert answered >= 3                                 # else the errors would hide all other differences
+        assert answered >= 3  # else the errors would hide all other differences
 
 
 @pytest.mark.parametrize("level", LEVELS)

@@ -2,6 +2,7 @@
 
 A statement ends with a semicolon at the end of a line.
 """
+
 from __future__ import annotations
 
 import re
@@ -22,8 +23,10 @@ SCRIPTS = sorted((Path(__file__).parent / "scripts").glob("*.sql"))
 def test_a_script_gives_postgresqls_answers(postgresql: PostgresServer, path: Path) -> None:
     wrong = []
     # closed whatever fails: an open transaction would keep the next script waiting
-    with judge_of(postgresql.connect()) as judge, phantomdb.open(
-            "/db", file_system=MemoryFileSystem(), durability="none") as db:
+    with (
+        judge_of(postgresql.connect()) as judge,
+        phantomdb.open("/db", file_system=MemoryFileSystem(), durability="none") as db,
+    ):
         judge.execute("DROP SCHEMA public CASCADE; CREATE SCHEMA public; SET statement_timeout = '20s'")
         session = SqlSession(db.session())
         for statement in re.split(r";\s*\n", path.read_text("utf-8")):

@@ -1,4 +1,5 @@
 """Whoever does to a copy what the change feed says has the original: any transactions, from memory as from disk."""
+
 from __future__ import annotations
 
 import random
@@ -10,7 +11,7 @@ import phantomdb
 from phantomdb.core.filesystems import MemoryFileSystem
 
 IDS = range(6)
-KEPT = {"_id": 9, "x": 1}                # has the fields that SQL asks for
+KEPT = {"_id": 9, "x": 1}  # has the fields that SQL asks for
 Copy = dict[Any, Any]
 
 
@@ -93,7 +94,7 @@ def test_replaying_streams_feeds_and_live_queries_reproduces_the_collection(seed
         if choose.random() < 0.3:
             follow_events(events, stream, choose.randrange(1, 5))
             token = stream.resume_token
-        if choose.random() < 0.2:                            # it goes on elsewhere: by the log, or by what is on disk
+        if choose.random() < 0.2:  # it goes on elsewhere: by the log, or by what is on disk
             stream.close()
             if choose.random() < 0.5:
                 for subscription in (feed, live):
@@ -109,6 +110,7 @@ def test_replaying_streams_feeds_and_live_queries_reproduces_the_collection(seed
     follow_result(result, live)
     assert events == {document["_id"]: document for document in cups.find()}
     assert {key: fields for (key,), (_, fields) in rows.items()} == {
-        key: {name: value for name, value in document.items() if name != "_id"} for key, document in events.items()}
+        key: {name: value for name, value in document.items() if name != "_id"} for key, document in events.items()
+    }
     assert result == db.sql("SELECT _id, x FROM cup ORDER BY x, _id").fetchall()
     db.close()

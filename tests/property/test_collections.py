@@ -3,6 +3,7 @@
 The model tests filters with the matcher of the document frontend, which has tests of its own; what is tested here is
 that collections find, change and index just the documents they should, by either of their two ways (documents.py).
 """
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -39,17 +40,25 @@ DOCUMENTS = st.fixed_dictionaries({}, optional={"a": VALUES, "b": VALUES, "u": S
 PATHS = st.sampled_from(["a", "b", "a.c", "b.c", "u", "_id"])
 NUMBERS = st.sampled_from([-3, 0, 1, 1.5, 2])
 CONDITIONS = SCALARS | st.one_of(
-    st.fixed_dictionaries({"$gte": NUMBERS, "$lt": NUMBERS}), st.fixed_dictionaries({"$gt": NUMBERS}),
-    st.fixed_dictionaries({"$in": st.lists(SCALARS, max_size=3)}), st.fixed_dictionaries({"$ne": SCALARS}),
-    st.fixed_dictionaries({"$exists": st.booleans()}))
+    st.fixed_dictionaries({"$gte": NUMBERS, "$lt": NUMBERS}),
+    st.fixed_dictionaries({"$gt": NUMBERS}),
+    st.fixed_dictionaries({"$in": st.lists(SCALARS, max_size=3)}),
+    st.fixed_dictionaries({"$ne": SCALARS}),
+    st.fixed_dictionaries({"$exists": st.booleans()}),
+)
 FILTERS = st.dictionaries(PATHS, CONDITIONS, max_size=2)
 UPDATES = st.one_of(
     st.fixed_dictionaries({"$set": st.dictionaries(st.sampled_from(["a", "b", "u"]), VALUES, min_size=1)}),
     st.fixed_dictionaries({"$unset": st.fixed_dictionaries({"a": st.just(1)})}),
-    st.fixed_dictionaries({"$max": st.fixed_dictionaries({"u": NUMBERS})}))
+    st.fixed_dictionaries({"$max": st.fixed_dictionaries({"u": NUMBERS})}),
+)
 INDEXES: list[tuple[list[tuple[str, int]], dict[str, Any]]] = [
-    ([("a", 1)], {}), ([("a.c", -1)], {}), ([("b", 1), ("a", -1)], {}), ([("u", 1)], {"unique": True, "sparse": True}),
-    ([("b", -1)], {"partialFilterExpression": {"b": {"$gt": 0}}})]
+    ([("a", 1)], {}),
+    ([("a.c", -1)], {}),
+    ([("b", 1), ("a", -1)], {}),
+    ([("u", 1)], {"unique": True, "sparse": True}),
+    ([("b", -1)], {"partialFilterExpression": {"b": {"$gt": 0}}}),
+]
 
 
 def same(a: Any, b: Any) -> bool:
@@ -65,9 +74,9 @@ class Collections(RuleBasedStateMachine):
         self.db = phantomdb.open("/db", file_system=self.files, durability="none")
         self.found = self.db.collection("found")
         self.model: dict[Any, Any] = {}
-        self.before: dict[Any, Any] | None = None            # of the open transaction
+        self.before: dict[Any, Any] | None = None  # of the open transaction
         self.has_unique = False
-        self.names: set[str] = set()                         # of indexes
+        self.names: set[str] = set()  # of indexes
 
     def teardown(self) -> None:
         if hasattr(self, "db"):
@@ -80,7 +89,7 @@ class Collections(RuleBasedStateMachine):
         if self.has_unique and len(taken) > len(set(taken)):
             with pytest.raises(DuplicateKeyError):
                 yield
-            if self.before is not None:                      # as in SQL: the transaction has failed
+            if self.before is not None:  # as in SQL: the transaction has failed
                 self.rollback()
         else:
             yield
@@ -119,8 +128,8 @@ class Collections(RuleBasedStateMachine):
         found = list(self.found.find(filter_))
         assert sorted(map(repr, found)) == sorted(map(repr, wanted))
         assert self.found.count_documents(filter_) == len(wanted)
-        for name in self.names:                              # few documents are read without an index, unless told
-            with suppress(BadValue):                         # a partial one that lacks some of them
+        for name in self.names:  # few documents are read without an index, unless told
+            with suppress(BadValue):  # a partial one that lacks some of them
                 hinted = list(self.found.find(filter_).hint(name))
                 assert sorted(map(repr, hinted)) == sorted(map(repr, wanted))
         order = compile_sort({path: way})

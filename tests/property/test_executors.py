@@ -7,6 +7,7 @@ schema allows, on a plain DuckDB database with the same rows. All answers must b
 An error is an answer, too, with one freedom: which rows an expression is evaluated for is the planner's choice (as in
 PostgreSQL), so where one way raises an error of the values (SQLSTATE class 22) the others need not.
 """
+
 from __future__ import annotations
 
 import datetime
@@ -55,8 +56,13 @@ class Ways:
         for table in tables:
             # jsonb goes by its text: a parameter that is a number or a text is no document
             marks = ", ".join("?::jsonb" if type_.family == "json" else "?" for _, type_ in table.columns)
-            rows = [[write_json(value) if type_.family == "json" and value is not None else value
-                     for value, (_, type_) in zip(row, table.columns, strict=True)] for row in table.rows]
+            rows = [
+                [
+                    write_json(value) if type_.family == "json" and value is not None else value
+                    for value, (_, type_) in zip(row, table.columns, strict=True)
+                ]
+                for row in table.rows
+            ]
             for statement in table.definition(is_ours=True):
                 self.sql.execute(statement)
             if rows:
@@ -66,8 +72,9 @@ class Ways:
             for statement in table.definition(is_ours=False):
                 self.duck.execute(statement)
             for row in table.rows:
-                values = ", ".join(literal_of(type_, value).duck
-                                   for value, (_, type_) in zip(row, table.columns, strict=True))
+                values = ", ".join(
+                    literal_of(type_, value).duck for value, (_, type_) in zip(row, table.columns, strict=True)
+                )
                 self.duck.execute(f"INSERT INTO {table.name} VALUES ({values})")
 
     def drop(self, tables: Sequence[Table]) -> None:
@@ -144,8 +151,9 @@ def plain(value: Any) -> Any:
 
 
 def ordered(rows: list[tuple[Any, ...]]) -> list[tuple[Any, ...]]:
-    return sorted(rows, key=lambda row: [(value is not None, "NaN" if value == "NaN" else _shown(value))
-                                         for value in row])
+    return sorted(
+        rows, key=lambda row: [(value is not None, "NaN" if value == "NaN" else _shown(value)) for value in row]
+    )
 
 
 def _shown(value: Any) -> str:
@@ -160,14 +168,17 @@ def same_rows(one: list[tuple[Any, ...]], other: list[tuple[Any, ...]]) -> bool:
 
 
 def _same_row(one: tuple[Any, ...], other: tuple[Any, ...]) -> bool:
-    return len(one) == len(other) and all(a == b and isinstance(a, bool) is isinstance(b, bool)
-                                          for a, b in zip(one, other, strict=True))
+    return len(one) == len(other) and all(
+        a == b and isinstance(a, bool) is isinstance(b, bool) for a, b in zip(one, other, strict=True)
+    )
 
 
 @pytest.fixture(scope="module")
 def ways() -> Iterator[Ways]:
-    with phantomdb.open("/db", file_system=MemoryFileSystem(), durability="none", retention_s=0) as db, (
-            pytest.MonkeyPatch.context()) as patch:
+    with (
+        phantomdb.open("/db", file_system=MemoryFileSystem(), durability="none", retention_s=0) as db,
+        pytest.MonkeyPatch.context() as patch,
+    ):
         patch.setattr(keeper, "FEWEST_ROWS", 0)
         patch.setattr(keeper, "SCANS", 1)
         patch.setattr(making, "WAIT_S", 600.0)

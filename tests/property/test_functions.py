@@ -3,6 +3,7 @@
 The definition is the Python function. For each scalar overload with a form, and for each choice of types where it takes
 any, Hypothesis makes rows of arguments; both sides compute them. Casts that are left to DuckDB are compared likewise.
 """
+
 from __future__ import annotations
 
 import datetime
@@ -57,26 +58,47 @@ from phantomdb.core.values import (
 )
 from phantomdb.core.values.numbers import round_half_away, to_real
 
-NOW = context.StatementContext(now=datetime.datetime(2024, 2, 29, 12, 30, tzinfo=datetime.UTC),
-                               timezone="Europe/Berlin")
-EXAMPLES = 2                             # of up to ROWS_MAX rows each; of those that raise so many are run in DuckDB
+NOW = context.StatementContext(
+    now=datetime.datetime(2024, 2, 29, 12, 30, tzinfo=datetime.UTC), timezone="Europe/Berlin"
+)
+EXAMPLES = 2  # of up to ROWS_MAX rows each; of those that raise so many are run in DuckDB
 ROWS_MAX = 20
 ERRORS_MAX = 3
 # What an argument of any type is in turn.
-ANY_TYPES = (INT, TEXT, DOUBLE, decimal(10, 2), DATE, BOOL, INTERVAL, TIMESTAMPTZ, UUID_TYPE, BYTES, char(4),
-             array(INT))
+ANY_TYPES = (
+    INT,
+    TEXT,
+    DOUBLE,
+    decimal(10, 2),
+    DATE,
+    BOOL,
+    INTERVAL,
+    TIMESTAMPTZ,
+    UUID_TYPE,
+    BYTES,
+    char(4),
+    array(INT),
+)
 ELEMENT_TYPES = (INT, TEXT, DOUBLE, decimal(10, 2), TIMESTAMP, INTERVAL, UUID_TYPE, char(4), array(INT))
 
 TEXTS = st.one_of(
     st.text(alphabet="abAB01 %_\\.,-'", max_size=6),
     st.text(alphabet=st.sampled_from("aAé\u0301ßİıΣς\U0001f468\u200d ñÑǆ\u00a0"), max_size=5),
-    st.sampled_from(["", " ", "a b", "1.5", "2024-02-29", "{}", "[1, 2]", '{"a": 1}', "NULL", "year", "day"]))
+    st.sampled_from(["", " ", "a b", "1.5", "2024-02-29", "{}", "[1, 2]", '{"a": 1}', "NULL", "year", "day"]),
+)
 DOCUMENTS = st.recursive(
-    st.one_of(st.just(JSON_NULL), st.booleans(), st.integers(-10, 10), st.text("ab\"é", max_size=3),
-              st.decimals(-10, 10, places=2)),
-    lambda inner: st.one_of(st.lists(inner, max_size=3),
-                            st.dictionaries(st.text("ab1", max_size=2), inner, max_size=3)),
-    max_leaves=5).map(lambda value: _plain(value, True))
+    st.one_of(
+        st.just(JSON_NULL),
+        st.booleans(),
+        st.integers(-10, 10),
+        st.text('ab"é', max_size=3),
+        st.decimals(-10, 10, places=2),
+    ),
+    lambda inner: st.one_of(
+        st.lists(inner, max_size=3), st.dictionaries(st.text("ab1", max_size=2), inner, max_size=3)
+    ),
+    max_leaves=5,
+).map(lambda value: _plain(value, True))
 
 
 def _plain(value: Any, is_outer: bool = False) -> Any:
@@ -89,16 +111,24 @@ def _plain(value: Any, is_outer: bool = False) -> Any:
 
 
 def _ints(bits: int) -> st.SearchStrategy[int]:
-    edge = 2**(bits - 1)
-    return st.one_of(st.integers(-4, 4), st.sampled_from([-edge, -edge + 1, edge - 1, 15, 31, 63, 64, 100, 1000]),
-                     st.integers(-10_000, 10_000))
+    edge = 2 ** (bits - 1)
+    return st.one_of(
+        st.integers(-4, 4),
+        st.sampled_from([-edge, -edge + 1, edge - 1, 15, 31, 63, 64, 100, 1000]),
+        st.integers(-10_000, 10_000),
+    )
 
 
-_FLOATS = st.one_of(st.sampled_from([0.0, -0.0, 1.0, -1.0, 0.5, -0.5, 1.5, 2.5, 1e308, -1e308, 5e-324, 1e-300, 1e19,
-                                     math.inf, -math.inf, math.nan]),
-                    st.floats(-1000, 1000), st.floats(allow_nan=False))
+_FLOATS = st.one_of(
+    st.sampled_from(
+        [0.0, -0.0, 1.0, -1.0, 0.5, -0.5, 1.5, 2.5, 1e308, -1e308, 5e-324, 1e-300, 1e19, math.inf, -math.inf, math.nan]
+    ),
+    st.floats(-1000, 1000),
+    st.floats(allow_nan=False),
+)
 _MOMENTS = st.datetimes(datetime.datetime(1, 1, 2), datetime.datetime(9999, 12, 30)) | st.datetimes(
-    datetime.datetime(2023, 1, 1), datetime.datetime(2025, 1, 1))
+    datetime.datetime(2023, 1, 1), datetime.datetime(2025, 1, 1)
+)
 
 
 def values_of(type_: Type) -> st.SearchStrategy[Any]:
@@ -113,26 +143,34 @@ def _values_of(type_: Type) -> st.SearchStrategy[Any]:
         case Kind.FLOAT:
             return _FLOATS.map(lambda value: to_real(value) if type_.bits == 32 else value)
         case Kind.DECIMAL:
-            limit = 10**((type_.precision or 18) - (type_.scale or 0)) - 1
+            limit = 10 ** ((type_.precision or 18) - (type_.scale or 0)) - 1
             places = 4 if type_.precision is None else type_.scale or 0
             numbers = st.decimals(-20, 20, places=min(places, 2)) | st.decimals(-limit, limit, places=places)
             return numbers.map(lambda value: value if value else Decimal(0))
         case Kind.TEXT:
-            texts = TEXTS if type_.length is None else TEXTS.map(lambda text: text[:type_.length])
+            texts = TEXTS if type_.length is None else TEXTS.map(lambda text: text[: type_.length])
             return texts.map(lambda text: text.ljust(type_.length or 0)) if type_.is_padded else texts
         case Kind.ARRAY:
             assert type_.element is not None
             return st.lists(values_of(type_.element), max_size=4)
         case Kind.TIMESTAMPTZ:
             return _MOMENTS.map(lambda value: value.replace(tzinfo=datetime.UTC))
-    return {Kind.BOOL: st.booleans(), Kind.BYTES: st.binary(max_size=5),
-            Kind.DATE: _MOMENTS.map(datetime.datetime.date), Kind.TIME: st.times(),
-            Kind.TIMESTAMP: _MOMENTS, Kind.UUID: st.uuids(), Kind.JSON: DOCUMENTS,
-            Kind.INTERVAL: st.builds(Interval, st.integers(-30, 30), st.integers(-400, 400),
-                                     st.integers(-10**12, 10**12))}[type_.kind]
+    return {
+        Kind.BOOL: st.booleans(),
+        Kind.BYTES: st.binary(max_size=5),
+        Kind.DATE: _MOMENTS.map(datetime.datetime.date),
+        Kind.TIME: st.times(),
+        Kind.TIMESTAMP: _MOMENTS,
+        Kind.UUID: st.uuids(),
+        Kind.JSON: DOCUMENTS,
+        Kind.INTERVAL: st.builds(
+            Interval, st.integers(-30, 30), st.integers(-400, 400), st.integers(-(10**12), 10**12)
+        ),
+    }[type_.kind]
 
 
 # -------------------------------------------------------------------- DuckDB's side
+
 
 class Vector:
     def __init__(self) -> None:
@@ -140,8 +178,9 @@ class Vector:
         self.connection.execute("SET TimeZone = 'UTC'")
         self.functions = functions.VectorFunctions(self.connection)
 
-    def compute(self, sql: str, rows: Sequence[Sequence[Any]], types: Sequence[Type], result: Type,
-                expected: Sequence[Any]) -> list[Any]:
+    def compute(
+        self, sql: str, rows: Sequence[Sequence[Any]], types: Sequence[Type], result: Type, expected: Sequence[Any]
+    ) -> list[Any]:
         """For each row ("value", value) or ("error", SQLSTATE). Those that should have a value go together."""
         found: list[Any] = [None] * len(rows)
         together = [index for index, (what, _) in enumerate(expected) if what == "value"]
@@ -196,6 +235,7 @@ def vector() -> Iterator[Vector]:
 
 # -------------------------------------------------------------------- Python's side
 
+
 def compute(python: Callable[..., Any], rows: Sequence[Sequence[Any]], *, is_strict: bool) -> list[Any]:
     found = []
     for row in rows:
@@ -242,15 +282,19 @@ def rounded(value: Decimal, type_: Type) -> Decimal:
 
 def check(expected: list[Any], actual: list[Any], rows: Sequence[Any], result: Type, what: str) -> None:
     for row, ours, theirs in zip(rows, expected, actual, strict=True):
-        if ours[0] == "value" and beyond_duckdb(ours[1], result) and theirs in (
-                ("error", "22003"), ours, ("value", rounded(ours[1], result))):
+        if (
+            ours[0] == "value"
+            and beyond_duckdb(ours[1], result)
+            and theirs in (("error", "22003"), ours, ("value", rounded(ours[1], result)))
+        ):
             continue
         assert ours[0] == theirs[0] and (
-            ours[1] == theirs[1] if ours[0] == "error" else is_same(ours[1], theirs[1], result)), (
-            f"{what} of {row}: Python {ours}, DuckDB {theirs}")
+            ours[1] == theirs[1] if ours[0] == "error" else is_same(ours[1], theirs[1], result)
+        ), f"{what} of {row}: Python {ours}, DuckDB {theirs}"
 
 
 # -------------------------------------------------------------------- the overloads
+
 
 def concrete(overload: Overload) -> Iterator[tuple[Type, ...]]:
     """Argument types: as declared, and with the optional ones left out."""
@@ -281,8 +325,13 @@ def cases() -> list[Any]:
             if fit is None or None in map(_storable, (*types, fit[1].result)):
                 continue
             resolved = fit[1]
-            if isinstance(resolved.overload.duckdb, str) or resolved.overload.duckdb(       # type: ignore[misc]
-                    [f"c{index}" for index in range(len(types))], resolved.arguments, resolved.result) is not None:
+            if (
+                isinstance(resolved.overload.duckdb, str)
+                or resolved.overload.duckdb(  # type: ignore[misc]
+                    [f"c{index}" for index in range(len(types))], resolved.arguments, resolved.result
+                )
+                is not None
+            ):
                 name = f"{overload.name}({', '.join(map(str, types))})"
                 found[name] = pytest.param(resolved, id=name)
     return list(found.values())
@@ -307,32 +356,61 @@ def test_each_function_gives_the_same_result_in_python_and_duckdb(resolved: Reso
             expected = compute(resolved.overload.python, rows, is_strict=resolved.overload.is_strict)
             actual = vector.compute(sql, rows, types, resolved.result, expected)
         check(expected, actual, rows, resolved.result, resolved.overload.name)
+
     run()
 
 
 # -------------------------------------------------------------------- forms of literals
 
-_UNITS = ("year", "Month", "day", "quarter", "dow", "isodow", "doy", "week", "isoyear", "hour", "minute", "second",
-          "milliseconds", "us", "epoch", "century", "timezone")
+_UNITS = (
+    "year",
+    "Month",
+    "day",
+    "quarter",
+    "dow",
+    "isodow",
+    "doy",
+    "week",
+    "isoyear",
+    "hour",
+    "minute",
+    "second",
+    "milliseconds",
+    "us",
+    "epoch",
+    "century",
+    "timezone",
+)
 _ZONES = ("America/New_York", "UTC", "CET", "+05:30")
 _TEMPLATES = ("YYYY-MM-DD", "YYYY-MM-DD HH24:MI:SS.US", "HH24:MI", "Day", "MM/YYYY")
 # (name, types, the literal, where it stands)
 LITERALS = [
-    *((name, (TEXT, type_), unit, 0) for name in ("extract", "date_part")
-      for type_ in (DATE, TIMESTAMP, TIMESTAMPTZ, TIME, INTERVAL) for unit in _UNITS),
+    *(
+        (name, (TEXT, type_), unit, 0)
+        for name in ("extract", "date_part")
+        for type_ in (DATE, TIMESTAMP, TIMESTAMPTZ, TIME, INTERVAL)
+        for unit in _UNITS
+    ),
     *(("date_trunc", (TEXT, type_), unit, 0) for type_ in (TIMESTAMP, TIMESTAMPTZ) for unit in _UNITS),
     *(("to_char", (type_, TEXT), template, 1) for type_ in (TIMESTAMP, TIMESTAMPTZ) for template in _TEMPLATES),
     *(("at time zone", (type_, TEXT), zone, 1) for type_ in (TIMESTAMP, TIMESTAMPTZ) for zone in _ZONES),
-    *((name, (type_, INT), digits, 1) for name in ("round", "trunc")
-      for type_ in (NUMERIC, decimal(10, 2), decimal(12, 4)) for digits in (0, 1, 2, 5, -1)),
+    *(
+        (name, (type_, INT), digits, 1)
+        for name in ("round", "trunc")
+        for type_ in (NUMERIC, decimal(10, 2), decimal(12, 4))
+        for digits in (0, 1, 2, 5, -1)
+    ),
 ]
 
 
 @pytest.mark.parametrize("zone", ["UTC", "Europe/Berlin"])
-@pytest.mark.parametrize(("name", "types", "constant", "place"), [
-    pytest.param(*case, id=f"{case[0]}({', '.join(map(str, case[1]))}) {case[2]}") for case in LITERALS])
-def test_calls_with_literals_agree_in_duckdb(name: str, types: tuple[Type, ...], constant: Any, place: int, zone: str,
-                                             vector: Vector) -> None:
+@pytest.mark.parametrize(
+    ("name", "types", "constant", "place"),
+    [pytest.param(*case, id=f"{case[0]}({', '.join(map(str, case[1]))}) {case[2]}") for case in LITERALS],
+)
+def test_calls_with_literals_agree_in_duckdb(
+    name: str, types: tuple[Type, ...], constant: Any, place: int, zone: str, vector: Vector
+) -> None:
     """Units, templates and numbers of digits that are known when the form is written, in two zones."""
     resolved = registry.resolve(name, types)
     statement_context = replace(NOW, timezone=zone)
@@ -348,19 +426,25 @@ def test_calls_with_literals_agree_in_duckdb(name: str, types: tuple[Type, ...],
             sql = statement.call(resolved, arguments)
             actual = vector.compute(sql, given_rows, types, resolved.result, expected)
         check(expected, actual, given_rows, resolved.result, name)
+
     run()
 
 
 # Around what a change to summer time skips and repeats, and where the years end.
-EDGES = st.one_of(_MOMENTS, st.datetimes(datetime.datetime(2024, 3, 31), datetime.datetime(2024, 3, 31, 4)),
-                  st.datetimes(datetime.datetime(2024, 10, 26, 22), datetime.datetime(2024, 10, 27, 4)),
-                  st.datetimes(datetime.datetime(1893, 3, 31, 22), datetime.datetime(1893, 4, 1, 2)),
-                  st.sampled_from([datetime.datetime.min, datetime.datetime.max]))
+EDGES = st.one_of(
+    _MOMENTS,
+    st.datetimes(datetime.datetime(2024, 3, 31), datetime.datetime(2024, 3, 31, 4)),
+    st.datetimes(datetime.datetime(2024, 10, 26, 22), datetime.datetime(2024, 10, 27, 4)),
+    st.datetimes(datetime.datetime(1893, 3, 31, 22), datetime.datetime(1893, 4, 1, 2)),
+    st.sampled_from([datetime.datetime.min, datetime.datetime.max]),
+)
 
 
 @pytest.mark.parametrize("zone", ["UTC", "Europe/Berlin", "America/New_York", "Australia/Lord_Howe"])
-@pytest.mark.parametrize(("source", "target"), [
-    (TIMESTAMPTZ, TIMESTAMP), (TIMESTAMPTZ, DATE), (TIMESTAMPTZ, TIME), (TIMESTAMPTZ, TEXT), (TIMESTAMP, TIMESTAMPTZ)])
+@pytest.mark.parametrize(
+    ("source", "target"),
+    [(TIMESTAMPTZ, TIMESTAMP), (TIMESTAMPTZ, DATE), (TIMESTAMPTZ, TIME), (TIMESTAMPTZ, TEXT), (TIMESTAMP, TIMESTAMPTZ)],
+)
 def test_zone_casts_agree_in_python_and_duckdb(source: Type, target: Type, zone: str, vector: Vector) -> None:
     """Moments on whichever side of a change of the clock; what leaves the years 1 to 9999 is an error."""
     statement_context = replace(NOW, timezone=zone)
@@ -374,14 +458,36 @@ def test_zone_casts_agree_in_python_and_duckdb(source: Type, target: Type, zone:
             expected = compute(casts.caster(source, target, True), rows, is_strict=True)
             actual = vector.compute(statement.cast("c0", source, target, True), rows, (source,), target, expected)
         check(expected, actual, rows, target, f"{source} as {target}")
+
     run()
 
 
 # -------------------------------------------------------------------- the casts
 
-CAST_TYPES = (BOOL, SMALLINT, INT, BIGINT, REAL, DOUBLE, NUMERIC, decimal(5, 2), decimal(12, 4), TEXT, varchar(3),
-              char(4), BYTES, DATE, TIME, TIMESTAMP, TIMESTAMPTZ, INTERVAL, UUID_TYPE, JSON, array(INT),
-              array(decimal(5, 2)))
+CAST_TYPES = (
+    BOOL,
+    SMALLINT,
+    INT,
+    BIGINT,
+    REAL,
+    DOUBLE,
+    NUMERIC,
+    decimal(5, 2),
+    decimal(12, 4),
+    TEXT,
+    varchar(3),
+    char(4),
+    BYTES,
+    DATE,
+    TIME,
+    TIMESTAMP,
+    TIMESTAMPTZ,
+    INTERVAL,
+    UUID_TYPE,
+    JSON,
+    array(INT),
+    array(decimal(5, 2)),
+)
 
 
 def cast_cases() -> list[Any]:
@@ -392,8 +498,9 @@ def cast_cases() -> list[Any]:
         except QueryError:
             continue
         if source != target:
-            found.append(pytest.param(source, target, is_explicit,
-                                      id=f"{source} {'as' if is_explicit else 'into'} {target}"))
+            found.append(
+                pytest.param(source, target, is_explicit, id=f"{source} {'as' if is_explicit else 'into'} {target}")
+            )
     return found
 
 
@@ -402,13 +509,14 @@ def test_casts_agree_in_python_and_duckdb(source: Type, target: Type, is_explici
     @settings(max_examples=EXAMPLES, deadline=None, database=None)
     @given(st.lists(st.tuples(values_of(source)), min_size=1, max_size=ROWS_MAX))
     def run(rows: list[tuple[Any, ...]]) -> None:
-        if source.kind is Kind.DECIMAL and source.precision is None:     # DuckDB keeps no trailing zeros of these
-            rows = [(None if value is None else Decimal(f"{value.normalize():f}"),) for value, in rows]
+        if source.kind is Kind.DECIMAL and source.precision is None:  # DuckDB keeps no trailing zeros of these
+            rows = [(None if value is None else Decimal(f"{value.normalize():f}"),) for (value,) in rows]
         with vector.functions.statement(NOW) as statement, context.use(NOW):
             sql = statement.cast(column_of(0, source), source, target, is_explicit)
             expected = compute(casts.caster(source, target, is_explicit), rows, is_strict=True)
             actual = vector.compute(sql, rows, (source,), target, expected)
         check(expected, actual, rows, target, f"cast of {source} to {target}")
+
     run()
 
 

@@ -1,6 +1,7 @@
 """Every generated operation gives what the SQL says that it stands for: a SELECT for each list of rows, asked again for
 each row around it. By the row executor, by the vector executor, and by whichever fits.
 """
+
 from __future__ import annotations
 
 import json
@@ -76,8 +77,10 @@ class Generator:
         kind = self.choose(["value", "value", "value", "and", "or", "not", "relation"] if depth else ["value"])
         if kind in ("and", "or"):
             parts = [self.condition(table, alias, depth - 1) for _ in range(2)]
-            return (f"{{{kind}: [{', '.join(text for text, _ in parts)}]}}",
-                    f"({f' {kind} '.join(sql for _, sql in parts)})")
+            return (
+                f"{{{kind}: [{', '.join(text for text, _ in parts)}]}}",
+                f"({f' {kind} '.join(sql for _, sql in parts)})",
+            )
         if kind == "not":
             text, sql = self.condition(table, alias, depth - 1)
             return f"{{not: {text}}}", f"NOT {sql}"
@@ -92,15 +95,18 @@ class Generator:
         value = self.choose([item for item in (TEXTS if column == "s" else NUMBERS) if item is not None])
         if name == "null":
             is_null = self.draw(st.booleans())
-            return (f"{{{column}: {{isNull: {json.dumps(is_null)}}}}}",
-                    f"({alias}.{column} IS {'' if is_null else 'NOT '}NULL)")
+            return (
+                f"{{{column}: {{isNull: {json.dumps(is_null)}}}}}",
+                f"({alias}.{column} IS {'' if is_null else 'NOT '}NULL)",
+            )
         literal = f"'{value}'" if column == "s" else str(value)
         if name == "in":
             return f"{{{column}: {{in: [{json.dumps(value)}]}}}}", f"({alias}.{column} IN ({literal}))"
         return f"{{{column}: {{{name}: {json.dumps(value)}}}}}", f"({alias}.{column} {sign} {literal})"
 
-    def rows(self, table: str, relation: Relation | None, depth: int
-             ) -> tuple[str, Callable[[dict[str, Any]], list[Any]]]:
+    def rows(
+        self, table: str, relation: Relation | None, depth: int
+    ) -> tuple[str, Callable[[dict[str, Any]], list[Any]]]:
         """(arguments and selection of a list, row around -> its rows)"""
         alias = self.alias()
         arguments, where, order = [], "TRUE" if relation is None else f"{alias}.{relation.other} = ?", "id"
@@ -125,6 +131,7 @@ class Generator:
         def read(around: dict[str, Any]) -> list[Any]:
             keys = () if relation is None else (around[relation.own],)
             return [write(row) for row in self.db.sql(sql, keys).dicts()]
+
         return f"{given} {{ {selection} }}", read
 
     def fields(self, table: str, depth: int) -> tuple[str, Callable[[dict[str, Any]], dict[str, Any]]]:
@@ -144,6 +151,7 @@ class Generator:
                 def one(row: dict[str, Any], relation: Relation = relation, write: Any = write) -> Any:
                     found = self.db.sql(f"SELECT * FROM {relation.target} WHERE id = ?", (row[relation.own],)).dicts()
                     return write(found[0]) if found else None
+
                 parts.append((name, f"{name} {{ {text} }}", one))
         return " ".join(text for _, text, _ in parts), lambda row: {name: read(row) for name, _, read in parts}
 
@@ -152,8 +160,10 @@ class Generator:
         kind = self.choose(["value", "value", "and", "or", "not"] if depth else ["value"])
         if kind in ("and", "or"):
             parts = [self.having(depth - 1) for _ in range(2)]
-            return (f"{{{kind}: [{', '.join(text for text, _ in parts)}]}}",
-                    f"({f' {kind} '.join(sql for _, sql in parts)})")
+            return (
+                f"{{{kind}: [{', '.join(text for text, _ in parts)}]}}",
+                f"({f' {kind} '.join(sql for _, sql in parts)})",
+            )
         if kind == "not":
             text, sql = self.having(depth - 1)
             return f"{{not: {text}}}", f"NOT {sql}"
@@ -179,8 +189,13 @@ class Generator:
 
         def run(txn: Any, ids: list[int]) -> None:
             columns, values = ["n = ?"], [number]
-            before = {own: {relation.own: txn.sql(f"SELECT {relation.own} FROM {table} WHERE id = ?", (own,)).scalar()
-                            for relation, _, _ in steps} for own in ids}
+            before = {
+                own: {
+                    relation.own: txn.sql(f"SELECT {relation.own} FROM {table} WHERE id = ?", (own,)).scalar()
+                    for relation, _, _ in steps
+                }
+                for own in ids
+            }
             for relation, referred, _ in steps:
                 if referred is not None:
                     columns.append(f"{relation.own} = ?")
@@ -190,6 +205,7 @@ class Generator:
             for own in ids:
                 for relation, _, step in steps:
                     step(txn, before[own][relation.own], own)
+
         return f"{{{', '.join(parts)}}}", run
 
     def one(self, relation: Relation, depth: int) -> tuple[str, Any, Callable[[Any, Any, int], None]]:
@@ -198,18 +214,34 @@ class Generator:
         source = next(name for name, known in RELATIONS.items() if relation in known.values())
         match self.choose(["insert", "connect", "update", "delete"]):
             case "insert":
+
                 def insert(txn: Any) -> int:
                     txn.sql(f"INSERT INTO {table} (id, n) VALUES (?, 7)", (90 + key,))
                     return 90 + key
+
                 return f"{{insert: {{id: {90 + key}, n: 7}}}}", insert, lambda txn, old, own: None
             case "connect":
                 return f"{{connect: {{id: {{eq: {key}}}}}}}", lambda txn: key, lambda txn, old, own: None
             case "delete":
-                return "{delete: true}", lambda txn: None, lambda txn, old, own: txn.sql(
-                    f"DELETE FROM {table} WHERE id = ?", (old,))
+                return (
+                    "{delete: true}",
+                    lambda txn: None,
+                    lambda txn, old, own: txn.sql(f"DELETE FROM {table} WHERE id = ?", (old,)),
+                )
         text, run = self.changes(table, depth - 1)
-        return f"{{update: {text}}}", None, lambda txn, old, own: run(txn, [key for key, in txn.sql(
-            f"SELECT {relation.own} FROM {source} WHERE id = ? AND {relation.own} IS NOT NULL", (own,))])
+        return (
+            f"{{update: {text}}}",
+            None,
+            lambda txn, old, own: run(
+                txn,
+                [
+                    key
+                    for (key,) in txn.sql(
+                        f"SELECT {relation.own} FROM {source} WHERE id = ? AND {relation.own} IS NOT NULL", (own,)
+                    )
+                ],
+            ),
+        )
 
     def some(self, relation: Relation, depth: int) -> tuple[str, None, Callable[[Any, Any, int], None]]:
         """Of rows that refer to a row: as one()."""
@@ -218,20 +250,27 @@ class Generator:
         text, run = self.changes(table, depth - 1)
         its = f"SELECT id FROM {table} {alias} WHERE {column} = ? AND {sql} ORDER BY id"
         verbs = self.draw(st.sets(st.sampled_from(["delete", "update", "connect", "insert"])))
-        texts = {"delete": test, "update": f"{{where: {test}, set: {text}}}", "connect": f"{{id: {{eq: {key}}}}}",
-                 "insert": f"{{id: {90 + key}, n: 7}}"}
+        texts = {
+            "delete": test,
+            "update": f"{{where: {test}, set: {text}}}",
+            "connect": f"{{id: {{eq: {key}}}}}",
+            "insert": f"{{id: {90 + key}, n: 7}}",
+        }
 
         def follow(txn: Any, old: Any, own: int) -> None:
             if "delete" in verbs:
-                for found, in txn.sql(its, (own,)).fetchall():
+                for (found,) in txn.sql(its, (own,)).fetchall():
                     txn.sql(f"DELETE FROM {table} WHERE id = ?", (found,))
             if "update" in verbs:
-                run(txn, [found for found, in txn.sql(its, (own,))])
-            if "connect" in verbs and not txn.sql(
-                    f"UPDATE {table} SET {column} = ? WHERE id = ?", (own, key)).row_count:
-                raise QueryError                             # the row has just been deleted
+                run(txn, [found for (found,) in txn.sql(its, (own,))])
+            if (
+                "connect" in verbs
+                and not txn.sql(f"UPDATE {table} SET {column} = ? WHERE id = ?", (own, key)).row_count
+            ):
+                raise QueryError  # the row has just been deleted
             if "insert" in verbs:
                 txn.sql(f"INSERT INTO {table} (id, {column}, n) VALUES (?, ?, 7)", (90 + key, own))
+
         return f"{{{', '.join(f'{verb}: {texts[verb]}' for verb in sorted(verbs))}}}", None, follow
 
 
@@ -251,7 +290,8 @@ def test_operations_are_the_sql_they_stand_for(db: phantomdb.Database, data: st.
         finally:
             db.sql("RESET phantomdb.executor")
         assert json.loads(response.json, object_pairs_hook=list) == json.loads(
-            json.dumps(expected), object_pairs_hook=list), (executor, operation)
+            json.dumps(expected), object_pairs_hook=list
+        ), (executor, operation)
 
 
 @settings(max_examples=60, deadline=None)
@@ -266,8 +306,9 @@ def test_groups_are_the_sql_they_stand_for(db: phantomdb.Database, data: st.Data
     listed = ", ".join(keys)
     rows = db.sql(f"""SELECT {listed}, count(*) FROM {table} t WHERE {where_sql} GROUP BY {listed} HAVING {having_sql}
                       ORDER BY {listed}""").fetchall()
-    assert db.graphql(operation).data == {f"{table}Groups": [
-        {"key": dict(zip(keys, row, strict=False)), "count": row[-1]} for row in rows]}, operation
+    assert db.graphql(operation).data == {
+        f"{table}Groups": [{"key": dict(zip(keys, row, strict=False)), "count": row[-1]} for row in rows]
+    }, operation
 
 
 @settings(max_examples=60, deadline=None)
@@ -292,10 +333,11 @@ def test_updates_with_relations_are_the_sql_they_stand_for(db: phantomdb.Databas
     def by_graphql(txn: Any) -> None:
         response = txn.graphql(operation)
         if response.errors:
-            if "cannot be connected to" in response.errors[0]["message"]:            # SQL: the last one has it
+            if "cannot be connected to" in response.errors[0]["message"]:  # SQL: the last one has it
                 reject()
             assert response.errors[0]["message"].endswith("and 0 pass") or (
-                response.errors[0]["extensions"].get("sqlstate", "")[:2] == "23"), (operation, response.errors)
+                response.errors[0]["extensions"].get("sqlstate", "")[:2] == "23"
+            ), (operation, response.errors)
             raise QueryError
 
     assert outcome(by_graphql) == outcome(lambda txn: run(txn, [key])), operation

@@ -4,6 +4,7 @@ rollbacks, indexes that come and go, crashes, reopening. All kinds of index at o
 check_tables (core/tables/agreement.py) compares, as Database.verify() does; here it is also shown to find each kind of
 disagreement.
 """
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -22,8 +23,13 @@ from phantomdb.core.tables.agreement import check_tables
 from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.frontends.sql.frontend import SqlSession
 
-OPTIONS: dict[str, Any] = {"memtable_bytes": 256 << 10, "block_bytes": 512, "log_segment_bytes": 64 << 10,
-                           "retention_s": 0, "durability": "commit"}
+OPTIONS: dict[str, Any] = {
+    "memtable_bytes": 256 << 10,
+    "block_bytes": 512,
+    "log_segment_bytes": 64 << 10,
+    "retention_s": 0,
+    "durability": "commit",
+}
 TABLE = "CREATE TABLE t (id integer PRIMARY KEY, a integer, b text, c numeric, tags integer[], doc jsonb)"
 INDEXES = {
     "plain": "CREATE INDEX plain ON t (a)",
@@ -40,14 +46,22 @@ DOCUMENTS = ["{}", '{"x": {"y": 1}}', '{"x": [{"y": 2}, {"y": 3}]}', '{"tags": [
 Step = tuple[Any, ...]
 
 _ids = st.integers(1, 8)
-_values = st.tuples(st.integers(0, 3) | st.none(), st.sampled_from(["a", "A", "b", "\u00df", ""]) | st.none(),
-                    st.sampled_from([-1, 0, 1]) | st.none(), st.lists(st.integers(0, 2), max_size=3) | st.none(),
-                    st.sampled_from(DOCUMENTS) | st.none())
+_values = st.tuples(
+    st.integers(0, 3) | st.none(),
+    st.sampled_from(["a", "A", "b", "\u00df", ""]) | st.none(),
+    st.sampled_from([-1, 0, 1]) | st.none(),
+    st.lists(st.integers(0, 2), max_size=3) | st.none(),
+    st.sampled_from(DOCUMENTS) | st.none(),
+)
 STEPS = st.one_of(
-    st.tuples(st.just("insert"), _ids, _values), st.tuples(st.just("insert"), _ids, _values),
-    st.tuples(st.just("upsert"), _ids, _values), st.tuples(st.just("update"), _ids, _values),
-    st.tuples(st.just("update_many"), st.integers(0, 3)), st.tuples(st.just("move"), _ids, _ids),
-    st.tuples(st.just("delete"), _ids), st.tuples(st.just("insert_many"), _ids, _values),
+    st.tuples(st.just("insert"), _ids, _values),
+    st.tuples(st.just("insert"), _ids, _values),
+    st.tuples(st.just("upsert"), _ids, _values),
+    st.tuples(st.just("update"), _ids, _values),
+    st.tuples(st.just("update_many"), st.integers(0, 3)),
+    st.tuples(st.just("move"), _ids, _ids),
+    st.tuples(st.just("delete"), _ids),
+    st.tuples(st.just("insert_many"), _ids, _values),
     st.sampled_from([("truncate",), ("savepoint",), ("roll back to",), ("release",), ("roll back to",)]),
     st.sampled_from([("begin",), ("begin",), ("commit",), ("roll back",)]),
     st.sampled_from([("reopen",), ("crash", "lost"), ("crash", "kept"), ("crash", "torn"), ("compact",)]),
@@ -88,11 +102,15 @@ class Machine:
             case ("insert", number, values):
                 self.run("INSERT INTO t VALUES (?, ?, ?, ?, ?, ?::jsonb)", (number, *values))
             case ("insert_many", number, values):
-                self.run("INSERT INTO t (id, a, b) SELECT n, n % 4, ? || n FROM generate_series(?, 9) n",
-                         (values[1], number))
+                self.run(
+                    "INSERT INTO t (id, a, b) SELECT n, n % 4, ? || n FROM generate_series(?, 9) n", (values[1], number)
+                )
             case ("upsert", number, values):
-                self.run("INSERT INTO t VALUES (?, ?, ?, ?, ?, ?::jsonb) ON CONFLICT (id) DO UPDATE SET "
-                         "a = excluded.a, b = excluded.b, c = excluded.c, tags = excluded.tags", (number, *values))
+                self.run(
+                    "INSERT INTO t VALUES (?, ?, ?, ?, ?, ?::jsonb) ON CONFLICT (id) DO UPDATE SET "
+                    "a = excluded.a, b = excluded.b, c = excluded.c, tags = excluded.tags",
+                    (number, *values),
+                )
             case ("update", number, values):
                 self.run("UPDATE t SET a = ?, b = ?, c = ?, tags = ?, doc = ?::jsonb WHERE id = ?", (*values, number))
             case ("update_many", value):
@@ -137,7 +155,7 @@ class Machine:
                 self.disk = self.disk.crash_image(mode, self.done)
                 self.close()
                 self.open()
-                assert self.rows() == before             # durability "commit": nothing acknowledged is lost
+                assert self.rows() == before  # durability "commit": nothing acknowledged is lost
 
     def rows(self) -> list[tuple[Any, ...]]:
         return self.sql.execute("SELECT * FROM t ORDER BY id").fetchall()
@@ -187,6 +205,7 @@ def test_indexes_agree_with_rows_after_many_random_histories(steps: list[Step]) 
 
 # ---- the check finds what there is to find
 
+
 @pytest.fixture
 def machine() -> Iterator[Machine]:
     made = Machine()
@@ -206,8 +225,8 @@ def test_verify_counts_all_rows_and_entries(machine: Machine) -> None:
 @pytest.mark.parametrize("damage", ["missing", "other row", "one too many"])
 def test_verify_names_an_index_with_a_missing_wrong_or_extra_entry(machine: Machine, name: str, damage: str) -> None:
     with machine.transaction() as rows:
-        table, = (item for item in rows.catalog.objects.values() if getattr(item, "name", "") == "t")
-        index, = (layout for layout in rows.layout(table.id).indexes if layout.index.name == name)
+        (table,) = (item for item in rows.catalog.objects.values() if getattr(item, "name", "") == "t")
+        (index,) = (layout for layout in rows.layout(table.id).indexes if layout.index.name == name)
         key, value = next(iter(rows.space.scan(index.keys.start, index.keys.stop)))
         if damage == "one too many":
             rows.space.put(key + b"\x01", value)

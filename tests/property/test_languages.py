@@ -1,4 +1,5 @@
 """One row, three languages: SQL, documents and GraphQL change and read the same rows in one transaction."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -81,28 +82,45 @@ class GraphQL(Language):
 
     def insert(self, at: Any, table: str, key: int, name: Any, age: int | None) -> None:
         type_ = table.capitalize()
-        self.run(at, f"mutation ($row: {type_}Insert!) {{ insert{type_}(rows: [$row]) {{ _id }} }}",
-                 row={"_id": key, "name": name, "age": age})
+        self.run(
+            at,
+            f"mutation ($row: {type_}Insert!) {{ insert{type_}(rows: [$row]) {{ _id }} }}",
+            row={"_id": key, "name": name, "age": age},
+        )
 
     def set_age(self, at: Any, table: str, key: int, age: int | None) -> None:
         type_ = table.capitalize()
-        self.run(at, f"mutation ($id: BigInt!, $set: {type_}Set!) {{ update{type_}(where: {{_id: {{eq: $id}}}}, "
-                     "set: $set) { _id } }", id=key, set={"age": age})
+        self.run(
+            at,
+            f"mutation ($id: BigInt!, $set: {type_}Set!) {{ update{type_}(where: {{_id: {{eq: $id}}}}, "
+            "set: $set) { _id } }",
+            id=key,
+            set={"age": age},
+        )
 
     def delete(self, at: Any, table: str, key: int) -> None:
-        self.run(at, f"mutation ($id: BigInt!) {{ delete{table.capitalize()}(where: {{_id: {{eq: $id}}}}) {{ _id }} }}",
-                 id=key)
+        self.run(
+            at,
+            f"mutation ($id: BigInt!) {{ delete{table.capitalize()}(where: {{_id: {{eq: $id}}}}) {{ _id }} }}",
+            id=key,
+        )
 
     def rows(self, at: Any, table: str) -> Rows:
-        return {int(row["_id"]): (row["name"], None if row["age"] is None else int(row["age"]))
-                for row in self.run(at, f"{{ {table} {{ _id name age }} }}")[table]}
+        return {
+            int(row["_id"]): (row["name"], None if row["age"] is None else int(row["age"]))
+            for row in self.run(at, f"{{ {table} {{ _id name age }} }}")[table]
+        }
 
 
 LANGUAGES = (Sql(), Documents(), GraphQL())
 REFUSED = (UniqueViolation, CheckViolation, WriteError, RuntimeError)
 KEYS, AGES = st.integers(1, 3), st.none() | st.integers(-5, 5)
-STEPS = st.one_of(st.tuples(st.just("insert"), KEYS, AGES), st.tuples(st.just("set_age"), KEYS, AGES),
-                  st.tuples(st.just("delete"), KEYS), st.tuples(st.sampled_from(["savepoint", "back"])))
+STEPS = st.one_of(
+    st.tuples(st.just("insert"), KEYS, AGES),
+    st.tuples(st.just("set_age"), KEYS, AGES),
+    st.tuples(st.just("delete"), KEYS),
+    st.tuples(st.sampled_from(["savepoint", "back"])),
+)
 
 
 def check(at: Any, table: str, expected: Rows) -> None:
@@ -111,10 +129,14 @@ def check(at: Any, table: str, expected: Rows) -> None:
 
 
 @settings(suppress_health_check=[HealthCheck.function_scoped_fixture], max_examples=25, deadline=None)
-@given(st.sampled_from(["people", "member"]), st.lists(st.tuples(st.sampled_from(LANGUAGES), STEPS), max_size=8),
-       st.booleans())
-def test_any_language_sees_what_the_others_did(db: phantomdb.Database, table: str,
-                                               steps: list[tuple[Language, tuple[Any, ...]]], is_kept: bool) -> None:
+@given(
+    st.sampled_from(["people", "member"]),
+    st.lists(st.tuples(st.sampled_from(LANGUAGES), STEPS), max_size=8),
+    st.booleans(),
+)
+def test_any_language_sees_what_the_others_did(
+    db: phantomdb.Database, table: str, steps: list[tuple[Language, tuple[Any, ...]]], is_kept: bool
+) -> None:
     before = Sql().rows(db, table)
     rows, saved = dict(before), None
     with db.transaction() as txn:
@@ -159,7 +181,7 @@ def test_a_violation_raises_each_languages_error_and_undoes_only_its_call(db: ph
             LANGUAGES[1].insert(txn, table, 1, "y", 0)
         with pytest.raises(RuntimeError, match="unique_violation"):
             LANGUAGES[2].insert(txn, table, 2, "y", 0)
-        wrong: Any = 5 if table == "people" else ""              # by the validator; by CHECK
+        wrong: Any = 5 if table == "people" else ""  # by the validator; by CHECK
         with pytest.raises(CheckViolation):
             LANGUAGES[0].insert(txn, table, 9, wrong, 0)
         with pytest.raises(WriteError):

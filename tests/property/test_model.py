@@ -6,6 +6,7 @@
 Lists are drawn by Hypothesis, or from a seed where histories must be long. Those that failed once stand in
 regressions.py and run first.
 """
+
 from __future__ import annotations
 
 import itertools
@@ -99,7 +100,7 @@ def require_equal_histories(operations: list[Operation]) -> None:
     for (one, first), (other, second) in itertools.pairwise(histories.items()):
         for number, ((operation, left), (_, right)) in enumerate(zip(first, second, strict=True)):
             if left != right and operation[0] in ("commit", "snapshot"):
-                break                            # both were right, the model said so; from here on the histories differ
+                break  # both were right, the model said so; from here on the histories differ
             assert left == right, f"operation {number}, {operation!r:.300}: {one} and {other} differ"
 
 

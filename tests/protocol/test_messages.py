@@ -1,4 +1,5 @@
 """Messages as bytes: the same as the library of MessagePack writes them, and nothing that is damaged is believed."""
+
 from __future__ import annotations
 
 import random
@@ -20,13 +21,40 @@ from phantomdb.protocol._ext.messagepack import Codec, Extension
 from phantomdb.protocol._ext.zmtp import Frames
 from phantomdb.protocol.values import codec, packed, unpacked
 
-EDGES = [sign * (1 << bits) + offset for bits in (0, 5, 7, 8, 15, 16, 31, 32, 63, 64) for sign in (1, -1)
-         for offset in (-1, 0, 1)]
+EDGES = [
+    sign * (1 << bits) + offset
+    for bits in (0, 5, 7, 8, 15, 16, 31, 32, 63, 64)
+    for sign in (1, -1)
+    for offset in (-1, 0, 1)
+]
 PLAIN = [
-    None, True, False, 1.5, -0.0, float("inf"), "", "ü" * 15, "x" * 31, "x" * 32, "x" * 255, "x" * 256, "x" * 65536,
-    b"", b"x" * 255, b"x" * 256, b"x" * 65536, [], [1] * 15, [1] * 16, [None] * 65536, (1, (2,)), {},
+    None,
+    True,
+    False,
+    1.5,
+    -0.0,
+    float("inf"),
+    "",
+    "ü" * 15,
+    "x" * 31,
+    "x" * 32,
+    "x" * 255,
+    "x" * 256,
+    "x" * 65536,
+    b"",
+    b"x" * 255,
+    b"x" * 256,
+    b"x" * 65536,
+    [],
+    [1] * 15,
+    [1] * 16,
+    [None] * 65536,
+    (1, (2,)),
+    {},
     {"a": {1: [b"b"]}},
-    {number: str(number) for number in range(16)}, *(value for value in EDGES if -1 << 63 <= value < 1 << 64)]
+    {number: str(number) for number in range(16)},
+    *(value for value in EDGES if -1 << 63 <= value < 1 << 64),
+]
 
 
 @pytest.mark.parametrize("value", PLAIN, ids=lambda value: str(value)[:20])
@@ -75,7 +103,7 @@ def test_damaged_arrow_results_are_corruption() -> None:
     count, streams = found[0], list(found[1])
     assert count == 20_000 and len(streams) > 2
     assert len(ReceivedRows(result.names, result.types, streams).fetchall()) == count
-    for data in ([b""], [streams[0][:1000]], [streams[0], b"x" * 1000], [streams[0][:len(streams[0]) // 2]]):
+    for data in ([b""], [streams[0][:1000]], [streams[0], b"x" * 1000], [streams[0][: len(streams[0]) // 2]]):
         with pytest.raises(CorruptionError):
             ReceivedRows(result.names, result.types, data)
     with pytest.raises(CorruptionError):
@@ -91,16 +119,30 @@ def test_unsupported_values_are_refused() -> None:
             packed(value)
 
 
-@pytest.mark.parametrize("data", [
-    b"", b"\xc1", b"\x01\x01", b"\xa1\xff", b"\xdd\xff\xff\xff\xff", b"\xdf\xff\xff\xff\xff", b"\xc6\xff\xff\xff\xff",
-    b"\x91" * 100_000, b"\x81\x90\x01", b"\x81\x80\x01", b"\xd4\x63\x00", b"\xd6\x02\x7f\xff\xff\xfe"])
+@pytest.mark.parametrize(
+    "data",
+    [
+        b"",
+        b"\xc1",
+        b"\x01\x01",
+        b"\xa1\xff",
+        b"\xdd\xff\xff\xff\xff",
+        b"\xdf\xff\xff\xff\xff",
+        b"\xc6\xff\xff\xff\xff",
+        b"\x91" * 100_000,
+        b"\x81\x90\x01",
+        b"\x81\x80\x01",
+        b"\xd4\x63\x00",
+        b"\xd6\x02\x7f\xff\xff\xfe",
+    ],
+)
 def test_damaged_values_raise_corruption(data: bytes) -> None:
     with pytest.raises(CorruptionError):
         unpacked(data)
 
 
 def test_a_list_that_claims_too_many_items_is_corruption() -> None:
-    data = b"\xdd\x00\x0f\x00\x00" * 400 + bytes(1 << 20)         # 400 in each other, of a million items each
+    data = b"\xdd\x00\x0f\x00\x00" * 400 + bytes(1 << 20)  # 400 in each other, of a million items each
     with pytest.raises(CorruptionError):
         unpacked(data)
 
@@ -124,14 +166,15 @@ def test_random_values_are_read_back_and_damage_is_harmless() -> None:
         damaged = bytearray(data)
         for _ in range(chance.randrange(1, 4)):
             damaged[chance.randrange(len(damaged))] = chance.randrange(256)
-        del damaged[chance.randrange(len(damaged), len(damaged) + 20):]
+        del damaged[chance.randrange(len(damaged), len(damaged) + 20) :]
         try:
-            unpacked(damaged[:chance.randrange(len(damaged) + 1)])
+            unpacked(damaged[: chance.randrange(len(damaged) + 1)])
         except CorruptionError:
             pass
 
 
 # -------------------------------------------------------------------- frames
+
 
 def test_frames_are_read_from_pieces_of_any_size() -> None:
     chance = random.Random(1)
@@ -154,12 +197,15 @@ def test_a_ping_is_answered_with_its_context() -> None:
     received.answers = b""
     received.feed(frames.command(b"\x04PING\x00\x01" + bytes(range(30))))
     assert list(received.bodies()) == []
-    assert received.answers == frames.command(b"\x04PONG" + bytes(range(16)))      # no context is longer
+    assert received.answers == frames.command(b"\x04PONG" + bytes(range(16)))  # no context is longer
 
 
 def test_malformed_frames_are_refused() -> None:
-    for data, error in ((b"\x80\x00", CorruptionError), (b"\x02" + b"\xff" * 8, LimitExceeded),
-                        (b"\x00\x65", LimitExceeded)):
+    for data, error in (
+        (b"\x80\x00", CorruptionError),
+        (b"\x02" + b"\xff" * 8, LimitExceeded),
+        (b"\x00\x65", LimitExceeded),
+    ):
         received = Frames(100)
         received.feed(data)
         with pytest.raises(error):
@@ -168,6 +214,7 @@ def test_malformed_frames_are_refused() -> None:
 
 # -------------------------------------------------------------------- from frame to frame
 
+
 class Server:
     """Knows one statement: 3, which gives its parameters as a row."""
 
@@ -175,8 +222,16 @@ class Server:
         self.client, self.connection = socket.socketpair()
         self.frames, self.calls = Frames(1 << 20), 0
         self.unsent = bytearray()
-        self.quick = FastAnswers(self.frames, codec, self.connection.fileno(), threading.Lock(), self.unsent, (),
-                                  self.unsent.extend, SimpleNamespace(generation=0))
+        self.quick = FastAnswers(
+            self.frames,
+            codec,
+            self.connection.fileno(),
+            threading.Lock(),
+            self.unsent,
+            (),
+            self.unsent.extend,
+            SimpleNamespace(generation=0),
+        )
         self.quick.learn(3, None, self.read, b"", "SELECT", lambda *_: None)
         self.quick.is_ready = True
 
@@ -211,12 +266,37 @@ def test_known_statements_are_answered_in_their_order() -> None:
         client = Frames(1 << 20)
         for number, _, _, row in calls[:20]:
             assert answer_of(client, server.client, number) == [
-                number, "rows", None, None, [tuple(row)], "SELECT", 1, None, [], 0, None]
+                number,
+                "rows",
+                None,
+                None,
+                [tuple(row)],
+                "SELECT",
+                1,
+                None,
+                [],
+                0,
+                None,
+            ]
 
 
-@pytest.mark.parametrize("call", [
-    [1, "run", 4, [1]], [1, "run", 3, {"a": 1}], [1, "run", [3], [1]], [1, "run", 3], [1, "run", 3, [1], 2],
-    [1, "sql", "x", []], [1, "run", 3, ["fail"]], [1, "run", 3, ["other"]], {"a": 1}, 5, [1, "runs", 3, [1]]], ids=str)
+@pytest.mark.parametrize(
+    "call",
+    [
+        [1, "run", 4, [1]],
+        [1, "run", 3, {"a": 1}],
+        [1, "run", [3], [1]],
+        [1, "run", 3],
+        [1, "run", 3, [1], 2],
+        [1, "sql", "x", []],
+        [1, "run", 3, ["fail"]],
+        [1, "run", 3, ["other"]],
+        {"a": 1},
+        5,
+        [1, "runs", 3, [1]],
+    ],
+    ids=str,
+)
 def test_calls_that_the_fast_path_cannot_answer_are_left_to_the_general_path(call: Any) -> None:
     first, message = frames.message(packed([0, "run", 3, []])), frames.message(packed(call))
     with Server() as server:
@@ -233,7 +313,7 @@ def test_damaged_calls_are_answered_or_left_to_the_general_path() -> None:
         for _ in range(chance.randrange(1, 4)):
             data[chance.randrange(len(data))] = chance.randrange(256)
         with Server() as server:
-            left += server.serve(bytes(data[:chance.randrange(1, len(data) + 1)])) is not None
+            left += server.serve(bytes(data[: chance.randrange(1, len(data) + 1)])) is not None
     assert 0 < left < 2000
 
 

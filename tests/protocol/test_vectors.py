@@ -1,4 +1,5 @@
 """The protocol's test vectors hold for our server and our client; tests of other clients read the same file."""
+
 from __future__ import annotations
 
 import json
@@ -24,7 +25,8 @@ def test_frames_equal_their_vectors(vector: dict[str, Any]) -> None:
         received.feed(data)
         assert list(received.bodies()) == []
         assert received.answers.hex() == next(
-            vector["hex"] for vector in VECTORS["frames"] if vector["name"].startswith("PONG"))
+            vector["hex"] for vector in VECTORS["frames"] if vector["name"].startswith("PONG")
+        )
     elif "body" in vector:
         body = bytes.fromhex(vector["body"])
         received = Frames(1000)

@@ -1,7 +1,8 @@
 """Makes the sample of the functions and triggers that release 799e944 stored, in each of its forms.
 
-    python make_routines.py db && tar cJf routines-799e944.tar.xz db          with that release
+python make_routines.py db && tar cJf routines-799e944.tar.xz db          with that release
 """
+
 import sys
 
 import phantomdb

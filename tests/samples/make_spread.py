@@ -4,6 +4,7 @@ finished. In the second, group 0 has been split, and group 8 has given up its up
     python -m tests.samples.make_spread nodes && tar cJf spread-nodes.tar.xz nodes
     python -m tests.samples.make_spread nodes --split && tar cJf split-nodes.tar.xz nodes
 """
+
 import sys
 from pathlib import Path
 
@@ -22,8 +23,10 @@ def refuse(*_arguments: object, **_options: object) -> int:
 cluster = Cluster(Path(sys.argv[1]).absolute()).begin(3)
 cluster.spread_accounts()
 with cluster.connect() as db:
-    db.sql("CREATE TABLE line (account int REFERENCES account, id int, name text UNIQUE, PRIMARY KEY (account, id)) "
-           "PARTITION BY HASH (account)")
+    db.sql(
+        "CREATE TABLE line (account int REFERENCES account, id int, name text UNIQUE, PRIMARY KEY (account, id)) "
+        "PARTITION BY HASH (account)"
+    )
     db.sql("INSERT INTO line SELECT n % 7 + 1, n, 'line ' || n FROM generate_series(1, 30) n")
     eventually(cluster.is_whole)
     for replica in cluster.replicas(8):
@@ -38,7 +41,7 @@ if "--split" in sys.argv:
     begin_split(cluster, 8)
     eventually(lambda: all(12 in cluster.groups(node).refresh().by_number for node in cluster.nodes))
 cluster.close()
-for folder in map(str, cluster.folder.iterdir()):            # whoever opens the sample must not call these ports
+for folder in map(str, cluster.folder.iterdir()):  # whoever opens the sample must not call these ports
     own = identity.read(folder)
     own.locations = {own.replica: own.locations[own.replica]}
     own.write(folder)

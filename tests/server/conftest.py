@@ -1,4 +1,5 @@
 """A server with all its protocols, and threads for requests that wait."""
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator

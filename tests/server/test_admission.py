@@ -1,4 +1,5 @@
 """Every protocol passes the same admission: keys, roles, limits, time-outs, log and counters."""
+
 from __future__ import annotations
 
 import logging
@@ -30,8 +31,9 @@ from tests.support.waiting import PATIENCE_S, until
 
 Serve = Callable[..., Server]
 each_protocol = pytest.mark.parametrize("kind", CLIENTS, ids=lambda kind: kind.protocol)
-with_transactions = pytest.mark.parametrize("kind", [kind for kind in CLIENTS if kind.has_transactions],
-                                            ids=lambda kind: kind.protocol)
+with_transactions = pytest.mark.parametrize(
+    "kind", [kind for kind in CLIENTS if kind.has_transactions], ids=lambda kind: kind.protocol
+)
 
 
 def refusal_of(kind: type[Client], code: str) -> str:
@@ -53,6 +55,7 @@ def count(server: Server, table: str = "item") -> int:
 
 
 # -------------------------------------------------------------------- keys and roles
+
 
 @each_protocol
 def test_each_protocol_checks_keys_and_roles(serve: Serve, kind: type[Client]) -> None:
@@ -93,8 +96,9 @@ def test_a_removed_key_ends_the_read_of_a_cursor(serve: Serve, pool: ThreadPoolE
 
 
 @each_protocol
-def test_a_removed_key_ends_a_request_that_waits_for_its_turn(serve: Serve, kind: type[Client],
-                                                              pool: ThreadPoolExecutor) -> None:
+def test_a_removed_key_ends_a_request_that_waits_for_its_turn(
+    serve: Serve, kind: type[Client], pool: ThreadPoolExecutor
+) -> None:
     server = serve(threads=1)
     client = server.client(kind)
     until(lambda: not server.figure("requests_running"))
@@ -130,7 +134,7 @@ def test_without_its_keys_a_server_opens_to_nobody(serve: Serve, kind: type[Clie
     if how != "removed":
         file.unlink()
     if how == "unreadable":
-        file.mkdir()                                         # not even root can read that
+        file.mkdir()  # not even root can read that
     assert code_of(client.read) != "ok"
     for key in ("", server.keys["reader"]):
         assert code_of(server.client, kind, "", key) != "ok"
@@ -142,13 +146,15 @@ def test_without_its_keys_a_server_opens_to_nobody(serve: Serve, kind: type[Clie
 
 # -------------------------------------------------------------------- limits
 
+
 @each_protocol
-def test_requests_beyond_threads_and_queue_are_refused(serve: Serve, kind: type[Client],
-                                                       pool: ThreadPoolExecutor) -> None:
+def test_requests_beyond_threads_and_queue_are_refused(
+    serve: Serve, kind: type[Client], pool: ThreadPoolExecutor
+) -> None:
     server = serve(threads=1, queue=1)
     first, second = server.client(kind), server.client(kind)
     until(lambda: not server.figure("requests_running"))
-    turn, = occupy(server)
+    (turn,) = occupy(server)
     waiting = pool.submit(code_of, first.insert)
     until(lambda: server.figure("requests_waiting") == 1)
     assert code_of(second.insert) == refusal_of(kind, "overloaded")
@@ -236,8 +242,9 @@ def test_the_transaction_limit_is_shared_by_all_protocols(serve: Serve) -> None:
 
 
 @pytest.mark.parametrize("kind", [Node, Mongo, Postgres], ids=lambda kind: kind.protocol)
-def test_by_default_a_program_has_none_of_the_limits_of_http(serve: Serve, kind: type[Client],
-                                                             pool: ThreadPoolExecutor) -> None:
+def test_by_default_a_program_has_none_of_the_limits_of_http(
+    serve: Serve, kind: type[Client], pool: ThreadPoolExecutor
+) -> None:
     server = serve()
     limits = server.admission.programs
     assert (limits.queue, limits.request_timeout_s, limits.message_bytes) == (None, None, None)
@@ -254,10 +261,12 @@ def test_by_default_a_program_has_none_of_the_limits_of_http(serve: Serve, kind:
 
 # -------------------------------------------------------------------- nobody holds up the others
 
+
 @each_protocol
 @pytest.mark.parametrize("holding", [Http, Node], ids=lambda kind: kind.protocol)
-def test_waiters_for_a_lock_leave_its_holder_a_turn(serve: Serve, kind: type[Client], holding: type[Client],
-                                                    pool: ThreadPoolExecutor) -> None:
+def test_waiters_for_a_lock_leave_its_holder_a_turn(
+    serve: Serve, kind: type[Client], holding: type[Client], pool: ThreadPoolExecutor
+) -> None:
     server = serve(threads=1, results_max=2)
     holder, clients = server.client(holding), [server.client(kind) for _ in range(5)]
     holder.begin()
@@ -275,7 +284,7 @@ def test_a_full_queue_does_not_refuse_a_transaction(serve: Serve, kind: type[Cli
     client = server.client(kind)
     client.begin()
     until(lambda: not server.figure("requests_running"))
-    turn, = occupy(server)
+    (turn,) = occupy(server)
     waiting = pool.submit(code_of, client.insert)
     until(lambda: server.figure("requests_waiting"))
     turn.end()
@@ -284,8 +293,9 @@ def test_a_full_queue_does_not_refuse_a_transaction(serve: Serve, kind: type[Cli
 
 @each_protocol
 @pytest.mark.parametrize("options", [{}, {"threads": 1, "queue": 1}], ids=["default", "given"])
-def test_readers_take_neither_all_turns_nor_the_queue(serve: Serve, kind: type[Client], options: dict[str, int],
-                                                      pool: ThreadPoolExecutor) -> None:
+def test_readers_take_neither_all_turns_nor_the_queue(
+    serve: Serve, kind: type[Client], options: dict[str, int], pool: ThreadPoolExecutor
+) -> None:
     server = serve(**options)
     reader = server.client(kind, "reader")
     until(lambda: not server.figure("requests_running"))
@@ -319,9 +329,11 @@ def test_readers_do_not_take_all_connections(serve: Serve, kind: type[Client]) -
 
 # -------------------------------------------------------------------- log and counters
 
+
 @each_protocol
-def test_requests_are_logged_and_counted_without_secrets(serve: Serve, kind: type[Client],
-                                                         caplog: pytest.LogCaptureFixture) -> None:
+def test_requests_are_logged_and_counted_without_secrets(
+    serve: Serve, kind: type[Client], caplog: pytest.LogCaptureFixture
+) -> None:
     caplog.set_level(logging.INFO, "phantomdb.server")
     server = serve()
     labels = {"method": "POST"} if kind is Http else {"protocol": kind.protocol}

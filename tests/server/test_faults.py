@@ -1,4 +1,5 @@
 """A message that cannot be read gets an answer, and no fault ends a port."""
+
 from __future__ import annotations
 
 import os
@@ -22,13 +23,23 @@ from tests.support.waiting import until
 Serve = Callable[..., Server]
 
 
-@pytest.mark.parametrize(("message", "number"), [
-    (msgpack.packb([7, "sql", "SELECT ?", [msgpack.ExtType(2, bytes(8))]]), 7),
-    (msgpack.packb([7, "kv", "get", msgpack.ExtType(99, b"")]), 7),              # begins on the fast path
-    (msgpack.packb([1 << 40, "sql", "SELECT 1", []])[:-3], 1 << 40),
-    (msgpack.packb([7, "sql", "SELECT 1", []]) + b"\0", 7), (b"\x92\x07\xa2\xff\xff", 7),
-    (b"\x93\x07\xa2kv" + b"\x91" * 10_000 + b"\0", 7), (msgpack.packb([7]), 7), (msgpack.packb([7, 7]), 7),
-    (msgpack.packb({"a": 1}), None), (b"\xc1", None), (b"\x90", None)], ids=lambda value: repr(value)[:30])
+@pytest.mark.parametrize(
+    ("message", "number"),
+    [
+        (msgpack.packb([7, "sql", "SELECT ?", [msgpack.ExtType(2, bytes(8))]]), 7),
+        (msgpack.packb([7, "kv", "get", msgpack.ExtType(99, b"")]), 7),  # begins on the fast path
+        (msgpack.packb([1 << 40, "sql", "SELECT 1", []])[:-3], 1 << 40),
+        (msgpack.packb([7, "sql", "SELECT 1", []]) + b"\0", 7),
+        (b"\x92\x07\xa2\xff\xff", 7),
+        (b"\x93\x07\xa2kv" + b"\x91" * 10_000 + b"\0", 7),
+        (msgpack.packb([7]), 7),
+        (msgpack.packb([7, 7]), 7),
+        (msgpack.packb({"a": 1}), None),
+        (b"\xc1", None),
+        (b"\x90", None),
+    ],
+    ids=lambda value: repr(value)[:30],
+)
 def test_an_unreadable_call_gets_an_error_in_its_turn(serve: Serve, message: bytes, number: int | None) -> None:
     """It is answered in its turn, and the connection keeps its transaction."""
     client = serve().client(Node)

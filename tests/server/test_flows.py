@@ -1,4 +1,5 @@
 """What lasts longer than a request: pages, streams, transactions; and what becomes of it when nobody comes back."""
+
 from __future__ import annotations
 
 import contextlib
@@ -26,8 +27,9 @@ INSERT INTO number SELECT n, 'x' || n FROM generate_series(1, {ROWS}) AS s(n)
 
 @pytest.fixture(scope="module")
 def client() -> Iterator[Client]:
-    with served(NUMBERS, transaction_lease_s=20, page_lease_s=20, results_max=4, threads=4, page_bytes_max=1 << 20
-                ) as found:
+    with served(
+        NUMBERS, transaction_lease_s=20, page_lease_s=20, results_max=4, threads=4, page_bytes_max=1 << 20
+    ) as found:
         yield found
 
 
@@ -93,7 +95,7 @@ def test_a_failing_stream_gets_an_error_status_or_is_cut_off(client: Client) -> 
     headers = {"accept": "application/x-ndjson"}
     assert client.sql("SELECT 1 / 0", headers=headers, status=422)["code"] == "division_by_zero"
     failing = "SELECT 1 / (n - 250000), repeat('x', 100) FROM generate_series(1, 300000) AS s(n)"
-    with pytest.raises(httpx.RemoteProtocolError):           # the end is missing: nobody takes it for the whole
+    with pytest.raises(httpx.RemoteProtocolError):  # the end is missing: nobody takes it for the whole
         client.post("/sql", json={"sql": failing}, headers=headers)
     until(lambda: is_idle(client))
 
@@ -104,13 +106,18 @@ def test_a_client_that_leaves_stops_its_statement(client: Client) -> None:
     with pytest.raises(httpx.ReadTimeout):
         client.post("/sql", json={"sql": endless}, timeout=0.5)
     until(lambda: is_idle(client))
-    with client.stream("POST", "/sql", json={"sql": "SELECT * FROM generate_series(1, 100000000000)"},
-                       headers={"accept": "application/x-ndjson"}) as answer:
+    with client.stream(
+        "POST",
+        "/sql",
+        json={"sql": "SELECT * FROM generate_series(1, 100000000000)"},
+        headers={"accept": "application/x-ndjson"},
+    ) as answer:
         assert next(answer.iter_lines()) == '{"generate_series":1}'
     until(lambda: is_idle(client))
 
 
 # -------------------------------------------------------------------- transactions
+
 
 def begin(client: Client, **options: object) -> dict[str, str]:
     answer = client.post("/transactions", json=options)
@@ -154,14 +161,15 @@ def test_a_transaction_serves_one_request_at_a_time_and_ends_with_its_lease(clie
     client.sql("UPDATE number SET t = 'late' WHERE n = 2", headers=headers)
     slow = "SELECT count(*) FROM generate_series(1, 40000000)"
     statuses: list[int] = []
-    thread = threading.Thread(target=lambda: statuses.append(
-        client.post("/sql", json={"sql": slow}, headers=headers).status_code))
+    thread = threading.Thread(
+        target=lambda: statuses.append(client.post("/sql", json={"sql": slow}, headers=headers).status_code)
+    )
     thread.start()
     until(lambda: client.service.running == 1)
     busy = client.post("/sql", json={"sql": "SELECT 1"}, headers=headers)
     thread.join()
     assert (busy.status_code, busy.json()["error"]["code"], statuses) == (409, "transaction_busy", [200])
-    assert client.rows("SELECT 1", headers=headers) == [[1]]             # it does not run out while it is used
+    assert client.rows("SELECT 1", headers=headers) == [[1]]  # it does not run out while it is used
     until(lambda: not len(client.service.leases))
     assert end(client, headers, "commit").status_code == 404
     assert client.rows("SELECT t FROM number WHERE n = 2") == [["x2"]]
@@ -190,6 +198,7 @@ def test_concurrent_begins_beyond_the_limit_get_503() -> None:
 
 # -------------------------------------------------------------------- connections
 
+
 def connected(client: Client, text: bytes) -> socket.socket:
     made = socket.create_connection((client.base_url.host, client.base_url.port or 0), timeout=120)
     made.sendall(text)
@@ -214,15 +223,16 @@ def test_a_body_sent_after_an_early_answer_is_skipped(client: Client) -> None:
         received = at.recv(10_000)
         assert received.startswith(b"HTTP/1.1 404")
         for start in range(0, len(rest), 10_000):
-            at.sendall(rest[start:start + 10_000])
+            at.sendall(rest[start : start + 10_000])
         at.sendall(b"GET /health HTTP/1.1\r\nHost: localhost\r\n\r\n")
         while b"alive" not in received:
             received += at.recv(10_000)
         assert received.count(b"HTTP/1.1 ") == 2 and b"}HTTP/1.1 200" in received
 
 
-def test_clients_that_send_or_read_too_slowly_lose_their_connection(client: Client, monkeypatch: pytest.MonkeyPatch
-                                                                    ) -> None:
+def test_clients_that_send_or_read_too_slowly_lose_their_connection(
+    client: Client, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(TimedHttpProtocol, "head_timeout_s", 0.5)
     monkeypatch.setattr(TimedHttpProtocol, "read_timeout_s", 0.5)
     gone = (ConnectionResetError, BrokenPipeError)
@@ -244,8 +254,9 @@ def test_a_client_that_leaves_while_it_sends_is_no_error(client: Client, caplog:
     """Half of a body, and nothing more."""
     url = httpx.URL(client.base_url)
     with socket.create_connection((url.host, url.port or 80)) as connection:
-        connection.sendall(b"POST /sql HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Type: application/json\r\n"
-                           b"Content-Length: 1000\r\n\r\n{")
+        connection.sendall(
+            b"POST /sql HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Type: application/json\r\nContent-Length: 1000\r\n\r\n{"
+        )
         time.sleep(0.2)
     until(lambda: client.service.running == 0)
     time.sleep(0.2)

@@ -1,4 +1,5 @@
 """HTTP as other clients, proxies and monitors speak it."""
+
 from __future__ import annotations
 
 import http.client
@@ -36,16 +37,22 @@ def test_an_offer_of_another_protocol_is_ignored(serve: Serve, offer: str, is_ch
     with closing(http.client.HTTPConnection(*server.http, timeout=PATIENCE_S)) as line:
         for size, more in ((1, "HTTP2-Settings"), (200_000, "keep-alive"), (2, "close")):
             body = json.dumps({"sql": "SELECT length($1)", "parameters": ["x" * size]}).encode()
-            line.request("POST", "/sql", iter((body[:9], body[9:])) if is_chunked else body,
-                         headers | {"Connection": f"Upgrade, {more}"})
+            line.request(
+                "POST",
+                "/sql",
+                iter((body[:9], body[9:])) if is_chunked else body,
+                headers | {"Connection": f"Upgrade, {more}"},
+            )
             assert json.load(line.getresponse())["rows"] == [[size]]
 
 
 def test_an_upgrade_offer_keeps_its_body_and_the_next_request(serve: Serve) -> None:
     server = serve()
     body = b'{"sql": "SELECT 41 + 1"}'
-    request = (f"POST /sql HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {server.keys['writer']}\r\nUpgrade: h2c"
-               f"\r\nContent-Type: application/json\r\nContent-Length: {len(body)}\r\nConnection: Upgrade").encode()
+    request = (
+        f"POST /sql HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {server.keys['writer']}\r\nUpgrade: h2c"
+        f"\r\nContent-Type: application/json\r\nContent-Length: {len(body)}\r\nConnection: Upgrade"
+    ).encode()
     with socket.create_connection(server.http, PATIENCE_S) as line, line.makefile("rb") as answers:
         line.sendall(request + b"\r\n\r\n" + body + request + b", close\r\n\r\n" + body)
         assert answers.read().count(b'"rows":[[42]]') == 2
@@ -54,9 +61,11 @@ def test_an_upgrade_offer_keeps_its_body_and_the_next_request(serve: Serve) -> N
 def test_a_removed_key_ends_its_upload(serve: Serve) -> None:
     server = serve()
     with socket.create_connection(server.http, PATIENCE_S) as line:
-        line.sendall(f"POST /import?table=item HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1000000\r\n"
-                     f"Authorization: Bearer {server.keys['writer']}\r\nContent-Type: application/octet-stream\r\n"
-                     "Expect: 100-continue\r\n\r\n".encode())
+        line.sendall(
+            f"POST /import?table=item HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1000000\r\n"
+            f"Authorization: Bearer {server.keys['writer']}\r\nContent-Type: application/octet-stream\r\n"
+            "Expect: 100-continue\r\n\r\n".encode()
+        )
         assert b" 100 " in line.recv(1000)
         keys.remove(server.folder, "writer")
         line.sendall(b"name\n")
@@ -66,8 +75,9 @@ def test_a_removed_key_ends_its_upload(serve: Serve) -> None:
 def test_a_quiet_event_stream_is_kept_alive(serve: Serve, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(graphql, "KEEP_ALIVE_S", 0.01)
     server = serve()
-    with server.client(Http).http.stream("POST", "/graphql", json={"query": "subscription { item { name } }"},
-                                         headers={"accept": "text/event-stream"}) as answer:
+    with server.client(Http).http.stream(
+        "POST", "/graphql", json={"query": "subscription { item { name } }"}, headers={"accept": "text/event-stream"}
+    ) as answer:
         lines = (line for line in answer.iter_lines() if line)
         assert "one" in next(line for line in lines if line.startswith("data"))
         assert [next(lines), next(lines)] == [":", ":"]
@@ -78,8 +88,12 @@ def test_a_quiet_event_stream_is_kept_alive(serve: Serve, monkeypatch: pytest.Mo
 
 def test_pings_do_not_replace_connection_init(serve: Serve, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(websocket, "INIT_TIMEOUT_S", 0.2)
-    with connect(f"{serve().url.replace('http', 'ws')}/graphql",
-                 subprotocols=[Subprotocol("graphql-transport-ws")]) as line, pytest.raises(ConnectionClosed) as closed:
+    with (
+        connect(
+            f"{serve().url.replace('http', 'ws')}/graphql", subprotocols=[Subprotocol("graphql-transport-ws")]
+        ) as line,
+        pytest.raises(ConnectionClosed) as closed,
+    ):
         until(lambda: line.send('{"type": "ping"}') or line.recv(PATIENCE_S) != '{"type":"pong"}')
     assert closed.value.rcvd is not None and closed.value.rcvd.code == 4408
 
@@ -98,8 +112,9 @@ def test_idle_connections_are_evicted_at_the_connection_limit(serve: Serve, monk
 
 
 @pytest.mark.parametrize(("trusted", "logged"), [((), "127.0.0.1"), (("127.0.0.1",), "203.0.113.9")])
-def test_only_a_named_proxy_is_believed(serve: Serve, caplog: pytest.LogCaptureFixture, trusted: tuple[str, ...],
-                                        logged: str) -> None:
+def test_only_a_named_proxy_is_believed(
+    serve: Serve, caplog: pytest.LogCaptureFixture, trusted: tuple[str, ...], logged: str
+) -> None:
     caplog.set_level(logging.INFO, "phantomdb.server")
     httpx.get(f"{serve(trust_proxy=trusted).url}/health", headers={"x-forwarded-for": "203.0.113.9"})
     record = until(lambda: next((record for record in caplog.records if record.msg == "request"), None))
@@ -121,6 +136,7 @@ def test_figures_that_only_grow_are_counters(serve: Serve) -> None:
 
 # -------------------------------------------------------------------- an end that is sent again
 
+
 class Transaction:
     def __init__(self, client: httpx.Client, *texts: str) -> None:
         self._client, self._token = client, client.post("/transactions").json()["transaction"]
@@ -135,18 +151,37 @@ class Transaction:
 CHANGE = "UPDATE item SET name = 'two'"
 
 
-@pytest.mark.parametrize("texts", [(CHANGE,), ("SELECT 1",), (CHANGE, "COMMIT"), ("SELECT 1; COMMIT",),
-                                   (f"{CHANGE}; COMMIT; SELECT 1",), ("COMMIT; BEGIN", CHANGE)], ids=str)
+@pytest.mark.parametrize(
+    "texts",
+    [
+        (CHANGE,),
+        ("SELECT 1",),
+        (CHANGE, "COMMIT"),
+        ("SELECT 1; COMMIT",),
+        (f"{CHANGE}; COMMIT; SELECT 1",),
+        ("COMMIT; BEGIN", CHANGE),
+    ],
+    ids=str,
+)
 def test_a_repeated_commit_is_answered_as_committed(serve: Serve, texts: tuple[str, ...]) -> None:
     assert Transaction(serve().client(Http).http, *texts).ends("commit", "commit", "rollback") == [
-        "committed", "committed", "not_found"]
+        "committed",
+        "committed",
+        "not_found",
+    ]
 
 
-@pytest.mark.parametrize("texts", [(CHANGE,), (CHANGE, "ROLLBACK"), (f"ROLLBACK; {CHANGE}",), ("SELECT 1 / 0",),
-                                   ("SELECT 1 / 0", "COMMIT")], ids=str)
+@pytest.mark.parametrize(
+    "texts",
+    [(CHANGE,), (CHANGE, "ROLLBACK"), (f"ROLLBACK; {CHANGE}",), ("SELECT 1 / 0",), ("SELECT 1 / 0", "COMMIT")],
+    ids=str,
+)
 def test_a_repeated_rollback_is_answered_as_rolled_back(serve: Serve, texts: tuple[str, ...]) -> None:
     assert Transaction(serve().client(Http).http, *texts).ends("rollback", "rollback", "commit") == [
-        "rolled_back", "rolled_back", "not_found"]
+        "rolled_back",
+        "rolled_back",
+        "not_found",
+    ]
 
 
 def test_a_repeated_failed_commit_fails_again(serve: Serve) -> None:

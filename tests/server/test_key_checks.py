@@ -1,4 +1,5 @@
 """Checking a key is slow on purpose. Neither many clients nor guesses make others wait for long."""
+
 from __future__ import annotations
 
 import threading
@@ -16,7 +17,7 @@ from tests.support.waiting import until
 
 
 def test_a_key_is_checked_once(tmp_path: Path, pool: ThreadPoolExecutor, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(authentication, "CHECKS_MAX", 3)     # many clients with one key count as one
+    monkeypatch.setattr(authentication, "CHECKS_MAX", 3)  # many clients with one key count as one
     key, checked, check = keys.add(tmp_path, "ada", Role.READER), [], keys.KeyRing.check
     ring = keys.KeyRing(tmp_path / keys.FILE_NAME)
     monkeypatch.setattr(ring, "check", lambda *arguments: checked.append(1) or check(*arguments))
@@ -27,8 +28,9 @@ def test_a_key_is_checked_once(tmp_path: Path, pool: ThreadPoolExecutor, monkeyp
     assert len(checked) == 1
 
 
-def test_guesses_at_one_key_do_not_turn_another_away(tmp_path: Path, pool: ThreadPoolExecutor,
-                                                     monkeypatch: pytest.MonkeyPatch) -> None:
+def test_guesses_at_one_key_do_not_turn_another_away(
+    tmp_path: Path, pool: ThreadPoolExecutor, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(authentication, "CHECKS_MAX", 3)
     wrong, other = keys.add(tmp_path, "ada", Role.READER)[:-1], keys.add(tmp_path, "bob", Role.WRITER)
     ring, goes_on = keys.KeyRing(tmp_path / keys.FILE_NAME), threading.Event()

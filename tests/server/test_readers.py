@@ -1,4 +1,5 @@
 """A reader holds no lock of any kind, so no writer waits for one."""
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -14,8 +15,14 @@ from tests.support.server.protocols import Http, Node, Server, code_of
 from tests.support.waiting import PATIENCE_S, until
 
 Serve = Callable[..., Server]
-CHANGES = ("UPDATE item SET name = 'two'", "SELECT pg_advisory_xact_lock(7)", "ALTER TABLE item ADD n integer",
-           "CREATE INDEX ON item (n)", "TRUNCATE item", "DROP TABLE item")
+CHANGES = (
+    "UPDATE item SET name = 'two'",
+    "SELECT pg_advisory_xact_lock(7)",
+    "ALTER TABLE item ADD n integer",
+    "CREATE INDEX ON item (n)",
+    "TRUNCATE item",
+    "DROP TABLE item",
+)
 
 
 def change_all(server: Server) -> None:
@@ -36,8 +43,13 @@ def test_a_reader_cannot_write_or_lock_after_any_attempt(serve: Serve, isolation
     reader.call("find", "item", {})
     reader.call("documents", "item", "find_one", [{"id": 1}], {})
     reader.call("graphql", "{ item { name } }")
-    for text in ("SELECT * FROM item FOR UPDATE", "SELECT * FROM item FOR KEY SHARE", "LOCK item",
-                 "SELECT pg_advisory_lock(7)", "SELECT pg_try_advisory_xact_lock_shared(7)"):
+    for text in (
+        "SELECT * FROM item FOR UPDATE",
+        "SELECT * FROM item FOR KEY SHARE",
+        "LOCK item",
+        "SELECT pg_advisory_lock(7)",
+        "SELECT pg_try_advisory_xact_lock_shared(7)",
+    ):
         assert code_of(reader.sql, text) == "insufficient_privilege"
     assert code_of(reader.call, "kv", "get_for_update", b"key", 1) == "insufficient_privilege"
     change_all(server)
@@ -72,8 +84,12 @@ def test_results_of_readers_displace_none_of_writers(serve: Serve) -> None:
     assert writer.get(page).status_code == 200
 
     def stream(client: httpx.Client) -> httpx.Response:
-        return client.send(client.build_request("POST", "/sql", json={"sql": text}, headers={"accept": "text/csv"},
-                                                timeout=PATIENCE_S), stream=True)
+        return client.send(
+            client.build_request(
+                "POST", "/sql", json={"sql": text}, headers={"accept": "text/csv"}, timeout=PATIENCE_S
+            ),
+            stream=True,
+        )
 
     streams = [*(stream(reader) for _ in range(4)), stream(writer)]
     assert [answer.status_code for answer in streams] == [200, 200, 200, 503, 200]

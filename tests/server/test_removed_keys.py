@@ -1,4 +1,5 @@
 """A key that is removed while its holder is at work: what was begun with it ends. Others notice nothing."""
+
 from __future__ import annotations
 
 import json
@@ -45,8 +46,11 @@ def headers(folder: Path, name: str, **more: str) -> Headers:
 @contextmanager
 def subscribed(client: Client, key: Headers) -> Iterator[ClientConnection]:
     """A WebSocket that has got the first value."""
-    with connect(f"ws://127.0.0.1:{client.base_url.port}/graphql", additional_headers=key,
-                 subprotocols=[Subprotocol("graphql-transport-ws")]) as socket:
+    with connect(
+        f"ws://127.0.0.1:{client.base_url.port}/graphql",
+        additional_headers=key,
+        subprotocols=[Subprotocol("graphql-transport-ws")],
+    ) as socket:
         socket.send('{"type": "connection_init"}')
         socket.send(json.dumps({"id": "1", "type": "subscribe", "payload": {"query": WATCHED}}))
         assert "ack" in str(socket.recv(timeout=120)) and "one" in str(socket.recv(timeout=30))
@@ -54,14 +58,23 @@ def subscribed(client: Client, key: Headers) -> Iterator[ClientConnection]:
 
 
 def test_a_removed_key_ends_its_websockets(client: Client, folder: Path) -> None:
-    with (subscribed(client, headers(folder, "leaver")) as leaver,
-          subscribed(client, headers(folder, "stayer")) as stayer):
+    with (
+        subscribed(client, headers(folder, "leaver")) as leaver,
+        subscribed(client, headers(folder, "stayer")) as stayer,
+    ):
         keys.remove(folder, "leaver")
         client.sql("UPDATE item SET name = 'secret' WHERE id = 1", headers=headers(folder, "stayer"))
         heard = []
-        with pytest.raises(ConnectionClosed) as caught:      # by then, or as soon as it asks for something
-            leaver.send(json.dumps({"id": "2", "type": "subscribe", "payload": {
-                "query": 'mutation { updateItemById(id: 1, set: {name: "changed"}) { id } }'}}))
+        with pytest.raises(ConnectionClosed) as caught:  # by then, or as soon as it asks for something
+            leaver.send(
+                json.dumps(
+                    {
+                        "id": "2",
+                        "type": "subscribe",
+                        "payload": {"query": 'mutation { updateItemById(id: 1, set: {name: "changed"}) { id } }'},
+                    }
+                )
+            )
             while True:
                 heard.append(leaver.recv(timeout=120))
         assert caught.value.rcvd is not None and caught.value.rcvd.code == 4403
@@ -74,8 +87,9 @@ def test_a_removed_key_ends_its_websockets(client: Client, folder: Path) -> None
 
 
 def test_a_removed_key_ends_its_event_streams(client: Client, folder: Path) -> None:
-    with client.stream("POST", "/graphql", json={"query": WATCHED},
-                       headers=headers(folder, "leaver", accept="text/event-stream")) as answer:
+    with client.stream(
+        "POST", "/graphql", json={"query": WATCHED}, headers=headers(folder, "leaver", accept="text/event-stream")
+    ) as answer:
         lines = (line for line in answer.iter_lines() if line)
         assert [next(lines), next(lines)] == ["event: next", 'data: {"data":{"itemById":{"name":"one"}}}']
         keys.remove(folder, "leaver")
@@ -92,7 +106,7 @@ def test_a_removed_key_ends_its_streams_and_pages(client: Client, folder: Path) 
         address = client.sql(text, limit=5, headers=headers(folder, "leaver"))["next"]
         keys.remove(folder, "leaver")
         time.sleep(1)
-        with pytest.raises(httpx.RemoteProtocolError):       # nobody takes it for the whole
+        with pytest.raises(httpx.RemoteProtocolError):  # nobody takes it for the whole
             list(pieces)
     assert client.get(address, headers=headers(folder, "leaver")).status_code == 401
     assert client.get(address, headers=headers(folder, "stayer")).status_code == 404
@@ -110,8 +124,11 @@ def test_a_removed_key_cancels_its_waiting_page(folder: Path, page: int) -> None
         until(lambda: not service.running)
         other = Turn(service.limits.turns, is_reader=False)
         assert other.try_start()
-        answer = (pool.submit(client.post, "/sql", json=body, headers=leaver) if page == 1 else
-                  pool.submit(client.get, address, headers=leaver))
+        answer = (
+            pool.submit(client.post, "/sql", json=body, headers=leaver)
+            if page == 1
+            else pool.submit(client.get, address, headers=leaver)
+        )
         until(lambda: service.waiting)
         keys.remove(folder, "leaver")
         assert answer.result().json()["error"]["code"] == "statement_cancelled"
@@ -128,7 +145,7 @@ def test_a_removed_key_ends_its_transactions(client: Client, folder: Path) -> No
     again = {**key, "authorization": f"Bearer {keys.add(folder, 'leaver', Role.READER)}"}
     assert client.sql("SELECT 1", headers=again, status=404)["code"] == "not_found"
     client.sql("UPDATE item SET name = 'free' WHERE id = 1", headers=headers(folder, "stayer"))
-    until(lambda: len(client.service.leases) == 0)           # its end is told to the event loop
+    until(lambda: len(client.service.leases) == 0)  # its end is told to the event loop
 
 
 def test_a_removed_key_stops_its_running_statements(client: Client, folder: Path) -> None:
@@ -138,8 +155,9 @@ def test_a_removed_key_stops_its_running_statements(client: Client, folder: Path
     client.sql("SELECT * FROM item WHERE id = 1 FOR UPDATE", headers=stayer)
     text = "BEGIN; SELECT * FROM item WHERE id = 1 FOR UPDATE; UPDATE item SET name = 'late'; COMMIT"
     with ThreadPoolExecutor(1) as pool:
-        answer = pool.submit(httpx.post, client.base_url.join("/sql"), json={"sql": text},
-                             headers=headers(folder, "leaver"), timeout=30)
+        answer = pool.submit(
+            httpx.post, client.base_url.join("/sql"), json={"sql": text}, headers=headers(folder, "leaver"), timeout=30
+        )
         until(lambda: client.service.limits.turns.blocked)
         keys.remove(folder, "leaver")
         assert answer.result().status_code != 200

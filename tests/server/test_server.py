@@ -1,4 +1,5 @@
 """The HTTP server: what it answers, and whom it refuses."""
+
 from __future__ import annotations
 
 import json
@@ -32,11 +33,18 @@ def test_rows_come_with_names_and_types(client: Client) -> None:
 
 
 def test_values_of_each_type_are_written_to_json_without_loss(client: Client) -> None:
-    answer = client.post("/sql", json={"sql": """
+    answer = client.post(
+        "/sql",
+        json={
+            "sql": """
         SELECT 9007199254740993, 1.10, 'NaN'::float, '-infinity'::float, '1 day 01:00'::interval, '\\x00ff'::bytea,
-               '{"b": 1.50, "a": null}'::jsonb, ARRAY['x', NULL], '2020-01-02 03:04:05+00'::timestamptz, NULL, true"""})
-    assert ('[[9007199254740993,1.10,"NaN","-Infinity","1 day 01:00:00","\\\\x00ff",{"a": null, "b": 1.50},["x", null],'
-            '"2020-01-02T03:04:05Z",null,true]]') in answer.text
+               '{"b": 1.50, "a": null}'::jsonb, ARRAY['x', NULL], '2020-01-02 03:04:05+00'::timestamptz, NULL, true"""
+        },
+    )
+    assert (
+        '[[9007199254740993,1.10,"NaN","-Infinity","1 day 01:00:00","\\\\x00ff",{"a": null, "b": 1.50},["x", null],'
+        '"2020-01-02T03:04:05Z",null,true]]'
+    ) in answer.text
 
 
 def test_an_error_has_its_code_sqlstate_and_position(client: Client) -> None:
@@ -62,20 +70,36 @@ def test_the_catalog_has_columns_keys_and_references() -> None:
     assert (v["kind"], v["columns"]) == ("view", [{"name": "x", "type": "integer"}])
 
 
-@pytest.mark.parametrize(("body", "type_", "status", "code"), [
-    (b'{"sql": ', "application/json", 400, "bad_request"), (b'{"sql": 1}', "application/json", 422, "invalid_request"),
-    (b'{"sql": "SELECT 1", "x": 1}', "application/json", 422, "invalid_request"),
-    (b'{"sql": "SELECT 1"}', "text/plain", 415, "wrong_media_type"), (b"\xff", "application/json", 400, "bad_request"),
-    (b'{"sql": "SELECT 1", "parameters": ' + b"[" * 100_000, "application/json", 422, "invalid_request")])
+@pytest.mark.parametrize(
+    ("body", "type_", "status", "code"),
+    [
+        (b'{"sql": ', "application/json", 400, "bad_request"),
+        (b'{"sql": 1}', "application/json", 422, "invalid_request"),
+        (b'{"sql": "SELECT 1", "x": 1}', "application/json", 422, "invalid_request"),
+        (b'{"sql": "SELECT 1"}', "text/plain", 415, "wrong_media_type"),
+        (b"\xff", "application/json", 400, "bad_request"),
+        (b'{"sql": "SELECT 1", "parameters": ' + b"[" * 100_000, "application/json", 422, "invalid_request"),
+    ],
+)
 def test_a_malformed_body_is_refused(client: Client, body: bytes, type_: str, status: int, code: str) -> None:
     answer = client.post("/sql", content=body, headers={"content-type": type_})
     assert (answer.status_code, answer.json()["error"]["code"]) == (status, code)
 
 
-@pytest.mark.parametrize("headers", [
-    {"host": "evil.example"}, {"host": "127.0.0.1.evil.example:80"}, {"origin": "http://evil.example"},
-    {"origin": "null"}, {"origin": "http://["}, {"host": "["}, {"origin": "http://localhost:1"},
-    {"sec-fetch-site": "cross-site"}, {"sec-fetch-site": "same-site"}])
+@pytest.mark.parametrize(
+    "headers",
+    [
+        {"host": "evil.example"},
+        {"host": "127.0.0.1.evil.example:80"},
+        {"origin": "http://evil.example"},
+        {"origin": "null"},
+        {"origin": "http://["},
+        {"host": "["},
+        {"origin": "http://localhost:1"},
+        {"sec-fetch-site": "cross-site"},
+        {"sec-fetch-site": "same-site"},
+    ],
+)
 def test_a_foreign_host_or_origin_is_forbidden(client: Client, headers: dict[str, str]) -> None:
     assert client.sql("SELECT 1", headers=headers, status=403)["code"] == "forbidden"
     assert client.rows("SELECT 1", headers={"origin": str(client.base_url), "sec-fetch-site": "same-origin"}) == [[1]]
@@ -105,7 +129,7 @@ def test_keys_have_their_roles_and_change_without_a_restart(tmp_path: Path) -> N
         refused = client.post("/sql", json={"sql": "SELECT 1"})
         assert (refused.status_code, refused.headers["www-authenticate"]) == (401, "Bearer")
         assert client.get("/health").status_code == 200
-        for _ in range(2):                                   # checked, then remembered
+        for _ in range(2):  # checked, then remembered
             assert client.rows("SELECT current_user", headers=headers[Role.READER]) == [["a-reader"]]
         insert = "INSERT INTO item VALUES (9, 'nine')"
         assert client.sql(insert, headers=headers[Role.READER], status=403)["code"] == "insufficient_privilege"
@@ -113,13 +137,18 @@ def test_keys_have_their_roles_and_change_without_a_restart(tmp_path: Path) -> N
         client.sql("CREATE TABLE x (y integer)", headers=headers[Role.WRITER], status=403)
         client.sql("CREATE TABLE x (y integer)", headers=headers[Role.ADMIN])
         right = made[Role.ADMIN]
-        for wrong in (right[:-1] + ("A" if right[-1] != "A" else "E"), right[:-1], "x", "x" * 10_000,
-                      made[Role.READER][:17] + right[17:]):
+        for wrong in (
+            right[:-1] + ("A" if right[-1] != "A" else "E"),
+            right[:-1],
+            "x",
+            "x" * 10_000,
+            made[Role.READER][:17] + right[17:],
+        ):
             client.sql("SELECT 1", headers={"authorization": f"Bearer {wrong}"}, status=401)
         keys.remove(tmp_path, "a-admin")
         client.sql("SELECT 1", headers=headers[Role.ADMIN], status=401)
         assert made[Role.READER][17:] not in (tmp_path / keys.FILE_NAME).read_text()
-        (tmp_path / keys.FILE_NAME).write_text("[")          # nobody gets in by damage
+        (tmp_path / keys.FILE_NAME).write_text("[")  # nobody gets in by damage
         assert client.sql("SELECT 1", headers=headers[Role.READER], status=500)["code"] == "corruption"
 
 
@@ -128,8 +157,9 @@ def test_the_log_tells_of_defects_without_data() -> None:
     try:
         raise ValueError("secret")
     except ValueError:
-        record = logging.LogRecord("asyncio", logging.ERROR, "", 0, "Unhandled exception\ntask: <'secret'>", (),
-                                   sys.exc_info())
+        record = logging.LogRecord(
+            "asyncio", logging.ERROR, "", 0, "Unhandled exception\ntask: <'secret'>", (), sys.exc_info()
+        )
     line = json.loads(JsonLines().format(record))
     assert (line["event"], line["error"], len(line["at"])) == ("Unhandled exception", "ValueError", 1)
     assert "secret" not in str(line)

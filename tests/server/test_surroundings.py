@@ -1,4 +1,5 @@
 """The server among others: proxies, pages of other origins, clients that send lists, a log that nobody reads."""
+
 from __future__ import annotations
 
 import asyncio
@@ -45,11 +46,18 @@ def test_events_and_sockets_work_below_a_path() -> None:
         with connect(address, subprotocols=[Subprotocol("graphql-transport-ws")]) as socket:
             socket.send('{"type": "connection_init"}')
             assert json.loads(socket.recv()) == {"type": "connection_ack"}
-            socket.send(json.dumps({"type": "subscribe", "id": "1", "payload": {
-                "query": "subscription { itemById(id: 1) { name } }"}}))
+            socket.send(
+                json.dumps(
+                    {"type": "subscribe", "id": "1", "payload": {"query": "subscription { itemById(id: 1) { name } }"}}
+                )
+            )
             assert json.loads(socket.recv())["payload"] == {"data": {"itemById": {"name": "one"}}}
-        with client.stream("POST", "/graphql", json={"query": "subscription { itemById(id: 2) { name } }"},
-                           headers={"accept": "text/event-stream"}) as answer:
+        with client.stream(
+            "POST",
+            "/graphql",
+            json={"query": "subscription { itemById(id: 2) { name } }"},
+            headers={"accept": "text/event-stream"},
+        ) as answer:
             lines = answer.iter_lines()
             assert [next(lines), next(lines)] == ["event: next", 'data: {"data":{"itemById":{"name":"two"}}}']
         address = client.sql("TABLE item", limit=2)["next"]
@@ -101,22 +109,33 @@ def test_addresses_with_a_trailing_slash_are_served() -> None:
 
 def test_only_allowed_origins_get_cors_headers() -> None:
     with served("", allow_origin=(PAGE,)) as client:
-        asked = client.options("/graphql", headers={
-            "Origin": PAGE, "Access-Control-Request-Method": "POST", "Access-Control-Request-Headers": "content-type"})
+        asked = client.options(
+            "/graphql",
+            headers={
+                "Origin": PAGE,
+                "Access-Control-Request-Method": "POST",
+                "Access-Control-Request-Headers": "content-type",
+            },
+        )
         assert (asked.status_code, asked.headers["access-control-allow-origin"]) == (200, PAGE)
         answer = client.post("/sql", json={"sql": "SELECT 1"}, headers={"Origin": PAGE})
         assert (answer.status_code, answer.headers["access-control-allow-origin"]) == (200, PAGE)
         other = client.post("/sql", json={"sql": "SELECT 1"}, headers={"Origin": "http://localhost:9"})
         assert other.status_code == 403 and "access-control-allow-origin" not in other.headers
     with pytest.raises(phantomdb.PhantomError, match="allow_origin must be a tuple"):
-        ServerOptions(allow_origin=PAGE)                     # type: ignore[arg-type]
+        ServerOptions(allow_origin=PAGE)  # type: ignore[arg-type]
 
 
 def test_a_list_of_graphql_requests_gets_a_list_of_answers() -> None:
     with served("CREATE TABLE item (id integer PRIMARY KEY); INSERT INTO item VALUES (1), (2)") as client:
         text = "query Q($id: Int!) { itemById(id: $id) { id } }"
-        asked = [{"query": text, "variables": {"id": 2}}, {"query": "{ nothing }"}, {},
-                 {"query": "subscription { item { id } }"}, {"query": text, "variables": {"id": 1}}]
+        asked = [
+            {"query": text, "variables": {"id": 2}},
+            {"query": "{ nothing }"},
+            {},
+            {"query": "subscription { item { id } }"},
+            {"query": text, "variables": {"id": 1}},
+        ]
         first, *wrong, last = client.post("/graphql", json=asked).json()
         assert (first, last) == ({"data": {"itemById": {"id": 2}}}, {"data": {"itemById": {"id": 1}}})
         assert [bool(answer["errors"]) for answer in wrong] == [True] * 3
@@ -126,10 +145,14 @@ def test_a_list_of_graphql_requests_gets_a_list_of_answers() -> None:
 
 def test_the_log_on_a_terminal_is_plain_text() -> None:
     facts = {"method": "POST", "route": "/sql", "status": 200, "time_ms": 0.412, "client": "::1", "caller": "web"}
-    lines = [logs.PlainLines().format(logging.makeLogRecord({"levelname": level, "msg": event, "facts": found}))
-             for level, event, found in (("INFO", "request", facts), ("WARNING", "connection", {"count": 3}))]
+    lines = [
+        logs.PlainLines().format(logging.makeLogRecord({"levelname": level, "msg": event, "facts": found}))
+        for level, event, found in (("INFO", "request", facts), ("WARNING", "connection", {"count": 3}))
+    ]
     assert [line.partition(" ")[2] for line in lines] == [
-        "POST /sql 200 0.4 ms caller=web", "warning: connection count=3"]
+        "POST /sql 200 0.4 ms caller=web",
+        "warning: connection count=3",
+    ]
 
 
 def test_an_unread_log_holds_up_nobody(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -145,7 +168,7 @@ def test_an_unread_log_holds_up_nobody(monkeypatch: pytest.MonkeyPatch) -> None:
     while b"dropped" not in text:
         text += os.read(reading, 1 << 16)
     assert text.startswith(b'{"time":') and b'"event":"0...' in text
-    handler._write = lambda _line: None                      # or the rest would go to the files of later tests
+    handler._write = lambda _line: None  # or the rest would go to the files of later tests
     os.close(reading)
     handler._end()
     os.close(writing)

@@ -1,4 +1,5 @@
 """The threads of the node port come and go with the need for them."""
+
 from __future__ import annotations
 
 import threading

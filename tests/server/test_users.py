@@ -1,4 +1,5 @@
 """The users of an application: tokens, the anonymous role, the routes that they reach, and their limits."""
+
 from __future__ import annotations
 
 import base64
@@ -32,10 +33,13 @@ from tests.support.server.served import Client, served
 from tests.support.server.tokens import JWK, NOTES, SECRET, bearer, key_file, token
 from tests.support.waiting import PATIENCE_S, until
 
-SETUP = NOTES + """
+SETUP = (
+    NOTES
+    + """
 CREATE FUNCTION nap(s float8) RETURNS void LANGUAGE sql AS 'SELECT pg_sleep(s)';
 CREATE FUNCTION locked() RETURNS void LANGUAGE sql SECURITY DEFINER AS 'SELECT pg_advisory_xact_lock(1)';
 GRANT EXECUTE ON FUNCTION nap, locked TO member;"""
+)
 LIST, LIVE = "{ note { id } }", "subscription { note { id } }"
 Serve = Callable[..., Client]
 
@@ -44,8 +48,9 @@ Serve = Callable[..., Client]
 def serve(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Serve]:
     monkeypatch.setattr(watched_files, "LOOK_S", 0)
     with ExitStack() as stack:
-        yield lambda **options: stack.enter_context(served(SETUP, **{
-            "jwt_keys": key_file(tmp_path), "keys_folder": str(tmp_path), **options}))
+        yield lambda **options: stack.enter_context(
+            served(SETUP, **{"jwt_keys": key_file(tmp_path), "keys_folder": str(tmp_path), **options})
+        )
 
 
 @pytest.fixture(scope="module")
@@ -68,8 +73,9 @@ def notes(*ids: int) -> dict[str, Any]:
 
 @contextmanager
 def socket_of(client: Client, payload: dict[str, Any]) -> Iterator[ClientConnection]:
-    with connect(f"ws://127.0.0.1:{client.base_url.port}/graphql",
-                 subprotocols=[Subprotocol("graphql-transport-ws")]) as socket:
+    with connect(
+        f"ws://127.0.0.1:{client.base_url.port}/graphql", subprotocols=[Subprotocol("graphql-transport-ws")]
+    ) as socket:
         socket.send(json.dumps({"type": "connection_init", "payload": payload}))
         yield socket
 
@@ -89,16 +95,23 @@ def subscribe(socket: ClientConnection, id_: str = "1") -> Any:
 
 # -------------------------------------------------------------------- tokens
 
+
 def test_the_claims_decide_which_rows_come(client: Client) -> None:
     for _ in range(2):
         assert [ask(client, one) for one in (token("a"), token("b"), token("c"), None)] == [
-            notes(1), notes(2), notes(), notes(3)]
+            notes(1),
+            notes(2),
+            notes(),
+            notes(3),
+        ]
     assert ask(client, token("a", role=None)) == notes(3), "without a role it has the anonymous one"
     assert ask(client, token("a", role="nobody")) == "insufficient_privilege"
-    assert [one["owner"] for one in client.get("/collections/note", headers=bearer(token("b"))).json()["documents"]
-            ] == ["b"]
+    assert [
+        one["owner"] for one in client.get("/collections/note", headers=bearer(token("b"))).json()["documents"]
+    ] == ["b"]
     assert client.post("/collections/note/count_documents", json={"filter": {}}, headers=bearer(token("b"))).json() == {
-        "count": 1}
+        "count": 1
+    }
 
 
 def unsigned(header: dict[str, Any], secret: bytes | None = None) -> str:
@@ -109,15 +122,26 @@ def unsigned(header: dict[str, Any], secret: bytes | None = None) -> str:
 
 
 BAD = {
-    "expired": lambda: token(exp=int(time.time()) - 1), "endless": lambda: token(exp=None),
-    "exp as text": lambda: token(exp=str(1 << 40)), "exp infinite": lambda: token(exp=float("inf")),
-    "early": lambda: token(nbf=1 << 39), "other secret": lambda: token(key=b"t" * 32),
-    "other key": lambda: token(kid="two"), "other algorithm": lambda: token(key=SECRET * 2, algorithm="HS512"),
-    "unsigned": lambda: unsigned({"alg": "none"}), "no algorithm": lambda: unsigned({}, SECRET),
-    "kid a list": lambda: unsigned({"alg": "HS256", "kid": []}, SECRET), "audience": lambda: token(aud="other"),
-    "garbage": lambda: "a.b.c", "dots": lambda: "..", "huge": lambda: token(more="x" * 30_000),
-    **{f"role {role}": lambda role=role: token(role=role)
-       for role in ("admin", "Writer", "reader", "phantomdb", "public", "", 3, ["member"])}}
+    "expired": lambda: token(exp=int(time.time()) - 1),
+    "endless": lambda: token(exp=None),
+    "exp as text": lambda: token(exp=str(1 << 40)),
+    "exp infinite": lambda: token(exp=float("inf")),
+    "early": lambda: token(nbf=1 << 39),
+    "other secret": lambda: token(key=b"t" * 32),
+    "other key": lambda: token(kid="two"),
+    "other algorithm": lambda: token(key=SECRET * 2, algorithm="HS512"),
+    "unsigned": lambda: unsigned({"alg": "none"}),
+    "no algorithm": lambda: unsigned({}, SECRET),
+    "kid a list": lambda: unsigned({"alg": "HS256", "kid": []}, SECRET),
+    "audience": lambda: token(aud="other"),
+    "garbage": lambda: "a.b.c",
+    "dots": lambda: "..",
+    "huge": lambda: token(more="x" * 30_000),
+    **{
+        f"role {role}": lambda role=role: token(role=role)
+        for role in ("admin", "Writer", "reader", "phantomdb", "public", "", 3, ["member"])
+    },
+}
 
 
 @pytest.mark.parametrize("kind", BAD)
@@ -130,30 +154,51 @@ def test_bad_tokens_are_refused_and_not_taken_for_anonymous(client: Client, kind
 def test_a_token_needs_the_right_audience_and_issuer(serve: Serve) -> None:
     client = serve(jwt_audience=("notes", "more"), jwt_issuer=("us",))
     assert ask(client, token(aud=["x", "notes"], iss="us")) == notes(1)
-    for claims in ({"aud": "x", "iss": "us"}, {"iss": "us"}, {"aud": "notes", "iss": "u"}, {"aud": "notes"},
-                   {"aud": "notes", "iss": "us", "role": None}):
+    for claims in (
+        {"aud": "x", "iss": "us"},
+        {"iss": "us"},
+        {"aud": "notes", "iss": "u"},
+        {"aud": "notes"},
+        {"aud": "notes", "iss": "us", "role": None},
+    ):
         assert ask(client, token(**claims)) == 401
     assert ask(client, None) == 401, "there is no local user: a proxy would pass for one"
 
 
 def test_tokens_are_verified_by_public_keys(serve: Serve, tmp_path: Path) -> None:
-    private = {"RS256": rsa.generate_private_key(65537, 2048), "ES256": ec.generate_private_key(ec.SECP256R1()),
-               "EdDSA": ed25519.Ed25519PrivateKey.generate()}
-    described = [{**jwt.get_algorithm_by_name(name).to_jwk(key.public_key(), as_dict=True), "kid": name}
-                 for name, key in private.items()]
+    private = {
+        "RS256": rsa.generate_private_key(65537, 2048),
+        "ES256": ec.generate_private_key(ec.SECP256R1()),
+        "EdDSA": ed25519.Ed25519PrivateKey.generate(),
+    }
+    described = [
+        {**jwt.get_algorithm_by_name(name).to_jwk(key.public_key(), as_dict=True), "kid": name}
+        for name, key in private.items()
+    ]
     client = serve(jwt_keys=key_file(tmp_path, {"kty": "new"}, {**JWK, "use": "enc"}, *described, name="public.json"))
     for name, key in private.items():
         assert ask(client, token(key=key, algorithm=name, kid=name)) == notes(1)
         assert ask(client, token(key=key, algorithm=name, kid=None)) == notes(1)
-    public = private["RS256"].public_key().public_bytes(serialization.Encoding.PEM,
-                                                        serialization.PublicFormat.SubjectPublicKeyInfo)
+    public = (
+        private["RS256"]
+        .public_key()
+        .public_bytes(serialization.Encoding.PEM, serialization.PublicFormat.SubjectPublicKeyInfo)
+    )
     assert ask(client, unsigned({"alg": "HS256", "kid": "RS256"}, public)) == ask(client, token()) == 401
 
 
-@pytest.mark.parametrize(("text", "words"), [
-    (None, "cannot be read"), ("-----BEGIN PUBLIC KEY-----", "is not JSON"), ("[]", "is not a JWK set"),
-    ('{"kty": "oct", "k": "c2hvcnQ"}', "needs 32 bytes"), ('{"keys": [{"kty": "RSA"}]}', "malformed"),
-    ('{"kty": "oct"}', "has no key"), (json.dumps({**JWK, "alg": "none"}), "has no key")])
+@pytest.mark.parametrize(
+    ("text", "words"),
+    [
+        (None, "cannot be read"),
+        ("-----BEGIN PUBLIC KEY-----", "is not JSON"),
+        ("[]", "is not a JWK set"),
+        ('{"kty": "oct", "k": "c2hvcnQ"}', "needs 32 bytes"),
+        ('{"keys": [{"kty": "RSA"}]}', "malformed"),
+        ('{"kty": "oct"}', "has no key"),
+        (json.dumps({**JWK, "alg": "none"}), "has no key"),
+    ],
+)
 def test_a_bad_file_of_keys_is_named(tmp_path: Path, text: str | None, words: str) -> None:
     if text is not None:
         (tmp_path / "set").write_text(text)
@@ -216,8 +261,11 @@ def test_keys_are_fetched_from_a_provider(serve: Serve, monkeypatch: pytest.Monk
 OPEN = ("/health", "/ready", "/collections", "/pages")
 
 
-@pytest.mark.parametrize("operation", [one for one in OPERATIONS if not one.path.startswith(OPEN)],
-                         ids=lambda one: f"{one.method} {one.path}")
+@pytest.mark.parametrize(
+    "operation",
+    [one for one in OPERATIONS if not one.path.startswith(OPEN)],
+    ids=lambda one: f"{one.method} {one.path}",
+)
 def test_non_graphql_routes_refuse_tokens_and_anonymous_callers(client: Client, operation: Any) -> None:
     path = operation.path.replace("{token}", "t") + ("?table=t" if operation.file_type else "")
     body = {"/sql": {"sql": "SELECT 1"}, "/backup": {"path": "b"}}.get(path, {})
@@ -231,8 +279,12 @@ def test_keys_work_beside_tokens_and_a_token_cannot_use_their_transactions(serve
     admin, client = keys.add(tmp_path, "root", Role.ADMIN), serve(anonymous_role="visitor")
     assert (ask(client, admin), ask(client, token()), ask(client, None)) == (notes(1, 2, 3), notes(1), notes(3))
     transaction = client.post("/transactions", headers=bearer(admin)).json()["transaction"]
-    assert client.post("/graphql", json={"query": LIST}, headers={
-        **bearer(token()), "phantom-transaction": transaction}).status_code == 404
+    assert (
+        client.post(
+            "/graphql", json={"query": LIST}, headers={**bearer(token()), "phantom-transaction": transaction}
+        ).status_code
+        == 404
+    )
 
 
 def test_pages_belong_to_their_user(serve: Serve) -> None:
@@ -240,15 +292,21 @@ def test_pages_belong_to_their_user(serve: Serve) -> None:
     client.service.database.sql("INSERT INTO note VALUES (4, 'a'), (5, 'b')")
     of_bob = client.get("/collections/note?limit=1", headers=(bob := bearer(token("b")))).json()["next"]
     first, *_, last = [client.get("/collections/note?limit=1", headers=ada).json()["next"] for _ in range(3)]
-    assert [client.get(path, headers=headers).status_code
-            for path, headers in ((last, bob), (last, ada), (first, ada), (of_bob, bob))] == [404, 200, 404, 200]
+    assert [
+        client.get(path, headers=headers).status_code
+        for path, headers in ((last, bob), (last, ada), (first, ada), (of_bob, bob))
+    ] == [404, 200, 404, 200]
 
 
 def test_sockets_and_streams_end_when_the_token_does(serve: Serve, monkeypatch: pytest.MonkeyPatch) -> None:
     client, short = serve(), token(exp=1 << 35)
-    with socket_of(client, bearer(short)) as socket, socket_of(client, bearer(token("b"))) as other, client.stream(
+    with (
+        socket_of(client, bearer(short)) as socket,
+        socket_of(client, bearer(token("b"))) as other,
+        client.stream(
             "POST", "/graphql", json={"query": LIVE}, headers={**bearer(short), "accept": "text/event-stream"}
-            ) as stream:
+        ) as stream,
+    ):
         events = (json.loads(line[5:]) for line in stream.iter_lines() if line.startswith("data: "))
         assert heard(socket) == heard(other) and subscribe(socket) == next(events) == {"data": notes(1)}
         for module in (tokens, user):
@@ -260,6 +318,7 @@ def test_sockets_and_streams_end_when_the_token_does(serve: Serve, monkeypatch: 
 
 
 # -------------------------------------------------------------------- limits
+
 
 @pytest.fixture
 def clock(monkeypatch: pytest.MonkeyPatch) -> list[float]:
@@ -323,6 +382,8 @@ def test_allowances_of_idle_users_are_pruned(clock: list[float]) -> None:
 
 
 def test_an_ipv6_network_is_one_anonymous_caller() -> None:
-    subjects = [user.anonymous("x", address).subject
-                for address in ("2001:db8::1", "2001:db8::2", "2001:db8:0:1::1", "::ffff:192.0.2.1", "192.0.2.1")]
+    subjects = [
+        user.anonymous("x", address).subject
+        for address in ("2001:db8::1", "2001:db8::2", "2001:db8:0:1::1", "::ffff:192.0.2.1", "192.0.2.1")
+    ]
     assert subjects[0] == subjects[1] != subjects[2] != subjects[3] == subjects[4]

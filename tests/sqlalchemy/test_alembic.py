@@ -1,4 +1,5 @@
 """Alembic: a revision right after an upgrade finds nothing to do, and migrations run as on PostgreSQL."""
+
 from __future__ import annotations
 
 import io
@@ -15,7 +16,7 @@ from alembic.migration import MigrationContext
 from alembic.operations import Operations
 from sqlalchemy.dialects import postgresql, registry
 
-registry.register("phantomdb", "phantomdb.sqlalchemy", "PhantomDialect")         # the entry point needs an installation
+registry.register("phantomdb", "phantomdb.sqlalchemy", "PhantomDialect")  # the entry point needs an installation
 
 
 @pytest.fixture
@@ -26,47 +27,111 @@ def engine() -> Iterator[sa.Engine]:
 
 
 def differences(connection: sa.Connection, metadata: sa.MetaData) -> Any:
-    return compare_metadata(MigrationContext.configure(connection, opts={
-        "compare_server_default": True, "compare_type": True}), metadata)
+    return compare_metadata(
+        MigrationContext.configure(connection, opts={"compare_server_default": True, "compare_type": True}), metadata
+    )
 
 
 def table(*items: Any, **options: Any) -> sa.Table:
-    return sa.Table("item", sa.MetaData(), sa.Column("id", sa.Integer, primary_key=True),
-                    sa.Column("name", sa.String(20)), sa.Column("n", sa.Integer), *items, **options)
+    return sa.Table(
+        "item",
+        sa.MetaData(),
+        sa.Column("id", sa.Integer, primary_key=True),
+        sa.Column("name", sa.String(20)),
+        sa.Column("n", sa.Integer),
+        *items,
+        **options,
+    )
 
 
 TYPES = [
-    sa.Integer, sa.BigInteger, sa.SmallInteger, sa.String, sa.String(5), sa.Text, sa.Unicode(7), sa.UnicodeText,
-    sa.CHAR(3), sa.Numeric, sa.Numeric(8, 2), sa.Numeric(8), sa.Float, sa.Float(53), sa.Double, sa.REAL,
-    sa.Boolean, sa.Date, sa.Time, sa.DateTime, sa.DateTime(timezone=True), sa.Interval, sa.LargeBinary, sa.Uuid,
+    sa.Integer,
+    sa.BigInteger,
+    sa.SmallInteger,
+    sa.String,
+    sa.String(5),
+    sa.Text,
+    sa.Unicode(7),
+    sa.UnicodeText,
+    sa.CHAR(3),
+    sa.Numeric,
+    sa.Numeric(8, 2),
+    sa.Numeric(8),
+    sa.Float,
+    sa.Float(53),
+    sa.Double,
+    sa.REAL,
+    sa.Boolean,
+    sa.Date,
+    sa.Time,
+    sa.DateTime,
+    sa.DateTime(timezone=True),
+    sa.Interval,
+    sa.LargeBinary,
+    sa.Uuid,
     sa.Interval(second_precision=6),
-    sa.JSON, sa.JSON().with_variant(postgresql.JSONB(), "postgresql"), postgresql.JSONB, sa.ARRAY(sa.Integer),
-    sa.ARRAY(sa.String), postgresql.ARRAY(sa.String(5)), sa.PickleType, sa.Enum("a", "b", name="letter"),
-    sa.Enum("a", "b", name="letter", native_enum=False, create_constraint=True), postgresql.ENUM("a", name="one")]
+    sa.JSON,
+    sa.JSON().with_variant(postgresql.JSONB(), "postgresql"),
+    postgresql.JSONB,
+    sa.ARRAY(sa.Integer),
+    sa.ARRAY(sa.String),
+    postgresql.ARRAY(sa.String(5)),
+    sa.PickleType,
+    sa.Enum("a", "b", name="letter"),
+    sa.Enum("a", "b", name="letter", native_enum=False, create_constraint=True),
+    postgresql.ENUM("a", name="one"),
+]
 DEFAULTS = [
-    (sa.DateTime(timezone=True), sa.func.now()), (sa.DateTime, sa.text("CURRENT_TIMESTAMP")), (sa.Integer, "0"),
-    (sa.Integer, sa.text("-1")), (sa.String, "abc"), (sa.String(9), sa.text("'abc'")), (sa.String, ""),
-    (sa.Boolean, sa.true()), (sa.Boolean, "false"), (sa.Numeric(8, 2), "1.50"), (sa.Float, "1.5"), (sa.JSON, "{}"),
-    (postgresql.JSONB, sa.text("'{}'::jsonb")), (sa.Uuid, sa.text("gen_random_uuid()")), (sa.ARRAY(sa.Integer), "{}"),
-    (sa.Date, sa.text("CURRENT_DATE")), (sa.Date, "2024-01-01"), (sa.Integer, sa.text("1 + 2")), (sa.Interval, "1 day"),
-    (sa.DateTime, sa.text("timezone('utc', now())")), (sa.DateTime, sa.text("(now() AT TIME ZONE 'utc')")),
-    (sa.Enum("a", "b", name="letter"), "a")]
+    (sa.DateTime(timezone=True), sa.func.now()),
+    (sa.DateTime, sa.text("CURRENT_TIMESTAMP")),
+    (sa.Integer, "0"),
+    (sa.Integer, sa.text("-1")),
+    (sa.String, "abc"),
+    (sa.String(9), sa.text("'abc'")),
+    (sa.String, ""),
+    (sa.Boolean, sa.true()),
+    (sa.Boolean, "false"),
+    (sa.Numeric(8, 2), "1.50"),
+    (sa.Float, "1.5"),
+    (sa.JSON, "{}"),
+    (postgresql.JSONB, sa.text("'{}'::jsonb")),
+    (sa.Uuid, sa.text("gen_random_uuid()")),
+    (sa.ARRAY(sa.Integer), "{}"),
+    (sa.Date, sa.text("CURRENT_DATE")),
+    (sa.Date, "2024-01-01"),
+    (sa.Integer, sa.text("1 + 2")),
+    (sa.Interval, "1 day"),
+    (sa.DateTime, sa.text("timezone('utc', now())")),
+    (sa.DateTime, sa.text("(now() AT TIME ZONE 'utc')")),
+    (sa.Enum("a", "b", name="letter"), "a"),
+]
 PARTS = [
     [sa.UniqueConstraint("name")],
     [sa.UniqueConstraint("name", "n", name="both", postgresql_nulls_not_distinct=True)],
     [sa.UniqueConstraint("name", deferrable=True, initially="DEFERRED")],
-    [sa.CheckConstraint("n > 0", name="positive")], [sa.Index("one", "name")],
-    [sa.Index("two", "name", "n", unique=True)], [sa.Index("lower", sa.text("lower(name)"))],
-    [sa.Index("down", sa.text("n DESC"), "name")], [sa.Index("last", sa.text("n DESC NULLS LAST"))],
-    [sa.Index("some", "name", postgresql_where=sa.text("n > 0"))], [sa.Index("more", "name", postgresql_include=["n"])],
+    [sa.CheckConstraint("n > 0", name="positive")],
+    [sa.Index("one", "name")],
+    [sa.Index("two", "name", "n", unique=True)],
+    [sa.Index("lower", sa.text("lower(name)"))],
+    [sa.Index("down", sa.text("n DESC"), "name")],
+    [sa.Index("last", sa.text("n DESC NULLS LAST"))],
+    [sa.Index("some", "name", postgresql_where=sa.text("n > 0"))],
+    [sa.Index("more", "name", postgresql_include=["n"])],
     [sa.Column("parent", sa.ForeignKey("item.id", ondelete="CASCADE", onupdate="SET NULL"), index=True)],
     [sa.Column("k", sa.Integer, sa.Identity(always=True, start=5, increment=3))],
-    [sa.Column("twice", sa.Integer, sa.Computed("n * 2"))], [sa.Column("note", sa.Text, comment="what 'it' is")]]
+    [sa.Column("twice", sa.Integer, sa.Computed("n * 2"))],
+    [sa.Column("note", sa.Text, comment="what 'it' is")],
+]
 
 
-@pytest.mark.parametrize("items", [
-    *([sa.Column("x", type_)] for type_ in TYPES),
-    *([sa.Column("x", type_, server_default=default)] for type_, default in DEFAULTS), *PARTS])
+@pytest.mark.parametrize(
+    "items",
+    [
+        *([sa.Column("x", type_)] for type_ in TYPES),
+        *([sa.Column("x", type_, server_default=default)] for type_, default in DEFAULTS),
+        *PARTS,
+    ],
+)
 def test_autogenerate_finds_no_difference_after_create_all(engine: sa.Engine, items: list[Any]) -> None:
     metadata = table(*items, comment="items").metadata
     metadata.create_all(engine)
@@ -89,11 +154,16 @@ def test_the_operations_of_migrations_run(engine: sa.Engine) -> None:
         op = Operations(MigrationContext.configure(connection))
         letters = postgresql.ENUM("a", "b", name="letter")
         letters.create(connection)
-        op.create_table("item", sa.Column("id", sa.Integer, primary_key=True), sa.Column("n", sa.String(5)),
-                        sa.Column("letter", postgresql.ENUM(name="letter", create_type=False)))
+        op.create_table(
+            "item",
+            sa.Column("id", sa.Integer, primary_key=True),
+            sa.Column("n", sa.String(5)),
+            sa.Column("letter", postgresql.ENUM(name="letter", create_type=False)),
+        )
         op.bulk_insert(sa.table("item", sa.column("id"), sa.column("n")), [{"id": 1, "n": "5"}])
-        op.alter_column("item", "n", type_=sa.Integer(), postgresql_using="n::integer", server_default="7",
-                        nullable=False)
+        op.alter_column(
+            "item", "n", type_=sa.Integer(), postgresql_using="n::integer", server_default="7", nullable=False
+        )
         op.add_column("item", sa.Column("at", sa.DateTime, server_default=sa.func.now()))
         op.create_index("by_n", "item", ["n"], unique=True)
         op.create_check_constraint("positive", "item", "n > 0")
@@ -108,7 +178,8 @@ def test_the_operations_of_migrations_run(engine: sa.Engine) -> None:
         op.drop_index("by_n", table_name="thing")
     with engine.connect() as connection:
         assert connection.execute(sa.text("SELECT * FROM thing")).mappings().all() == [
-            {"id": 1, "number": 5, "letter": None}]
+            {"id": 1, "number": 5, "letter": None}
+        ]
 
 
 ENVIRONMENT = """

@@ -1,4 +1,5 @@
 """SQLAlchemy's asyncio extension: engines and sessions whose statements leave the event loop free."""
+
 from __future__ import annotations
 
 import asyncio
@@ -16,7 +17,7 @@ from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column, relationship,
 
 from phantomdb import dbapi
 
-registry.register("phantomdb", "phantomdb.sqlalchemy", "PhantomDialect")         # the entry point needs an installation
+registry.register("phantomdb", "phantomdb.sqlalchemy", "PhantomDialect")  # the entry point needs an installation
 
 SLOW = "SELECT count(*) FROM generate_series(1, 100000) a, generate_series(1, 1000000) b"
 
@@ -74,6 +75,7 @@ def test_a_file_is_shared_with_other_engines_of_the_program(tmp_path: Path) -> N
 
 def test_many_sessions_run_side_by_side() -> None:
     """A session for each request, many at a time."""
+
     async def work(engine: AsyncEngine) -> None:
         sessions = async_sessionmaker(engine, expire_on_commit=False)
 
@@ -169,7 +171,7 @@ def test_a_connection_that_was_closed_is_replaced() -> None:
     async def run() -> None:
         async with opened(pool_pre_ping=True) as engine:
             async with engine.connect() as connection:
-                (await connection.get_raw_connection()).driver_connection.close()        # type: ignore[union-attr]
+                (await connection.get_raw_connection()).driver_connection.close()  # type: ignore[union-attr]
             async with engine.connect() as connection:
                 assert await connection.scalar(sa.text("SELECT 1")) == 1
 

@@ -1,5 +1,6 @@
 """pytest -p tests.support.by_connect: phantomdb.open() gives a client of the database that it has opened, so that
 tests written for the one run with the other."""
+
 from __future__ import annotations
 
 import itertools
@@ -40,5 +41,5 @@ class Client(RemoteDatabase):
             self._database.close()
 
 
-phantomdb.open = Client                                      # type: ignore[misc, assignment]
-phantomdb.frontends.document.collection.Collection = RemoteCollection        # type: ignore[misc, assignment]
+phantomdb.open = Client  # type: ignore[misc, assignment]
+phantomdb.frontends.document.collection.Collection = RemoteCollection  # type: ignore[misc, assignment]

@@ -1,4 +1,5 @@
 """Packages with frontends, as an installation leaves them: modules on the path, beside their entry points."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping

@@ -1,10 +1,11 @@
 """A small database of flights, and scripts of operations on it, for tests of the GraphQL frontend.
 
-    query ($id: Int!) { flightById(id: $id) { number } }        an operation; a blank line ends each example
-    $ {"id": 2}                                                 its variables, if there are any
-    -> {"flightById": {"number": "AA7"}}                        the data, members in this order
-    ! BAD_USER_INPUT ["flightById"]                             ... or instead, or as well, codes and paths of errors
+query ($id: Int!) { flightById(id: $id) { number } }        an operation; a blank line ends each example
+$ {"id": 2}                                                 its variables, if there are any
+-> {"flightById": {"number": "AA7"}}                        the data, members in this order
+! BAD_USER_INPUT ["flightById"]                             ... or instead, or as well, codes and paths of errors
 """
+
 from __future__ import annotations
 
 import json
@@ -64,13 +65,14 @@ class Example:
     text: str
     variables: dict[str, Any]
     data: str | None
-    errors: list[str] = field(default_factory=list)          # "code path"
+    errors: list[str] = field(default_factory=list)  # "code path"
 
     def check(self, db: Any) -> None:
         """`db`: a database or a transaction."""
         response = db.graphql(self.text, self.variables)
-        errors = [f"{error['extensions']['code']} {json.dumps(error.get('path', []))}"
-                  for error in response.errors or ()]
+        errors = [
+            f"{error['extensions']['code']} {json.dumps(error.get('path', []))}" for error in response.errors or ()
+        ]
         assert errors == self.errors, response.errors
         whole = json.loads(response.json, object_pairs_hook=list)
         assert dict(whole).get("data") == (None if self.data is None else json.loads(self.data, object_pairs_hook=list))
@@ -91,6 +93,12 @@ def examples(script: str) -> list[Example]:
                 mark, line = line[:2], line[2:]
             parts[mark].append(line)
         if parts[""]:
-            found.append(Example("\n".join(parts[""]), json.loads("".join(parts["$ "]) or "{}"),
-                                 "\n".join(parts["->"]) or None, [line.strip() for line in parts["! "]]))
+            found.append(
+                Example(
+                    "\n".join(parts[""]),
+                    json.loads("".join(parts["$ "]) or "{}"),
+                    "\n".join(parts["->"]) or None,
+                    [line.strip() for line in parts["! "]],
+                )
+            )
     return found

@@ -1,4 +1,5 @@
 """The repository's folders, and how a child process finds the code in them."""
+
 from __future__ import annotations
 
 import os

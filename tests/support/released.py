@@ -3,6 +3,7 @@
 Its commit is taken from git's history and compiled into build/released/ once, which takes minutes: such tests are long.
 It runs with this interpreter and its packages.
 """
+
 from __future__ import annotations
 
 import fcntl
@@ -32,7 +33,7 @@ def built(commit: str = COMMIT) -> Release:
     release = Release(ROOT / "build" / "released" / commit)
     release.folder.parent.mkdir(parents=True, exist_ok=True)
     with open(release.folder.with_suffix(".lock"), "w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)                     # tests run side by side
+        fcntl.flock(lock, fcntl.LOCK_EX)  # tests run side by side
         if not (release.folder / "BUILT").exists():
             _build(commit, release.folder)
     found = _run(*release.python, "-c", "import phantomdb; print(phantomdb.__file__)", cwd=ROOT)
@@ -41,8 +42,12 @@ def built(commit: str = COMMIT) -> Release:
 
 
 def _build(commit: str, folder: Path) -> None:
-    if not shutil.which("git") or subprocess.run(["git", "cat-file", "-e", f"{commit}^{{commit}}"], cwd=ROOT,
-                                                 capture_output=True, check=False).returncode:
+    if (
+        not shutil.which("git")
+        or subprocess.run(
+            ["git", "cat-file", "-e", f"{commit}^{{commit}}"], cwd=ROOT, capture_output=True, check=False
+        ).returncode
+    ):
         pytest.skip(f"the released commit {commit} is only in a git clone with the whole history")
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir()
@@ -55,8 +60,9 @@ def _build(commit: str, folder: Path) -> None:
 
 def _run(*command: str | Path, cwd: Path) -> str:
     """Without the settings of a checked build, which are meant for the present version."""
-    environment = {name: value for name, value in os.environ.items()
-                   if not name.startswith("PHANTOMDB_") and name != "PYTHONPATH"}
+    environment = {
+        name: value for name, value in os.environ.items() if not name.startswith("PHANTOMDB_") and name != "PYTHONPATH"
+    }
     result = subprocess.run(command, cwd=cwd, env=environment, capture_output=True, text=True, check=False)
     assert result.returncode == 0, f"{command}\n{result.stdout[-4000:]}\n{result.stderr[-4000:]}"
     return result.stdout

@@ -2,6 +2,7 @@
 
 The catalog stays as it is. A table without PARTITION BY HASH is spread by the first column of its primary key.
 """
+
 from __future__ import annotations
 
 from typing import Any

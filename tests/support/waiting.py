@@ -1,4 +1,5 @@
 """How tests wait for what another thread or process does: for the event, and not for a time."""
+
 from __future__ import annotations
 
 import time
@@ -6,7 +7,7 @@ from collections.abc import Callable
 from typing import TypeVar
 
 T = TypeVar("T")
-PATIENCE_S = 120.0                       # no measure of speed: it only ends a test that would hang
+PATIENCE_S = 120.0  # no measure of speed: it only ends a test that would hang
 
 
 def until(found: Callable[[], T]) -> T:

@@ -1,4 +1,5 @@
 """The keys that the row writer will look up in groups, fetched for many rows at once."""
+
 from collections.abc import Iterable
 from typing import TypeVar
 

@@ -1,4 +1,5 @@
 """The keys that a transaction has written or deleted."""
+
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 
 def own_keys(core: TransactionCore, start: bytes, stop: bytes, most: int) -> list[bytes] | None:

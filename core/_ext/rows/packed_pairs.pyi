@@ -1,4 +1,5 @@
 """Pairs of key and value without a Python object for each."""
+
 from collections.abc import Callable, Iterable, Iterator
 from typing import Self
 

@@ -1,4 +1,5 @@
 """AS OF SYSTEM TIME in the row executor."""
+
 from collections.abc import Callable
 from typing import final
 

@@ -1,4 +1,5 @@
 """The work that each run of a prepared query repeats around its RowProgram, without Python's interpreter."""
+
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
 
@@ -13,13 +14,21 @@ class PlanRun:
 
     cost: float
     read_limit: int | None
-    needs_rows: bool                     # a run needs the RowTransaction, and not only its core
-    has_overrun: bool                    # a run has read more than `_expected` rows
+    needs_rows: bool  # a run needs the RowTransaction, and not only its core
+    has_overrun: bool  # a run has read more than `_expected` rows
     _expected: float
     _idle: list[tuple[RowProgram, EvaluationContext]]
-    def run(self, core: TransactionCore | None, parameters: Sequence[Any], rows: RowTransaction | None = None,
-            version: bytes | None = None, check: Callable[[], object] | None = None, is_profiled: bool = False,
-            may_give_up: bool = True, consume: Callable[[Iterable[Any]], Any] | None = None) -> Any:
+    def run(
+        self,
+        core: TransactionCore | None,
+        parameters: Sequence[Any],
+        rows: RowTransaction | None = None,
+        version: bytes | None = None,
+        check: Callable[[], object] | None = None,
+        is_profiled: bool = False,
+        may_give_up: bool = True,
+        consume: Callable[[Iterable[Any]], Any] | None = None,
+    ) -> Any:
         """The rows as a list, or STALE as from RowReader. `core`: an open transaction; None: read the latest commit.
         TooManyRows: the run gave up, if it `may_give_up`. `consume`: see RowProgram.run()."""
 
@@ -27,16 +36,27 @@ class PreparedRun:
     """The runs of a PreparedQuery, which has `row_plan(core)` and `_give_up()`."""
 
     _plan: RowPlan | None
-    _changed: Mapping[int, int]          # rows, by table
-    _limits: tuple[tuple[int, float, float], ...]            # (table, changes, changes if no run has overrun)
+    _changed: Mapping[int, int]  # rows, by table
+    _limits: tuple[tuple[int, float, float], ...]  # (table, changes, changes if no run has overrun)
     _passed: int
     _to_pass: int
     def _is_stale(self) -> bool:
         """Whether a table has more changes than its limit, so that another plan may be better."""
-    def rows(self, core: TransactionCore | None, parameters: Sequence[Any], rows: RowTransaction | None = None,
-             version: bytes | None = None, check: Callable[[], object] | None = None,
-             consume: Callable[[Iterable[Any]], Any] | None = None) -> Any:
+    def rows(
+        self,
+        core: TransactionCore | None,
+        parameters: Sequence[Any],
+        rows: RowTransaction | None = None,
+        version: bytes | None = None,
+        check: Callable[[], object] | None = None,
+        consume: Callable[[Iterable[Any]], Any] | None = None,
+    ) -> Any:
         """The result of RowPlan.run(); None: the vector executor must run it, or it needs `rows`, which are missing."""
-    def few_rows(self, core: TransactionCore, parameters: Sequence[Any], most_cost: float,
-                 consume: Callable[[Iterable[Any]], Any] | None = None) -> Any:
+    def few_rows(
+        self,
+        core: TransactionCore,
+        parameters: Sequence[Any],
+        most_cost: float,
+        consume: Callable[[Iterable[Any]], Any] | None = None,
+    ) -> Any:
         """rows(), but None if the plan costs more than that."""

@@ -1,4 +1,5 @@
 """The outer side of a loop whose inner side reads a spread table."""
+
 from collections.abc import Iterable
 from typing import final
 
@@ -9,5 +10,6 @@ class ReadAhead(Operator):
     """The rows of `outer`, whose columns are at `positions`. `inner`: operators that will be started for each; they
     must keep nothing from one start to the next, and only read. The first batch has `first_rows`."""
 
-    def __init__(self, outer: Operator, positions: Iterable[int], inner: Iterable[Operator],
-                 first_rows: int = 1024) -> None: ...
+    def __init__(
+        self, outer: Operator, positions: Iterable[int], inner: Iterable[Operator], first_rows: int = 1024
+    ) -> None: ...

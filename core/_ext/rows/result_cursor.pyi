@@ -1,4 +1,5 @@
 """The calls of a DB-API cursor that come with every statement. phantomdb/dbapi/connection.py has the others."""
+
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Self, TypeVar
 
@@ -13,17 +14,17 @@ _T = TypeVar("_T", Result, int)
 class KeptCalls:
     """The base of History (phantomdb/dbapi/repetition.py), which has `recovered(error, call)`."""
 
-    calls: list[tuple[Callable[[str, Any], Any], str, Any, Any]] | None      # the arguments of run(), and its result
+    calls: list[tuple[Callable[[str, Any], Any], str, Any, Any]] | None  # the arguments of run(), and its result
     def run(self, execute: Callable[[str, Any], _T], operation: str, parameters: Any) -> _T:
         """Runs a statement and keeps the call. `calls` becomes None if they are too many, or a result is large."""
 
 class ConnectionFields:
     """What a cursor reads of its connection. Its subclass has `_begin_for(operation)`."""
 
-    _database: Database | None           # None: it is closed
+    _database: Database | None  # None: it is closed
     _session: Session
     _sql: Any
-    _history: History | None             # the transaction's statements, if conflicts are repeated
+    _history: History | None  # the transaction's statements, if conflicts are repeated
     _autocommit: bool
 
 class ResultCursor:

@@ -1,4 +1,5 @@
 """The base of Result (core/query/result): what each statement needs to make one, and to hand out its rows."""
+
 from collections.abc import Iterator, Sequence
 from typing import Any, TypeAlias
 
@@ -16,9 +17,9 @@ class ResultFields:
     row_count: int
     _rows: list[_Row] | None
     _source: ArrowSource | None
-    _at: int                             # rows fetched
+    _at: int  # rows fetched
     _parts: Iterator[list[_Row]] | None  # batches of a source, converted on demand
-    _part: Sequence[_Row]                # the latest of them
-    _part_at: int                        # its rows that were fetched
+    _part: Sequence[_Row]  # the latest of them
+    _part_at: int  # its rows that were fetched
     def fetchall(self) -> list[_Row]:
         """The rows not yet fetched."""

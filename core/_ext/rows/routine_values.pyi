@@ -1,10 +1,11 @@
 """The variables of a routine as the parameters of one of its statements (frontends/sql/routines/embedded.py)."""
+
 from collections.abc import Iterable
 from typing import Final
 
 from phantomdb.core._ext.rows.row_expressions import RowExpression
 
-WHOLE: Final[int]                        # instead of the position of a field
+WHOLE: Final[int]  # instead of the position of a field
 IS_NULL: Final[int]
 
 class Arguments(RowExpression):

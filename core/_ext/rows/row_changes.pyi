@@ -1,4 +1,5 @@
 """The rows of one INSERT, UPDATE or DELETE, written in one call. row_changes.pyx describes the rows."""
+
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any, TypeAlias
 
@@ -28,13 +29,26 @@ class RowChange:
     @property
     def takes_numbers(self) -> bool: ...
     require: Callable[..., None] | None
-    def run(self, core: TransactionCore, rows: RowTransaction, source: Iterable[_Row], tail: _Row = (),
-            view_checks: tuple[tuple[str | None, Callable[..., object]], ...] = (),
-            unfinished: Unfinished | None = None) -> int | list[_Row]:
+    def run(
+        self,
+        core: TransactionCore,
+        rows: RowTransaction,
+        source: Iterable[_Row],
+        tail: _Row = (),
+        view_checks: tuple[tuple[str | None, Callable[..., object]], ...] = (),
+        unfinished: Unfinished | None = None,
+    ) -> int | list[_Row]:
         """The number of changed rows, or the rows of RETURNING. Errors as of RowWriter. `unfinished`: of a statement
         with several changes, which the caller finishes."""
-    def attempt(self, core: TransactionCore, rows: RowTransaction | None, source: Iterable[_Row], tail: Sequence[Any],
-                is_raw: bool, routines: Routines | None) -> int | list[_Row]:
+    def attempt(
+        self,
+        core: TransactionCore,
+        rows: RowTransaction | None,
+        source: Iterable[_Row],
+        tail: Sequence[Any],
+        is_raw: bool,
+        routines: Routines | None,
+    ) -> int | list[_Row]:
         """run() for a caller that repeats the statement after an error: it gives back the values of sequences then.
         `is_raw`: the values of an insert are not converted yet; raises TypeError if one needs that."""
 
@@ -43,18 +57,39 @@ class OnConflict:
     for any. Without `operation` it does nothing. `reads`: the positions of the existing row that the expressions
     read."""
 
-    def __init__(self, index: int | None, operation: Operation | None = None, values: Iterable[RowExpression] = (),
-                 condition: RowExpression | None = None, reads: Iterable[int] = ()) -> None: ...
+    def __init__(
+        self,
+        index: int | None,
+        operation: Operation | None = None,
+        values: Iterable[RowExpression] = (),
+        condition: RowExpression | None = None,
+        reads: Iterable[int] = (),
+    ) -> None: ...
 
 class RowInsert(RowChange):
-    def __init__(self, operation: Operation, numbers: SequenceStore,
-                 returning: tuple[RowExpression, ...] | None = None, returned: tuple[int, ...] = (),
-                 conflict: OnConflict | None = None) -> None: ...
+    def __init__(
+        self,
+        operation: Operation,
+        numbers: SequenceStore,
+        returning: tuple[RowExpression, ...] | None = None,
+        returned: tuple[int, ...] = (),
+        conflict: OnConflict | None = None,
+    ) -> None: ...
 
 class RowUpdate(RowChange):
-    def __init__(self, operation: Operation, numbers: SequenceStore,
-                 returning: tuple[RowExpression, ...] | None = None, returned: tuple[int, ...] = ()) -> None: ...
+    def __init__(
+        self,
+        operation: Operation,
+        numbers: SequenceStore,
+        returning: tuple[RowExpression, ...] | None = None,
+        returned: tuple[int, ...] = (),
+    ) -> None: ...
 
 class RowDelete(RowChange):
-    def __init__(self, operation: Operation, numbers: SequenceStore,
-                 returning: tuple[RowExpression, ...] | None = None, returned: tuple[int, ...] = ()) -> None: ...
+    def __init__(
+        self,
+        operation: Operation,
+        numbers: SequenceStore,
+        returning: tuple[RowExpression, ...] | None = None,
+        returned: tuple[int, ...] = (),
+    ) -> None: ...

@@ -1,4 +1,5 @@
 """Operators that buffer rows: sort, hash join, grouping, DISTINCT, and also appending and WITH."""
+
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any, Final
 
@@ -6,13 +7,13 @@ from phantomdb.core._ext.rows.row_expressions import RowExpression
 from phantomdb.core._ext.rows.row_operators import Operator
 
 # What an aggregate does with the values of a group.
-COUNT_ROWS: Final[int]                   # how many rows
-COUNT: Final[int]                        # how many values
-ADD: Final[int]                          # finish(count, sum) of whole numbers
-LEAST: Final[int]                        # of values that Python compares as SQL does
+COUNT_ROWS: Final[int]  # how many rows
+COUNT: Final[int]  # how many values
+ADD: Final[int]  # finish(count, sum) of whole numbers
+LEAST: Final[int]  # of values that Python compares as SQL does
 GREATEST: Final[int]
-GATHER: Final[int]                       # finish(list of values)
-CALL: Final[int]                         # state = make(); state.add(*values) for each row; state.result()
+GATHER: Final[int]  # finish(list of values)
+CALL: Final[int]  # state = make(); state.add(*values) for each row; state.result()
 
 _Compared = Callable[[Any], Any] | None  # what to compare a value by, None for itself
 
@@ -22,16 +23,22 @@ class Collector(Operator):
 class SortRows(Collector):
     """Rows in the order of `keys`: (expression, sort key function or None, is_descending, nulls_first)."""
 
-    def __init__(self, source: Operator, keys: Iterable[tuple[RowExpression, _Compared, bool, bool]],
-                 saved: Iterable[int]) -> None: ...
+    def __init__(
+        self, source: Operator, keys: Iterable[tuple[RowExpression, _Compared, bool, bool]], saved: Iterable[int]
+    ) -> None: ...
 
 class WindowRows(Collector):
     """Rows with window function values. `compute` gets the values of `expressions` for each row, and returns (row
     number, values for `positions`) in output order."""
 
-    def __init__(self, source: Operator, expressions: Iterable[RowExpression],
-                 compute: Callable[[list[tuple[Any, ...]]], list[tuple[int, tuple[Any, ...]]]], saved: Iterable[int],
-                 positions: Iterable[int]) -> None: ...
+    def __init__(
+        self,
+        source: Operator,
+        expressions: Iterable[RowExpression],
+        compute: Callable[[list[tuple[Any, ...]]], list[tuple[int, tuple[Any, ...]]]],
+        saved: Iterable[int],
+        positions: Iterable[int],
+    ) -> None: ...
 
 class Accumulator:
     """The state of one aggregate for one group."""
@@ -39,17 +46,27 @@ class Accumulator:
 class Folding:
     """One aggregate: see AggregateRows."""
 
-    def __init__(self, kind: int, arguments: Iterable[RowExpression], condition: RowExpression | None,
-                 distinct: _Compared, finish: Any) -> None: ...
+    def __init__(
+        self,
+        kind: int,
+        arguments: Iterable[RowExpression],
+        condition: RowExpression | None,
+        distinct: _Compared,
+        finish: Any,
+    ) -> None: ...
 
 class AggregateRows(Collector):
     """A row for each group. `keys`: (expression, key function or None). `folds`: (one of the constants above,
     arguments, condition or None, key function for DISTINCT or None, make or finish or None). Without keys there is one
     group, even of no rows. `saved`: positions of the keys, then of the folds."""
 
-    def __init__(self, source: Operator, keys: Iterable[tuple[RowExpression, _Compared]],
-                 folds: Iterable[tuple[int, Iterable[RowExpression], RowExpression | None, _Compared, Any]],
-                 saved: Iterable[int]) -> None: ...
+    def __init__(
+        self,
+        source: Operator,
+        keys: Iterable[tuple[RowExpression, _Compared]],
+        folds: Iterable[tuple[int, Iterable[RowExpression], RowExpression | None, _Compared, Any]],
+        saved: Iterable[int],
+    ) -> None: ...
 
 class DistinctRows(Operator):
     """The first of the rows that are equal in all `keys`: (expression, key function or None)."""
@@ -61,32 +78,52 @@ class KeyedRows(Operator):
     read once per run, however often this is started. `functions`: as for HashJoin; `saved`: positions of the
     columns."""
 
-    def __init__(self, source: Operator, key: Iterable[RowExpression], probe: Iterable[RowExpression],
-                 functions: Iterable[_Compared], saved: Iterable[int]) -> None: ...
+    def __init__(
+        self,
+        source: Operator,
+        key: Iterable[RowExpression],
+        probe: Iterable[RowExpression],
+        functions: Iterable[_Compared],
+        saved: Iterable[int],
+    ) -> None: ...
 
 class HashJoin(Operator):
     """Joins the rows of `left` with those of `right` that have the same key and pass all tests. `functions`: a key
     function or None for each value of the key. `saved`: positions of the right columns. The modes are those of
     NestedLoop."""
 
-    def __init__(self, left: Operator, right: Operator, left_key: Iterable[RowExpression],
-                 right_key: Iterable[RowExpression], functions: Iterable[_Compared], mode: int,
-                 tests: Iterable[RowExpression], saved: Iterable[int]) -> None: ...
+    def __init__(
+        self,
+        left: Operator,
+        right: Operator,
+        left_key: Iterable[RowExpression],
+        right_key: Iterable[RowExpression],
+        functions: Iterable[_Compared],
+        mode: int,
+        tests: Iterable[RowExpression],
+        saved: Iterable[int],
+    ) -> None: ...
 
 class AppendRows(Operator):
     """The rows of each source, one source after the other. `sources`: for each the positions that are copied to
     `targets`."""
 
-    def __init__(self, inputs: Iterable[Operator], sources: Iterable[Sequence[int]],
-                 targets: Iterable[int]) -> None: ...
+    def __init__(
+        self, inputs: Iterable[Operator], sources: Iterable[Sequence[int]], targets: Iterable[int]
+    ) -> None: ...
 
 class CommonRows:
     """The rows of a WITH query. They are the same for the whole run, and are computed on first read. `outputs`:
     positions of its columns."""
 
     def __init__(self, source: Operator | None, outputs: Iterable[int]) -> None: ...
-    def repeat(self, step: Operator, outputs: Iterable[int], latest: CommonRows,
-               functions: list[Callable[[Any], Any] | None] | None) -> None:
+    def repeat(
+        self,
+        step: Operator,
+        outputs: Iterable[int],
+        latest: CommonRows,
+        functions: list[Callable[[Any], Any] | None] | None,
+    ) -> None:
         """Makes it recursive: applies `step` to the latest rows until it gives no new ones."""
 
 class CommonScanRows(Operator):

@@ -1,8 +1,9 @@
 """Expressions over a row as trees of small objects: `expression(row)`."""
+
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any, Self
 
-_Evaluator = Callable[[Any], Any]        # a RowExpression, or any function of a row
+_Evaluator = Callable[[Any], Any]  # a RowExpression, or any function of a row
 
 class RowExpression:
     """An expression that yields a value for each row."""
@@ -40,8 +41,9 @@ class EvaluationContext:
     subquery: Callable[[Any, Any], Callable[[Sequence[Any]], Iterable[Sequence[Any]]]] | None
     rows: Any
     kept: dict[Any, Any]
-    def __init__(self, parameters: Sequence[Any] = (), subquery: Callable[[Any, Any], Any] | None = None,
-                 rows: Any = None) -> None: ...
+    def __init__(
+        self, parameters: Sequence[Any] = (), subquery: Callable[[Any, Any], Any] | None = None, rows: Any = None
+    ) -> None: ...
     def end_run(self) -> None:
         """Forgets the parameters and all that was kept for them."""
 
@@ -62,10 +64,11 @@ class ParameterTypes:
     or 64; whether a timestamp must have a time zone (None: not checked); a function for values of other classes, which
     returns the value to use, or None if it has another type."""
 
-    is_trusting: bool                # the caller knows the types, so nothing is tested
+    is_trusting: bool  # the caller knows the types, so nothing is tested
 
-    def __new__(cls, rules: Sequence[tuple[type | None, bool, int, bool | None, Callable[[object], object] | None]]
-                ) -> Self: ...
+    def __new__(
+        cls, rules: Sequence[tuple[type | None, bool, int, bool | None, Callable[[object], object] | None]]
+    ) -> Self: ...
     def __call__(self, parameters: Sequence[Any]) -> Sequence[Any] | None:
         """The values to use; None: they have other types."""
     def __len__(self) -> int: ...
@@ -87,8 +90,9 @@ class Arithmetic(RowExpression):
     """+, -, * or / of two floats, or these and % of two integers whose result fits `bits`. All other cases, such as
     an overflow, go to `function`."""
 
-    def __init__(self, name: str, function: Callable[[Any, Any], Any], left: _Evaluator, right: _Evaluator, bits: int
-                 ) -> None: ...
+    def __init__(
+        self, name: str, function: Callable[[Any, Any], Any], left: _Evaluator, right: _Evaluator, bits: int
+    ) -> None: ...
 
 class Comparison(RowExpression):
     """=, <>, <, <=, >, >= of two values that Python compares as SQL does."""
@@ -118,8 +122,9 @@ class NullTest(RowExpression):
 class DistinctTest(RowExpression):
     """IS DISTINCT FROM, or NOT: `equal` compares two values that are not NULL."""
 
-    def __init__(self, equal: Callable[[Any, Any], Any], left: _Evaluator, right: _Evaluator,
-                 is_distinct: bool) -> None: ...
+    def __init__(
+        self, equal: Callable[[Any, Any], Any], left: _Evaluator, right: _Evaluator, is_distinct: bool
+    ) -> None: ...
 
 class SetMembership(RowExpression):
     """IN of constants that Python compares as SQL does."""
@@ -129,14 +134,19 @@ class SetMembership(RowExpression):
 class Membership(RowExpression):
     """IN. `tests`: (equal, item) of each item; `equal` compares two values that are not NULL."""
 
-    def __init__(self, argument: _Evaluator,
-                 tests: Iterable[tuple[Callable[[Any, Any], Any], _Evaluator]]) -> None: ...
+    def __init__(self, argument: _Evaluator, tests: Iterable[tuple[Callable[[Any, Any], Any], _Evaluator]]) -> None: ...
 
 class BetweenTest(RowExpression):
     """`argument` BETWEEN `low` AND `high`; the functions are the two comparisons."""
 
-    def __init__(self, argument: _Evaluator, low: _Evaluator, high: _Evaluator,
-                 not_less: Callable[[Any, Any], Any], not_more: Callable[[Any, Any], Any]) -> None: ...
+    def __init__(
+        self,
+        argument: _Evaluator,
+        low: _Evaluator,
+        high: _Evaluator,
+        not_less: Callable[[Any, Any], Any],
+        not_more: Callable[[Any, Any], Any],
+    ) -> None: ...
 
 class CaseValue(RowExpression):
     """The value of the first branch whose condition is true, else the default."""

@@ -1,4 +1,5 @@
 """What the store keeps of a row: its key, its record, its entries in indexes, made from the bytes of the values."""
+
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any, Self
 
@@ -11,11 +12,20 @@ class RowFormat:
     key; `record_positions`: -1 for a dropped column; `missing`: the value of each field that a record was written
     without; `restores`: for each column, what turns its value in a key into the original."""
 
-    def __new__(cls, count: int, prefix: bytes, keys: KeyCodec, key_positions: Sequence[int] | None,
-                records: RecordCodec, record_positions: Sequence[int], missing: Iterable[Any],
-                restores: Iterable[Callable[[Any], Any] | None]) -> Self: ...
-    def add_entries(self, core: TransactionCore, index: ColumnIndex, start: bytes, stop: bytes, most: int
-                    ) -> tuple[int, bytes | None] | None:
+    def __new__(
+        cls,
+        count: int,
+        prefix: bytes,
+        keys: KeyCodec,
+        key_positions: Sequence[int] | None,
+        records: RecordCodec,
+        record_positions: Sequence[int],
+        missing: Iterable[Any],
+        restores: Iterable[Callable[[Any], Any] | None],
+    ) -> Self: ...
+    def add_entries(
+        self, core: TransactionCore, index: ColumnIndex, start: bytes, stop: bytes, most: int
+    ) -> tuple[int, bytes | None] | None:
         """Adds the entries of at most `most` stored rows with start <= key < stop. Returns (the number of rows, the key
         to resume from or None at the end). None: a unique key is taken by another row, and only some entries are
         written."""
@@ -24,5 +34,12 @@ class ColumnIndex:
     """An index over columns that has one entry for each row. `prefix`: of its keys; `positions`: of its columns in a
     row of `row_size`."""
 
-    def __new__(cls, prefix: bytes, codec: KeyCodec, positions: Sequence[int], row_size: int, is_unique: bool,
-                nulls_distinct: bool) -> Self: ...
+    def __new__(
+        cls,
+        prefix: bytes,
+        codec: KeyCodec,
+        positions: Sequence[int],
+        row_size: int,
+        is_unique: bool,
+        nulls_distinct: bool,
+    ) -> Self: ...

@@ -1,4 +1,5 @@
 """The row executor's operators: a query as a tree of iterators that pass rows to each other in one frame."""
+
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any, Final
 
@@ -6,7 +7,7 @@ from phantomdb.core._ext.rows.row_expressions import RowExpression
 from phantomdb.core._ext.storage.engine import Engine
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 
-INNER: Final[int]                        # join modes
+INNER: Final[int]  # join modes
 LEFT: Final[int]
 SEMI: Final[int]
 ANTI: Final[int]
@@ -39,16 +40,30 @@ class RowProgram:
     one run at a time. `context`: its `parameters` are those of the run. `subqueries`: the SubqueryRows in its
     expressions."""
 
-    def __init__(self, engine: Engine, root: Operator, width: int, outputs: Iterable[int], context: Any,
-                 subqueries: Iterable[SubqueryRows]) -> None: ...
+    def __init__(
+        self,
+        engine: Engine,
+        root: Operator,
+        width: int,
+        outputs: Iterable[int],
+        context: Any,
+        subqueries: Iterable[SubqueryRows],
+    ) -> None: ...
     @property
     def root(self) -> Operator: ...
     @property
     def read_count(self) -> int:
         """Rows read by the last run."""
-    def run(self, core: TransactionCore | None, parameters: Sequence[Any], version: bytes | None = None,
-            read_limit: int | None = None, check: Callable[[], object] | None = None, is_profiled: bool = False,
-            consume: Callable[[Iterable[Any]], Any] | None = None) -> Any:
+    def run(
+        self,
+        core: TransactionCore | None,
+        parameters: Sequence[Any],
+        version: bytes | None = None,
+        read_limit: int | None = None,
+        check: Callable[[], object] | None = None,
+        is_profiled: bool = False,
+        consume: Callable[[Iterable[Any]], Any] | None = None,
+    ) -> Any:
         """The rows as a list of tuples, or what `consume` makes of them. That may write: it gets the rows one at a
         time only from a single scan, which does not see later writes.
 
@@ -71,8 +86,9 @@ class EachValue(Operator):
     """The distinct non-NULL values of some expressions, or with `is_array` of the elements of one, each at `position`
     of the frame. `key` maps a value to what is compared; None: the value itself."""
 
-    def __init__(self, expressions: Iterable[RowExpression], position: int, key: Callable[[Any], Any] | None,
-                 is_array: bool) -> None: ...
+    def __init__(
+        self, expressions: Iterable[RowExpression], position: int, key: Callable[[Any], Any] | None, is_array: bool
+    ) -> None: ...
 
 class FilterRows(Operator):
     """The rows for which all tests are true."""
@@ -83,22 +99,29 @@ class ComputeRows(Operator):
     """Adds the values of expressions: `items` are (position in the frame, expression). `is_volatile`: they must be
     computed for skipped rows, too."""
 
-    def __init__(self, source: Operator, items: Sequence[tuple[int, RowExpression]], is_volatile: bool = False
-                 ) -> None: ...
+    def __init__(
+        self, source: Operator, items: Sequence[tuple[int, RowExpression]], is_volatile: bool = False
+    ) -> None: ...
 
 class LimitRows(Operator):
     """Skips `offset` rows, then produces at most `count`; either may be None. number(value, is_count) converts their
     values to an int, or to None for NULL."""
 
-    def __init__(self, source: Operator, count: RowExpression | None, offset: RowExpression | None,
-                 number: Callable[[Any, bool], int | None]) -> None: ...
+    def __init__(
+        self,
+        source: Operator,
+        count: RowExpression | None,
+        offset: RowExpression | None,
+        number: Callable[[Any, bool], int | None],
+    ) -> None: ...
 
 class NestedLoop(Operator):
     """For each row of `left` the rows of `right`, restarted, for which all tests are true. `nulls`: positions of the
     right columns."""
 
-    def __init__(self, left: Operator, right: Operator, mode: int, tests: Iterable[RowExpression],
-                 nulls: Iterable[int]) -> None: ...
+    def __init__(
+        self, left: Operator, right: Operator, mode: int, tests: Iterable[RowExpression], nulls: Iterable[int]
+    ) -> None: ...
 
 class SubqueryRows:
     """A callable that returns the rows of a subquery for the row in the frame, at most `limit` (0: all). The rows of an

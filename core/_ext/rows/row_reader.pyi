@@ -1,4 +1,5 @@
 """Rows read one at a time: from values of a key to a tuple of values in one call."""
+
 from collections.abc import Callable, Sequence
 from typing import Any, Final, Self
 
@@ -28,18 +29,46 @@ class RowReader:
     STALE if `version` is set and differs from the catalog's version row. Rows that have expired are not filtered
     out. Errors of values as KeyCodec.encode; CorruptionError."""
 
-    def __new__(cls, engine: Engine, prefix: bytes, keys: KeyCodec, records: RecordCodec,
-                outputs: Sequence[tuple[int, int, object, Callable[[Any], Any] | FieldPath | None]]) -> Self: ...
+    def __new__(
+        cls,
+        engine: Engine,
+        prefix: bytes,
+        keys: KeyCodec,
+        records: RecordCodec,
+        outputs: Sequence[tuple[int, int, object, Callable[[Any], Any] | FieldPath | None]],
+    ) -> Self: ...
     def get(self, core: TransactionCore | None, values: Sequence[object], version: bytes | None = None) -> Any:
         """A list with the row whose key has `values` (a list or tuple), an empty list, or STALE."""
-    def pair(self, other: RowReader, links: tuple[int, ...], picks: tuple[int, ...], core: TransactionCore | None,
-             values: Sequence[object], version: bytes | None = None) -> Any:
+    def pair(
+        self,
+        other: RowReader,
+        links: tuple[int, ...],
+        picks: tuple[int, ...],
+        core: TransactionCore | None,
+        values: Sequence[object],
+        version: bytes | None = None,
+    ) -> Any:
         """Like get(), but joins the row with the row of `other` whose key it has at the positions `links`. `picks`:
         the positions to return, counted over both rows concatenated."""
-    def range(self, core: TransactionCore | None, start: bytes, stop: bytes, limit: int | None = None,
-              reverse: bool = False, version: bytes | None = None) -> Any:
+    def range(
+        self,
+        core: TransactionCore | None,
+        start: bytes,
+        stop: bytes,
+        limit: int | None = None,
+        reverse: bool = False,
+        version: bytes | None = None,
+    ) -> Any:
         """The rows with start <= key < stop in key order, or backwards; at most `limit`. Or STALE."""
-    def through(self, core: TransactionCore | None, index: KeyCodec, start: bytes, stop: bytes,
-                limit: int | None = None, reverse: bool = False, version: bytes | None = None) -> Any:
+    def through(
+        self,
+        core: TransactionCore | None,
+        index: KeyCodec,
+        start: bytes,
+        stop: bytes,
+        limit: int | None = None,
+        reverse: bool = False,
+        version: bytes | None = None,
+    ) -> Any:
         """The rows to which the entries with start <= key < stop of an index with these columns lead, in the order of
         the entries; at most `limit`. Or STALE. CorruptionError: a row is not there."""

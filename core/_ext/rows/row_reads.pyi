@@ -1,4 +1,5 @@
 """Operators that read tables: a row by its key, a row by a unique index, the rows of a range."""
+
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
@@ -16,15 +17,23 @@ class PointRead(Operator):
     As the inner side of a join it is often asked for the same few rows, so rows with a plain key are cached for the
     run, as long as that pays off."""
 
-    def __init__(self, reader: RowReader, key: Iterable[RowExpression], tests: Iterable[RowExpression],
-                 base: int) -> None: ...
+    def __init__(
+        self, reader: RowReader, key: Iterable[RowExpression], tests: Iterable[RowExpression], base: int
+    ) -> None: ...
 
 class UniqueRead(Operator):
     """PointRead by the key of a unique index, all of whose entries have the unique form where no value is NULL.
     `prefix` and `index`: of its keys."""
 
-    def __init__(self, reader: RowReader, prefix: bytes, index: KeyCodec, key: Iterable[RowExpression],
-                 tests: Iterable[RowExpression], base: int) -> None: ...
+    def __init__(
+        self,
+        reader: RowReader,
+        prefix: bytes,
+        index: KeyCodec,
+        key: Iterable[RowExpression],
+        tests: Iterable[RowExpression],
+        base: int,
+    ) -> None: ...
 
 class KeyedRead(Operator):
     """The rows of a table at the row keys that `keys` gives as a list, in that order, if all `tests` are true."""
@@ -40,11 +49,23 @@ class RangeRead(Operator):
     `first_rows`: the size of the first fetch, if few rows will be needed; 0: the default. `array_mark`: for an index of
     a field whose order is relied on; FieldMismatch with `label` if a document has an array there."""
 
-    def __init__(self, reader: RowReader, prefix: bytes, codec: KeyCodec, index: KeyCodec | None,
-                 equal: Iterable[RowExpression], low: RowExpression | None, high: RowExpression | None,
-                 bounds: tuple[bool, bool] | tuple[()] | None, tests: Iterable[RowExpression], base: int,
-                 is_reverse: bool, first_rows: int = 0, array_mark: bytes | None = None, label: Any = None
-                 ) -> None: ...
+    def __init__(
+        self,
+        reader: RowReader,
+        prefix: bytes,
+        codec: KeyCodec,
+        index: KeyCodec | None,
+        equal: Iterable[RowExpression],
+        low: RowExpression | None,
+        high: RowExpression | None,
+        bounds: tuple[bool, bool] | tuple[()] | None,
+        tests: Iterable[RowExpression],
+        base: int,
+        is_reverse: bool,
+        first_rows: int = 0,
+        array_mark: bytes | None = None,
+        label: Any = None,
+    ) -> None: ...
     @property
     def is_one_scan(self) -> bool:
         """Whether it looks up no rows by their keys, and so sees no writes that follow its start."""
@@ -53,16 +74,27 @@ class RangeQuery:
     """A query that is one range of `keys`, which are those of an index or of the table. `equal` gives the leading
     values from the parameters; `low` and `high` bound the next value."""
 
-    def __init__(self, reader: RowReader, keys: OrderedKeys, is_index: bool,
-                 equal: Callable[[Sequence[Any]], tuple[Any, ...]], low: Operand | None, high: Operand | None,
-                 low_inclusive: bool, high_inclusive: bool, limit: Operand | None, is_reverse: bool) -> None: ...
+    def __init__(
+        self,
+        reader: RowReader,
+        keys: OrderedKeys,
+        is_index: bool,
+        equal: Callable[[Sequence[Any]], tuple[Any, ...]],
+        low: Operand | None,
+        high: Operand | None,
+        low_inclusive: bool,
+        high_inclusive: bool,
+        limit: Operand | None,
+        is_reverse: bool,
+    ) -> None: ...
     def __call__(self, core: TransactionCore | None, parameters: Sequence[Any], version: bytes | None) -> Any:
         """The rows, or STALE as from RowReader. None: the limit is invalid."""
     def few(self, core: TransactionCore | None, parameters: Sequence[Any], version: bytes | None) -> Any:
         """The same for callers that must not block; None also if there are more than 100 rows."""
 
-def sample_rows(reader: RowReader, core: TransactionCore | None, start: bytes, stop: bytes, most: int, sample_size: int
-                ) -> tuple[int, int, bytes, list[tuple[Any, ...]]]:
+def sample_rows(
+    reader: RowReader, core: TransactionCore | None, start: bytes, stop: bytes, most: int, sample_size: int
+) -> tuple[int, int, bytes, list[tuple[Any, ...]]]:
     """Scans at most `most` rows with start <= key < stop, as the transaction sees them (None: as of now). Returns
     (their number, their bytes, the last key, a deterministic reservoir sample of `sample_size` rows)."""
 

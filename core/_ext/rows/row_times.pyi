@@ -1,4 +1,5 @@
 """now(), and its conversion to a timestamp without a zone: what most defaults and triggers compute for each row."""
+
 from collections.abc import Callable
 from typing import Any
 

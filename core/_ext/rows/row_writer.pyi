@@ -1,4 +1,5 @@
 """The one writer of rows: values become key, record and index entries in a transaction's write set."""
+
 from collections.abc import Iterable
 from typing import Any
 
@@ -19,10 +20,16 @@ class RowWriter:
     A call that raises may leave some of its writes: roll back to a mark. It raises the errors of constraints, defaults
     and triggers, those of KeyCodec.encode and RecordCodec.encode, LimitExceeded and TransactionClosed."""
 
-    validates: bool                  # False: skip the validator of a collection
+    validates: bool  # False: skip the validator of a collection
 
-    def __init__(self, rules: TableRules, core: TransactionCore, rows: RowTransaction | None, numbers: SequenceStore,
-                 unfinished: Unfinished | None) -> None: ...
+    def __init__(
+        self,
+        rules: TableRules,
+        core: TransactionCore,
+        rows: RowTransaction | None,
+        numbers: SequenceStore,
+        unfinished: Unfinished | None,
+    ) -> None: ...
     @property
     def rules(self) -> TableRules: ...
     @property
@@ -32,8 +39,9 @@ class RowWriter:
         changes."""
     def insert_one(self, operation: Operation, values: tuple[object, ...]) -> tuple[bytes, Row] | None:
         """(row key, row); None: a trigger suppresses it."""
-    def update_one(self, operation: Operation, row_key: bytes, values: tuple[object, ...],
-                   returned: tuple[int, ...] | None) -> tuple[bytes, Row] | None:
+    def update_one(
+        self, operation: Operation, row_key: bytes, values: tuple[object, ...], returned: tuple[int, ...] | None
+    ) -> tuple[bytes, Row] | None:
         """(new row key, new row with the values at `returned`, or all); None: the row is gone, or a trigger keeps
         it."""
     def delete_one(self, operation: Operation, row_key: bytes) -> bool:

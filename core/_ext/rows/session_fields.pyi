@@ -1,4 +1,5 @@
 """The state that each statement reads, as fields that statement_runs.pyx reaches without a lookup."""
+
 import datetime
 from collections.abc import Callable
 from typing import Any
@@ -28,12 +29,18 @@ class RowsFields:
     catalog: Catalog
     layouts: LayoutCache
     sequences: SequenceStore
-    fenced: set[int]                     # the relations whose fences were read
-    constraint_modes: ConstraintModes | None                 # None: as they are declared
-    make_routines: Callable[[Any], Routines] | None          # of the session that writes
+    fenced: set[int]  # the relations whose fences were read
+    constraint_modes: ConstraintModes | None  # None: as they are declared
+    make_routines: Callable[[Any], Routines] | None  # of the session that writes
     _pending: PendingChecks | None
-    def __init__(self, transaction: KeyTransaction, catalog: Catalog, layouts: LayoutCache, sequences: SequenceStore,
-                 clock: Callable[[], datetime.datetime]) -> None: ...
+    def __init__(
+        self,
+        transaction: KeyTransaction,
+        catalog: Catalog,
+        layouts: LayoutCache,
+        sequences: SequenceStore,
+        clock: Callable[[], datetime.datetime],
+    ) -> None: ...
     @property
     def space(self) -> TransactionKeySpace: ...
     @property
@@ -98,8 +105,9 @@ class AttemptFields:
     core: TransactionCore
     scope: tuple[tuple[str, ...], str, AnyRole, bool]
     trigger_depth: int
-    def __init__(self, caller: SessionState, catalog: Catalog, core: TransactionCore, open_rows: RowTransaction | None
-                 ) -> None: ...
+    def __init__(
+        self, caller: SessionState, catalog: Catalog, core: TransactionCore, open_rows: RowTransaction | None
+    ) -> None: ...
     def use(self, relations: frozenset[int], fences: tuple[bytes, ...]) -> None:
         """Makes the commit fail if the definition of one of the relations has changed by then."""
     @property

@@ -1,4 +1,5 @@
 """The work that is possible only after all row changes of a statement."""
+
 from phantomdb.core._ext.rows.row_writer import RowWriter
 
 def finish(writer: RowWriter) -> int:

@@ -1,4 +1,5 @@
 """The figures of pg_stat_statements, and what a fast statement needs to add to them without Python's interpreter."""
+
 from collections.abc import Callable
 
 from phantomdb.core.activity.history import History, Origin, Source, Statement, Watched
@@ -22,16 +23,16 @@ class HistoryFields:
 
     trace: Callable[[Statement, Watched, Origin], None] | None
     slow_s: float
-    _fast: dict[Source, dict[str, Figures]]                  # backends add to these by text, without the mutex
+    _fast: dict[Source, dict[str, Figures]]  # backends add to these by text, without the mutex
     def source(self, session: Watched, backend: Origin, language: str) -> Source: ...
 
 class BackendFields:
     """The base of Backend."""
 
     history: History
-    statement: Statement | None          # that runs; a fast one is never shown so
+    statement: Statement | None  # that runs; a fast one is never shown so
     fast_language: str
-    fast_text: str | None                # of the last statement, if that was a fast one
+    fast_text: str | None  # of the last statement, if that was a fast one
     fast_ended_s: float
-    count: int                           # of the statements that have ended
+    count: int  # of the statements that have ended
     def __init__(self, history: History) -> None: ...

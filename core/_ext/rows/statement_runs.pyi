@@ -1,4 +1,5 @@
 """The work that each run of a fast statement repeats (core/query/fast/statements.py), without Python's interpreter."""
+
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, TypeAlias
 
@@ -16,8 +17,13 @@ from phantomdb.core.values import Type
 
 _Row: TypeAlias = tuple[Any, ...]
 
-def set_classes(result: type[Result], refusals: tuple[type[BaseException], ...], attempt: type[Attempt],
-                enter: Callable[[Any], object], leave: Callable[[Any], None]) -> None:
+def set_classes(
+    result: type[Result],
+    refusals: tuple[type[BaseException], ...],
+    attempt: type[Attempt],
+    enter: Callable[[Any], object],
+    leave: Callable[[Any], None],
+) -> None:
     """Sets the class of results, the errors after which a run gives up, the class of attempts, and the functions that
     make one the statement's context."""
 
@@ -46,8 +52,14 @@ class StatementRun(RunCounter):
     def is_for(self, catalog: Catalog) -> bool: ...
     def counted(self, session: SessionState, parameters: Sequence[Any]) -> Result | None:
         """run() for a client's statement, which pg_stat_statements counts."""
-    def counted_read(self, session: SessionState, read: Callable[..., object], core: TransactionCore | None,
-                     parameters: Sequence[Any], version: bytes | None) -> object:
+    def counted_read(
+        self,
+        session: SessionState,
+        read: Callable[..., object],
+        core: TransactionCore | None,
+        parameters: Sequence[Any],
+        version: bytes | None,
+    ) -> object:
         """The same for a caller that needs no Result, and calls the `read` of a ReadRun itself."""
 
 class ControlRun(StatementRun):
@@ -109,34 +121,72 @@ class ValuesChange:
     """Writes the rows of VALUES by `write`, a RowChange.attempt. `is_raw`: the writer tests the parameters, not
     `fits`."""
 
-    def __init__(self, write: Callable[..., Any], fits: ParameterTypes, cells: tuple[tuple[RowExpression, ...], ...],
-                 is_raw: bool) -> None: ...
-    def apply(self, core: TransactionCore, parameters: Sequence[Any], rows: RowTransaction | None = None,
-              attempt: Attempt | None = None) -> int | list[_Row] | None: ...
-    def apply_many(self, core: TransactionCore, many: Sequence[Sequence[Any]], rows: RowTransaction | None = None,
-                   attempt: Attempt | None = None) -> int | None: ...
+    def __init__(
+        self,
+        write: Callable[..., Any],
+        fits: ParameterTypes,
+        cells: tuple[tuple[RowExpression, ...], ...],
+        is_raw: bool,
+    ) -> None: ...
+    def apply(
+        self,
+        core: TransactionCore,
+        parameters: Sequence[Any],
+        rows: RowTransaction | None = None,
+        attempt: Attempt | None = None,
+    ) -> int | list[_Row] | None: ...
+    def apply_many(
+        self,
+        core: TransactionCore,
+        many: Sequence[Sequence[Any]],
+        rows: RowTransaction | None = None,
+        attempt: Attempt | None = None,
+    ) -> int | None: ...
 
 class KeyChange:
     """Writes the row of `query`, if there is one, which `shaped` turns into a source row unless it is one already."""
 
-    def __init__(self, write: Callable[..., Any], fits: ParameterTypes, query: KeyQuery,
-                 shaped: Callable[[Iterable[_Row], _Row], Iterable[_Row]] | None) -> None: ...
-    def apply(self, core: TransactionCore, parameters: Sequence[Any], rows: RowTransaction | None = None,
-              attempt: Attempt | None = None) -> int | list[_Row] | None: ...
+    def __init__(
+        self,
+        write: Callable[..., Any],
+        fits: ParameterTypes,
+        query: KeyQuery,
+        shaped: Callable[[Iterable[_Row], _Row], Iterable[_Row]] | None,
+    ) -> None: ...
+    def apply(
+        self,
+        core: TransactionCore,
+        parameters: Sequence[Any],
+        rows: RowTransaction | None = None,
+        attempt: Attempt | None = None,
+    ) -> int | list[_Row] | None: ...
 
 class ScanChange:
     """The same for the rows of a prepared query, whose plan may cost `most_cost`."""
 
-    def __init__(self, write: Callable[..., Any], fits: ParameterTypes, query: PreparedQuery, most_cost: float,
-                 shaped: Callable[[Iterable[_Row], _Row], Iterable[_Row]] | None, is_streamed: bool) -> None: ...
-    def apply(self, core: TransactionCore, parameters: Sequence[Any], rows: RowTransaction | None = None,
-              attempt: Attempt | None = None) -> int | list[_Row] | None: ...
+    def __init__(
+        self,
+        write: Callable[..., Any],
+        fits: ParameterTypes,
+        query: PreparedQuery,
+        most_cost: float,
+        shaped: Callable[[Iterable[_Row], _Row], Iterable[_Row]] | None,
+        is_streamed: bool,
+    ) -> None: ...
+    def apply(
+        self,
+        core: TransactionCore,
+        parameters: Sequence[Any],
+        rows: RowTransaction | None = None,
+        attempt: Attempt | None = None,
+    ) -> int | list[_Row] | None: ...
 
 class KeyQuery:
     """Computes expressions over the row that `reader` finds by its key, and the parameters."""
 
-    def __init__(self, reader: RowReader, key_of: Callable[[Sequence[Any]], _Row],
-                 expressions: tuple[RowExpression, ...]) -> None: ...
+    def __init__(
+        self, reader: RowReader, key_of: Callable[[Sequence[Any]], _Row], expressions: tuple[RowExpression, ...]
+    ) -> None: ...
     def read(self, core: TransactionCore, parameters: Sequence[Any]) -> list[_Row] | None:
         """None: the key needs a conversion."""
 

@@ -1,5 +1,6 @@
 """The rules by which the row writer changes a table. core/tables/rules.py makes them, and has the subclasses whose
 methods the writer calls."""
+
 from collections.abc import Collection, Iterable, Sequence
 from typing import Self
 
@@ -20,8 +21,13 @@ class RowRules:
     each accepts without a conversion: values of exactly this class (None: no value). `limit` is the largest int or the
     maximum length of a str (None: no limit). `default_mark` stands for a column's default among values."""
 
-    def __init__(self, layout: TableLayout, columns: Iterable[tuple[type | None, int | None, bool]],
-                 default_mark: object, sequences: Iterable[SequenceObject | None]) -> None: ...
+    def __init__(
+        self,
+        layout: TableLayout,
+        columns: Iterable[tuple[type | None, int | None, bool]],
+        default_mark: object,
+        sequences: Iterable[SequenceObject | None],
+    ) -> None: ...
     @property
     def number(self) -> int: ...
 
@@ -38,9 +44,19 @@ class ReferenceRule:
     """One foreign key. `of_child` makes the key of a child's parent, `of_parent` the prefix of the keys or entries of a
     parent's children."""
 
-    def __init__(self, child: TableLayout, child_positions: Iterable[int], parent_positions: Iterable[int],
-                 of_child: ColumnIndex | None, of_parent: ColumnIndex | None, child_index: KeyCodec | None, *,
-                 on_delete: str, is_deferrable: bool, asks_python: bool) -> None: ...
+    def __init__(
+        self,
+        child: TableLayout,
+        child_positions: Iterable[int],
+        parent_positions: Iterable[int],
+        of_child: ColumnIndex | None,
+        of_parent: ColumnIndex | None,
+        child_index: KeyCodec | None,
+        *,
+        on_delete: str,
+        is_deferrable: bool,
+        asks_python: bool,
+    ) -> None: ...
     @property
     def child_table(self) -> int: ...
     @property
@@ -49,19 +65,32 @@ class ReferenceRule:
     def parent_positions(self) -> tuple[int, ...]: ...
     @property
     def is_deferrable(self) -> bool: ...
-    def scan_children(self, core: TransactionCore, start: bytes, stop: bytes, parent_keys: Collection[bytes]
-                      ) -> list[tuple[bytes, bytes]]:
+    def scan_children(
+        self, core: TransactionCore, start: bytes, stop: bytes, parent_keys: Collection[bytes]
+    ) -> list[tuple[bytes, bytes]]:
         """(key of the parent, row key) of the rows with start <= key < stop whose parent is among `parent_keys`."""
 
 class Operation:
     """One kind of change of a table, with the rules that it concerns. `positions`: of the given values; `writes`: those
     that may get new values; `reads`: those that its triggers, generated columns and checks read (None: all)."""
 
-    def __new__(cls, rules: TableRules, event: Event, positions: Iterable[int], *, writes: Iterable[int],
-                reads: Iterable[int] | None, before: Iterable[BlockTrigger],
-                generated: Iterable[tuple[int, RowExpression]], checks: Iterable[tuple[str, RowExpression]],
-                indexes: Iterable[IndexRule], parents: Iterable[Reference], children: Iterable[Reference],
-                after_row: Iterable[BlockTrigger], for_statement: Iterable[tuple[BlockTrigger, Event]]) -> Self: ...
+    def __new__(
+        cls,
+        rules: TableRules,
+        event: Event,
+        positions: Iterable[int],
+        *,
+        writes: Iterable[int],
+        reads: Iterable[int] | None,
+        before: Iterable[BlockTrigger],
+        generated: Iterable[tuple[int, RowExpression]],
+        checks: Iterable[tuple[str, RowExpression]],
+        indexes: Iterable[IndexRule],
+        parents: Iterable[Reference],
+        children: Iterable[Reference],
+        after_row: Iterable[BlockTrigger],
+        for_statement: Iterable[tuple[BlockTrigger, Event]],
+    ) -> Self: ...
     @property
     def rules(self) -> TableRules: ...
     @property

@@ -1,4 +1,5 @@
 """Single writes of a transaction at internal keys, the test whether a key is free, and autocommit changes."""
+
 from collections.abc import Callable, Iterable
 from typing import Any
 
@@ -21,9 +22,16 @@ class LoneChanges:
     """Runs the autocommit changes of one session, one after the other."""
 
     def __init__(self, engine: Engine, limit_bytes: int) -> None: ...
-    def run(self, serializable: bool, version: bytes, fences: tuple[bytes, ...],
-            apply: Callable[[TransactionCore, Any], Any], argument: Any, refusals: tuple[type[BaseException], ...],
-            commits: Any) -> Any:
+    def run(
+        self,
+        serializable: bool,
+        version: bytes,
+        fences: tuple[bytes, ...],
+        apply: Callable[[TransactionCore, Any], Any],
+        argument: Any,
+        refusals: tuple[type[BaseException], ...],
+        commits: Any,
+    ) -> Any:
         """Returns apply(transaction, argument) once the transaction is committed or `commits` has taken it over. None:
         nothing was written, because `apply` returned None or raised one of `refusals`, or because of a conflict or a
         change of the catalog. `fences`: see begin()."""

@@ -1,5 +1,6 @@
 """Reads and writes as batches of operations, the form in which they travel. A read of a key is a delete, a read of a
 range a range delete. All keys are internal keys."""
+
 from collections.abc import Iterable
 from typing import Self, final
 

@@ -2,6 +2,7 @@
 
 Reads and writes are batches (batches.pyi). The exceptions are those of core/storage/spread/router.py.
 """
+
 from typing import Self, final
 
 from phantomdb.core._ext.storage.engine import Engine
@@ -11,8 +12,9 @@ class Checks:
     """What a transaction has read and written in one group, and how that is validated. `holder`: its number if it has
     claims here, which leave nothing to validate. `trees`: a bit for each that it touches."""
 
-    def __new__(cls, since: int, reads: bytes, writes: bytes, validates_writes: bool, holder: int = 0, trees: int = 0
-                ) -> Self: ...
+    def __new__(
+        cls, since: int, reads: bytes, writes: bytes, validates_writes: bool, holder: int = 0, trees: int = 0
+    ) -> Self: ...
 
 @final
 class Holding:
@@ -46,8 +48,9 @@ class LeadingEngine:
         """A batch of the rows that these keys have at `snapshot`; 0: in the newest entry, with a majority or not."""
     def row(self, key: bytes, slot: int, snapshot: int) -> bytes | None:
         """close_past() and get() of one key: its value, or None. It may block."""
-    def page(self, start: bytes, stop: bytes, is_reverse: bool, snapshot: int, trees: int, rows_max: int,
-             bytes_max: int) -> tuple[bytes, bytes | None]:
+    def page(
+        self, start: bytes, stop: bytes, is_reverse: bool, snapshot: int, trees: int, rows_max: int, bytes_max: int
+    ) -> tuple[bytes, bytes | None]:
         """(a batch of the first rows of [start, stop) at `snapshot`, as for get(); its last key, or None if no row
         follows). It reads the run of trees that covers the bits of `trees`; 0: all."""
     def holder(self, key: bytes, other_than: int) -> int:
@@ -61,10 +64,24 @@ class LeadingEngine:
         """Takes the claims of a transaction that an earlier leader has prepared."""
     def require_room(self, writes: bytes) -> None:
         """LimitExceeded: one entry could not have these writes."""
-    def append(self, entry: bytes, above: int, may_block: bool, checks: Checks | None = None, *,
-               is_stamped: bool = False, fence: Checks | None = None, root: Engine | None = None,
-               root_checks: Checks | None = None, holding: Holding | None = None, claimed: Checks | None = None,
-               prepares: bool = False, finishes: bool = False, ends_claims: bool = True, wakes: bool = True) -> int:
+    def append(
+        self,
+        entry: bytes,
+        above: int,
+        may_block: bool,
+        checks: Checks | None = None,
+        *,
+        is_stamped: bool = False,
+        fence: Checks | None = None,
+        root: Engine | None = None,
+        root_checks: Checks | None = None,
+        holding: Holding | None = None,
+        claimed: Checks | None = None,
+        prepares: bool = False,
+        finishes: bool = False,
+        ends_claims: bool = True,
+        wakes: bool = True,
+    ) -> int:
         """Appends an entry with a stamp above `above`, and returns that. It does not wait for a majority.
 
         checks       are validated first; or with claims, these must still be here, and end if `ends_claims`

@@ -1,13 +1,21 @@
 """What one store has itself, whatever lies in other groups: its changes, by its log, and its rows."""
+
 from phantomdb.core._ext.storage.cursors.scan import Scan
 from phantomdb.core._ext.storage.engine import Engine
 
 def own_rows(engine: Engine, prefix: int, start: bytes, snapshot: int, partitions: range | None = None) -> Scan:
     """(key, value) of a keyspace from `start` on, at a snapshot that the caller keeps open; None: in all partitions."""
 
-def logged_changes(engine: Engine, prefix: int, after: int, until: int, last: int, place: tuple[int, int],
-                   page_bytes: int, batch_bytes_max: int,
-                   ) -> tuple[int, list[tuple[int, list[tuple[bytes, bytes | None, bytes | None]]]], tuple[int, int]]:
+def logged_changes(
+    engine: Engine,
+    prefix: int,
+    after: int,
+    until: int,
+    last: int,
+    place: tuple[int, int],
+    page_bytes: int,
+    batch_bytes_max: int,
+) -> tuple[int, list[tuple[int, list[tuple[bytes, bytes | None, bytes | None]]]], tuple[int, int]]:
     """The versions of a keyspace in (after, until] that the entries up to `last` have, late ones at their own time.
 
     Returns (the timestamp up to which they are complete, which is `until` unless they exceed `page_bytes`; the batches

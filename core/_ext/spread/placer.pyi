@@ -1,4 +1,5 @@
 """Where one key lies, and the commit of a transaction that stays within one group."""
+
 from typing import Protocol, Self, final
 
 from phantomdb.core._ext.spread.leading import Checks

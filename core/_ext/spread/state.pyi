@@ -1,4 +1,5 @@
 """What an engine knows of spread tables, for core/storage/spread/."""
+
 from typing import Final
 
 from phantomdb.core._ext.storage.engine import Engine

@@ -1,4 +1,5 @@
 """The constants of the extensions that Python code needs too, so that each is defined once."""
+
 from typing import Final
 
 KIND_PUT: Final[int]

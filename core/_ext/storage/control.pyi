@@ -1,4 +1,5 @@
 """EngineControl: the engine's interface for the code that maintains a store (core/storage/), which is plain Python."""
+
 from typing import Any, Final, Self, final
 
 from phantomdb.core._ext.storage.engine import Engine

@@ -1,4 +1,5 @@
 """The engine: one log, one cache and one view over all partitions; core/storage/store.py opens it."""
+
 from collections.abc import Callable
 from typing import Any, Final, Self
 
@@ -11,10 +12,24 @@ DURABILITIES: Final[dict[str, int]]
 class Engine:
     """Commits and reads; keyspaces, transactions and feeds hold it. Not usable before recover()."""
 
-    def __new__(cls, file_system: FileSystem, directory: str, *, partitions: int, memtable_bytes: int,
-                cache_bytes: int, block_bytes: int, max_open_tables: int, durability: int, value_threshold: int,
-                value_file_bytes: int, log_segment_bytes: int, next_file_number: int, last_ts: int,
-                gc_floor_ts: int) -> Self: ...
+    def __new__(
+        cls,
+        file_system: FileSystem,
+        directory: str,
+        *,
+        partitions: int,
+        memtable_bytes: int,
+        cache_bytes: int,
+        block_bytes: int,
+        max_open_tables: int,
+        durability: int,
+        value_threshold: int,
+        value_file_bytes: int,
+        log_segment_bytes: int,
+        next_file_number: int,
+        last_ts: int,
+        gc_floor_ts: int,
+    ) -> Self: ...
     installer: Callable[[], Callable[[Any], int | None] | None]
     """A weak reference to the callback that commits a transaction whose writes have spilled to disk."""
     @property

@@ -1,4 +1,5 @@
 """The change feed: committed batches in commit order."""
+
 from typing import Self, TypeAlias
 
 from phantomdb.core._ext.storage.engine import Engine
@@ -8,8 +9,9 @@ _Change: TypeAlias = tuple[bytes, bytes | None, bytes | None]
 class FeedCursor:
     """Batches of one keyspace, those after `from_ts` (None: after now). For one thread at a time."""
 
-    def __new__(cls, engine: Engine, prefix: int, from_ts: int | None, complete_from_ts: int,
-                max_batch_bytes: int = ...) -> Self:
+    def __new__(
+        cls, engine: Engine, prefix: int, from_ts: int | None, complete_from_ts: int, max_batch_bytes: int = ...
+    ) -> Self:
         """`complete_from_ts`: the log holds every batch after this timestamp. `max_batch_bytes` limits the memory of
         one batch; a larger batch raises FeedLost."""
     @property

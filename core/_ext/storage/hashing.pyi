@@ -1,4 +1,5 @@
 """CRC-32C for everything on disk, MurmurHash3 for everything in a hash table."""
+
 from typing_extensions import Buffer
 
 def crc32c_of(data: Buffer, crc: int = 0) -> int:

@@ -1,4 +1,5 @@
 """Keyspaces and snapshots: bytes in, bytes out."""
+
 from collections.abc import Iterable, Mapping
 from typing import Self, TypeAlias
 
@@ -23,8 +24,9 @@ class Reader:
     def __contains__(self, key: Buffer) -> bool: ...
     def multi_get(self, keys: Iterable[Buffer]) -> list[bytes | None]:
         """The values of `keys` in their order, None for a missing one; all as of the same moment."""
-    def scan(self, start: Buffer | None = None, stop: Buffer | None = None, reverse: bool = False,
-             limit: int | None = None) -> Scan:
+    def scan(
+        self, start: Buffer | None = None, stop: Buffer | None = None, reverse: bool = False, limit: int | None = None
+    ) -> Scan:
         """(key, value) with start <= key < stop in key order, or backwards with `reverse`; at most `limit` of them."""
     def range_scan(self, start: Buffer | None, count: int) -> list[tuple[bytes, bytes]]:
         """The first `count` pairs with key >= start: scan() for short ranges, in one call."""

@@ -1,4 +1,5 @@
 """The one place where a status of the core becomes a Python exception."""
+
 from collections.abc import Callable
 from typing import Final
 

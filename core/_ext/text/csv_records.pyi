@@ -1,10 +1,10 @@
 """Where the records of a CSV file end."""
+
 from typing_extensions import Buffer
 
 def records_end(data: Buffer, delimiter: int, quote: int, only_first: bool = False) -> tuple[int, int, bool]:
     """(the end of the last whole record of `data`, or of the first; the offset of a quote that is still open, or -1;
     whether that quote is certainly never closed)."""
-
 
 class PlainCells:
     def __init__(self, delimiter: int, quote: int, has_escapes: bool, is_padded: bool, escape: int = ...) -> None: ...

@@ -1,4 +1,5 @@
 """Calls into libpg_query, which recurses as deep as its input says, and must not see many threads."""
+
 from collections.abc import Callable
 from typing import TypeVar
 

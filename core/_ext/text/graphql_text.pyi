@@ -1,4 +1,5 @@
 """Splits GraphQL text into tokens, by the lexical rules of its specification."""
+
 from collections.abc import Callable
 
 def lift(text: str, read: Callable[[str], str]) -> tuple[str, list[str | list[str]], int] | None:

@@ -1,4 +1,5 @@
 """Splits SQL text into tokens, by PostgreSQL's lexical rules."""
+
 from decimal import Decimal
 
 WORD: int
@@ -25,6 +26,7 @@ def lists(text: str, least: int) -> list[tuple[int, int, list[int | Decimal | st
     """(start, stop, items) of each list after IN that consists of at least `least` constants: without its parentheses,
     in bytes of UTF-8."""
 
-def lift(text: str) -> tuple[str, list[int | Decimal | str], list[tuple[int | Decimal | str | bool | None, ...]] | None
-                             ] | None:
+def lift(
+    text: str,
+) -> tuple[str, list[int | Decimal | str], list[tuple[int | Decimal | str | bool | None, ...]] | None] | None:
     """(shape, constants, rows of an INSERT that has several). None: the text has no shape."""

@@ -1,4 +1,5 @@
 """Documents: JSON and more, encoded so that a field or path can be read without the rest."""
+
 from typing import Final
 
 from typing_extensions import Buffer

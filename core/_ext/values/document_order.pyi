@@ -1,4 +1,5 @@
 """The order of documents: classes as in key tuples, numbers by their exact value, NaN before all of them."""
+
 from typing_extensions import Buffer
 
 def compare(a: Buffer, b: Buffer) -> int:

@@ -1,4 +1,5 @@
 """Fields of documents as columns: the value at a path, encoded as a record holds a value of the column's kind."""
+
 from collections.abc import Iterable
 from typing import Any, Final
 

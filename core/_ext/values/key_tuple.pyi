@@ -1,4 +1,5 @@
 """Key tuples: values as bytes whose order is the order of the values."""
+
 from collections.abc import Sequence
 from typing import Self
 

@@ -1,4 +1,5 @@
 """Records: the fields of a row, each readable without the others."""
+
 from collections.abc import Sequence
 from typing import Self
 

@@ -1,15 +1,16 @@
 """Writes rows as JSON, following a shape that is built once."""
+
 from collections.abc import Callable, Iterable
 from typing import Any, Final
 
 # How a value is written.
 BOOLEAN: Final[int]
 INTEGER: Final[int]
-QUOTED_INTEGER: Final[int]               # "9007199254740993": of more digits than a JavaScript number keeps
+QUOTED_INTEGER: Final[int]  # "9007199254740993": of more digits than a JavaScript number keeps
 FLOAT: Final[int]
 TEXT: Final[int]
-QUOTED: Final[int]                       # a string with the text that `function` gives
-WRITTEN: Final[int]                      # the JSON text that `function` gives
+QUOTED: Final[int]  # a string with the text that `function` gives
+WRITTEN: Final[int]  # the JSON text that `function` gives
 
 class NotFinite(ValueError):
     """JSON has no NaN and no infinity."""

@@ -2,6 +2,7 @@
 
 The conditions are over the stored columns of the root, by their ids, and are never NULL.
 """
+
 from __future__ import annotations
 
 from collections.abc import Sequence
@@ -65,9 +66,16 @@ def require_free(catalog: Catalog, parent: int, name: str, bound: Bound) -> None
 
 # -------------------------------------------------------------------- conditions
 
+
 def _all(conditions: Sequence[plan.Expression]) -> plan.Expression:
-    flat = [part for condition in conditions if condition != plan.TRUE for part in (
-        condition.arguments if isinstance(condition, plan.Call) and condition.name == "and" else (condition,))]
+    flat = [
+        part
+        for condition in conditions
+        if condition != plan.TRUE
+        for part in (
+            condition.arguments if isinstance(condition, plan.Call) and condition.name == "and" else (condition,)
+        )
+    ]
     return Builder.both(*flat) or plan.TRUE
 
 
@@ -84,8 +92,12 @@ def _beyond(key: Sequence[plan.Expression], point: _Point, operator: str) -> pla
         return builder.compare(operator, key[0], first)
     if isinstance(point[1], str):
         return builder.compare(operator[0] + "=" * (_beyond(key[1:], point[1:], operator) == plan.TRUE), key[0], first)
-    return _any([builder.compare(operator[0], key[0], first),
-                 _all([builder.compare("=", key[0], first), _beyond(key[1:], point[1:], operator)])])
+    return _any(
+        [
+            builder.compare(operator[0], key[0], first),
+            _all([builder.compare("=", key[0], first), _beyond(key[1:], point[1:], operator)]),
+        ]
+    )
 
 
 def _within(partitioning: Partitioning, bound: Bound) -> plan.Expression:
@@ -98,8 +110,11 @@ def _within(partitioning: Partitioning, bound: Bound) -> plan.Expression:
         return _all([*present, _beyond(key, bound.low, ">="), _beyond(key, bound.high, "<")])
     values = [value for value in bound.listed if value != plan.Literal(value.type, None)]
     listed = [plan.Call(BOOL, "in", (key[0], *values))] * bool(values)
-    return _any([plan.Call(BOOL, "is null", (key[0],)), *listed]) if len(values) < len(bound.listed) else _all(
-        [*present, *listed])
+    return (
+        _any([plan.Call(BOOL, "is null", (key[0],)), *listed])
+        if len(values) < len(bound.listed)
+        else _all([*present, *listed])
+    )
 
 
 def _within_any(partitioning: Partitioning, bounds: Sequence[Bound]) -> plan.Expression:
@@ -139,6 +154,13 @@ def has_partition(catalog: Catalog, number: int) -> plan.Expression:
         return plan.TRUE
     below = [(partition.bound, has_partition(catalog, view.id)) for view, partition in tree.children(catalog, number)]
     bounds = [bound for bound, _ in below]
-    return _all([plan.TRUE if DEFAULT in bounds else _within_any(partitioning, bounds),
-                 *(plan.Case(BOOL, ((_own_condition(catalog, number, bound), inner),), plan.TRUE)
-                   for bound, inner in below if inner != plan.TRUE)])
+    return _all(
+        [
+            plan.TRUE if DEFAULT in bounds else _within_any(partitioning, bounds),
+            *(
+                plan.Case(BOOL, ((_own_condition(catalog, number, bound), inner),), plan.TRUE)
+                for bound, inner in below
+                if inner != plan.TRUE
+            ),
+        ]
+    )

@@ -1,4 +1,5 @@
 """Attaching, detaching, emptying and altering partitions, as functions of the catalog."""
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -53,6 +54,7 @@ from phantomdb.core.plans.rewrite import transform
 
 # -------------------------------------------------------------------- keeping all in step
 
+
 def in_step(catalog: Catalog, number: int, partitions: Iterable[int] | None = None) -> Change:
     """Derives again what follows from the root with this id and from the bounds: the check that each row has a
     partition, and the views and declarations of `partitions`, or of all. May raise InvalidDefinition or
@@ -68,9 +70,13 @@ def in_step(catalog: Catalog, number: int, partitions: Iterable[int] | None = No
         work += [DropRange(index.id) for _, index in taken_over if index.id]
         named = dict(view.partition.index_names) | {above: index.name for above, index in taken_over}
         root = shown.with_own(root, own, condition)
-        after = replace(view, column_names=tuple([column.name for column in root.columns]),
-                        column_types=tuple([column.type for column in root.columns]), query=_query(root, condition),
-                        partition=replace(view.partition, index_names=tuple(named.items())))
+        after = replace(
+            view,
+            column_names=tuple([column.name for column in root.columns]),
+            column_types=tuple([column.type for column in root.columns]),
+            query=_query(root, condition),
+            partition=replace(view.partition, index_names=tuple(named.items())),
+        )
         if after != view:
             views.append(after)
         if _filter_of(view.query) != condition:
@@ -102,27 +108,49 @@ def _require_key_columns(root: Table, table: Table | View, partitioning: Partiti
         if types.get(column.id) != column.type:
             raise InvalidDefinition(
                 f'cannot {"alter" if column.id in types else "drop"} column "{column.name}" because '
-                                    f'it is part of the partition key of relation "{table.name}"', table=table.name)
+                f'it is part of the partition key of relation "{table.name}"',
+                table=table.name,
+            )
     wanted = {part.id if isinstance(part, plan.Column) else -1 for part in key}
     unique = [{part.column for part in index.columns} for index in table.indexes if index.is_unique]
     if any(not wanted <= columns for columns in unique + [set(table.primary_key)] * (not table.has_hidden_key)):
-        raise FeatureNotSupported("unique constraint on partitioned table must include all partitioning columns",
-                                  table=table.name)
+        raise FeatureNotSupported(
+            "unique constraint on partitioned table must include all partitioning columns", table=table.name
+        )
 
 
 def _shape(item: Index | ForeignKey) -> object:
     """What is left without names and texts."""
     if isinstance(item, ForeignKey):
         return replace(item, name="", comment="", partition=None, is_valid=True)
-    return ([replace(part, expression=None) for part in item.columns], item.is_unique, item.is_primary, item.method,
-            [part.expression and part.expression.bound for part in item.columns], item.nulls_distinct, item.included,
-            item.predicate and item.predicate.bound, item.is_deferrable)
+    return (
+        [replace(part, expression=None) for part in item.columns],
+        item.is_unique,
+        item.is_primary,
+        item.method,
+        [part.expression and part.expression.bound for part in item.columns],
+        item.nulls_distinct,
+        item.included,
+        item.predicate and item.predicate.bound,
+        item.is_deferrable,
+    )
 
 
 def _primary_index(table: Table) -> tuple[Index, ...]:
-    return () if table.has_hidden_key else (Index(
-        0, table.primary_key_name, tuple(map(IndexColumn, table.primary_key)), is_unique=True, is_constraint=True,
-        is_primary=True),)
+    return (
+        ()
+        if table.has_hidden_key
+        else (
+            Index(
+                0,
+                table.primary_key_name,
+                tuple(map(IndexColumn, table.primary_key)),
+                is_unique=True,
+                is_constraint=True,
+                is_primary=True,
+            ),
+        )
+    )
 
 
 def _without_inherited(catalog: Catalog, own: Table) -> tuple[Table, list[tuple[int, Index]]]:
@@ -133,12 +161,19 @@ def _without_inherited(catalog: Catalog, own: Table) -> tuple[Table, list[tuple[
     above = catalog.relation(tree.ancestors(catalog, own.id)[1])
     parent = shown.as_table(catalog, above) if isinstance(above, Table | View) else above
     assert isinstance(parent, Table)
-    repeated = [(other.id, index) for other in (*_primary_index(parent), *parent.indexes) for index in own.indexes
-                if _shape(index) == _shape(other)]
+    repeated = [
+        (other.id, index)
+        for other in (*_primary_index(parent), *parent.indexes)
+        for index in own.indexes
+        if _shape(index) == _shape(other)
+    ]
     keys, checks = list(map(_shape, parent.foreign_keys)), {check.name for check in parent.checks}
-    return replace(own, indexes=tuple([index for index in own.indexes if all(index is not one for _, one in repeated)]),
-                   foreign_keys=tuple([key for key in own.foreign_keys if _shape(key) not in keys]),
-                   checks=tuple([check for check in own.checks if check.name not in checks])), repeated
+    return replace(
+        own,
+        indexes=tuple([index for index in own.indexes if all(index is not one for _, one in repeated)]),
+        foreign_keys=tuple([key for key in own.foreign_keys if _shape(key) not in keys]),
+        checks=tuple([check for check in own.checks if check.name not in checks]),
+    ), repeated
 
 
 def _declaring(catalog: Catalog, root: Table, own: Table) -> Table:
@@ -146,23 +181,38 @@ def _declaring(catalog: Catalog, root: Table, own: Table) -> Table:
     FeatureNotSupported."""
     for key in own.foreign_keys:
         updates = {key.on_delete, key.on_update} & {Action.SET_NULL, Action.SET_DEFAULT} or (
-            key.on_update is Action.CASCADE)
+            key.on_update is Action.CASCADE
+        )
         if (updates or key.target == own.id) and _shape(key) not in map(_shape, root.foreign_keys):
-            raise FeatureNotSupported(f'foreign key "{key.name}" of one partition cannot reference it, or update its '
-                                      "rows; declare it on the partitioned table", table=own.name)
-    if any(trigger.for_statement for trigger in own.triggers) or own.references or any(
-            index.ttl_s is not None for index in own.indexes):
-        raise FeatureNotSupported("a partition has no triggers FOR EACH STATEMENT, no foreign keys NOT ENFORCED and no "
-                                  "expiry of its own; declare them on the partitioned table", table=own.name)
+            raise FeatureNotSupported(
+                f'foreign key "{key.name}" of one partition cannot reference it, or update its '
+                "rows; declare it on the partitioned table",
+                table=own.name,
+            )
+    if (
+        any(trigger.for_statement for trigger in own.triggers)
+        or own.references
+        or any(index.ttl_s is not None for index in own.indexes)
+    ):
+        raise FeatureNotSupported(
+            "a partition has no triggers FOR EACH STATEMENT, no foreign keys NOT ENFORCED and no "
+            "expiry of its own; declare them on the partitioned table",
+            table=own.name,
+        )
     if own.policies or own.has_row_security:
-        raise FeatureNotSupported("a partition has no row security of its own; the policies of the partitioned table "
-                                  "hold for its rows", table=own.name)
+        raise FeatureNotSupported(
+            "a partition has no row security of its own; the policies of the partitioned table hold for its rows",
+            table=own.name,
+        )
     for column in own.columns:
         # a dump gives a partition the sequence of its table, perhaps before the table
         default = root.column_by_id(column.id).default
         if column.default is not None and (default is None or default.bound != column.default.bound):
-            raise FeatureNotSupported(f'column "{column.name}" of a partition has the default of the partitioned table',
-                                      table=own.name, column=column.name)
+            raise FeatureNotSupported(
+                f'column "{column.name}" of a partition has the default of the partitioned table',
+                table=own.name,
+                column=column.name,
+            )
     primary = [replace(index, id=catalog.new_id(), state=IndexState.WRITE_ONLY) for index in _primary_index(own)]
     return shown.with_own(root, replace(own, indexes=(*own.indexes, *primary)), plan.TRUE)
 
@@ -170,9 +220,14 @@ def _declaring(catalog: Catalog, root: Table, own: Table) -> Table:
 def _view(own: Table, root: Table, partition: Partition, like: View | None = None) -> View:
     """in_step() gives it its query."""
     view = like or View(own.id, own.schema, own.name, (), (), "", _query(root, plan.FALSE), check_option="local")
-    return replace(view, name=own.name, comment=own.comment, depends_on=(root.id,),
-                   partition=replace(partition, root=root.id, partitioning=own.partitioning),
-                   column_comments=tuple([(column.id, column.comment) for column in own.columns if column.comment]))
+    return replace(
+        view,
+        name=own.name,
+        comment=own.comment,
+        depends_on=(root.id,),
+        partition=replace(partition, root=root.id, partitioning=own.partitioning),
+        column_comments=tuple([(column.id, column.comment) for column in own.columns if column.comment]),
+    )
 
 
 def _concerned(catalog: Catalog, parent: int, *numbers: int) -> list[int]:
@@ -183,19 +238,24 @@ def _concerned(catalog: Catalog, parent: int, *numbers: int) -> list[int]:
 
 # -------------------------------------------------------------------- attaching
 
+
 def _renumbered(table: Table, root: Table) -> Table:
     """The table with the column ids of the root. DatatypeMismatch: it has other columns."""
     for column in root.columns:
         other = table.column(column.name)
-        for is_wrong, what in ((other is None, "is missing"), (other and other.type != column.type, "has another type"),
-                               (other and other.is_nullable and not column.is_nullable, "must be marked NOT NULL")):
+        for is_wrong, what in (
+            (other is None, "is missing"),
+            (other and other.type != column.type, "has another type"),
+            (other and other.is_nullable and not column.is_nullable, "must be marked NOT NULL"),
+        ):
             if is_wrong:
                 raise DatatypeMismatch(f'column "{column.name}" of child table "{table.name}" {what}', table=table.name)
     ids = {column.name: column.id for column in root.columns}
     if extra := next((column.name for column in table.columns if column.name not in ids), None):
         raise DatatypeMismatch(f'table "{table.name}" contains column "{extra}" not found in parent "{root.name}"')
-    numbers = {ROW_ID: ROW_ID} | {first + column.id: first + ids[column.name] for column in table.columns
-                                  for first in (0, OLD)}
+    numbers = {ROW_ID: ROW_ID} | {
+        first + column.id: first + ids[column.name] for column in table.columns for first in (0, OLD)
+    }
 
     def moved(columns: Sequence[int]) -> tuple[int, ...]:
         return tuple([numbers[number] for number in columns])
@@ -204,30 +264,59 @@ def _renumbered(table: Table, root: Table) -> Table:
         return stored.changed(lambda bound: _with_columns(bound, numbers))
 
     return replace(
-        table, columns=tuple([replace(column, id=numbers[column.id]) for column in table.columns]),
+        table,
+        columns=tuple([replace(column, id=numbers[column.id]) for column in table.columns]),
         primary_key=moved(table.primary_key),
         indexes=tuple(
-            [replace(index, included=moved(index.included), predicate=index.predicate and over(index.predicate),
-                               columns=tuple([replace(part, column=part.column and numbers[part.column],
-                                                      expression=part.expression and over(part.expression))
-                                              for part in index.columns])) for index in table.indexes]),
+            [
+                replace(
+                    index,
+                    included=moved(index.included),
+                    predicate=index.predicate and over(index.predicate),
+                    columns=tuple(
+                        [
+                            replace(
+                                part,
+                                column=part.column and numbers[part.column],
+                                expression=part.expression and over(part.expression),
+                            )
+                            for part in index.columns
+                        ]
+                    ),
+                )
+                for index in table.indexes
+            ]
+        ),
         checks=tuple([replace(check, condition=over(check.condition)) for check in table.own_checks]),
         foreign_keys=tuple([replace(key, columns=moved(key.columns)) for key in table.foreign_keys]),
-        triggers=tuple([replace(trigger, columns=moved(trigger.columns), steps=(), is_block=True,
-                                condition=trigger.condition and over(trigger.condition))
-                        for trigger in table.triggers]),
-        partitioning=table.partitioning and replace(table.partitioning, key=tuple(map(over, table.partitioning.key))))
+        triggers=tuple(
+            [
+                replace(
+                    trigger,
+                    columns=moved(trigger.columns),
+                    steps=(),
+                    is_block=True,
+                    condition=trigger.condition and over(trigger.condition),
+                )
+                for trigger in table.triggers
+            ]
+        ),
+        partitioning=table.partitioning and replace(table.partitioning, key=tuple(map(over, table.partitioning.key))),
+    )
 
 
 def _with_columns(expression: plan.Expression, numbers: Mapping[int, int]) -> plan.Expression:
-    return transform(expression, lambda part: replace(part, id=numbers.get(part.id, part.id))
-                     if isinstance(part, plan.Column) else part)
+    return transform(
+        expression,
+        lambda part: replace(part, id=numbers.get(part.id, part.id)) if isinstance(part, plan.Column) else part,
+    )
 
 
 def _with_new_indexes(catalog: Catalog, table: Table) -> Table:
     """For a table that gets its rows afterwards."""
-    return replace(table, indexes=tuple([replace(index, id=catalog.new_id(), state=IndexState.PUBLIC)
-                                         for index in table.indexes]))
+    return replace(
+        table, indexes=tuple([replace(index, id=catalog.new_id(), state=IndexState.PUBLIC) for index in table.indexes])
+    )
 
 
 def attach(catalog: Catalog, parent: int, number: int, bound: Bound) -> Change:
@@ -239,13 +328,17 @@ def attach(catalog: Catalog, parent: int, number: int, bound: Bound) -> Change:
     _renumbered(source, root)
     _require_no_policies(source, root)
     if keys := catalog.referencing(number):
-        raise FeatureNotSupported(f'foreign key "{keys[0][1].name}" would reference a partition; reference the '
-                                  "partitioned table", table=source.name)
+        raise FeatureNotSupported(
+            f'foreign key "{keys[0][1].name}" would reference a partition; reference the partitioned table',
+            table=source.name,
+        )
     bounds.require_free(catalog, parent, source.name, bound)
     top, before = shown.as_table(catalog, source), catalog
     assert isinstance(top, Table)
-    tables = [replace(top, indexes=(*top.indexes, *_primary_index(top)), primary_key=(ROW_ID,)),
-              *(shown.own_table(catalog, below) for below in tree.descendants(catalog, number))]
+    tables = [
+        replace(top, indexes=(*top.indexes, *_primary_index(top)), primary_key=(ROW_ID,)),
+        *(shown.own_table(catalog, below) for below in tree.descendants(catalog, number)),
+    ]
     for sequence in catalog.owned_sequences(number):
         catalog = catalog.with_object(replace(sequence, owner=None))
     for table in tables:
@@ -255,21 +348,34 @@ def attach(catalog: Catalog, parent: int, number: int, bound: Bound) -> Change:
     change = in_step(catalog := catalog.with_object(root), root.id, _concerned(catalog, parent, number))
     condition = bounds.condition_of(change.catalog, number)
     own_ids = {column.id: other.id for column in root.columns for other in source.columns if other.name == column.name}
-    is_first_of_hash = parent == root.id and not tree.children(before, parent)      # it may have rows already
+    is_first_of_hash = parent == root.id and not tree.children(before, parent)  # it may have rows already
     work: list[RowWork] = [
-        RefuseRows(source.id, source, Builder.negate(_with_columns(condition, own_ids)),
-                   f'partition constraint of relation "{source.name}" is violated by some row'),
-        *(RefuseRows(root.id, root, condition,
-                     f'updated partition constraint for default partition "{view.name}" would '
-                     "be violated by some row")
-          for view, other in tree.children(before, parent) if other.bound == bounds.DEFAULT),
+        RefuseRows(
+            source.id,
+            source,
+            Builder.negate(_with_columns(condition, own_ids)),
+            f'partition constraint of relation "{source.name}" is violated by some row',
+        ),
+        *(
+            RefuseRows(
+                root.id,
+                root,
+                condition,
+                f'updated partition constraint for default partition "{view.name}" would be violated by some row',
+            )
+            for view, other in tree.children(before, parent)
+            if other.bound == bounds.DEFAULT
+        ),
         *[ValidateCheck(root.id, shown.ROUTING)] * (is_first_of_hash and bound.modulus > 1),
-        TransferRows(source.id, source, None, root.id), DropRange(source.id),
-        *(DropRange(index.id) for index in source.indexes)]
+        TransferRows(source.id, source, None, root.id),
+        DropRange(source.id),
+        *(DropRange(index.id) for index in source.indexes),
+    ]
     return Change(change.catalog, (*work, *change.work), number)
 
 
 # -------------------------------------------------------------------- detaching, dropping, emptying
+
 
 def _parent_of(catalog: Catalog, number: int) -> int:
     return tree.ancestors(catalog, number)[1]
@@ -282,14 +388,20 @@ def detach(catalog: Catalog, number: int) -> Change:
     assert isinstance(table, Table)
     for index in table.indexes:
         if index.is_primary:
-            table = replace(table, primary_key=tuple([part.column or 0 for part in index.columns]),
-                            primary_key_name=index.name)
-    table = _with_new_indexes(catalog, replace(
-        table, record_columns=tuple([column.id for column in table.columns if column.id not in table.primary_key]),
-        indexes=tuple([replace(index, partition=None) for index in table.indexes if not index.is_primary]),
-        checks=tuple([replace(check, partition=None) for check in table.checks]),
-        foreign_keys=tuple([replace(key, partition=None) for key in table.foreign_keys]),
-        triggers=tuple([replace(item, partition=None) for item in table.triggers if item.partition == number])))
+            table = replace(
+                table, primary_key=tuple([part.column or 0 for part in index.columns]), primary_key_name=index.name
+            )
+    table = _with_new_indexes(
+        catalog,
+        replace(
+            table,
+            record_columns=tuple([column.id for column in table.columns if column.id not in table.primary_key]),
+            indexes=tuple([replace(index, partition=None) for index in table.indexes if not index.is_primary]),
+            checks=tuple([replace(check, partition=None) for check in table.checks]),
+            foreign_keys=tuple([replace(key, partition=None) for key in table.foreign_keys]),
+            triggers=tuple([replace(item, partition=None) for item in table.triggers if item.partition == number]),
+        ),
+    )
     owns = [_with_new_indexes(catalog, shown.own_table(catalog, each)) for each in below]
     before, catalog = catalog, catalog.with_object(shown.without_own(root, (number, *below)))
     for own in owns:
@@ -299,10 +411,16 @@ def detach(catalog: Catalog, number: int) -> Change:
         catalog = catalog.with_object(_view(own, table, replace(view.partition, index_names=()), view))
     first = in_step(catalog.with_object(table), number)
     second = in_step(first.catalog, root.id, _concerned(first.catalog, parent))
-    return Change(second.catalog, (
-        TransferRows(root.id, root, condition, number), *_dropped_indexes(root, (number, *below)), *first.work,
-        *second.work,
-        *(RebindView(view.id) for view in views_over(before, number))))
+    return Change(
+        second.catalog,
+        (
+            TransferRows(root.id, root, condition, number),
+            *_dropped_indexes(root, (number, *below)),
+            *first.work,
+            *second.work,
+            *(RebindView(view.id) for view in views_over(before, number)),
+        ),
+    )
 
 
 def _dropped_indexes(root: Table, partitions: Sequence[int]) -> list[DropRange]:
@@ -311,7 +429,7 @@ def _dropped_indexes(root: Table, partitions: Sequence[int]) -> list[DropRange]:
 
 def drop(catalog: Catalog, number: int, cascade: bool) -> Change:
     """Drops a partition with its rows. May raise DependentObjects."""
-    if catalog.get(number) is None:                          # it went with another one
+    if catalog.get(number) is None:  # it went with another one
         return Change(catalog)
     root, parent = tree.root_of(catalog, number), _parent_of(catalog, number)
     doomed, removal = (number, *tree.descendants(catalog, number)), emptied(catalog, number).work
@@ -328,6 +446,7 @@ def emptied(catalog: Catalog, number: int) -> Change:
 
 # -------------------------------------------------------------------- altering
 
+
 def with_table_for(catalog: Catalog, number: int) -> Catalog:
     """The catalog in which the partition is a table with its own declarations."""
     root = shown.without_own(tree.root_of(catalog, number), (number,))
@@ -337,8 +456,11 @@ def with_table_for(catalog: Catalog, number: int) -> Catalog:
 def inherited_triggers(catalog: Catalog, number: int) -> list[str]:
     """The names of the triggers that fire for the rows of a partition since a table above it declares them."""
     above = tree.ancestors(catalog, number)[1:]
-    return [trigger.name for trigger in (tree.root_of(catalog, number).triggers if above else ())
-            if not trigger.for_statement and (trigger.partition is None or trigger.partition in above)]
+    return [
+        trigger.name
+        for trigger in (tree.root_of(catalog, number).triggers if above else ())
+        if not trigger.for_statement and (trigger.partition is None or trigger.partition in above)
+    ]
 
 
 def altered(catalog: Catalog, number: int, apply: Callable[[Catalog], Change]) -> Change:
@@ -348,32 +470,48 @@ def altered(catalog: Catalog, number: int, apply: Callable[[Catalog], Change]) -
     own, root = change.catalog.table(number), change.catalog.table(tree.root_of(catalog, number).id)
     if list(map(_stored_as, own.columns)) != list(map(_stored_as, root.columns)):
         raise WrongObjectType(f'"{view.name}" is a partition: it has the columns of "{root.name}"', table=view.name)
-    if any(column.is_nullable and not other.is_nullable
-           for column, other in zip(own.columns, root.columns, strict=True)):
+    if any(
+        column.is_nullable and not other.is_nullable for column, other in zip(own.columns, root.columns, strict=True)
+    ):
         raise InvalidDefinition("the column is marked NOT NULL in the parent table", table=view.name)
     _require_no_policies(own, root)
     assert view.partition is not None
     declared = change.catalog.with_object(_view(own, root, view.partition, view)).with_object(
-        _declaring(catalog, root, own))
+        _declaring(catalog, root, own)
+    )
     after = in_step(declared, root.id, [number, *tree.descendants(declared, number)])
     old, root = catalog.table(root.id), after.catalog.table(root.id)
-    work: list[RowWork] = [item for item in change.work if not isinstance(
-        item, BuildIndex | RewriteRows | ValidateNotNull | ValidateCheck | ValidateForeignKey)]
-    work += [BuildIndex(root.id, index.id) for index in root.indexes
-             if index.partition == number and index.state is IndexState.WRITE_ONLY]
-    valid = {item.name for item in old.checks if item.is_valid} | {item.name
-                                                                   for item in old.foreign_keys if item.is_valid}
-    work += [ValidateCheck(root.id, item.name) for item in root.checks
-             if item.partition == number and item.is_valid and item.name not in valid]
-    work += [ValidateForeignKey(root.id, item.name) for item in root.foreign_keys
-             if item.partition == number and item.is_valid and item.name not in valid]
+    work: list[RowWork] = [
+        item
+        for item in change.work
+        if not isinstance(item, BuildIndex | RewriteRows | ValidateNotNull | ValidateCheck | ValidateForeignKey)
+    ]
+    work += [
+        BuildIndex(root.id, index.id)
+        for index in root.indexes
+        if index.partition == number and index.state is IndexState.WRITE_ONLY
+    ]
+    valid = {item.name for item in old.checks if item.is_valid} | {
+        item.name for item in old.foreign_keys if item.is_valid
+    }
+    work += [
+        ValidateCheck(root.id, item.name)
+        for item in root.checks
+        if item.partition == number and item.is_valid and item.name not in valid
+    ]
+    work += [
+        ValidateForeignKey(root.id, item.name)
+        for item in root.foreign_keys
+        if item.partition == number and item.is_valid and item.name not in valid
+    ]
     return Change(after.catalog, (*work, *after.work), change.created)
 
 
 def _require_no_policies(own: Table, root: Table) -> None:
     if own.policies or (own.has_row_security and not root.has_row_security):
-        raise FeatureNotSupported(f'a partition has no row security of its own; define it on "{root.name}"',
-                                  table=own.name)
+        raise FeatureNotSupported(
+            f'a partition has no row security of its own; define it on "{root.name}"', table=own.name
+        )
 
 
 def _stored_as(column: Column) -> object:
@@ -400,13 +538,19 @@ def require_free_column(catalog: Catalog, table: int, name: str, word: str) -> N
         if column and partitioning and any(column.id in columns_of(part) for part in partitioning.key):
             raise InvalidDefinition(
                 f'cannot {word} column "{name}" because it is part of the partition key of relation '
-                                    f'"{catalog.relation(number).name}"', column=name)
+                f'"{catalog.relation(number).name}"',
+                column=name,
+            )
 
 
 def declarations_of(root: Table) -> object:
     """What the partitions of a table follow."""
-    declared: list[Index | Check | ForeignKey | Trigger] = [*root.indexes, *root.checks, *root.foreign_keys,
-                                                            *root.triggers]
+    declared: list[Index | Check | ForeignKey | Trigger] = [
+        *root.indexes,
+        *root.checks,
+        *root.foreign_keys,
+        *root.triggers,
+    ]
     own = shown.without_own(root, {item.partition for item in declared})
     return root.columns, root.primary_key, own.indexes, own.checks, own.foreign_keys
 
@@ -418,5 +562,8 @@ def require_same_types(old: Table, new: Table) -> None:
     own = tuple([item for item in declared if item.partition not in (None, old.id) and shown.NOT_NULL not in item.name])
     for column in (part for part in parts(own) if isinstance(part, plan.Column)):
         if str(types.get(column.id, column.type)) != str(column.type) and column.type.enumeration is None:
-            raise FeatureNotSupported(f'cannot alter type of column "{column.name}": an index or check of a partition '
-                                      "uses it; drop that first", table=old.name)
+            raise FeatureNotSupported(
+                f'cannot alter type of column "{column.name}": an index or check of a partition '
+                "uses it; drop that first",
+                table=old.name,
+            )

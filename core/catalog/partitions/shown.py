@@ -3,6 +3,7 @@
 The indexes, checks, foreign keys and triggers of a partition are stored in the root, marked with the partition's id and
 limited to its rows. `own_table` takes them out and removes the limit; `with_own` is its inverse.
 """
+
 from __future__ import annotations
 
 from collections.abc import Container
@@ -46,8 +47,9 @@ def plain_name(item: Check | ForeignKey) -> str:
 def _limited(own: StoredExpression | None, condition: plan.Expression, otherwise: plan.Literal) -> StoredExpression:
     if own is None:
         return StoredExpression("", condition)
-    return replace(own.changed(lambda bound: plan.Case(BOOL, ((condition, bound),), otherwise)),
-                   text=own.text or "true")
+    return replace(
+        own.changed(lambda bound: plan.Case(BOOL, ((condition, bound),), otherwise)), text=own.text or "true"
+    )
 
 
 def _unlimited(stored: StoredExpression | None) -> StoredExpression | None:
@@ -71,26 +73,55 @@ def _declared(item: Part) -> Part:
 
 def _with_parts(root: Table, owners: Container[int | None]) -> Table:
     """The root with what is declared on these partitions; None stands for the root."""
+
     def chosen(items: tuple[Part, ...]) -> tuple[Part, ...]:
         return tuple([_declared(item) for item in items if item.partition in owners and item.name != ROUTING])
 
     checks = {check.name: check for check in chosen(root.checks)}
-    return replace(root, indexes=chosen(root.indexes), foreign_keys=chosen(root.foreign_keys),
-                   triggers=chosen(root.triggers),
-                   checks=tuple([check for name, check in checks.items() if not name.startswith(NOT_NULL)]),
-                   columns=tuple([replace(column, is_nullable=False) if f"{NOT_NULL}{column.id}" in checks else column
-                                  for column in root.columns]))
+    return replace(
+        root,
+        indexes=chosen(root.indexes),
+        foreign_keys=chosen(root.foreign_keys),
+        triggers=chosen(root.triggers),
+        checks=tuple([check for name, check in checks.items() if not name.startswith(NOT_NULL)]),
+        columns=tuple(
+            [
+                replace(column, is_nullable=False) if f"{NOT_NULL}{column.id}" in checks else column
+                for column in root.columns
+            ]
+        ),
+    )
 
 
 def _like(view: View, table: Table) -> Table:
     assert view.partition is not None
     comments = dict(view.column_comments)
-    return Table(view.id, view.schema, view.name, tuple([
-        replace(column, identity="", sequence=None if column.identity else column.sequence, missing=None,
-                comment=comments.get(column.id, "")) for column in table.columns]),
-        (ROW_ID,), tuple([column.id for column in table.columns]), table.next_column_id, indexes=table.indexes,
-        checks=table.checks, foreign_keys=table.foreign_keys, triggers=table.triggers, comment=view.comment,
-        partitioning=view.partition.partitioning)
+    return Table(
+        view.id,
+        view.schema,
+        view.name,
+        tuple(
+            [
+                replace(
+                    column,
+                    identity="",
+                    sequence=None if column.identity else column.sequence,
+                    missing=None,
+                    comment=comments.get(column.id, ""),
+                )
+                for column in table.columns
+            ]
+        ),
+        (ROW_ID,),
+        tuple([column.id for column in table.columns]),
+        table.next_column_id,
+        indexes=table.indexes,
+        checks=table.checks,
+        foreign_keys=table.foreign_keys,
+        triggers=table.triggers,
+        comment=view.comment,
+        partitioning=view.partition.partitioning,
+    )
 
 
 def own_table(catalog: Catalog, number: int) -> Table:
@@ -115,9 +146,24 @@ def as_table(catalog: Catalog, item: Table | View) -> Table | View:
         taken.add(name)
         return name
 
-    table = replace(table, indexes=tuple([index if index.partition == item.id else replace(index, name=name_of(
-        index.id, [] if index.is_primary else names.index_columns(root, index.columns, catalog),
-        "pkey" if index.is_primary else "key" if index.is_constraint else "idx")) for index in table.indexes]))
+    table = replace(
+        table,
+        indexes=tuple(
+            [
+                index
+                if index.partition == item.id
+                else replace(
+                    index,
+                    name=name_of(
+                        index.id,
+                        [] if index.is_primary else names.index_columns(root, index.columns, catalog),
+                        "pkey" if index.is_primary else "key" if index.is_constraint else "idx",
+                    ),
+                )
+                for index in table.indexes
+            ]
+        ),
+    )
     if root.has_hidden_key:
         return table
     return replace(table, primary_key=root.primary_key, primary_key_name=name_of(0, [], "pkey"))
@@ -125,35 +171,75 @@ def as_table(catalog: Catalog, item: Table | View) -> Table | View:
 
 def without_own(root: Table, partitions: Container[int | None]) -> Table:
     """The root without what is declared on these partitions."""
+
     def others(items: tuple[Part, ...]) -> tuple[Part, ...]:
         return tuple([item for item in items if item.partition is None or item.partition not in partitions])
 
-    return replace(root, indexes=others(root.indexes), checks=others(root.checks),
-                   foreign_keys=others(root.foreign_keys), triggers=others(root.triggers))
+    return replace(
+        root,
+        indexes=others(root.indexes),
+        checks=others(root.checks),
+        foreign_keys=others(root.foreign_keys),
+        triggers=others(root.triggers),
+    )
 
 
 def with_own(root: Table, own: Table, condition: plan.Expression) -> Table:
     """The root with the declarations of the partition `own`, for whose rows `condition` is true."""
     root, number = without_own(root, (own.id,)), own.id
-    checks = [*own.own_checks, *(
-        Check(f"{NOT_NULL}{column.id}", StoredExpression("true", plan.Call(BOOL, "is not null", (
-            plan.Column(column.type, column.id, column.name),))))
-        for column in own.columns if not column.is_nullable and root.column_by_id(column.id).is_nullable)]
-    of_old = transform(condition,
-                       lambda part: replace(part, id=OLD + part.id) if isinstance(part, plan.Column) else part)
+    checks = [
+        *own.own_checks,
+        *(
+            Check(
+                f"{NOT_NULL}{column.id}",
+                StoredExpression(
+                    "true", plan.Call(BOOL, "is not null", (plan.Column(column.type, column.id, column.name),))
+                ),
+            )
+            for column in own.columns
+            if not column.is_nullable and root.column_by_id(column.id).is_nullable
+        ),
+    ]
+    of_old = transform(
+        condition, lambda part: replace(part, id=OLD + part.id) if isinstance(part, plan.Column) else part
+    )
     is_deletion = plan.Call(BOOL, "=", (plan.Column(TEXT, OPERATION), plan.Literal(TEXT, "DELETE")))
     of_event = plan.Case(BOOL, ((is_deletion, of_old),), condition)
     return replace(
         root,
-        indexes=(*root.indexes, *(replace(index, partition=number, predicate=_limited(index.predicate, condition,
-                                                                                      plan.FALSE))
-                                  for index in own.indexes)),
-        checks=(*root.checks, *(replace(check, partition=number, name=stored_name(number, check.name),
-                                        condition=_limited(check.condition, condition, plan.TRUE))
-                                for check in checks)),
-        foreign_keys=(*root.foreign_keys, *(replace(key, partition=number, name=stored_name(number, key.name),
-                                                    condition=StoredExpression("", condition))
-                                            for key in own.foreign_keys)),
-        triggers=(*root.triggers, *(replace(trigger, partition=number,
-                                            condition=_limited(trigger.condition, of_event, plan.FALSE))
-                                    for trigger in own.triggers)))
+        indexes=(
+            *root.indexes,
+            *(
+                replace(index, partition=number, predicate=_limited(index.predicate, condition, plan.FALSE))
+                for index in own.indexes
+            ),
+        ),
+        checks=(
+            *root.checks,
+            *(
+                replace(
+                    check,
+                    partition=number,
+                    name=stored_name(number, check.name),
+                    condition=_limited(check.condition, condition, plan.TRUE),
+                )
+                for check in checks
+            ),
+        ),
+        foreign_keys=(
+            *root.foreign_keys,
+            *(
+                replace(
+                    key, partition=number, name=stored_name(number, key.name), condition=StoredExpression("", condition)
+                )
+                for key in own.foreign_keys
+            ),
+        ),
+        triggers=(
+            *root.triggers,
+            *(
+                replace(trigger, partition=number, condition=_limited(trigger.condition, of_event, plan.FALSE))
+                for trigger in own.triggers
+            ),
+        ),
+    )

@@ -1,4 +1,5 @@
 """Finds the partitions of a table, and what a partition is part of."""
+
 from __future__ import annotations
 
 from functools import lru_cache

@@ -5,6 +5,7 @@
 psql, pg_dump, drivers and frameworks query them. To add a table, define it with `table.table` in a module that
 `_MODULES` names.
 """
+
 from __future__ import annotations
 
 from functools import cache

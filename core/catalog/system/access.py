@@ -1,4 +1,5 @@
 """pg_catalog and information_schema: roles, grants and policies. Columns as in PostgreSQL 15."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -35,84 +36,145 @@ _PRIVILEGE = "privilege_type text, is_grantable text"
 
 # -------------------------------------------------------------------- roles
 
-@table("pg_catalog.pg_roles", """oid oid, rolname name, rolsuper bool, rolinherit bool, rolcreaterole bool,
+
+@table(
+    "pg_catalog.pg_roles",
+    """oid oid, rolname name, rolsuper bool, rolinherit bool, rolcreaterole bool,
     rolcreatedb bool, rolcanlogin bool, rolreplication bool, rolconnlimit int=-1, rolpassword text=********,
-    rolvaliduntil timestamptz, rolbypassrls bool, rolconfig text[]""")
+    rolvaliduntil timestamptz, rolbypassrls bool, rolconfig text[]""",
+)
 def _roles(context: VirtualContext) -> Iterator[Row]:
     """Also the session's user, if that is only the name of a key."""
     for name, number in ({context.user: hashed_oid("user", context.user)} | role_oids(context.catalog)).items():
         role = name if name in role_oids(context.catalog) else str(current().role)
         definition = context.catalog.role(role) or RoleDefinition(0, role, can_log_in=True)
         is_admin = role in ADMINS
-        yield {"oid": number, "rolname": name, "rolsuper": is_admin, "rolcreaterole": is_admin, "rolcreatedb": is_admin,
-               "rolinherit": definition.inherits, "rolcanlogin": definition.can_log_in,
-               "rolreplication": definition.reads_past, "rolbypassrls": is_admin or definition.bypasses_policies}
+        yield {
+            "oid": number,
+            "rolname": name,
+            "rolsuper": is_admin,
+            "rolcreaterole": is_admin,
+            "rolcreatedb": is_admin,
+            "rolinherit": definition.inherits,
+            "rolcanlogin": definition.can_log_in,
+            "rolreplication": definition.reads_past,
+            "rolbypassrls": is_admin or definition.bypasses_policies,
+        }
 
 
-@table("pg_catalog.pg_user", """usename name, usesysid oid, usecreatedb bool, usesuper bool, userepl bool,
-    usebypassrls bool, passwd text=********, valuntil timestamptz, useconfig text[]""")
+@table(
+    "pg_catalog.pg_user",
+    """usename name, usesysid oid, usecreatedb bool, usesuper bool, userepl bool,
+    usebypassrls bool, passwd text=********, valuntil timestamptz, useconfig text[]""",
+)
 def _users(context: VirtualContext) -> Iterator[Row]:
-    return ({"usename": row["rolname"], "usesysid": row["oid"], "usecreatedb": row["rolcreatedb"],
-             "usesuper": row["rolsuper"], "userepl": row["rolreplication"], "usebypassrls": row["rolbypassrls"]}
-            for row in _roles(context) if row["rolcanlogin"])
+    return (
+        {
+            "usename": row["rolname"],
+            "usesysid": row["oid"],
+            "usecreatedb": row["rolcreatedb"],
+            "usesuper": row["rolsuper"],
+            "userepl": row["rolreplication"],
+            "usebypassrls": row["rolbypassrls"],
+        }
+        for row in _roles(context)
+        if row["rolcanlogin"]
+    )
 
 
 @table("pg_catalog.pg_auth_members", f"roleid oid, member oid, grantor oid={OWNER}, admin_option bool=f")
 def _members(context: VirtualContext) -> Iterator[Row]:
     numbers = role_oids(context.catalog)
-    return ({"roleid": numbers[name], "member": numbers[role.name]}
-            for role in context.catalog.roles() for name in role.member_of)
+    return (
+        {"roleid": numbers[name], "member": numbers[role.name]}
+        for role in context.catalog.roles()
+        for name in role.member_of
+    )
 
 
 @table("information_schema.enabled_roles", "role_name name")
 def _enabled_roles(context: VirtualContext) -> Iterator[Row]:
     rights = current_rights(context.catalog)
-    return ({"role_name": name} for name in role_oids(context.catalog)
-            if rights.role is Role.ADMIN or name in rights.names)
+    return (
+        {"role_name": name} for name in role_oids(context.catalog) if rights.role is Role.ADMIN or name in rights.names
+    )
 
 
 @table("information_schema.applicable_roles", "grantee name, role_name name, is_grantable text=NO")
 def _applicable_roles(context: VirtualContext) -> Iterator[Row]:
     role = current().role
     own = memberships(context.catalog, str(role), only_inherited=True)
-    return ({"grantee": member.name, "role_name": name} for member in context.catalog.roles()
-            if role is Role.ADMIN or member.name in own for name in member.member_of)
+    return (
+        {"grantee": member.name, "role_name": name}
+        for member in context.catalog.roles()
+        if role is Role.ADMIN or member.name in own
+        for name in member.member_of
+    )
 
 
 # -------------------------------------------------------------------- policies
 
+
 def _policies_of(context: VirtualContext) -> Iterator[tuple[str, Table, Policy, object, object]]:
     """With the name of the schema, and the texts of USING and WITH CHECK."""
+
     def text(of: Table, stored: StoredExpression | None) -> object:
         return stored and partial(expression_text, context.catalog, of, stored)
 
-    return ((schema.name, item, policy, text(item, policy.using), text(item, policy.check))
-            for schema, item in context.directory.all(Table) for policy in item.policies)
+    return (
+        (schema.name, item, policy, text(item, policy.using), text(item, policy.check))
+        for schema, item in context.directory.all(Table)
+        for policy in item.policies
+    )
 
 
-@table("pg_catalog.pg_policy", """oid oid, polname name, polrelid oid, polcmd char, polpermissive bool, polroles oid[],
-    polqual text, polwithcheck text""")
+@table(
+    "pg_catalog.pg_policy",
+    """oid oid, polname name, polrelid oid, polcmd char, polpermissive bool, polroles oid[],
+    polqual text, polwithcheck text""",
+)
 def _policy(context: VirtualContext) -> Iterator[Row]:
     numbers, hashed = role_oids(context.catalog) | {PUBLIC: 0}, HashedOids()
     for _, item, policy, using, check in _policies_of(context):
-        yield {"oid": hashed(item.id, policy.name), "polname": policy.name, "polrelid": oid(item.id),
-               "polcmd": _COMMANDS[policy.command], "polpermissive": not policy.is_restrictive,
-               "polroles": [numbers[name] for name in policy.roles], "polqual": using, "polwithcheck": check}
+        yield {
+            "oid": hashed(item.id, policy.name),
+            "polname": policy.name,
+            "polrelid": oid(item.id),
+            "polcmd": _COMMANDS[policy.command],
+            "polpermissive": not policy.is_restrictive,
+            "polroles": [numbers[name] for name in policy.roles],
+            "polqual": using,
+            "polwithcheck": check,
+        }
 
 
-@table("pg_catalog.pg_policies", """schemaname name, tablename name, policyname name, permissive text, roles name[],
-    cmd text, qual text, with_check text""")
+@table(
+    "pg_catalog.pg_policies",
+    """schemaname name, tablename name, policyname name, permissive text, roles name[],
+    cmd text, qual text, with_check text""",
+)
 def _policies(context: VirtualContext) -> Iterator[Row]:
     for schema, item, policy, using, check in _policies_of(context):
-        yield {"schemaname": schema, "tablename": item.name, "policyname": policy.name, "roles": sorted(policy.roles),
-               "permissive": "RESTRICTIVE" if policy.is_restrictive else "PERMISSIVE", "cmd": policy.command.upper(),
-               "qual": using, "with_check": check}
+        yield {
+            "schemaname": schema,
+            "tablename": item.name,
+            "policyname": policy.name,
+            "roles": sorted(policy.roles),
+            "permissive": "RESTRICTIVE" if policy.is_restrictive else "PERMISSIVE",
+            "cmd": policy.command.upper(),
+            "qual": using,
+            "with_check": check,
+        }
 
 
 # -------------------------------------------------------------------- grants
 
-@table("pg_catalog.pg_default_acl", f"""oid oid, defaclrole oid={OWNER}, defaclnamespace oid, defaclobjtype char,
-    defaclacl text[]""")
+
+@table(
+    "pg_catalog.pg_default_acl",
+    f"""oid oid, defaclrole oid={OWNER}, defaclnamespace oid, defaclobjtype char,
+    defaclacl text[]""",
+)
 def _default_grants(context: VirtualContext) -> Iterator[Row]:
     """A row for all schemas replaces the default rights, and so has the owner's; one for a schema adds to them."""
     found: dict[tuple[int, str], list[Grant]] = {}
@@ -120,8 +182,12 @@ def _default_grants(context: VirtualContext) -> Iterator[Row]:
         of_owner = [] if default.schema else [Grant(OWNER_NAME, name) for name in PRIVILEGES[default.kind]]
         found.setdefault((default.schema, default.kind), of_owner).append(default.grant)
     for (schema, kind), grants in found.items():
-        yield {"oid": hashed_oid(schema, kind), "defaclnamespace": schema and oid(schema),
-               "defaclobjtype": _KINDS[kind], "defaclacl": acl_items(kind, grants)}
+        yield {
+            "oid": hashed_oid(schema, kind),
+            "defaclnamespace": schema and oid(schema),
+            "defaclobjtype": _KINDS[kind],
+            "defaclacl": acl_items(kind, grants),
+        }
 
 
 def _shown(context: VirtualContext, item: Securable, kind: str, *, has_public: bool) -> Iterator[tuple[int, Row]]:
@@ -130,11 +196,17 @@ def _shown(context: VirtualContext, item: Securable, kind: str, *, has_public: b
     stored = context.catalog.get(item.id)
     assert isinstance(stored, Securable)
     for grant in (*(Grant(OWNER_NAME, name) for name in PRIVILEGES[kind]), *grants_of(stored)):
-        if grant.privilege in PRIVILEGES[kind] and (rights.role is Role.ADMIN or (
-                has_public if grant.role == PUBLIC else grant.role in rights.names)):
-            yield grant.column, {"grantee": "PUBLIC" if grant.role == PUBLIC else grant.role,
-                                 "privilege_type": grant.privilege.upper(),
-                                 "is_grantable": yes(grant.role == OWNER_NAME)}
+        if grant.privilege in PRIVILEGES[kind] and (
+            rights.role is Role.ADMIN or (has_public if grant.role == PUBLIC else grant.role in rights.names)
+        ):
+            yield (
+                grant.column,
+                {
+                    "grantee": "PUBLIC" if grant.role == PUBLIC else grant.role,
+                    "privilege_type": grant.privilege.upper(),
+                    "is_grantable": yes(grant.role == OWNER_NAME),
+                },
+            )
 
 
 def _relations(context: VirtualContext) -> Iterator[Table | View]:
@@ -142,36 +214,57 @@ def _relations(context: VirtualContext) -> Iterator[Table | View]:
 
 
 def _of_tables(context: VirtualContext, *, has_public: bool) -> Iterator[Row]:
-    return ({**named(context, "table", item), **row, "with_hierarchy": yes(row["privilege_type"] == "SELECT")}
-            for item in _relations(context)
-            for column, row in _shown(context, item, "table", has_public=has_public) if not column)
+    return (
+        {**named(context, "table", item), **row, "with_hierarchy": yes(row["privilege_type"] == "SELECT")}
+        for item in _relations(context)
+        for column, row in _shown(context, item, "table", has_public=has_public)
+        if not column
+    )
 
 
 def _of_columns(context: VirtualContext, *, has_public: bool) -> Iterator[Row]:
     for item in _relations(context):
         names = item.column_names if isinstance(item, View) else [column.name for column in item.columns]
-        yield from {(name, *row.values()): {**named(context, "table", item), **row, "column_name": name}
-                    for column, row in _shown(context, item, "column", has_public=has_public)
-                    for number, name in zip(column_ids(item), names, strict=True) if column in (0, number)}.values()
+        yield from {
+            (name, *row.values()): {**named(context, "table", item), **row, "column_name": name}
+            for column, row in _shown(context, item, "column", has_public=has_public)
+            for number, name in zip(column_ids(item), names, strict=True)
+            if column in (0, number)
+        }.values()
 
 
 def _of_routines(context: VirtualContext, *, has_public: bool) -> Iterator[Row]:
-    return ({**named(context, "specific", item, f"{item.name}_{oid(item.id)}"), **named(context, "routine", item),
-             **row} for _, item in context.directory.all(Function)
-            for _, row in _shown(context, item, "function", has_public=has_public))
+    return (
+        {**named(context, "specific", item, f"{item.name}_{oid(item.id)}"), **named(context, "routine", item), **row}
+        for _, item in context.directory.all(Function)
+        for _, row in _shown(context, item, "function", has_public=has_public)
+    )
 
 
 def _of_sequences(context: VirtualContext, *, has_public: bool) -> Iterator[Row]:
-    return ({**named(context, "object", item), **row} for _, item in context.directory.all(Sequence)
-            for _, row in _shown(context, item, "sequence", has_public=has_public) if row["privilege_type"] == "USAGE")
+    return (
+        {**named(context, "object", item), **row}
+        for _, item in context.directory.all(Sequence)
+        for _, row in _shown(context, item, "sequence", has_public=has_public)
+        if row["privilege_type"] == "USAGE"
+    )
 
 
 for _name, _make, _columns in (
-        ("table", _of_tables, f"{_TABLE}, {_PRIVILEGE}, with_hierarchy text"),
-        ("column", _of_columns, f"{_TABLE}, column_name name, {_PRIVILEGE}"),
-        ("routine", _of_routines, f"""specific_catalog name, specific_schema name, specific_name name, routine_catalog
-            name, routine_schema name, routine_name name, {_PRIVILEGE}"""),
-        ("usage", _of_sequences, f"""object_catalog name, object_schema name, object_name name,
-            object_type text=SEQUENCE, {_PRIVILEGE}""")):
+    ("table", _of_tables, f"{_TABLE}, {_PRIVILEGE}, with_hierarchy text"),
+    ("column", _of_columns, f"{_TABLE}, column_name name, {_PRIVILEGE}"),
+    (
+        "routine",
+        _of_routines,
+        f"""specific_catalog name, specific_schema name, specific_name name, routine_catalog
+            name, routine_schema name, routine_name name, {_PRIVILEGE}""",
+    ),
+    (
+        "usage",
+        _of_sequences,
+        f"""object_catalog name, object_schema name, object_name name,
+            object_type text=SEQUENCE, {_PRIVILEGE}""",
+    ),
+):
     table(f"information_schema.{_name}_privileges", f"{_GRANT}, {_columns}")(partial(_make, has_public=True))
     table(f"information_schema.role_{_name}_grants", f"{_GRANT}, {_columns}")(partial(_make, has_public=False))

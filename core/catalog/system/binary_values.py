@@ -5,6 +5,7 @@
 The format belongs to the type that clients see (catalog/system/types.py), so the tables here go by its id. Numbers are
 big-endian, moments count from 2000-01-01. NULL is the caller's matter: it has no bytes, only the length -1.
 """
+
 from __future__ import annotations
 
 import datetime
@@ -56,8 +57,14 @@ _SIGNS = {text: sign for sign, text in _SPECIAL.items()}
 _CHAR, _JSON, _JSONB = 18, 114, 3802
 # Types whose binary form is the id of an object: oid, xid, cid and the reg* types.
 _IDS = frozenset({24, 26, 28, 29, 2202, 2203, 2204, 2205, 2206, 4089, 4096})
-_FIXED = {16: struct.Struct(">?"), 20: _INT64, 21: _INT16, 23: _INT32, 700: struct.Struct(">f"),
-          701: struct.Struct(">d")}
+_FIXED = {
+    16: struct.Struct(">?"),
+    20: _INT64,
+    21: _INT16,
+    23: _INT32,
+    700: struct.Struct(">f"),
+    701: struct.Struct(">d"),
+}
 
 
 def decoded(data: bytes, encoding: str = "utf-8") -> str:
@@ -76,8 +83,9 @@ def encoded(text: str, encoding: str) -> bytes:
     try:
         return text.encode(encoding)
     except UnicodeEncodeError as error:
-        raise UntranslatableCharacter(f'character {text[error.start]!a} has no equivalent in encoding '
-                                      f'"{encoding.upper()}"') from None
+        raise UntranslatableCharacter(
+            f'character {text[error.start]!a} has no equivalent in encoding "{encoding.upper()}"'
+        ) from None
 
 
 def shown_oid(type_: Type) -> int:
@@ -103,6 +111,7 @@ def _sized(data: bytes | None) -> bytes:
 
 
 # -------------------------------------------------------------------- writing
+
 
 def binary_writer(type_: Type, encoding: str = "utf-8") -> Writer:
     """The function raises UntranslatableCharacter if `encoding` lacks a character."""
@@ -134,7 +143,7 @@ def _numeric_bytes(text: str) -> bytes:
     whole, _, fraction = text.lstrip("-").partition(".")
     whole = "0" * (-len(whole) % 4) + whole
     padded = whole + fraction + "0" * (-len(fraction) % 4)
-    digits = [int(padded[at:at + 4]) for at in range(0, len(padded), 4)]
+    digits = [int(padded[at : at + 4]) for at in range(0, len(padded), 4)]
     while digits and not digits[-1]:
         digits.pop()
     first = next((at for at, digit in enumerate(digits) if digit), 0)
@@ -176,11 +185,20 @@ def _address_bytes(text: str, is_network: bool) -> bytes:
 
 
 _WRITERS: dict[int, Writer] = {
-    17: bytes, 650: lambda text: _address_bytes(text, True), 829: lambda text: bytes.fromhex(text.replace(":", "")),
-    869: lambda text: _address_bytes(text, False), 1082: _date_bytes,
-    1083: lambda value: _INT64.pack(moments.clock_of(value)), 1114: _timestamp_bytes, 1184: _timestamp_bytes,
-    1186: lambda value: _INTERVAL.pack(value.microseconds, value.days, value.months), 1266: _zoned_bytes,
-    1560: _bits_bytes, 1562: _bits_bytes, 2950: lambda value: value.bytes}
+    17: bytes,
+    650: lambda text: _address_bytes(text, True),
+    829: lambda text: bytes.fromhex(text.replace(":", "")),
+    869: lambda text: _address_bytes(text, False),
+    1082: _date_bytes,
+    1083: lambda value: _INT64.pack(moments.clock_of(value)),
+    1114: _timestamp_bytes,
+    1184: _timestamp_bytes,
+    1186: lambda value: _INTERVAL.pack(value.microseconds, value.days, value.months),
+    1266: _zoned_bytes,
+    1560: _bits_bytes,
+    1562: _bits_bytes,
+    2950: lambda value: value.bytes,
+}
 
 
 def _array_writer(type_: Type, encoding: str) -> Writer:
@@ -196,9 +214,14 @@ def _array_writer(type_: Type, encoding: str) -> Writer:
             items, inner = [one for item in items for one in item], inner.element
         if not items:
             return _ARRAY.pack(0, 0, oid)
-        return b"".join([_ARRAY.pack(len(sizes), any(item is None for item in items), oid),
-                         *[_INT32.pack(size) + b"\0\0\0\1" for size in sizes],
-                         *[_sized(None if item is None else write(item)) for item in items]])
+        return b"".join(
+            [
+                _ARRAY.pack(len(sizes), any(item is None for item in items), oid),
+                *[_INT32.pack(size) + b"\0\0\0\1" for size in sizes],
+                *[_sized(None if item is None else write(item)) for item in items],
+            ]
+        )
+
     return write_array
 
 
@@ -206,13 +229,18 @@ def _record_writer(composite: Composite, encoding: str) -> Writer:
     fields = [(_UINT32.pack(shown_oid(type_)), binary_writer(type_, encoding)) for type_ in composite.types]
 
     def write_record(text: str) -> bytes:
-        return _INT32.pack(len(fields)) + b"".join([
-            oid + _sized(None if value is None else write(value))
-            for (oid, write), value in zip(fields, casts.fields_of(text, composite), strict=True)])
+        return _INT32.pack(len(fields)) + b"".join(
+            [
+                oid + _sized(None if value is None else write(value))
+                for (oid, write), value in zip(fields, casts.fields_of(text, composite), strict=True)
+            ]
+        )
+
     return write_record
 
 
 # -------------------------------------------------------------------- reading
+
 
 def binary_reader(type_: Type, encoding: str = "utf-8", oid: int | None = None) -> Reader:
     """`oid`: of the type that the client has named, if that is not the one which it sees for `type_`. An array is read
@@ -224,6 +252,7 @@ def binary_reader(type_: Type, encoding: str = "utf-8", oid: int | None = None) 
             return read(data)
         except (struct.error, IndexError, ValueError):
             raise InvalidBinaryRepresentation(f"incorrect binary data format for type {type_}") from None
+
     return checked
 
 
@@ -259,7 +288,7 @@ def _after_version(data: bytes) -> bytes:
 
 def _numeric_text(data: bytes) -> str:
     count, weight, sign, scale = _NUMERIC.unpack_from(data)
-    digits = struct.unpack(f">{count}H", data[_NUMERIC.size:])
+    digits = struct.unpack(f">{count}H", data[_NUMERIC.size :])
     if sign in _SPECIAL:
         return _SPECIAL[sign]
     if sign not in (0, _NEGATIVE) or max(digits, default=0) > 9999 or scale > numbers.DIGITS_AFTER_POINT_MAX:
@@ -317,24 +346,35 @@ def _address_text(data: bytes) -> str:
 
 
 _READERS: dict[int, Reader] = {
-    17: bytes, 1082: _date, 1083: _time, 1114: lambda data: _timestamp(data, _EPOCH),
-    1184: lambda data: _timestamp(data, _EPOCH_UTC), 1186: lambda data: Interval(*_INTERVAL.unpack(data)[::-1]),
-    2950: lambda data: UUID(bytes=data)}
+    17: bytes,
+    1082: _date,
+    1083: _time,
+    1114: lambda data: _timestamp(data, _EPOCH),
+    1184: lambda data: _timestamp(data, _EPOCH_UTC),
+    1186: lambda data: Interval(*_INTERVAL.unpack(data)[::-1]),
+    2950: lambda data: UUID(bytes=data),
+}
 # These go through their text form, whose reader checks them.
 _TEXTS: dict[int, Callable[[bytes], str]] = {
-    650: _address_text, 829: bytes.hex, 869: _address_text, 1266: _zoned_text, 1560: _bits_text, 1562: _bits_text,
-    1700: _numeric_text}
+    650: _address_text,
+    829: bytes.hex,
+    869: _address_text,
+    1266: _zoned_text,
+    1560: _bits_text,
+    1562: _bits_text,
+    1700: _numeric_text,
+}
 
 
 def _fields(data: bytes, at: int, count: int, head: int = 0) -> Iterator[tuple[bytes, bytes | None]]:
     """(`head` bytes, value) of `count` fields, which must reach from `at` to the end. ValueError, struct.error."""
     for _ in range(count):
-        before = data[at:at + head]
+        before = data[at : at + head]
         (size,) = _INT32.unpack_from(data, at + head)
         at += head + 4
         if not -1 <= size <= len(data) - at:
             raise ValueError
-        yield before, None if size < 0 else data[at:at + size]
+        yield before, None if size < 0 else data[at : at + size]
         at += max(size, 0)
     if at != len(data):
         raise ValueError
@@ -344,8 +384,11 @@ def _is_alike(type_: Type, oid: int) -> bool:
     """Whether a client may name `oid` for values of the type: the texts and the two kinds of JSON share our types."""
     if type_.kind is JSON.kind:
         return oid in (_JSON, _JSONB)
-    return oid == shown_oid(type_) or (shown_type(type_).kind is Kind.TEXT and oid in (19, 25, 1042, 1043)) or (
-        type_.kind is Kind.INT and oid in _IDS)
+    return (
+        oid == shown_oid(type_)
+        or (shown_type(type_).kind is Kind.TEXT and oid in (19, 25, 1042, 1043))
+        or (type_.kind is Kind.INT and oid in _IDS)
+    )
 
 
 def _named_reader(type_: Type, encoding: str, oid: int) -> Reader:
@@ -370,12 +413,13 @@ def _array_reader(element: Type, encoding: str) -> Reader:
         read = _named_reader(element, encoding, oid) if count else bytes
         items = [None if item is None else read(item) for _, item in _fields(data, _ARRAY.size + 8 * depth, count)]
         return _nested(items, sizes) if items else items
+
     return read_array
 
 
 def _nested(items: list[Any], sizes: Sequence[int]) -> list[Any]:
     for size in reversed(sizes[1:]):
-        items = [items[at:at + size] for at in range(0, len(items), size)]
+        items = [items[at : at + size] for at in range(0, len(items), size)]
     return items
 
 
@@ -384,7 +428,12 @@ def _record_reader(composite: Composite, encoding: str) -> Reader:
         (count,) = _INT32.unpack_from(data)
         if count != len(composite.types):
             raise DatatypeMismatch(f"wrong number of columns: {count}, expected {len(composite.types)}")
-        return casts.record_of([
-            None if value is None else _named_reader(type_, encoding, int.from_bytes(oid, "big"))(value)
-            for (oid, value), type_ in zip(_fields(data, 4, count, 4), composite.types, strict=True)], composite)
+        return casts.record_of(
+            [
+                None if value is None else _named_reader(type_, encoding, int.from_bytes(oid, "big"))(value)
+                for (oid, value), type_ in zip(_fields(data, 4, count, 4), composite.types, strict=True)
+            ],
+            composite,
+        )
+
     return read_record

@@ -1,5 +1,6 @@
 """Definitions of indexes, constraints, triggers, views and partitions as text, as pg_get_indexdef() and its like return
 them. routines.py has those of functions."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
@@ -40,9 +41,12 @@ def default_text(catalog: Catalog, table: Table, column: Column, *, is_pretty: b
 
 def expressions_of(table: Table) -> Iterator[StoredExpression]:
     """All that the system tables show of a table."""
-    found = [*(column.generated or column.default for column in table.columns),
-             *(check.condition for check in table.own_checks), *(index.predicate for index in table.indexes),
-             *(part.expression for index in table.indexes for part in index.columns)]
+    found = [
+        *(column.generated or column.default for column in table.columns),
+        *(check.condition for check in table.own_checks),
+        *(index.predicate for index in table.indexes),
+        *(part.expression for index in table.indexes for part in index.columns),
+    ]
     return (stored for stored in found if stored is not None)
 
 
@@ -56,18 +60,21 @@ def _relation(catalog: Catalog, table: Table, is_pretty: bool) -> str:
 
 # -------------------------------------------------------------------- indexes
 
+
 def index_definition(catalog: Catalog, table: Table, index: Index, *, is_pretty: bool = False) -> str:
     parts = ", ".join(index_part(catalog, table, part, is_pretty=is_pretty) + _ordering(part) for part in index.columns)
-    text = (f"CREATE {'UNIQUE ' * index.is_unique}INDEX {quote_ident(index.name)} ON "
-            f"{'ONLY ' * (table.partitioning is not None)}{_relation(catalog, table, is_pretty)} "
-            f"USING {index.method} ({parts})")
+    text = (
+        f"CREATE {'UNIQUE ' * index.is_unique}INDEX {quote_ident(index.name)} ON "
+        f"{'ONLY ' * (table.partitioning is not None)}{_relation(catalog, table, is_pretty)} "
+        f"USING {index.method} ({parts})"
+    )
     if index.included:
         text += f" INCLUDE ({_names(table, index.included)})"
     if index.is_unique and not index.nulls_distinct:
         text += " NULLS NOT DISTINCT"
     parameters = index_parameters(index)
     if table.is_flexible and not index.is_unique and all(part.expression is None for part in index.columns):
-        parameters.pop("multi_key", None)                    # it goes without saying, and PostgreSQL would refuse it
+        parameters.pop("multi_key", None)  # it goes without saying, and PostgreSQL would refuse it
     if parameters:
         shown = [f"{name} = {value}".removesuffix(" = true") for name, value in parameters.items()]
         text += f" WITH ({', '.join(shown)})"
@@ -118,14 +125,17 @@ def _ordering(part: IndexColumn) -> str:
 
 # -------------------------------------------------------------------- constraints, triggers, views
 
+
 def constraint_definition(catalog: Catalog, constraint: Constraint, *, is_pretty: bool = False) -> str:
     owner, item = constraint.owner, constraint.definition
     if isinstance(item, Check):
         text = f"CHECK ({expression_text(catalog, owner, item.condition, is_pretty=is_pretty)})"
         return text + " NOT VALID" * (not item.is_valid)
     assert isinstance(owner, Table)
-    columns, timing = _names(owner, constraint.columns), " DEFERRABLE" * item.is_deferrable + (
-        " INITIALLY DEFERRED" * item.is_deferred)
+    columns, timing = (
+        _names(owner, constraint.columns),
+        " DEFERRABLE" * item.is_deferrable + (" INITIALLY DEFERRED" * item.is_deferred),
+    )
     if not isinstance(item, ForeignKey):
         word = "PRIMARY KEY" if item.is_primary else "UNIQUE" + " NULLS NOT DISTINCT" * (not item.nulls_distinct)
         included = f" INCLUDE ({_names(owner, item.included)})" if item.included else ""
@@ -140,13 +150,19 @@ def constraint_definition(catalog: Catalog, constraint: Constraint, *, is_pretty
 
 def trigger_definition(catalog: Catalog, table: Table, trigger: Trigger, *, is_pretty: bool = False) -> str:
     update = f"UPDATE OF {_names(table, trigger.columns)}" if trigger.columns else "UPDATE"
-    events = {"INSERT": trigger.on_insert, "DELETE": trigger.on_delete, update: trigger.on_update,
-              "TRUNCATE": trigger.on_truncate}
+    events = {
+        "INSERT": trigger.on_insert,
+        "DELETE": trigger.on_delete,
+        update: trigger.on_update,
+        "TRUNCATE": trigger.on_truncate,
+    }
     condition = trigger_condition(catalog, table, trigger, is_pretty=is_pretty)
-    return (f"CREATE TRIGGER {quote_ident(trigger.name)} {'AFTER' if trigger.is_after else 'BEFORE'} "
-            f"{' OR '.join(event for event, is_meant in events.items() if is_meant)} "
-            f"ON {_relation(catalog, table, is_pretty)} FOR EACH {'STATEMENT' if trigger.for_statement else 'ROW'} "
-            f"{'' if condition is None else f'WHEN ({condition}) '}{trigger_action(catalog, trigger)}")
+    return (
+        f"CREATE TRIGGER {quote_ident(trigger.name)} {'AFTER' if trigger.is_after else 'BEFORE'} "
+        f"{' OR '.join(event for event, is_meant in events.items() if is_meant)} "
+        f"ON {_relation(catalog, table, is_pretty)} FOR EACH {'STATEMENT' if trigger.for_statement else 'ROW'} "
+        f"{'' if condition is None else f'WHEN ({condition}) '}{trigger_action(catalog, trigger)}"
+    )
 
 
 def trigger_condition(catalog: Catalog, table: Table, trigger: Trigger, *, is_pretty: bool = False) -> str | None:
@@ -156,8 +172,10 @@ def trigger_condition(catalog: Catalog, table: Table, trigger: Trigger, *, is_pr
 
 
 def trigger_action(catalog: Catalog, trigger: Trigger) -> str:
-    return (f"EXECUTE FUNCTION {lookup.name_of(catalog, catalog.objects[trigger.function])}"
-            f"({', '.join(map(string_text, trigger.arguments))})")
+    return (
+        f"EXECUTE FUNCTION {lookup.name_of(catalog, catalog.objects[trigger.function])}"
+        f"({', '.join(map(string_text, trigger.arguments))})"
+    )
 
 
 def view_definition(view: View) -> str:
@@ -167,6 +185,7 @@ def view_definition(view: View) -> str:
 
 
 # -------------------------------------------------------------------- partitions
+
 
 def partition_key(catalog: Catalog, table: Table, partitioning: Partitioning) -> str:
     parts = ", ".join(_key(catalog, table, stored, False) for stored in partitioning.key)

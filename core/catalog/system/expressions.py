@@ -7,6 +7,7 @@ The text is made from the bound expression, so it has today's names of columns, 
 where the search path needs them. An expression that binding has turned into something that SQL cannot say is shown as
 it was written.
 """
+
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
@@ -24,26 +25,49 @@ from phantomdb.core.values import DOUBLE, INT, OBJECT_NAMES, TEXT, Kind, Type, a
 from phantomdb.core.values.casts import to_text
 
 _OPERATORS = {"like": "~~", "ilike": "~~*", "not like": "!~~", "not ilike": "!~~*", "negate": "-"}
-_TESTS = {"is null", "is not null", "is true", "is not true", "is false", "is not false", "is unknown",
-          "is not unknown"}
+_TESTS = {
+    "is null",
+    "is not null",
+    "is true",
+    "is not true",
+    "is false",
+    "is not false",
+    "is unknown",
+    "is not unknown",
+}
 _IN_CAPITALS = {"coalesce", "greatest", "least", "nullif"}
-_KEYWORDS = {"current_date", "current_time", "current_timestamp", "localtime", "localtimestamp", "current_user",
-             "session_user", "current_schema", "current_catalog"}
+_KEYWORDS = {
+    "current_date",
+    "current_time",
+    "current_timestamp",
+    "localtime",
+    "localtimestamp",
+    "current_user",
+    "session_user",
+    "current_schema",
+    "current_catalog",
+}
 _RANKS = {"enum rank", "clock rank", "address rank", "value rank", "element ranks"}
 _PRIORITIES = {"+": 1, "-": 1, "*": 2, "/": 2, "%": 2}
 _VARCHAR_OID = 1043
 _VARCHAR = Type(Kind.TEXT, alias="varchar")
 # How tightly a text binds: a pretty text has parentheses only where these require them.
 _ATOM, _OPERATOR, _LOOSE = "atom", "operator", "loose"
-_Text = tuple[str, str]                  # the text, and one of these, an arithmetic operator, "and", "or" or "not"
+_Text = tuple[str, str]  # the text, and one of these, an arithmetic operator, "and", "or" or "not"
 
 
 class _UnspeakableError(Exception):
     """The expression has a part that SQL has no words for."""
 
 
-def expression_text(catalog: Catalog, owner: Table | Domain | Function, stored: StoredExpression, *,
-                    is_pretty: bool = False, is_of_trigger: bool = False) -> str:
+def expression_text(
+    catalog: Catalog,
+    owner: Table | Domain | Function,
+    stored: StoredExpression,
+    *,
+    is_pretty: bool = False,
+    is_of_trigger: bool = False,
+) -> str:
     bound = stored.with_calls or stored.bound
     try:
         return _Writer(catalog, owner, is_pretty, is_of_trigger).whole(bound)
@@ -62,8 +86,10 @@ def value_text(literal: plan.Literal) -> str:
     if literal.value is None:
         return "NULL"
     text = to_text(literal.value, literal.type)
-    is_bare = literal.type.kind is Kind.BOOL or (text[:1].isdigit() and (
-        type_oid(literal.type) == type_oid(INT) or (literal.type.kind is Kind.DECIMAL and "." in text)))
+    is_bare = literal.type.kind is Kind.BOOL or (
+        text[:1].isdigit()
+        and (type_oid(literal.type) == type_oid(INT) or (literal.type.kind is Kind.DECIMAL and "." in text))
+    )
     return text if is_bare else string_text(text.rstrip(" ") if literal.type.is_padded else text)
 
 
@@ -96,16 +122,20 @@ def _without_widening(expression: plan.Expression) -> plan.Expression:
 class _Writer:
     """Writes the expressions of one object."""
 
-    def __init__(self, catalog: Catalog, owner: Table | Domain | Function, is_pretty: bool,
-                 is_of_trigger: bool) -> None:
+    def __init__(
+        self, catalog: Catalog, owner: Table | Domain | Function, is_pretty: bool, is_of_trigger: bool
+    ) -> None:
         self.catalog, self.owner, self.is_pretty = catalog, owner, is_pretty
         self.names: Mapping[int, str] = {VALUE_ID: "VALUE"}
         self.of_domains: set[int] = set()
         self.indent = ""
         if isinstance(owner, Table):
             rows = {0: "new.", OLD: "old."} if is_of_trigger else {0: ""}
-            self.names = {first + column.id: row + quote_ident(column.name)
-                          for first, row in rows.items() for column in owner.columns}
+            self.names = {
+                first + column.id: row + quote_ident(column.name)
+                for first, row in rows.items()
+                for column in owner.columns
+            }
             self.of_domains = {first + column.id for first in rows for column in owner.columns if column.domain}
 
     def whole(self, expression: plan.Expression) -> str:
@@ -154,8 +184,9 @@ class _Writer:
         if type_oid(type_) == _VARCHAR_OID:
             if isinstance(expression, plan.Literal):
                 return self.text(plan.Literal(TEXT, expression.value))
-            inner = expression.argument if isinstance(expression,
-                                                      plan.Cast) and _is_implicit(expression) else expression
+            inner = (
+                expression.argument if isinstance(expression, plan.Cast) and _is_implicit(expression) else expression
+            )
             return self.cast(self.text(inner), TEXT), _ATOM
         if isinstance(expression, plan.Column) and expression.id in self.of_domains:
             return self.cast(self.text(expression), type_), _ATOM
@@ -177,8 +208,9 @@ class _Writer:
         name, arguments = call.name, call.arguments
         if name in ("and", "or"):
             bare = (_OPERATOR, *_PRIORITIES, "not", "and", name)
-            return self.enclosed(f" {name.upper()} ".join(self.inside(self.text(part), *bare) for part in arguments),
-                                 name)
+            return self.enclosed(
+                f" {name.upper()} ".join(self.inside(self.text(part), *bare) for part in arguments), name
+            )
         if name == "not":
             return self.negation(arguments[0])
         if name in _TESTS:
@@ -189,8 +221,12 @@ class _Writer:
             return self.membership("=", "ANY", arguments)
         if name.endswith((" any", " all")):
             operator, _, word = name.rpartition(" ")
-            return self.quantified(_OPERATORS.get(operator, operator), word.upper(), self.argument(arguments[0]),
-                                   self.elements(arguments[1]))
+            return self.quantified(
+                _OPERATORS.get(operator, operator),
+                word.upper(),
+                self.argument(arguments[0]),
+                self.elements(arguments[1]),
+            )
         if name == "at time zone":
             return f"({' AT TIME ZONE '.join(self.inside(self.text(part)) for part in arguments)})", _ATOM
         if name in ("is distinct from", "similar to", *_OPERATORS) or not name.replace(" ", "_").isidentifier():
@@ -225,8 +261,9 @@ class _Writer:
             items = list(map(_as_varchar, items))
         elif value.type.kind is Kind.INT and value.type.bits == 64:
             items = list(arguments[1:])
-        return self.quantified(operator, word, self.argument(value),
-                               self.elements(plan.Call(array(items[0].type), "array", tuple(items))))
+        return self.quantified(
+            operator, word, self.argument(value), self.elements(plan.Call(array(items[0].type), "array", tuple(items)))
+        )
 
     def elements(self, items: plan.Expression) -> str:
         while isinstance(items, plan.Cast) and _is_implicit(items):
@@ -270,8 +307,11 @@ class _Writer:
         texts = list(map(self.plain, arguments))
         if function.is_variadic:
             texts[-1] = f"VARIADIC {texts[-1]}"
-        while texts and (default := function.parameters[len(texts) - 1].default) is not None and (
-                arguments[len(texts) - 1] == default.bound):
+        while (
+            texts
+            and (default := function.parameters[len(texts) - 1].default) is not None
+            and (arguments[len(texts) - 1] == default.bound)
+        ):
             texts.pop()
         return f"{lookup.name_of(self.catalog, function)}({', '.join(texts)})"
 
@@ -284,7 +324,8 @@ class _Writer:
             return f"({self.plain(argument)})::{call.name}"
         relation = self.relation(argument.value) if call.name == "regclass" else None
         return f"{string_text(argument.value if relation is None else lookup.name_of(self.catalog, relation))}::" + (
-            call.name)
+            call.name
+        )
 
     def relation(self, text: str) -> Table | SequenceObject | None:
         """The relation that a text names when the expression runs."""

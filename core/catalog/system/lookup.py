@@ -1,4 +1,5 @@
 """Between names and oids, in the catalog and the search path of the running statement."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -67,11 +68,15 @@ def shortest(of: Catalog, schema: int, name: str) -> str:
 
 
 def name_of(of: Catalog, item: CatalogObject) -> str:
-    return quote_ident(item.name) if isinstance(item, Database | Schema | RoleDefinition) else shortest(
-        of, item.schema, item.name)
+    return (
+        quote_ident(item.name)
+        if isinstance(item, Database | Schema | RoleDefinition)
+        else shortest(of, item.schema, item.name)
+    )
 
 
 # -------------------------------------------------------------------- relations
+
 
 def relation(number: int) -> Relation | None:
     item = catalog().get(id_of(number))
@@ -80,6 +85,7 @@ def relation(number: int) -> Relation | None:
 
 def _system_relations() -> Iterator[tuple[int, str]]:
     from phantomdb.core.catalog.system import all_tables
+
     return ((table.oid, name) for name, table in all_tables().items())
 
 
@@ -117,11 +123,14 @@ def relation_name(number: int) -> str:
         return name_of(of, item)
     if (entry := directory().indexes.get(number)) is not None:
         return shortest(of, entry.table.schema, entry.index.name)
-    return next((name.removeprefix("pg_catalog.") for other, name in _system_relations() if other == number),
-                str(number) if number else "-")
+    return next(
+        (name.removeprefix("pg_catalog.") for other, name in _system_relations() if other == number),
+        str(number) if number else "-",
+    )
 
 
 # -------------------------------------------------------------------- schemas and types
+
 
 def find_schema(text: str) -> int | None:
     if text.strip().isdecimal():

@@ -3,6 +3,7 @@
 `Directory` has what takes a pass over the catalog: indexes, constraints, triggers and defaults with their oids. It
 shows a partition as the table that it is in PostgreSQL (core/catalog/partitions/shown.py).
 """
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -33,8 +34,20 @@ from phantomdb.core.catalog.objects import (
 from phantomdb.core.catalog.partitions import shown, tree
 from phantomdb.core.catalog.system.oids import OWNER, PRIMARY_INDEX, HashedOids, hashed_oid, id_of, oid
 
-__all__ = ["OWNER", "Constraint", "Directory", "IndexEntry", "TriggerEntry", "directory", "hashed_oid", "id_of", "oid",
-           "relations", "schemas", "tables"]
+__all__ = [
+    "OWNER",
+    "Constraint",
+    "Directory",
+    "IndexEntry",
+    "TriggerEntry",
+    "directory",
+    "hashed_oid",
+    "id_of",
+    "oid",
+    "relations",
+    "schemas",
+    "tables",
+]
 
 T = TypeVar("T")
 
@@ -90,9 +103,11 @@ class Directory:
     def members(self) -> list[tuple[Schema, CatalogObject]]:
         """Everything in its schemas, by the names of schema and object."""
         by_id = {schema.id: schema for schema in self.schemas}
-        found = [(by_id[item.schema], shown.as_table(self.catalog, item) if isinstance(item, Table | View) else item)
-                 for item in self.catalog.objects.values()
-                 if not isinstance(item, Database | Schema | RoleDefinition) and item.schema in by_id]
+        found = [
+            (by_id[item.schema], shown.as_table(self.catalog, item) if isinstance(item, Table | View) else item)
+            for item in self.catalog.objects.values()
+            if not isinstance(item, Database | Schema | RoleDefinition) and item.schema in by_id
+        ]
         return sorted(found, key=lambda pair: (pair[0].name, pair[1].name, pair[1].id))
 
     def all(self, kind: type[T]) -> Iterator[tuple[Schema, T]]:
@@ -120,13 +135,14 @@ class Directory:
     @cached_property
     def indexes(self) -> dict[int, IndexEntry]:
         entries: dict[int, IndexEntry] = {}
-        oids: dict[tuple[int, int], int] = {}                # by the ids of table and index
+        oids: dict[tuple[int, int], int] = {}  # by the ids of table and index
         hashed = HashedOids()
         for table in self._from_the_top:
             for index in indexes_of(table):
                 above = self._above(table, index)
-                number = oids[table.id, index.id] = hashed(table.id, index.id) if above else oid(
-                    index.id) if index.id else oid(table.id, PRIMARY_INDEX)
+                number = oids[table.id, index.id] = (
+                    hashed(table.id, index.id) if above else oid(index.id) if index.id else oid(table.id, PRIMARY_INDEX)
+                )
                 entries[number] = IndexEntry(number, table, index, oids.get((above, index.id), 0))
         return entries
 
@@ -139,35 +155,55 @@ class Directory:
 
     def index_behind(self, key: ForeignKey) -> IndexEntry | None:
         """The index that enforces the key which a foreign key references."""
-        return next((entry for entry in self.indexes_by_table[key.target]
-                     if entry.index.is_unique and entry.index.predicate is None
-                     and {part.column for part in entry.index.columns} == set(key.target_columns)), None)
+        return next(
+            (
+                entry
+                for entry in self.indexes_by_table[key.target]
+                if entry.index.is_unique
+                and entry.index.predicate is None
+                and {part.column for part in entry.index.columns} == set(key.target_columns)
+            ),
+            None,
+        )
 
     @cached_property
     def constraints(self) -> dict[int, Constraint]:
         found: list[Constraint] = []
-        oids: dict[tuple[int, str | int], int] = {}          # by the table's id, and the name or the index's oid
+        oids: dict[tuple[int, str | int], int] = {}  # by the table's id, and the name or the index's oid
         hashed = HashedOids()
         for table in self._from_the_top:
             for entry in self.indexes_by_table[table.id]:
                 if (index := entry.index).is_constraint:
                     number = oids[0, entry.oid] = hashed(table.id, index.name)
-                    found.append(Constraint(number, table, "p" if index.is_primary else "u", tuple(
-                        [part.column or 0 for part in index.columns]), index, entry.oid,
-                                            oids.get((0, entry.parent), 0)))
+                    found.append(
+                        Constraint(
+                            number,
+                            table,
+                            "p" if index.is_primary else "u",
+                            tuple([part.column or 0 for part in index.columns]),
+                            index,
+                            entry.oid,
+                            oids.get((0, entry.parent), 0),
+                        )
+                    )
             items: list[Check | ForeignKey] = [*table.own_checks, *table.foreign_keys]
             for item in items:
                 number = oids[table.id, item.name] = hashed(table.id, item.name)
                 parent = oids.get((self._above(table, item), item.name), 0)
                 if isinstance(item, Check):
-                    found.append(Constraint(number, table, "c", tuple(sorted(columns_of(item.condition))), item, 0,
-                                            parent))
+                    found.append(
+                        Constraint(number, table, "c", tuple(sorted(columns_of(item.condition))), item, 0, parent)
+                    )
                 else:
                     behind = self.index_behind(item)
                     found.append(
-                        Constraint(number, table, "f", item.columns, item, behind.oid if behind else 0, parent))
-        found += [Constraint(hashed(domain.id, check.name), domain, "c", (), check)
-                  for _, domain in self.all(Domain) for check in domain.checks]
+                        Constraint(number, table, "f", item.columns, item, behind.oid if behind else 0, parent)
+                    )
+        found += [
+            Constraint(hashed(domain.id, check.name), domain, "c", (), check)
+            for _, domain in self.all(Domain)
+            for check in domain.checks
+        ]
         return {item.oid: item for item in found}
 
     @cached_property
@@ -178,16 +214,21 @@ class Directory:
         for table in self._from_the_top:
             for trigger in table.triggers:
                 number = oids[table.id, trigger.name] = hashed(table.id, trigger.name)
-                entries[number] = TriggerEntry(number, table, trigger,
-                                               oids.get((self._above(table, trigger), trigger.name), 0))
+                entries[number] = TriggerEntry(
+                    number, table, trigger, oids.get((self._above(table, trigger), trigger.name), 0)
+                )
         return entries
 
     @cached_property
     def defaults(self) -> dict[int, tuple[Table, Column]]:
         """The columns that have a default or are generated, by the oids of pg_attrdef."""
         hashed = HashedOids()
-        return {hashed(table.id, column.id): (table, column) for table in self._from_the_top
-                for column in table.columns if has_default(self.catalog, column)}
+        return {
+            hashed(table.id, column.id): (table, column)
+            for table in self._from_the_top
+            for column in table.columns
+            if has_default(self.catalog, column)
+        }
 
 
 @lru_cache(maxsize=4)
@@ -206,8 +247,17 @@ def indexes_of(table: Table) -> tuple[Index, ...]:
     """With that of the primary key, whose id is 0."""
     if table.has_hidden_key:
         return table.indexes
-    return (Index(0, table.primary_key_name, tuple(map(IndexColumn, table.primary_key)), is_unique=True,
-                  is_constraint=True, is_primary=True), *table.indexes)
+    return (
+        Index(
+            0,
+            table.primary_key_name,
+            tuple(map(IndexColumn, table.primary_key)),
+            is_unique=True,
+            is_constraint=True,
+            is_primary=True,
+        ),
+        *table.indexes,
+    )
 
 
 def schemas(catalog: Catalog, database: str) -> list[Schema]:
@@ -216,8 +266,11 @@ def schemas(catalog: Catalog, database: str) -> list[Schema]:
 
 def relations(catalog: Catalog, database: str) -> Iterator[tuple[Schema, Relation]]:
     """All tables, views and sequences of a database."""
-    return ((schema, item) for schema, item in directory(catalog, database).members
-            if isinstance(item, Table | View | Sequence))
+    return (
+        (schema, item)
+        for schema, item in directory(catalog, database).members
+        if isinstance(item, Table | View | Sequence)
+    )
 
 
 def tables(catalog: Catalog, database: str) -> Iterator[tuple[Schema, Table]]:

@@ -1,23 +1,28 @@
 """Object ids as clients see them: 32 bits, constant as long as the object exists.
 
-    below 16384     PostgreSQL's own, for types, system tables, languages and the like
-    below 2^30      four for each id of the catalog: the object, its type, arrays of that, its primary key's index
-    above           a hash of the name, for what has no id: constraints, triggers, defaults, labels
+below 16384     PostgreSQL's own, for types, system tables, languages and the like
+below 2^30      four for each id of the catalog: the object, its type, arrays of that, its primary key's index
+above           a hash of the name, for what has no id: constraints, triggers, defaults, labels
 """
+
 from __future__ import annotations
 
 from zlib import crc32
 
 FIRST, HASHED = 16384, 1 << 30
-TYPE, ARRAY, PRIMARY_INDEX = 1, 2, 3     # the parts of an object
+TYPE, ARRAY, PRIMARY_INDEX = 1, 2, 3  # the parts of an object
 PG_CATALOG, INFORMATION_SCHEMA = 11, 13000
 OWNER, HEAP, PLPGSQL_EXTENSION, DEFAULT_TABLESPACE = 10, 2, 13001, 1663
-OWNER_NAME = "phantomdb"                 # of all objects, whoever has created them
+OWNER_NAME = "phantomdb"  # of all objects, whoever has created them
 COLLATIONS = {"default": 100, "C": 950, "POSIX": 951, "ucs_basic": 962}
 LANGUAGES = {"internal": 12, "sql": 14, "plpgsql": 13002}
 METHODS = {"btree": 403, "hash": 405, "gist": 783, "gin": 2742, "spgist": 4000, "brin": 3580}
 SYSTEM_SCHEMAS = {"pg_catalog": PG_CATALOG, "information_schema": INFORMATION_SCHEMA}
-SYSTEM_TABLES = {f"pg_{name}": int(number) for name, number in map(str.split, """
+SYSTEM_TABLES = {
+    f"pg_{name}": int(number)
+    for name, number in map(
+        str.split,
+        """
     aggregate 2600, am 2601, amop 2602, amproc 2603, attrdef 2604, attribute 1249, auth_members 1261, authid 1260,
     cast 2605, class 1259, collation 3456, constraint 2606, conversion 2607, database 1262, db_role_setting 2964,
     default_acl 826, depend 2608, description 2609, enum 3501, event_trigger 3466, extension 3079,
@@ -27,7 +32,9 @@ SYSTEM_TABLES = {f"pg_{name}": int(number) for name, number in map(str.split, ""
     publication_namespace 6237, publication_rel 6106, range 3541, rewrite 2618, seclabel 3596, sequence 2224,
     shdepend 1214, shdescription 2396, shseclabel 3592, statistic_ext 3381, subscription 6100, subscription_rel 6102,
     tablespace 1213, transform 3576, trigger 2620, ts_config 3602, ts_config_map 3603, ts_dict 3600, ts_parser 3601,
-    ts_template 3764, type 1247, user_mapping 1418""".split(","))}
+    ts_template 3764, type 1247, user_mapping 1418""".split(","),
+    )
+}
 
 
 def oid(number: int, part: int = 0) -> int:

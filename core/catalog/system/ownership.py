@@ -1,4 +1,5 @@
 """The owners of objects, the roles and their rights, as the system tables show them."""
+
 from __future__ import annotations
 
 from collections.abc import Iterable
@@ -30,15 +31,19 @@ def current_rights(catalog: Catalog) -> Rights:
 
 def role_oids(catalog: Catalog) -> dict[str, int]:
     """All roles by their names."""
-    return {OWNER_NAME: OWNER} | {role.name: oid(role.id) for role in catalog.roles()} | {
-        name: hashed_oid("role", name) for name in BUILT_IN}
+    return (
+        {OWNER_NAME: OWNER}
+        | {role.name: oid(role.id) for role in catalog.roles()}
+        | {name: hashed_oid("role", name) for name in BUILT_IN}
+    )
 
 
 def acl_of(catalog: Catalog, item: CatalogObject, column: int = 0) -> list[str] | None:
     """The rights on an object or its column; None: those of acldefault()."""
-    stored = catalog.get(item.id)                            # a partition is shown as a table
+    stored = catalog.get(item.id)  # a partition is shown as a table
     if not isinstance(stored, Securable) or (
-            stored.grants is None and not (isinstance(stored, Schema) and grants_of(stored))):
+        stored.grants is None and not (isinstance(stored, Schema) and grants_of(stored))
+    ):
         return None
     grants = [grant for grant in grants_of(stored) if grant.column == column]
     if column:
@@ -52,8 +57,11 @@ def acl_items(kind: str, grants: Iterable[Grant]) -> list[str]:
     held: dict[str, set[str]] = {}
     for grant in grants:
         held.setdefault(grant.role, set()).add(grant.privilege)
-    return [f"{_quoted(role)}={''.join(letter for name, letter in PRIVILEGES[kind].items() if name in privileges)}/"
-            f"{OWNER_NAME}" for role, privileges in held.items()]
+    return [
+        f"{_quoted(role)}={''.join(letter for name, letter in PRIVILEGES[kind].items() if name in privileges)}/"
+        f"{OWNER_NAME}"
+        for role, privileges in held.items()
+    ]
 
 
 def _quoted(role: str) -> str:

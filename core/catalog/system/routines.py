@@ -1,4 +1,5 @@
 """Functions and procedures as clients see them: their parameters, their result and their definition."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -37,13 +38,17 @@ class Parameter(NamedTuple):
 
 def parameters(function: Function) -> list[Parameter]:
     """All, in their order."""
-    inputs = [Parameter(item.name, "i", lookup.declared_oid(item.type, item.domain), item.default)
-              for item in function.parameters]
+    inputs = [
+        Parameter(item.name, "i", lookup.declared_oid(item.type, item.domain), item.default)
+        for item in function.parameters
+    ]
     domains = function.domains or (None,) * len(function.columns)
-    outputs = [Parameter(name, "o", lookup.declared_oid(type_, domain))
-               for (name, type_), domain in zip(function.columns, domains, strict=False)]
+    outputs = [
+        Parameter(name, "o", lookup.declared_oid(type_, domain))
+        for (name, type_), domain in zip(function.columns, domains, strict=False)
+    ]
     modes = function.modes
-    if not function.language:                                # release 799e944 stored no modes
+    if not function.language:  # release 799e944 stored no modes
         passed, returned = {item.name for item in inputs}, {item.name for item in outputs if function.has_outputs}
         modes = "".join("b" if item.name in returned else "i" for item in inputs)
         outputs.sort(key=lambda item: item.name not in passed)
@@ -66,8 +71,9 @@ def result_oid(function: Function) -> int:
         return RECORD_OID if function.columns else VOID_OID
     if len(function.columns) > 1:
         return RECORD_OID
-    return lookup.declared_oid(function.columns[0][1] if function.columns else function.result,
-                               next(iter(function.domains), None))
+    return lookup.declared_oid(
+        function.columns[0][1] if function.columns else function.result, next(iter(function.domains), None)
+    )
 
 
 def language_of(function: Function) -> str:
@@ -84,9 +90,12 @@ def _parameter_text(catalog: Catalog, item: Parameter, has_mode: bool) -> str:
 
 
 def arguments_text(catalog: Catalog, function: Function, *, has_defaults: bool = True) -> str:
-    return ", ".join(_parameter_text(catalog, item, item.mode != "i" or function.is_procedure) + (
-        f" DEFAULT {default_text(catalog, function, item)}" if has_defaults and item.default else "")
-        for item in parameters(function) if item.mode != "t")
+    return ", ".join(
+        _parameter_text(catalog, item, item.mode != "i" or function.is_procedure)
+        + (f" DEFAULT {default_text(catalog, function, item)}" if has_defaults and item.default else "")
+        for item in parameters(function)
+        if item.mode != "t"
+    )
 
 
 def result_text(catalog: Catalog, function: Function) -> str | None:
@@ -105,9 +114,11 @@ def definition(catalog: Catalog, function: Function) -> str:
     if not function.is_procedure:
         lines.append(f" RETURNS {result_text(catalog, function)}")
     lines.append(f" LANGUAGE {language_of(function)}")
-    lines.append(f" {function.volatility.upper()}" * (function.volatility != "volatile")
-                 + " STRICT" * function.is_strict
-                 + " SECURITY DEFINER" * function.is_definer)
+    lines.append(
+        f" {function.volatility.upper()}" * (function.volatility != "volatile")
+        + " STRICT" * function.is_strict
+        + " SECURITY DEFINER" * function.is_definer
+    )
     for setting, value in function.settings:
         values = [part.strip().strip('"') for part in value.split(",")] if setting == "search_path" else [value]
         lines.append(f" SET {quote_ident(setting)} TO {', '.join(map(string_text, values))}")
@@ -119,6 +130,7 @@ def definition(catalog: Catalog, function: Function) -> str:
 
 # -------------------------------------------------------------------- built-in functions
 
+
 class BuiltIn(NamedTuple):
     overload: Overload
     arguments: list[int]
@@ -128,12 +140,16 @@ class BuiltIn(NamedTuple):
 @cache
 def built_in() -> dict[int, BuiltIn]:
     """By oid. Operators and parts of the language are left out."""
+
     def oid_of(pattern: object) -> int:
         return type_oid(pattern) if isinstance(pattern, Type) else ANY_OID
 
     hashed = HashedOids()
-    found = [BuiltIn(overload, list(map(oid_of, overload.arguments)), oid_of(overload.result))
-             for overload in all_overloads() if overload.name.isidentifier()]
+    found = [
+        BuiltIn(overload, list(map(oid_of, overload.arguments)), oid_of(overload.result))
+        for overload in all_overloads()
+        if overload.name.isidentifier()
+    ]
     return {hashed(item.overload.name, *item.arguments): item for item in found}
 
 
@@ -142,5 +158,14 @@ def named_by_system_tables() -> Iterator[str]:
     for direction in ("in", "out", "recv", "send"):
         yield from (conversion_function(row, direction) for row in TYPES.values())
         yield from (f"{kind}_{direction}" for kind in ("enum", "domain"))
-    yield from ("array_subscript_handler", "heap_tableam_handler", "bthandler", "hashhandler", "gisthandler",
-                "ginhandler", "spghandler", "brinhandler", "plpgsql_call_handler")
+    yield from (
+        "array_subscript_handler",
+        "heap_tableam_handler",
+        "bthandler",
+        "hashhandler",
+        "gisthandler",
+        "ginhandler",
+        "spghandler",
+        "brinhandler",
+        "plpgsql_call_handler",
+    )

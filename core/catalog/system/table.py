@@ -6,6 +6,7 @@
 A row names only some columns; the others get the value after `=` in the definition, or NULL. A value
 that is costly may be given as a function without arguments, which is called if the query reads the column.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence

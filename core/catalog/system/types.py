@@ -1,4 +1,5 @@
 """Types as PostgreSQL's clients see them: object ids, modifiers, names. Built-in types have PostgreSQL's ids."""
+
 from __future__ import annotations
 
 from typing import NamedTuple
@@ -19,7 +20,7 @@ class TypeRow(NamedTuple):
     array: int
     length: int
     category: str
-    shown: str                           # as format_type returns it
+    shown: str  # as format_type returns it
     element: int = 0
 
 
@@ -27,7 +28,9 @@ def _row(oid: str, name: str, array: str, length: str, category: str, *shown: st
     return TypeRow(int(oid), name, int(array), int(length), category, " ".join(shown) or name)
 
 
-_BASE = [_row(*line.split()) for line in """
+_BASE = [
+    _row(*line.split())
+    for line in """
     16 bool 1000 1 B boolean, 17 bytea 1001 -1 U, 18 char 1002 1 Z "char", 19 name 1003 64 S, 20 int8 1016 8 N bigint,
     21 int2 1005 2 N smallint, 22 int2vector 1006 -1 A, 23 int4 1007 4 N integer, 24 regproc 1008 4 N,
     25 text 1009 -1 S, 26 oid 1028 4 N, 28 xid 1011 4 U, 30 oidvector 1013 -1 A, 114 json 199 -1 U,
@@ -38,20 +41,36 @@ _BASE = [_row(*line.split()) for line in """
     1186 interval 1187 16 T, 1266 timetz 1270 12 D time with time zone, 1560 bit 1561 -1 V,
     1562 varbit 1563 -1 V bit varying, 1700 numeric 1231 -1 N, 2202 regprocedure 2207 4 N, 2205 regclass 2210 4 N,
     2206 regtype 2211 4 N, 2249 record 2287 -1 P, 2276 any 0 4 P "any", 2278 void 0 4 P, 2279 trigger 0 4 P,
-    2950 uuid 2951 16 U, 3802 jsonb 3807 -1 U, 4089 regnamespace 4090 4 N, 4096 regrole 4097 4 N""".split(",")]
+    2950 uuid 2951 16 U, 3802 jsonb 3807 -1 U, 4089 regnamespace 4090 4 N, 4096 regrole 4097 4 N""".split(",")
+]
 TYPES: dict[int, TypeRow] = {row.oid: row for row in _BASE}
-TYPES |= {row.array: TypeRow(row.array, f"_{row.name}", 0, -1, "A", f"{row.shown}[]", row.oid)
-          for row in _BASE if row.array}
+TYPES |= {
+    row.array: TypeRow(row.array, f"_{row.name}", 0, -1, "A", f"{row.shown}[]", row.oid) for row in _BASE if row.array
+}
 _OWN_NAMES = {row.name: row.oid for row in TYPES.values()}
-_BY_NAME = _OWN_NAMES | {row.shown: row.oid for row in TYPES.values()} | {
-    "int": 23, "decimal": 1700, "char": 1042, "float": 701, "time": 1083, "timestamp": 1114}
+_BY_NAME = (
+    _OWN_NAMES
+    | {row.shown: row.oid for row in TYPES.values()}
+    | {"int": 23, "decimal": 1700, "char": 1042, "float": 701, "time": 1083, "timestamp": 1114}
+)
 
-_OIDS = {Kind.NULL: 705, Kind.BOOL: 16, Kind.DECIMAL: 1700, Kind.BYTES: 17, Kind.DATE: 1082, Kind.TIME: 1083,
-         Kind.TIMESTAMP: 1114, Kind.TIMESTAMPTZ: 1184, Kind.INTERVAL: 1186, Kind.UUID: 2950, Kind.JSON: 3802,
-         Kind.ROW: 2249}
+_OIDS = {
+    Kind.NULL: 705,
+    Kind.BOOL: 16,
+    Kind.DECIMAL: 1700,
+    Kind.BYTES: 17,
+    Kind.DATE: 1082,
+    Kind.TIME: 1083,
+    Kind.TIMESTAMP: 1114,
+    Kind.TIMESTAMPTZ: 1184,
+    Kind.INTERVAL: 1186,
+    Kind.UUID: 2950,
+    Kind.JSON: 3802,
+    Kind.ROW: 2249,
+}
 _MOMENTS = {1083: Kind.TIME, 1114: Kind.TIMESTAMP, 1184: Kind.TIMESTAMPTZ}
 _SIZED_FORMS = (1266, 1560, 1562)
-_MODIFIER_HEADER = 4                     # PostgreSQL includes the value's length word
+_MODIFIER_HEADER = 4  # PostgreSQL includes the value's length word
 ANY_OID, RECORD_OID, VOID_OID, TRIGGER_OID = 2276, 2249, 2278, 2279
 
 
@@ -64,7 +83,7 @@ def type_row(type_: Type) -> TypeRow:
         return TYPES[_OWN_NAMES[type_.alias]]
     if type_.element is not None:
         element = type_row(type_.element)
-        if element.element:                                  # the number of dimensions is not part of the type
+        if element.element:  # the number of dimensions is not part of the type
             return element
         return TYPES.get(element.array or ANY_OID) or array_row(element)
     if (named := type_.enumeration or type_.composite) is not None and named.id:
@@ -119,13 +138,13 @@ def format_type(oid: int | None, modifier: int | None) -> str | None:
         return str(Type(Kind.TEXT, precision=modifier, length=modifier, form=row.name))
     if modifier is None:
         return row.shown
-    if modifier < _MODIFIER_HEADER:                          # `character` and `bit` alone would mean a length of 1
+    if modifier < _MODIFIER_HEADER:  # `character` and `bit` alone would mean a length of 1
         return {1042: "bpchar", 1560: '"bit"'}.get(oid, row.shown)
     if oid in (1042, 1043):
         return f"{row.shown}({modifier - _MODIFIER_HEADER})"
     if oid == 1700:
         bits = modifier - _MODIFIER_HEADER
-        return f"numeric({bits >> 16},{bits & 0xffff})"
+        return f"numeric({bits >> 16},{bits & 0xFFFF})"
     return row.shown
 
 
@@ -150,10 +169,25 @@ def conversion_function(row: TypeRow, direction: str) -> str:
 
 # The types of the columns of system tables, by the names in their definitions.
 COLUMN_TYPES: dict[str, Type] = {
-    "oid": v.OID, "name": v.NAME, "text": v.TEXT, "char": Type(Kind.TEXT, alias="char"), "bool": v.BOOL, "int": v.INT,
-    "smallint": v.SMALLINT, "bigint": v.BIGINT, "real": v.REAL, "double": v.DOUBLE, "timestamptz": v.TIMESTAMPTZ,
-    "interval": v.INTERVAL, "regproc": v.REGPROC, "regtype": v.REGTYPE, "bytea": v.BYTES}
+    "oid": v.OID,
+    "name": v.NAME,
+    "text": v.TEXT,
+    "char": Type(Kind.TEXT, alias="char"),
+    "bool": v.BOOL,
+    "int": v.INT,
+    "smallint": v.SMALLINT,
+    "bigint": v.BIGINT,
+    "real": v.REAL,
+    "double": v.DOUBLE,
+    "timestamptz": v.TIMESTAMPTZ,
+    "interval": v.INTERVAL,
+    "regproc": v.REGPROC,
+    "regtype": v.REGTYPE,
+    "bytea": v.BYTES,
+}
 COLUMN_TYPES |= {f"{name}[]": v.array(type_) for name, type_ in COLUMN_TYPES.items()}
 # Arrays that count from 0, and whose text is "1 2 3": frontends/sql/binding/catalog_types.py.
-COLUMN_TYPES |= {"int2vector": Type(Kind.ARRAY, element=v.SMALLINT, alias="int2vector"),
-                 "oidvector": Type(Kind.ARRAY, element=v.OID, alias="oidvector")}
+COLUMN_TYPES |= {
+    "int2vector": Type(Kind.ARRAY, element=v.SMALLINT, alias="int2vector"),
+    "oidvector": Type(Kind.ARRAY, element=v.OID, alias="oidvector"),
+}

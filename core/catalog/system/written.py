@@ -1,5 +1,6 @@
 """Defaults and parts of indexes as the user wrote them, for the console and for SQLAlchemy's reflection, which compares
 them with a program's own texts."""
+
 from __future__ import annotations
 
 from phantomdb.core.catalog.catalog import Catalog
@@ -15,7 +16,7 @@ _NEXTVAL = pattern(r"^(nextval\('[^']+')\)$")
 def default_of(catalog: Catalog, column: Column) -> str | None:
     """An expression, or nextval(...) for a serial column. None for identity columns."""
     if column.default is not None:
-        return _NEXTVAL.sub(r"\1::regclass)", column.default.text)      # the form that clients look for
+        return _NEXTVAL.sub(r"\1::regclass)", column.default.text)  # the form that clients look for
     if column.sequence is not None and not column.identity:
         return next_value_text(catalog, catalog.sequence(column.sequence))
     return None

@@ -10,6 +10,7 @@ All values are examined, not a sample, because a misfit late in the file would f
 would be lost. Values may also use the spellings of spellings.py; readings.py, which sees all columns, chooses among
 them.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
@@ -38,30 +39,73 @@ from phantomdb.core.values import (
 if TYPE_CHECKING:
     import pyarrow as pa
 
-DOUBLE_DIGITS = 15                       # significant digits that double precision always keeps
-NUMERIC_DIGITS = 38                      # longer numbers stay text: the vector executor supports no more
+DOUBLE_DIGITS = 15  # significant digits that double precision always keeps
+NUMERIC_DIGITS = 38  # longer numbers stay text: the vector executor supports no more
 SHOWN_CHARACTERS = 40
-SAMPLE_ROWS = 100                        # of a batch, tested first: most tests fail there
-LIKELY_ROWS = 1000                       # examined to see whether a text column was meant to have another type
+SAMPLE_ROWS = 100  # of a batch, tested first: most tests fail there
+LIKELY_ROWS = 1000  # examined to see whether a text column was meant to have another type
 _DAY, _CLOCK = r"\d{4}-\d{2}-\d{2}", r"([01]?\d|2[0-3]):[0-5]\d(:[0-5]\d(\.\d{1,6})?)?"
 _ZONE = r"(Z|z|[+-](0\d|1[0-4])(:?[0-5]\d)?)"
 _INTEGER = r"^-?(0|[1-9]\d{0,17})$"
 _SPECIAL = r"NaN|nan|-?[Ii]nf(inity)?"
 _DECIMAL = rf"^(-?((0|[1-9]\d*)?\.\d*([eE][+-]?\d{{1,3}})?|(0|[1-9]\d*)([eE][+-]\d{{1,3}})?)|{_SPECIAL})$"
 _SHORT_DECIMAL = rf"^(-?(0\.)?0*[1-9]?(\.?\d){{0,14}}\.?([eE][+-]?\d{{1,2}})?|{_SPECIAL})$"
-_MOMENTS = {DATE: f"^{_DAY}$", TIMESTAMP: f"^{_DAY}([ Tt]{_CLOCK})?$", TIMESTAMPTZ: f"^{_DAY}[ Tt]{_CLOCK}{_ZONE}$",
-            TIME: f"^{_CLOCK}$", UUID_TYPE: "^[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}$"}
+_MOMENTS = {
+    DATE: f"^{_DAY}$",
+    TIMESTAMP: f"^{_DAY}([ Tt]{_CLOCK})?$",
+    TIMESTAMPTZ: f"^{_DAY}[ Tt]{_CLOCK}{_ZONE}$",
+    TIME: f"^{_CLOCK}$",
+    UUID_TYPE: "^[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}$",
+}
 _INT_MAX = (1 << 31) - 1
 
 # What programs write for a missing value. In a text column these may be real values.
 NULL_WORDS = (
-    "", "NA", "N/A", "n/a", "na", "#N/A", "<NA>", "NULL", "null", "Null", "(null)", "\\N", "None", "none", "nil",
-    "NaT", "NaN", "nan", "-", "--", "?", ".", "..", ":", "n.a.",
-    "#DIV/0!", "#REF!", "#VALUE!", "#NAME?", "#NUM!", "#NULL!", "#NV", "#BEZUG!", "#WERT!", "#ZAHL!", "#VALEUR!",
-    "#NOM?", "#NOMBRE!", "#N/D", "#\u00a1VALOR!", "#\u00a1REF!")
+    "",
+    "NA",
+    "N/A",
+    "n/a",
+    "na",
+    "#N/A",
+    "<NA>",
+    "NULL",
+    "null",
+    "Null",
+    "(null)",
+    "\\N",
+    "None",
+    "none",
+    "nil",
+    "NaT",
+    "NaN",
+    "nan",
+    "-",
+    "--",
+    "?",
+    ".",
+    "..",
+    ":",
+    "n.a.",
+    "#DIV/0!",
+    "#REF!",
+    "#VALUE!",
+    "#NAME?",
+    "#NUM!",
+    "#NULL!",
+    "#NV",
+    "#BEZUG!",
+    "#WERT!",
+    "#ZAHL!",
+    "#VALEUR!",
+    "#NOM?",
+    "#NOMBRE!",
+    "#N/D",
+    "#\u00a1VALOR!",
+    "#\u00a1REF!",
+)
 
 
-NOT_A_NUMBER = ("NaN", "nan")            # NULL among integers, a double precision value among other numbers
+NOT_A_NUMBER = ("NaN", "nan")  # NULL among integers, a double precision value among other numbers
 
 
 class Example(NamedTuple):
@@ -94,25 +138,29 @@ class Column:
     def __init__(self, words: Sequence[str] = NULL_WORDS) -> None:
         """`words`: those that may stand for NULL."""
         self.null_words = words
-        self.possible: list[Type] | None = None              # in plain spelling, narrowest first; None: no value yet
-        self.spellings: dict[Spelling, list[Type]] = {spelling: list(_NUMBERS if spelling in NUMBERS else _DATED)
-                                                      for spelling in (*NUMBERS, *DATES)}
-        self.nulls: dict[str, Example] = {}                  # the words for NULL that occur
+        self.possible: list[Type] | None = None  # in plain spelling, narrowest first; None: no value yet
+        self.spellings: dict[Spelling, list[Type]] = {
+            spelling: list(_NUMBERS if spelling in NUMBERS else _DATED) for spelling in (*NUMBERS, *DATES)
+        }
+        self.nulls: dict[str, Example] = {}  # the words for NULL that occur
         self.differing: dict[str, Example] = {}  # by option: the first text that two spellings read differently
         self.misfit: Example | None = None  # the value that turns a column of numbers or dates into text
-        self.only_words: Example | None = None               # set if the column has only words for NULL
-        self.letters: set[str] = set()                       # of a column that may be boolean
-        self.quoted: Example | None = None                   # JSON: numbers in quotes are text
-        self.day: Example | None = None                      # dates that cannot be parsed are text
-        self.unit: Example | None = None                     # numbers with units are text
-        self.start = ""                                      # the first value, as text
-        self.numbers: dict[str, None] = {}                   # some of the texts that may be numbers
+        self.only_words: Example | None = None  # set if the column has only words for NULL
+        self.letters: set[str] = set()  # of a column that may be boolean
+        self.quoted: Example | None = None  # JSON: numbers in quotes are text
+        self.day: Example | None = None  # dates that cannot be parsed are text
+        self.unit: Example | None = None  # numbers with units are text
+        self.start = ""  # the first value, as text
+        self.numbers: dict[str, None] = {}  # some of the texts that may be numbers
         self.tests = _TESTS
 
     def add(self, data: Any, locate: Callable[[int], str]) -> None:
         if not self.start:
-            value = next((value for value in data if value is not None), "") if isinstance(data, list) else (
-                next(iter(data.drop_null().slice(0, 1).to_pylist()), ""))
+            value = (
+                next((value for value in data if value is not None), "")
+                if isinstance(data, list)
+                else (next(iter(data.drop_null().slice(0, 1).to_pylist()), ""))
+            )
             self.start = str(value)[:SHOWN_CHARACTERS]
         if not isinstance(data, list):
             if self.possible != [TEXT] or self.spellings:
@@ -145,8 +193,10 @@ class Column:
     def is_whole_but_nan(self, values: pa.Array) -> bool:
         import pyarrow as pa
         import pyarrow.compute as pc
+
         if (self.possible is not None and INT not in self.possible and BIGINT not in self.possible) or not pc.any(
-                pc.is_in(values, pa.array(NOT_A_NUMBER, pa.string()))).as_py():
+            pc.is_in(values, pa.array(NOT_A_NUMBER, pa.string()))
+        ).as_py():
             return False
         numbers = without_nulls(values, NOT_A_NUMBER)
         return 0 < len(numbers) < len(values) and bool(_fitting(numbers, _WHOLE, _TESTS))
@@ -168,10 +218,10 @@ class Column:
         is_whole = INT in fitting or BIGINT in fitting
         spellings, differing = {}, dict(self.differing)
         distinct: list[str] = []
-        others: dict[str, Any] = {}                          # by option: how the previous spelling reads the texts
+        others: dict[str, Any] = {}  # by option: how the previous spelling reads the texts
         for spelling, types in self.spellings.items():
             implied = [type_ for type_ in types if type_ in fitting]
-            if implied and (is_whole or spelling is not COMMA):          # it then fits without being tested
+            if implied and (is_whole or spelling is not COMMA):  # it then fits without being tested
                 spellings[spelling] = implied
                 continue
             if any(spelling.read(text) is None for text in values.slice(0, SAMPLE_ROWS).to_pylist()):
@@ -214,8 +264,9 @@ class Column:
                 self.day = first(data, next(filter(looks_like_day, sample)), locate)
             if self.tests is _JSON_TESTS and all(POINT.read(text) is not None for text in sample):
                 self.quoted = first(data, sample[0], locate)
-        self.possible = [TEXT] if self.tests is _TESTS else [
-            type_ for type_ in self.candidates() if type_ in (TEXT, JSON)]
+        self.possible = (
+            [TEXT] if self.tests is _TESTS else [type_ for type_ in self.candidates() if type_ in (TEXT, JSON)]
+        )
         self.spellings, self.nulls = {}, {}
 
     def candidates(self) -> list[Type]:
@@ -232,7 +283,7 @@ def texts_of(values: Sequence[Any]) -> pa.Array:
 
 def _first_unlike(values: pa.Array, types: Sequence[Type]) -> str:
     """The first text that fits none of the types that fit the texts before it."""
-    low, high = 0, len(values)                               # the first `low` texts fit, the first `high` do not
+    low, high = 0, len(values)  # the first `low` texts fit, the first `high` do not
     while high - low > 1:
         middle = (low + high) // 2
         low, high = (middle, high) if _fitting(values.slice(0, middle), types, _TESTS) else (low, middle)
@@ -242,16 +293,19 @@ def _first_unlike(values: pa.Array, types: Sequence[Type]) -> str:
 def without_nulls(values: pa.Array, words: Sequence[str] = NULL_WORDS) -> pa.Array:
     import pyarrow as pa
     import pyarrow.compute as pc
+
     return values.filter(pc.invert(pc.is_in(values, pa.array(words, pa.string()))))
 
 
 def first(data: pa.Array, text: str, locate: Callable[[int], str]) -> Example:
     import pyarrow.compute as pc
+
     return Example(text, locate(pc.index(data, text).as_py()))
 
 
 def _array(texts: Iterable[str | None]) -> pa.Array:
     import pyarrow as pa
+
     return pa.array(list(texts), pa.string())
 
 
@@ -260,8 +314,10 @@ def _fitting(values: pa.Array, types: Sequence[Type], tests: dict[Type, Callable
     sample = values.slice(0, SAMPLE_ROWS)
     fitting: list[Type] = []
     for type_ in types:
-        if type_ in tests and (any(type_ in _WIDER.get(narrower, ()) for narrower in fitting) or (
-                tests[type_](sample) and (len(sample) == len(values) or tests[type_](values)))):
+        if type_ in tests and (
+            any(type_ in _WIDER.get(narrower, ()) for narrower in fitting)
+            or (tests[type_](sample) and (len(sample) == len(values) or tests[type_](values)))
+        ):
             fitting.append(type_)
     return fitting
 
@@ -278,15 +334,22 @@ def _class_of(value: Any) -> tuple[Type, ...]:
         value = Decimal(value)
     if value.__class__ is Decimal:
         digits = len(value.as_tuple().digits)
-        return (DOUBLE, NUMERIC, JSON) if digits <= DOUBLE_DIGITS else (NUMERIC, JSON) if digits <= NUMERIC_DIGITS \
+        return (
+            (DOUBLE, NUMERIC, JSON)
+            if digits <= DOUBLE_DIGITS
+            else (NUMERIC, JSON)
+            if digits <= NUMERIC_DIGITS
             else (JSON,)
+        )
     return (JSON,)
 
 
 def _matches(pattern: str) -> Callable[[pa.Array], bool]:
     def test(values: pa.Array) -> bool:
         import pyarrow.compute as pc
+
         return bool(pc.all(pc.match_substring_regex(values, pattern)).as_py())
+
     return test
 
 
@@ -297,6 +360,7 @@ def _has_day(pattern: str) -> Callable[[pa.Array], bool]:
     def test(values: pa.Array) -> bool:
         import pyarrow as pa
         import pyarrow.compute as pc
+
         if not fits(values):
             return False
         try:
@@ -304,18 +368,21 @@ def _has_day(pattern: str) -> Callable[[pa.Array], bool]:
         except pa.ArrowInvalid:
             return False
         return bool(pc.min(pc.year(days)).as_py() >= 1)
+
     return test
 
 
 def _is_time(values: pa.Array) -> bool:
     """1:10 and 1:25 may be scales, unless 12:30 is among them."""
     import pyarrow.compute as pc
+
     return _matches(_MOMENTS[TIME])(values) and bool(pc.any(pc.match_substring_regex(values, r"^\d\d:")).as_py())
 
 
 def _is_int(values: pa.Array) -> bool:
     import pyarrow as pa
     import pyarrow.compute as pc
+
     if not _matches(_INTEGER)(values):
         return False
     limits = pc.min_max(pc.cast(values, pa.int64()))
@@ -324,9 +391,10 @@ def _is_int(values: pa.Array) -> bool:
 
 def _is_decimal(values: pa.Array) -> bool:
     import pyarrow.compute as pc
+
     if pc.max(pc.utf8_length(values)).as_py() > NUMERIC_DIGITS:
         return False
-    has_digit = pc.match_substring_regex(values, r"^-?\.?\d")          # Inf by itself may be a name
+    has_digit = pc.match_substring_regex(values, r"^-?\.?\d")  # Inf by itself may be a name
     if not pc.all(has_digit).as_py() and not (pc.any(has_digit).as_py() and _matches(r"^-?\.?\d|^-?[NnIi]")(values)):
         return False
     return _matches(_DECIMAL)(values)
@@ -338,13 +406,20 @@ def _is_double(values: pa.Array) -> bool:
 
 # Narrowest first.
 _TESTS: dict[Type, Callable[[Any], bool]] = {
-    BOOL: _matches("^((?i:true|false)|t|f)$"), INT: _is_int, BIGINT: _matches(_INTEGER), DOUBLE: _is_double,
+    BOOL: _matches("^((?i:true|false)|t|f)$"),
+    INT: _is_int,
+    BIGINT: _matches(_INTEGER),
+    DOUBLE: _is_double,
     NUMERIC: _is_decimal,
-    DATE: _has_day(_MOMENTS[DATE]), TIMESTAMP: _has_day(_MOMENTS[TIMESTAMP]),
-    TIMESTAMPTZ: _has_day(_MOMENTS[TIMESTAMPTZ]), TIME: _is_time,
-    UUID_TYPE: _matches(_MOMENTS[UUID_TYPE]), TEXT: lambda _values: True,
+    DATE: _has_day(_MOMENTS[DATE]),
+    TIMESTAMP: _has_day(_MOMENTS[TIMESTAMP]),
+    TIMESTAMPTZ: _has_day(_MOMENTS[TIMESTAMPTZ]),
+    TIME: _is_time,
+    UUID_TYPE: _matches(_MOMENTS[UUID_TYPE]),
+    TEXT: lambda _values: True,
 }
-_JSON_TESTS = {DOUBLE: _matches("^-?Infinity$")} | {type_: _TESTS[type_] for type_ in (*_MOMENTS, TEXT)} | {
-    JSON: _TESTS[TEXT]}                                      # JSON has no infinite numbers
+_JSON_TESTS = (
+    {DOUBLE: _matches("^-?Infinity$")} | {type_: _TESTS[type_] for type_ in (*_MOMENTS, TEXT)} | {JSON: _TESTS[TEXT]}
+)  # JSON has no infinite numbers
 _WHOLE, _NUMBERS, _DATED = (INT, BIGINT), (INT, BIGINT, DOUBLE, NUMERIC), (DATE, TIMESTAMP, TIMESTAMPTZ)
 _WIDER = {INT: (BIGINT, DOUBLE, NUMERIC), DOUBLE: (NUMERIC,), DATE: (TIMESTAMP,)}

@@ -7,6 +7,7 @@
 
 They are converted to CSV with | as the delimiter.
 """
+
 from __future__ import annotations
 
 import csv
@@ -15,9 +16,9 @@ import io
 import re
 from collections.abc import Callable, Sequence
 
-HEAD_LINES = 10                          # the header must be within these
+HEAD_LINES = 10  # the header must be within these
 _RULE = re.compile(r"[ |+:=\-\u2500-\u257f]*[=\-\u2500-\u257f]{2}[ |+:=\-\u2500-\u257f]*| *\|( *:?-+:? *\|)+ *")
-_BESIDE = re.compile(r"[|+\u2502-\u257f]")                   # what a rule has between columns
+_BESIDE = re.compile(r"[|+\u2502-\u257f]")  # what a rule has between columns
 _DASHES = re.compile(r"-+")
 _ESCAPED = re.compile(r"\\([!-/:-@\[-`{-~])")
 
@@ -25,8 +26,14 @@ _ESCAPED = re.compile(r"\\([!-/:-@\[-`{-~])")
 def as_cells(text: str) -> str | None:
     """The table in a text, as CSV; None if it has no drawn table."""
     lines = text.splitlines()
-    top = next((index for index, line in enumerate(lines[:HEAD_LINES]) if index and _RULE.fullmatch(line)
-                and not _RULE.fullmatch(lines[index - 1]) and lines[index - 1].strip()), None)
+    top = next(
+        (
+            index
+            for index, line in enumerate(lines[:HEAD_LINES])
+            if index and _RULE.fullmatch(line) and not _RULE.fullmatch(lines[index - 1]) and lines[index - 1].strip()
+        ),
+        None,
+    )
     if top is None:
         return None
     cut = _cut_by_marks(lines, top) if _BESIDE.search(lines[top]) else _cut_by_offsets(lines[top])
@@ -34,11 +41,11 @@ def as_cells(text: str) -> str | None:
     if cut is None or names is None or len(names) < 2:
         return None
     rows = [names]
-    for line in lines[top + 1:]:
+    for line in lines[top + 1 :]:
         if _RULE.fullmatch(line):
             continue
         cells = cut(line)
-        if cells is None:                                    # the footer with the row count
+        if cells is None:  # the footer with the row count
             break
         rows.append(cells)
     target = io.StringIO()
@@ -62,6 +69,7 @@ def _cut_by_marks(lines: Sequence[str], top: int) -> Cut | None:
         cells = re.split(r"(?<!\\)\|", line.strip()) if is_markdown else line.split(mark)
         cells = [cell.strip() for cell in (cells[1:-1] if has_edges else cells)]
         return [html.unescape(_ESCAPED.sub(r"\1", cell)) for cell in cells] if is_markdown else cells
+
     return cut
 
 
@@ -72,4 +80,5 @@ def _cut_by_offsets(rule: str) -> Cut:
         if not line.strip():
             return None
         return [line[start:end].strip() for start, end in zip(starts, [*starts[1:], None], strict=True)]
+
     return cut

@@ -8,6 +8,7 @@
 
 Each of these is a guess, so each produces a note.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -21,7 +22,7 @@ from phantomdb.core.files.column_names import unique_names
 from phantomdb.core.files.detection import layouts
 from phantomdb.core.files.formats.json import Arrange, Item
 
-DEPTH_MAX = 4                            # how deep in nested objects a list is looked for
+DEPTH_MAX = 4  # how deep in nested objects a list is looked for
 HEADINGS = ("columns", "fields", "header", "headers", "names")
 Option = Callable[[str, str], str]
 
@@ -33,11 +34,13 @@ class Layout(NamedTuple):
     note: str = ""
 
 
-def find_layout(items: Callable[[], Iterator[Item]], has_names: bool | None, sheet: str | None, option: Option
-                ) -> Layout:
+def find_layout(
+    items: Callable[[], Iterator[Item]], has_names: bool | None, sheet: str | None, option: Option
+) -> Layout:
     """`has_names`: whether the first list is a header; None: detect it. `sheet`: the path of the list with the rows.
     BadFileFormat."""
     import msgspec
+
     first = list(islice(items(), 2))
     try:
         if first and not bytes(first[0].data).lstrip().startswith(b"{"):
@@ -45,7 +48,7 @@ def find_layout(items: Callable[[], Iterator[Item]], has_names: bool | None, she
         if len(first) != 1:
             return Layout(iter)
         members = msgspec.json.decode(first[0].data, type=dict[str, msgspec.Raw])
-    except msgspec.DecodeError:                              # reading the rows will report it
+    except msgspec.DecodeError:  # reading the rows will report it
         return Layout(iter)
     if sheet is not None:
         if _inner(members, sheet.split(".")) is None:
@@ -64,12 +67,14 @@ def find_layout(items: Callable[[], Iterator[Item]], has_names: bool | None, she
 
 def _decode(data: Any) -> Any:
     import msgspec
+
     return msgspec.json.Decoder(float_hook=Decimal).decode(data)
 
 
 def _as(type_: Any, data: Any) -> Any:
     """None if it has another type or is empty."""
     import msgspec
+
     try:
         return msgspec.json.decode(data, type=type_) or None
     except msgspec.DecodeError:
@@ -78,22 +83,33 @@ def _as(type_: Any, data: Any) -> Any:
 
 # -------------------------------------------------------------------- a list of objects somewhere in one object
 
+
 def _lists(members: Mapping[str, Any]) -> list[tuple[str, ...]]:
     """The paths of the shallowest lists of objects."""
     import msgspec
+
     level: list[tuple[tuple[str, ...], Mapping[str, Any]]] = [((), members)]
     for _ in range(DEPTH_MAX):
-        paths = [(*path, name) for path, inner in level for name, data in inner.items()
-                 if _as(list[dict[str, msgspec.Raw]], data)]
+        paths = [
+            (*path, name)
+            for path, inner in level
+            for name, data in inner.items()
+            if _as(list[dict[str, msgspec.Raw]], data)
+        ]
         if paths:
             return paths
-        level = [((*path, name), below) for path, inner in level for name, data in inner.items()
-                 if (below := _as(dict[str, msgspec.Raw], data))]
+        level = [
+            ((*path, name), below)
+            for path, inner in level
+            for name, data in inner.items()
+            if (below := _as(dict[str, msgspec.Raw], data))
+        ]
     return []
 
 
 def _inner(members: Mapping[str, Any], path: Sequence[str]) -> list[Any] | None:
     import msgspec
+
     for name in path[:-1]:
         members = _as(dict[str, msgspec.Raw], members.get(name, b"0")) or {}
     elements: list[Any] | None = _as(list[msgspec.Raw], members.get(path[-1], b"0"))
@@ -102,25 +118,34 @@ def _inner(members: Mapping[str, Any], path: Sequence[str]) -> list[Any] | None:
 
 def _members(path: Sequence[str], items: Iterator[Item]) -> Iterator[Item]:
     import msgspec
+
     for item in items:
-        for number, inner in enumerate(_inner(msgspec.json.decode(item.data, type=dict[str, msgspec.Raw]), path) or (),
-                                       1):
+        for number, inner in enumerate(
+            _inner(msgspec.json.decode(item.data, type=dict[str, msgspec.Raw]), path) or (), 1
+        ):
             yield Item(inner, f"item {number}")
 
 
 # -------------------------------------------------------------------- names and rows apart
 
+
 def _split(members: Mapping[str, Any]) -> Layout | None:
     import msgspec
+
     rows = [name for name, data in members.items() if _as(list[list[msgspec.Raw]], data)]
     for heading in HEADINGS:
-        names = [name["name"] if isinstance(name, dict) else name
-                 for name in _as(list[str] | None, members.get(heading, b"0"))
-                 or _as(list[dict[str, Any]], members.get(heading, b"0")) or ()
-                 if isinstance(name, str) or "name" in name]
+        names = [
+            name["name"] if isinstance(name, dict) else name
+            for name in _as(list[str] | None, members.get(heading, b"0"))
+            or _as(list[dict[str, Any]], members.get(heading, b"0"))
+            or ()
+            if isinstance(name, str) or "name" in name
+        ]
         if names and len(rows) == 1:
-            return Layout(partial(_apart, names, rows[0]),
-                          f'the rows are the lists in "{rows[0]}", and their names are in "{heading}"')
+            return Layout(
+                partial(_apart, names, rows[0]),
+                f'the rows are the lists in "{rows[0]}", and their names are in "{heading}"',
+            )
     return None
 
 
@@ -140,8 +165,10 @@ def _labelled(index: Any, names: Sequence[str], rows: Sequence[Sequence[Any]]) -
 
 # -------------------------------------------------------------------- objects in one object: columns, or rows
 
+
 def _keyed(members: Mapping[str, Any]) -> Layout | None:
     import msgspec
+
     inner = [_as(dict[str, msgspec.Raw], data) for data in members.values()]
     if not inner or None in inner:
         return None
@@ -158,8 +185,9 @@ def _columns(items: Iterator[Item]) -> Iterator[Item]:
     for item in items:
         columns = _decode(item.data)
         index = [int(label) for label in next(iter(columns.values()))]
-        yield from _labelled(index, list(columns), list(zip(*(column.values() for column in columns.values()),
-                                                            strict=True)))
+        yield from _labelled(
+            index, list(columns), list(zip(*(column.values() for column in columns.values()), strict=True))
+        )
 
 
 def _rows(items: Iterator[Item]) -> Iterator[Item]:
@@ -171,6 +199,7 @@ def _rows(items: Iterator[Item]) -> Iterator[Item]:
 
 
 # -------------------------------------------------------------------- lists of values
+
 
 def _of_lists(items: Iterator[Item], has_names: bool | None, option: Option) -> Layout:
     sample = [_decode(item.data) for item in islice(items, layouts.SAMPLE_ROWS)]

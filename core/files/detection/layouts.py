@@ -10,6 +10,7 @@
 DuckDB detects the separator and the quote in a sample of the file. The rest is decided from the rows, in the same way
 for workbooks and CSV files.
 """
+
 from __future__ import annotations
 
 import csv
@@ -29,7 +30,7 @@ from phantomdb.core.files.detection.spellings import day_first, month_first, wit
 SAMPLE_BYTES = 1 << 18
 SAMPLE_ROWS = 200
 FOOTER_LINES = 10
-TITLE_LINES = 3                          # where nothing else tells a title from rows
+TITLE_LINES = 3  # where nothing else tells a title from rows
 SEPARATORS = ",;\t|^~"
 NO_SEPARATOR = "\x1f"  # for a file with one column: ASCII's unit separator, which text does not contain
 _YEAR = re.compile(r"(1[89]|20|21)\d\d", re.ASCII)
@@ -58,6 +59,7 @@ def find_marks(text: str, delimiter: str | None, quote: str | None, folder: str 
 
 def _sniffed(text: str, delimiter: str | None, quote: str | None, folder: str | None) -> tuple[str, str]:
     import duckdb
+
     with tempfile.NamedTemporaryFile(dir=folder) as file, duckdb.connect(config={"threads": 1}) as connection:
         file.write(text.encode())
         file.flush()
@@ -66,11 +68,12 @@ def _sniffed(text: str, delimiter: str | None, quote: str | None, folder: str | 
         try:
             row = connection.execute(
                 f"SELECT Delimiter, Quote, len(Columns) FROM sniff_csv(?, ignore_errors=true{options})",
-                [file.name, *filter(None, explicit.values())]).fetchone()
+                [file.name, *filter(None, explicit.values())],
+            ).fetchone()
         except duckdb.Error:
             row = None
     mark, around, width = row or (",", "", 1)
-    if width == 1 and delimiter is None:                     # a title or uneven rows may have misled DuckDB
+    if width == 1 and delimiter is None:  # a title or uneven rows may have misled DuckDB
         mark = _most_regular(text)
     return mark, around if len(around) == 1 else '"'
 
@@ -83,8 +86,9 @@ def _most_regular(text: str) -> str:
         widths = Counter(len(row.cells) for row in sample_rows(text, Marks(mark, '"', False), False) if any(row.cells))
         width = max(widths, key=lambda width: (widths[width], width), default=1)
         ratio = widths[width] / max(1, widths.total())
-        if width > 1 and (ratio > best_ratio
-                          or (ratio == best_ratio == 0.5 and best == NO_SEPARATOR and mark + " " not in text)):
+        if width > 1 and (
+            ratio > best_ratio or (ratio == best_ratio == 0.5 and best == NO_SEPARATOR and mark + " " not in text)
+        ):
             best, best_ratio = mark, ratio
     return best
 
@@ -95,8 +99,11 @@ def _is_padded(text: str, delimiter: str) -> bool:
         return False
     lines = [line for line in text.splitlines()[:SAMPLE_ROWS] if delimiter in line]
     padded = sum(line.count(delimiter + " ") for line in lines)
-    return bool(lines) and lines[0].count(delimiter) == lines[0].count(delimiter + " ") and (
-        padded >= 0.8 * sum(line.count(delimiter) for line in lines))
+    return (
+        bool(lines)
+        and lines[0].count(delimiter) == lines[0].count(delimiter + " ")
+        and (padded >= 0.8 * sum(line.count(delimiter) for line in lines))
+    )
 
 
 def lines_of(text: str) -> list[str]:
@@ -115,8 +122,13 @@ class Row(NamedTuple):
 def sample_rows(text: str, marks: Marks, has_escapes: bool) -> list[Row]:
     """The first rows. An unclosed quote takes the rest; reading the whole file will report it."""
     rows: list[Row] = []
-    reader = csv.reader(io.StringIO(text, newline=""), delimiter=marks.delimiter, quotechar=marks.quote,
-                        escapechar="\\" if has_escapes else None, skipinitialspace=marks.is_padded)
+    reader = csv.reader(
+        io.StringIO(text, newline=""),
+        delimiter=marks.delimiter,
+        quotechar=marks.quote,
+        escapechar="\\" if has_escapes else None,
+        skipinitialspace=marks.is_padded,
+    )
     before = 0
     with suppress(csv.Error), long_cells():
         for cells in islice(reader, SAMPLE_ROWS):
@@ -138,18 +150,26 @@ def long_cells() -> Iterator[None]:
 
 def is_copy_text(text: str, marks: Marks) -> bool:
     """Whether it is the default format of COPY and MySQL: \\N is NULL, and a tab in a text is \\t."""
-    return marks.delimiter == "\t" and "\t\"" not in text and re.search(
-        r"(?:^|\t)\\N(?=\t|\r?$)", text, re.MULTILINE) is not None
+    return (
+        marks.delimiter == "\t"
+        and '\t"' not in text
+        and re.search(r"(?:^|\t)\\N(?=\t|\r?$)", text, re.MULTILINE) is not None
+    )
 
 
 def quotes_all(text: str, marks: Marks) -> bool:
     """Whether every cell is quoted, so that "" means NULL rather than an empty text."""
-    reader = csv.reader(io.StringIO(text, newline=""), delimiter=marks.delimiter, quotechar=marks.quote,
-                        quoting=csv.QUOTE_NONNUMERIC, skipinitialspace=marks.is_padded)
+    reader = csv.reader(
+        io.StringIO(text, newline=""),
+        delimiter=marks.delimiter,
+        quotechar=marks.quote,
+        quoting=csv.QUOTE_NONNUMERIC,
+        skipinitialspace=marks.is_padded,
+    )
     try:
         with long_cells():
             rows = list(islice(filter(None, reader), SAMPLE_ROWS))
-    except (ValueError, csv.Error):                          # a word without quotes
+    except (ValueError, csv.Error):  # a word without quotes
         return False
     return len(rows) > 1 and all(cell.__class__ is str for cells in rows for cell in cells)
 
@@ -161,8 +181,11 @@ def filled(cells: Sequence[str]) -> int:
 
 def is_value(text: str) -> bool:
     """Whether it is a number or a date, and thus not a column name. A year may be a name."""
-    return len(text) < 100 and not _YEAR.fullmatch(text) and any(
-        read(text) is not None for read in (with_point, with_comma, day_first, month_first))
+    return (
+        len(text) < 100
+        and not _YEAR.fullmatch(text)
+        and any(read(text) is not None for read in (with_point, with_comma, day_first, month_first))
+    )
 
 
 class Heading(NamedTuple):
@@ -177,19 +200,29 @@ def find_heading(rows: Sequence[Sequence[str]], delimiter: str = ",") -> Heading
     counts = [0 if _is_comment(cells, delimiter) else filled(cells) for cells in rows]
     widths = Counter(count for count in counts if count)
     usual = max(widths, key=lambda count: (widths[count], count), default=0)
-    top = next((index for index, (cells, count) in enumerate(zip(rows, counts, strict=True))
-                if count >= usual or (1 < count == usual - 1 and len(cells) >= usual)), 0)
-    if counts and counts[top] < usual:                       # it may be a title of several cells
+    top = next(
+        (
+            index
+            for index, (cells, count) in enumerate(zip(rows, counts, strict=True))
+            if count >= usual or (1 < count == usual - 1 and len(cells) >= usual)
+        ),
+        0,
+    )
+    if counts and counts[top] < usual:  # it may be a title of several cells
         for index in range(top + 1, min(top + 3, len(rows) - 1)):
             if all(rows[index][:usual]) and not any(map(is_value, rows[index])) and any(map(is_value, rows[index + 1])):
                 top = index
                 break
     before = next((index for index in range(top - 1, -1, -1) if any(rows[index])), None)
-    if before is not None and counts[before] == len(rows[before]) == usual - 1 > 1 and not any(
-            map(is_value, rows[before])) and any(map(is_value, rows[top])):
-        top = before                                         # R gives the column of row names no name
+    if (
+        before is not None
+        and counts[before] == len(rows[before]) == usual - 1 > 1
+        and not any(map(is_value, rows[before]))
+        and any(map(is_value, rows[top]))
+    ):
+        top = before  # R gives the column of row names no name
     top = _first_of_table(rows, counts, top, usual)
-    return Heading(top, bool(rows) and _has_names(rows[top], rows[top + 1:]), usual)
+    return Heading(top, bool(rows) and _has_names(rows[top], rows[top + 1 :]), usual)
 
 
 def _first_of_table(rows: Sequence[Sequence[str]], counts: Sequence[int], top: int, width: int) -> int:
@@ -200,12 +233,12 @@ def _first_of_table(rows: Sequence[Sequence[str]], counts: Sequence[int], top: i
         return top
     wide = [index for index in above if len(list(filter(None, rows[index]))) > 1]
     numbered = [index for index in above if _is_datum(next(filter(None, rows[index])))]
-    has_names = _has_names(rows[top], rows[top + 1:])
-    is_header = has_names and any(is_value(cell) for cells in rows[top + 1:] for cell in cells)
+    has_names = _has_names(rows[top], rows[top + 1 :])
+    is_header = has_names and any(is_value(cell) for cells in rows[top + 1 :] for cell in cells)
     is_apart = above[-1] < top - 1
     if len(numbered) > 1 or (numbered and wide and numbered[0] > wide[0]):
         is_title = False
-    elif is_header or (has_names and is_apart):              # unless it is the same header with fewer names
+    elif is_header or (has_names and is_apart):  # unless it is the same header with fewer names
         is_title = not (wide and wide[0] < above[-1] and set(filter(None, rows[wide[0]])) <= set(rows[top]))
     elif wide:
         is_title = len(wide) == 1 and (is_apart or (has_names and counts[wide[0]] < width - 1))
@@ -214,7 +247,7 @@ def _first_of_table(rows: Sequence[Sequence[str]], counts: Sequence[int], top: i
     if is_title:
         return top
     first = min([*wide, *numbered], default=above[0])
-    has_name = first not in wide and first - 1 in above      # of a table that began with one column
+    has_name = first not in wide and first - 1 in above  # of a table that began with one column
     return first - has_name
 
 
@@ -225,8 +258,12 @@ def _is_datum(text: str) -> bool:
 
 def _is_comment(cells: Sequence[str], delimiter: str) -> bool:
     """A line that starts with #, unless it is a header such as "#,name"."""
-    return bool(cells) and cells[0].startswith("#") and len([cell for cell in cells if cell]) <= 1 and (
-        delimiter != NO_SEPARATOR or cells[0].startswith("# "))
+    return (
+        bool(cells)
+        and cells[0].startswith("#")
+        and len([cell for cell in cells if cell]) <= 1
+        and (delimiter != NO_SEPARATOR or cells[0].startswith("# "))
+    )
 
 
 def _has_names(top: Sequence[str], others: Sequence[Sequence[str]]) -> bool:
@@ -253,20 +290,23 @@ def find_footer(text: str, delimiter: str) -> Footer | None:
     notes = 0
     for line in reversed(lines):
         cells = [cell for cell in line.split(delimiter) if cell.strip()]
-        if len(cells) > 1 or notes - 1 > FOOTER_LINES or (cells and line.count(delimiter) and _is_datum(
-                cells[0].strip())):
+        if (
+            len(cells) > 1
+            or notes - 1 > FOOTER_LINES
+            or (cells and line.count(delimiter) and _is_datum(cells[0].strip()))
+        ):
             return None
         if _FENCE.fullmatch(line) and notes == 0 and "```" in line:
             notes += 1
             break
-        if not cells and any(earlier.strip(delimiter + "\r\n ") for earlier in lines[len(lines) - notes:]):
+        if not cells and any(earlier.strip(delimiter + "\r\n ") for earlier in lines[len(lines) - notes :]):
             break
         notes += 1
     else:
         return None
-    footer = lines[len(lines) - notes:]
+    footer = lines[len(lines) - notes :]
     if '"' in "".join(footer) and "".join(footer).count('"') % 2:
-        return None                                          # it is the end of a multi-line cell
+        return None  # it is the end of a multi-line cell
     return Footer(len(text) - sum(map(len, footer)), [line.strip().strip(delimiter) for line in footer if line.strip()])
 
 

@@ -4,6 +4,7 @@ One column alone may be ambiguous: 1.500 is 1500 next to 0,25, and 01/02/2024 is
 31/12/2024. So all columns are considered together. A guess produces a note; if nothing in the file decides, an error
 asks the user for an option.
 """
+
 from __future__ import annotations
 
 import re
@@ -26,9 +27,11 @@ from phantomdb.core.files.detection.spellings import (
 from phantomdb.core.files.values import Batch
 from phantomdb.core.values import BIGINT, BOOL, DOUBLE, INT, NUMERIC, TEXT, Kind, Type
 
-_OF_DATES = re.compile(r"(^|[\W_])(dates?|datum|fecha|day|tag|jour|dia|time|timestamp|ts|when|start|end|begin|from|"
-                       r"until|due|joined|born|created|updated|modified|at|on)([\W_]|$)|(?-i:[a-z](At|On|Date|Time)$)",
-                       re.IGNORECASE)
+_OF_DATES = re.compile(
+    r"(^|[\W_])(dates?|datum|fecha|day|tag|jour|dia|time|timestamp|ts|when|start|end|begin|from|"
+    r"until|due|joined|born|created|updated|modified|at|on)([\W_]|$)|(?-i:[a-z](At|On|Date|Time)$)",
+    re.IGNORECASE,
+)
 # Days since 1899-12-30, possibly with a fraction; seconds and milliseconds since 1970.
 _COUNTED = re.compile(r"[2-7]\d{4}(\.\d+)?|1\d{9}(\.\d+)?|1\d{12}", re.ASCII)
 _ROUNDED = re.compile(r"\d([.,]\d+)?E\+(0[89]|[1-9]\d)", re.ASCII)
@@ -49,11 +52,14 @@ class Reading(NamedTuple):
         it."""
         import pyarrow as pa
         import pyarrow.compute as pc
+
         if not (self.nulls or self.spelling):
             return data
         if isinstance(data, list):
-            return [value if value.__class__ is not str else None if value in self.nulls else self.text(value)
-                    for value in data]
+            return [
+                value if value.__class__ is not str else None if value in self.nulls else self.text(value)
+                for value in data
+            ]
         if data.type != pa.string():
             return data
         if self.nulls:
@@ -70,7 +76,7 @@ class Reading(NamedTuple):
         read = self.spelling.read(text)
         if read is None and self.spelling in DATES and any(other.read(text) for other in DATES):
             return f"{text} ({self.spelling.words}?)"
-        if read is not None and self.type.kind is Kind.INT:              # 5.0, as pandas writes it beside NaN
+        if read is not None and self.type.kind is Kind.INT:  # 5.0, as pandas writes it beside NaN
             read = _NO_FRACTION.sub("", read)
         return text if read is None else read
 
@@ -85,10 +91,11 @@ class TypedColumn(Column):
         self.target = target
         self.counts = dict.fromkeys(DATES if target.kind in _DATED else NUMBERS if target.kind in _NUMBERS else (), 0)
         self.spellings = {}
-        self.is_plain = True                                 # all values so far are spelled as our casts read them
+        self.is_plain = True  # all values so far are spelled as our casts read them
 
     def add(self, data: Any, locate: Callable[[int], str]) -> None:
         import pyarrow as pa
+
         if self.target.kind in (Kind.TEXT, Kind.JSON, Kind.BYTES, Kind.ARRAY, Kind.ANY):
             return
         data = texts_of(data) if isinstance(data, list) else data
@@ -141,8 +148,9 @@ def _spellings(column: Column, spellings: Sequence[Spelling]) -> list[Spelling]:
 class Decision:
     """The readings of all columns of a file. May raise AmbiguousFile."""
 
-    def __init__(self, names: Sequence[str], columns: Sequence[Column], hints: Hints,
-                 option: Callable[[str, str], str]) -> None:
+    def __init__(
+        self, names: Sequence[str], columns: Sequence[Column], hints: Hints, option: Callable[[str, str], str]
+    ) -> None:
         self.names, self.columns, self.hints, self.option = names, columns, hints, option
         self.notes: list[str] = []
         self.others = {column: what for column in columns if (what := self.other_than_numbers(column))}
@@ -164,17 +172,22 @@ class Decision:
         """The user's choice, or else the spelling on which all unambiguous columns agree. None: undecided."""
         if hint is not None:
             return next(spelling for spelling in spellings if spelling.value == hint)
-        certain = {only[0] for column in self.columns
-                   if column not in self.others and len(only := _spellings(column, spellings)) == 1}
+        certain = {
+            only[0]
+            for column in self.columns
+            if column not in self.others and len(only := _spellings(column, spellings)) == 1
+        }
         return certain.pop() if len(certain) == 1 else None
 
     def reading(self, name: str, column: Column) -> Reading:
         nulls = tuple(column.nulls) if column.possible or isinstance(column, TypedColumn) else ()
         if column in self.others:
-            if isinstance(column, TypedColumn):              # the cast refuses them
+            if isinstance(column, TypedColumn):  # the cast refuses them
                 return Reading(column.target, None, nulls)
-            self.notes.append(f'column {name} is text: "{next(iter(column.numbers))}" may be {self.others[column]} '
-                              f"({self.option('decimal', _spellings(column, NUMBERS)[0].value)} reads numbers)")
+            self.notes.append(
+                f'column {name} is text: "{next(iter(column.numbers))}" may be {self.others[column]} '
+                f"({self.option('decimal', _spellings(column, NUMBERS)[0].value)} reads numbers)"
+            )
             return Reading(TEXT)
         if isinstance(column, TypedColumn):
             spellings = DATES if column.target.kind in _DATED else NUMBERS
@@ -184,35 +197,47 @@ class Decision:
         plain = column.plain_type()
         if plain is not TEXT and not (column.differing and COMMA in column.spellings):
             if plain is BOOL and len(column.letters) == 1 and column.letters <= {"t", "f"}:
-                self.notes.append(f'column {name}: "{min(column.letters)}" is read as boolean '
-                                  f"({self.option('type', f'{name}=text')} keeps it)")
+                self.notes.append(
+                    f'column {name}: "{min(column.letters)}" is read as boolean '
+                    f"({self.option('type', f'{name}=text')} keeps it)"
+                )
             if plain in (INT, BIGINT, DOUBLE, NUMERIC) and _OF_DATES.search(name) and _COUNTED.fullmatch(column.start):
-                self.notes.append(f"column {name} has numbers as {column.start}, and no dates: spreadsheets count days "
-                                  "since 1899-12-30, programs seconds since 1970")
+                self.notes.append(
+                    f"column {name} has numbers as {column.start}, and no dates: spreadsheets count days "
+                    "since 1899-12-30, programs seconds since 1970"
+                )
             if _ROUNDED.fullmatch(column.start):
-                self.notes.append(f"column {name} has numbers as {column.start}: spreadsheets write long ones so, and "
-                                  "their last digits are lost")
+                self.notes.append(
+                    f"column {name} has numbers as {column.start}: spreadsheets write long ones so, and "
+                    "their last digits are lost"
+                )
             return Reading(plain, None, nulls)
         for spellings in (NUMBERS, DATES) if column.possible else ():
             if _spellings(column, spellings):
                 spelling = self.spelling(name, column, spellings)
                 types = column.spellings.get(spelling) if spelling in column.spellings else None
-                if types is None:                            # the user's choice does not fit
+                if types is None:  # the user's choice does not fit
                     break
                 return Reading(types[0], None if spelling is POINT and plain is not TEXT else spelling, nulls)
         if column.misfit is not None:
-            self.notes.append(f"column {name} is text, though most of it looks otherwise: {column.misfit} "
-                              f"({self.option('null', column.misfit.text[:20])} if that means no value)")
+            self.notes.append(
+                f"column {name} is text, though most of it looks otherwise: {column.misfit} "
+                f"({self.option('null', column.misfit.text[:20])} if that means no value)"
+            )
         elif column.day is not None:
             self.notes.append(f"column {name} is text: {column.day}, which cannot be read as a date")
         elif column.unit is not None:
             self.notes.append(f"column {name} is text: {column.unit}, a number with its unit")
         elif column.quoted is not None:
-            self.notes.append(f"column {name} is text: its numbers are in quotes "
-                              f"({self.option('type', f'{name}=numeric')} reads them)")
+            self.notes.append(
+                f"column {name} is text: its numbers are in quotes "
+                f"({self.option('type', f'{name}=numeric')} reads them)"
+            )
         elif column.possible is None and column.only_words is not None and column.only_words.text:
-            self.notes.append(f"column {name} is text: {column.only_words}, and there is nothing else "
-                              f"({self.option('null', column.only_words.text)} if that means no value)")
+            self.notes.append(
+                f"column {name} is text: {column.only_words}, and there is nothing else "
+                f"({self.option('null', column.only_words.text)} if that means no value)"
+            )
         return Reading(plain)
 
     def spelling(self, name: str, column: Column, spellings: Sequence[Spelling]) -> Spelling:
@@ -236,11 +261,14 @@ class Decision:
             raise AmbiguousFile(
                 f'{differing.location}: "{differing.text}" in column {name} may have {one.words} or {other.words}, and '
                 f"nothing in the file decides it: use {self.option(one.option, one.value)} or "
-                f"{self.option(other.option, other.value)}")
+                f"{self.option(other.option, other.value)}"
+            )
         if not (spellings is NUMBERS and column.plain_type() is not TEXT and decided is POINT):
             against = other if decided is one else one
-            self.notes.append(f'column {name}: "{differing.text}" is read with {decided.words} '
-                              f"({self.option(against.option, against.value)} says otherwise)")
+            self.notes.append(
+                f'column {name}: "{differing.text}" is read with {decided.words} '
+                f"({self.option(against.option, against.value)} says otherwise)"
+            )
         return decided
 
     def note_marks(self, name: str, column: Column, spelling: Spelling) -> None:
@@ -262,8 +290,10 @@ class Decision:
                 if word and word != "\\N":
                     words.setdefault(word, []).append(name)
         for word, names in words.items():
-            self.notes.append(f'"{word}" is read as no value in {", ".join(names)}; in columns of text it stays '
-                              f"({self.option('null', word)}: it means that everywhere, and no other word does)")
+            self.notes.append(
+                f'"{word}" is read as no value in {", ".join(names)}; in columns of text it stays '
+                f"({self.option('null', word)}: it means that everywhere, and no other word does)"
+            )
 
 
 def read_batches(batches: Iterable[Batch], readings: Sequence[Reading]) -> Iterator[Batch]:

@@ -6,6 +6,7 @@ Magic numbers and byte order marks are trusted. Text without a mark is UTF-8 if 
 encoding is guessed, with a note. Each step that changes a file writes a temporary one, since most formats are read
 twice.
 """
+
 from __future__ import annotations
 
 import codecs
@@ -30,26 +31,54 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
 COMPRESSED = (".gz", ".bz2", ".xz", ".zst", ".lz4", ".zip")
-SUFFIXES = {".csv": "csv", ".tsv": "csv", ".tab": "csv", ".txt": "csv", ".jsonl": "jsonl", ".ndjson": "jsonl",
-            ".json": "jsonl", ".geojson": "jsonl", ".js": "jsonl", ".parquet": "parquet", ".arrow": "arrow",
-            ".feather": "arrow", ".ipc": "arrow", ".xlsx": "excel", ".xlsm": "excel", ".xlsb": "excel",
-            ".xls": "excel", ".ods": "excel", ".sql": "sql"}
+SUFFIXES = {
+    ".csv": "csv",
+    ".tsv": "csv",
+    ".tab": "csv",
+    ".txt": "csv",
+    ".jsonl": "jsonl",
+    ".ndjson": "jsonl",
+    ".json": "jsonl",
+    ".geojson": "jsonl",
+    ".js": "jsonl",
+    ".parquet": "parquet",
+    ".arrow": "arrow",
+    ".feather": "arrow",
+    ".ipc": "arrow",
+    ".xlsx": "excel",
+    ".xlsm": "excel",
+    ".xlsb": "excel",
+    ".xls": "excel",
+    ".ods": "excel",
+    ".sql": "sql",
+}
 TEXTS = ("csv", "jsonl", "sql", "text")
-_PACKED: Mapping[bytes, str] = {b"\x1f\x8b": "gzip", b"BZh": "bz2", b"\xfd7zXZ\0": "xz", b"\x28\xb5\x2f\xfd": "zstd",
-                                b"\x04\x22\x4d\x18": "lz4"}
-_KINDS: Mapping[bytes, str] = {b"PAR1": "parquet", b"ARROW1": "arrow", b"SQLite format 3\0": "sqlite",
-                               b"\xff\xff\xff\xff": "arrow",
-                               b"\xd0\xcf\x11\xe0": "excel"}
+_PACKED: Mapping[bytes, str] = {
+    b"\x1f\x8b": "gzip",
+    b"BZh": "bz2",
+    b"\xfd7zXZ\0": "xz",
+    b"\x28\xb5\x2f\xfd": "zstd",
+    b"\x04\x22\x4d\x18": "lz4",
+}
+_KINDS: Mapping[bytes, str] = {
+    b"PAR1": "parquet",
+    b"ARROW1": "arrow",
+    b"SQLite format 3\0": "sqlite",
+    b"\xff\xff\xff\xff": "arrow",
+    b"\xd0\xcf\x11\xe0": "excel",
+}
 _OTHERS: Mapping[bytes, str] = {
     b"PGDMP": "an archive of pg_dump: make a script of it first (pg_restore -f shop.sql FILE)",
     b"%PDF": "a PDF document, in which nothing says where a table is",
-    b"Rar!": "a RAR archive: unpack it first", b"7z\xbc\xaf": "a 7z archive: unpack it first"}
+    b"Rar!": "a RAR archive: unpack it first",
+    b"7z\xbc\xaf": "a 7z archive: unpack it first",
+}
 _CONTROLS = re.compile(rb"[\0-\x08\x0e-\x1a\x1c-\x1f]")
 _DAMAGED = (OSError, EOFError, ValueError, zlib.error, lzma.LZMAError, zipfile.BadZipFile)
 _ESCAPED = re.compile(rb'[^\\]\\"[^,;\t|\r\n"]')
-_CLIENT_ENCODING = re.compile(rb"^SET client_encoding = '(LATIN\d+|WIN\d+)';", re.MULTILINE)       # of pg_dump
+_CLIENT_ENCODING = re.compile(rb"^SET client_encoding = '(LATIN\d+|WIN\d+)';", re.MULTILINE)  # of pg_dump
 NewFile = Callable[[], tuple[IO[bytes], str]]
-GUESSED_FROM = 1 << 16                   # bytes of lines that are not ASCII
+GUESSED_FROM = 1 << 16  # bytes of lines that are not ASCII
 
 
 class Recognized(NamedTuple):
@@ -59,13 +88,19 @@ class Recognized(NamedTuple):
     kind: str
     name: str
     notes: list[str]
-    has_escapes: bool                    # quotes inside cells are escaped with a backslash
-    folder: str | None                   # for temporary files
+    has_escapes: bool  # quotes inside cells are escaped with a backslash
+    folder: str | None  # for temporary files
 
 
 @contextmanager
-def recognized(path: str, name: str, kind: str | None, encoding: str | None, option: Callable[[str, str], str],
-               folder: str | None = None) -> Iterator[Recognized]:
+def recognized(
+    path: str,
+    name: str,
+    kind: str | None,
+    encoding: str | None,
+    option: Callable[[str, str], str],
+    folder: str | None = None,
+) -> Iterator[Recognized]:
     """`folder`: for temporary files. May raise BadFileFormat, CharacterNotInRepertoire or FileMissing."""
     notes: list[str] = []
     with ExitStack() as stack:
@@ -95,7 +130,7 @@ def kind_of(path: str, name: str) -> str:
             try:
                 head = source.read(4096)
             except _DAMAGED:
-                pass                                         # reading the whole file will report it
+                pass  # reading the whole file will report it
     return _kind(head, _plain_name(name))
 
 
@@ -108,6 +143,7 @@ def _plain_name(name: str) -> str:
 
 
 # -------------------------------------------------------------------- compression
+
 
 def _temporary(stack: ExitStack, folder: str | None) -> tuple[IO[bytes], str]:
     file = stack.enter_context(system.temporary_file(folder))
@@ -132,7 +168,7 @@ def _unpacked(path: str, name: str, new_file: NewFile) -> tuple[str, str]:
         try:
             with zipfile.ZipFile(path) as archive, archive.open(member) as inner:
                 shutil.copyfileobj(inner, target, BLOCK_BYTES)
-        except (*_DAMAGED, RuntimeError, NotImplementedError) as error:      # a password, or an unknown method
+        except (*_DAMAGED, RuntimeError, NotImplementedError) as error:  # a password, or an unknown method
             raise BadFileFormat(f"the ZIP archive cannot be unpacked: {error}") from None
         target.flush()
         return _unpacked(unpacked, member.filename, new_file)
@@ -142,9 +178,11 @@ def _unpacked(path: str, name: str, new_file: NewFile) -> tuple[str, str]:
 def _opened_packed(path: str, packed: str) -> Any:
     if packed in ("zstd", "lz4"):
         import pyarrow as pa
+
         return pa.input_stream(path, compression=packed)
     import bz2
     import gzip
+
     return {"gzip": gzip.GzipFile, "bz2": bz2.BZ2File, "xz": lzma.LZMAFile}[packed](path)
 
 
@@ -152,9 +190,13 @@ def _only_member(path: str) -> zipfile.ZipInfo | None:
     """The file in a ZIP archive; None: it is a workbook. BadFileFormat: there are several."""
     try:
         with zipfile.ZipFile(path) as archive:
-            members = [member for member in archive.infolist() if not member.is_dir()
-                       and not member.filename.startswith("__MACOSX/")
-                       and not PurePath(member.filename).name.startswith(".")]
+            members = [
+                member
+                for member in archive.infolist()
+                if not member.is_dir()
+                and not member.filename.startswith("__MACOSX/")
+                and not PurePath(member.filename).name.startswith(".")
+            ]
     except (zipfile.BadZipFile, OSError) as error:
         raise BadFileFormat(f"the ZIP archive is damaged: {error}") from None
     names = {member.filename for member in members}
@@ -162,11 +204,14 @@ def _only_member(path: str) -> zipfile.ZipInfo | None:
         return None
     if len(members) == 1:
         return members[0]
-    raise BadFileFormat(f"the ZIP archive has {len(members)} files ({', '.join(sorted(names)[:5])}): unpack it, and "
-                        "import them one by one")
+    raise BadFileFormat(
+        f"the ZIP archive has {len(members)} files ({', '.join(sorted(names)[:5])}): unpack it, and "
+        "import them one by one"
+    )
 
 
 # -------------------------------------------------------------------- kinds
+
 
 def _kind(head: bytes, name: str) -> str:
     """Decides by the magic number, else by the name, else by what the text looks like."""
@@ -179,12 +224,15 @@ def _kind(head: bytes, name: str) -> str:
         if head.startswith(magic):
             return kind
     if len(_CONTROLS.findall(head)) > len(head) // 20 and not _is_wide(head):
-        raise BadFileFormat("this is neither text nor another format that can be read: CSV, JSON, Parquet, Arrow, "
-                            "workbooks, SQLite databases")
+        raise BadFileFormat(
+            "this is neither text nor another format that can be read: CSV, JSON, Parquet, Arrow, "
+            "workbooks, SQLite databases"
+        )
     text = _start(head)
     if re.match(r"\s*<(!doctype html|html|table|\?xml)", text, re.IGNORECASE):
-        raise BadFileFormat("this is a web page or XML, whatever it is called: open it in a spreadsheet, and save it "
-                            "as CSV")
+        raise BadFileFormat(
+            "this is a web page or XML, whatever it is called: open it in a spreadsheet, and save it as CSV"
+        )
     named = SUFFIXES.get(PurePath(name).suffix.lower())
     is_json = re.match(r'\s*(\{\s*"[^"]*"\s*:|\{\s*\}|\[\s*(\{\s*["}]|\]))', text) is not None
     if named in TEXTS:
@@ -206,8 +254,10 @@ def _start(head: bytes) -> str:
 
 # -------------------------------------------------------------------- encodings
 
-def _plain_text(path: str, head: bytes, encoding: str | None, new_file: NewFile, notes: list[str],
-                option: Callable[[str, str], str]) -> tuple[str, bool]:
+
+def _plain_text(
+    path: str, head: bytes, encoding: str | None, new_file: NewFile, notes: list[str], option: Callable[[str, str], str]
+) -> tuple[str, bool]:
     """(the path of the text in UTF-8, whether quotes are escaped with backslashes)"""
     mark = next((name for bom, name in MARKS if head.startswith(bom)), None)
     actual = mark or (None if encoding is None else encoding_named(encoding, is_any=True)) or wide_encoding(head)
@@ -216,8 +266,10 @@ def _plain_text(path: str, head: bytes, encoding: str | None, new_file: NewFile,
         if survey.is_utf8:
             return path, survey.has_escapes
         actual = guessed(bytes(survey.foreign))
-        notes.append(f"the file is not UTF-8, and is read as {_display_name(actual)} "
-                     f"({option('encoding', 'NAME')} says otherwise)")
+        notes.append(
+            f"the file is not UTF-8, and is read as {_display_name(actual)} "
+            f"({option('encoding', 'NAME')} says otherwise)"
+        )
     target, plain = new_file()
     decoder = codecs.getincrementaldecoder(actual or "")()
     lines = 1
@@ -227,7 +279,7 @@ def _plain_text(path: str, head: bytes, encoding: str | None, new_file: NewFile,
             try:
                 text = decoder.decode(data, final=not data)
             except UnicodeDecodeError as error:
-                line = lines + data[:error.start].count(b"\n")
+                line = lines + data[: error.start].count(b"\n")
                 raise CharacterNotInRepertoire(f"line {line}: the file is not in {actual}") from None
             lines += text.count("\n")
             target.write(text.encode("utf-8", "surrogatepass"))
@@ -274,7 +326,7 @@ class _Survey:
 
     def __init__(self, path: str, *, is_declared: bool) -> None:
         self.is_utf8, self.has_escapes = True, False
-        self.foreign = bytearray()                           # lines that are not ASCII
+        self.foreign = bytearray()  # lines that are not ASCII
         decoder = codecs.getincrementaldecoder("utf-8")()
         is_ascii, lines = True, 1
         with opened(path) as file:
@@ -286,9 +338,10 @@ class _Survey:
                         decoder.decode(data)
                     except UnicodeDecodeError as error:
                         if is_declared or not is_ascii or _has_utf8(data):
-                            line = lines + data[:error.start].count(b"\n")
+                            line = lines + data[: error.start].count(b"\n")
                             raise CharacterNotInRepertoire(
-                                f"line {line}: invalid byte sequence for encoding UTF8, which the rest is in") from None
+                                f"line {line}: invalid byte sequence for encoding UTF8, which the rest is in"
+                            ) from None
                         self.is_utf8 = False
                     is_ascii = False
                 if not self.is_utf8 and len(self.foreign) < GUESSED_FROM:

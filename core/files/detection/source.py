@@ -8,6 +8,7 @@
 
 Only guesses produce notes. If nothing in the file decides a question, AmbiguousFile asks for an option.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
@@ -33,8 +34,8 @@ from phantomdb.core.files.values import Batch, column_type
 from phantomdb.core.values import Type
 
 KINDS = ("csv", "jsonl", "parquet", "arrow", "excel", "text")
-TAIL_BYTES = 1 << 16                     # searched for a footer
-SAMPLED_ROWS, SAMPLED_BYTES = 3, 16 << 20        # a sample has that many rows, or one if they are larger than that
+TAIL_BYTES = 1 << 16  # searched for a footer
+SAMPLED_ROWS, SAMPLED_BYTES = 3, 16 << 20  # a sample has that many rows, or one if they are larger than that
 Option = Callable[[str, str], str]
 
 
@@ -44,20 +45,23 @@ class Form(Struct, frozen=True):
     kind: str | None = None
     delimiter: str | None = None
     quote: str | None = None
-    null: str | None = None              # the only word for NULL
+    null: str | None = None  # the only word for NULL
     header: bool | None = None
     encoding: str | None = None
-    skip: int | None = None              # lines above the table; 0: all lines are rows, the empty ones too
-    decimal: str | None = None           # . or ,
-    dates: str | None = None             # dmy or mdy
+    skip: int | None = None  # lines above the table; 0: all lines are rows, the empty ones too
+    decimal: str | None = None  # . or ,
+    dates: str | None = None  # dmy or mdy
     sheet: str | None = None
 
     def __post_init__(self) -> None:
         """Raises InvalidParameterValue for an option that is not valid."""
         if self.skip is not None and self.skip < 0:
             raise InvalidParameterValue("skip is a number of lines")
-        for name, value, choices in (("format", self.kind, KINDS), ("decimal", self.decimal, (".", ",")),
-                                     ("dates", self.dates, ("dmy", "mdy"))):
+        for name, value, choices in (
+            ("format", self.kind, KINDS),
+            ("decimal", self.decimal, (".", ",")),
+            ("dates", self.dates, ("dmy", "mdy")),
+        ):
             if value is not None and value not in choices:
                 raise InvalidParameterValue(f'"{value}" is not a valid value of {name}: use {" or ".join(choices)}')
 
@@ -85,17 +89,19 @@ def option_of_command(name: str, value: str) -> str:
     return f"--{name} {text}"
 
 
-OPTIONS = {"command": option_of_command, "copy": option_of_copy, "load": option_of_load,
-           "request": option_of_request}
+OPTIONS = {"command": option_of_command, "copy": option_of_copy, "load": option_of_load, "request": option_of_request}
 
 
 @contextmanager
-def opened_source(file: str | IO[bytes], form: Form, *, name: str = "", option: Option = option_of_command,
-                  folder: str | None = None) -> Iterator[SourceFile]:
+def opened_source(
+    file: str | IO[bytes], form: Form, *, name: str = "", option: Option = option_of_command, folder: str | None = None
+) -> Iterator[SourceFile]:
     """`file`: a path, or an open file of which the rest is read. `folder`: for temporary files. BadFileFormat,
     CharacterNotInRepertoire, FileMissing."""
-    with (nullcontext(file) if isinstance(file, str) else spooled(file, folder)) as path, recognized(
-            path, name or path, form.kind, form.encoding, option, folder) as detected:
+    with (
+        nullcontext(file) if isinstance(file, str) else spooled(file, folder) as path,
+        recognized(path, name or path, form.kind, form.encoding, option, folder) as detected,
+    ):
         if detected.kind == "sql":
             raise BadFileFormat("this is a SQL script, not a table: `phantomdb import DIR FILE` runs it")
         yield _SOURCES[detected.kind](detected, form, option)
@@ -106,8 +112,8 @@ class SourceFile:
     `is_named`: whether the file has names at all."""
 
     is_named = True
-    is_extended = False                  # it is Extended JSON, which has documents
-    table = ""                           # of a SQLite database
+    is_extended = False  # it is Extended JSON, which has documents
+    table = ""  # of a SQLite database
 
     def __init__(self, detected: Recognized, form: Form, option: Option) -> None:
         self.path, self.kind, self.form, self.option = detected.path, detected.kind, form, option
@@ -133,8 +139,10 @@ class SourceFile:
             return []
         null = self.form.null
         words = NULL_WORDS if null is None else ("", null)
-        columns = [Column(words) if target is None else TypedColumn(target, words)
-                   for target in targets or [None] * len(self.names)]
+        columns = [
+            Column(words) if target is None else TypedColumn(target, words)
+            for target in targets or [None] * len(self.names)
+        ]
         last: Batch | None = None
         for last in self.rows(report):
             for column, data in zip(columns, last.columns, strict=True):
@@ -145,7 +153,7 @@ class SourceFile:
         names = [name or f"column{position}" for position, name in enumerate(self.names, 1)]
         decision = Decision(names, columns, hints, self.option)
         self.readings = decision.readings
-        if null is not None and self.kind in ("jsonl", "excel"):         # the CSV reader applies it itself
+        if null is not None and self.kind in ("jsonl", "excel"):  # the CSV reader applies it itself
             self.readings = [reading._replace(nulls=(*reading.nulls, null)) for reading in self.readings]
         self.notes += decision.notes
         return [reading.type for reading in self.readings]
@@ -167,35 +175,54 @@ class SourceFile:
 class _Csv(SourceFile):
     def __init__(self, detected: Recognized, form: Form, option: Option) -> None:
         super().__init__(detected, form, option)
-        self.empty_rows = self.empty_end = 0                 # empty rows skipped: in all, and below the table
+        self.empty_rows = self.empty_end = 0  # empty rows skipped: in all, and below the table
         text, above, marks, rows = self.sample(detected)
         heading = layouts.find_heading([row.cells for row in rows], marks.delimiter)
         top = heading.top if form.skip is None else next((index for index, row in enumerate(rows) if row.cells), 0)
         self.is_named = heading.has_names if form.header is None else form.header
-        has_quoted_rows = len(rows) > top + 1 and layouts.lines_of(text)[rows[top + 1].line - 1].startswith(
-            marks.quote)
+        has_quoted_rows = len(rows) > top + 1 and layouts.lines_of(text)[rows[top + 1].line - 1].startswith(marks.quote)
         self.names = self.names_of(rows, top, heading, has_quoted_rows)
         self.file_format = FileFormat(
-            "csv", marks.delimiter, form.null or "", marks.quote, self.is_named, has_escapes=detected.has_escapes,
-            is_padded=marks.is_padded, first_line=above + (rows[top].line if rows else 1),
+            "csv",
+            marks.delimiter,
+            form.null or "",
+            marks.quote,
+            self.is_named,
+            has_escapes=detected.has_escapes,
+            is_padded=marks.is_padded,
+            first_line=above + (rows[top].line if rows else 1),
             end=self.end(marks.delimiter) if form.skip is None else None,
-            drops_empty=form.skip != 0 and heading.width > 1, other_null="\\N" if form.null is None else "",
-            quotes_all=form.null is None and layouts.quotes_all(text, marks))
+            drops_empty=form.skip != 0 and heading.width > 1,
+            other_null="\\N" if form.null is None else "",
+            quotes_all=form.null is None and layouts.quotes_all(text, marks),
+        )
         if self.file_format.first_line == 1 and layouts.is_copy_text(text, marks):
             self.file_format = FileFormat("text", has_header=self.is_named)
         if skipped := [cell for row in rows[:top] for cell in row.cells if cell]:
-            self.notes.append(f'what stands above line {self.file_format.first_line} is not part of the table: '
-                              f'"{skipped[0][:40]}" ({option("skip", "0")} says otherwise)')
+            self.notes.append(
+                f"what stands above line {self.file_format.first_line} is not part of the table: "
+                f'"{skipped[0][:40]}" ({option("skip", "0")} says otherwise)'
+            )
         if marks.delimiter == layouts.NO_SEPARATOR and "  " in text.strip():
-            self.notes.append(f"no separator was found, so each line is one text ({option('delimiter', 'MARK')} says "
-                              "otherwise)")
-        if self.is_named and form.header is None and heading.width == 1 and len(rows) > top + 1 and not any(
-                layouts.is_value(cell) for row in rows[top + 1:] for cell in row.cells):
-            self.notes.append(f'line {self.file_format.first_line}, "{self.names[0][:40]}", is taken for the name of '
-                              f"the column ({option('header', 'no')} says otherwise)")
+            self.notes.append(
+                f"no separator was found, so each line is one text ({option('delimiter', 'MARK')} says otherwise)"
+            )
+        if (
+            self.is_named
+            and form.header is None
+            and heading.width == 1
+            and len(rows) > top + 1
+            and not any(layouts.is_value(cell) for row in rows[top + 1 :] for cell in row.cells)
+        ):
+            self.notes.append(
+                f'line {self.file_format.first_line}, "{self.names[0][:40]}", is taken for the name of '
+                f"the column ({option('header', 'no')} says otherwise)"
+            )
         if rows and not self.is_named and form.header is None:
-            self.notes.append(f"line {self.file_format.first_line} is taken for a row, not for names "
-                              f"({option('header', 'yes')} says otherwise)")
+            self.notes.append(
+                f"line {self.file_format.first_line} is taken for a row, not for names "
+                f"({option('header', 'yes')} says otherwise)"
+            )
 
     def sample(self, detected: Recognized) -> tuple[str, int, layouts.Marks, list[layouts.Row]]:
         """(the beginning of the file, the lines above that, its marks, its rows). It grows for long rows."""
@@ -205,7 +232,7 @@ class _Csv(SourceFile):
                 text = file.read(size).removeprefix(b"\xef\xbb\xbf").decode("utf-8", "replace")
                 is_whole = not file.read(1)
             if not is_whole and "\n" in text:
-                text = text[:text.rindex("\n") + 1]
+                text = text[: text.rindex("\n") + 1]
             above, delimiter = self.form.skip or 0, self.form.delimiter
             text = "".join(layouts.lines_of(text)[above:]) if above else text
             if text[:4].lower() == "sep=" and text[5:6] in ("\r", "\n"):
@@ -215,22 +242,30 @@ class _Csv(SourceFile):
             if is_whole:
                 return text, above, marks, rows
             if len(rows) > (SAMPLED_ROWS if size < SAMPLED_BYTES else 1):
-                return text, above, marks, rows[:-1]         # the last may be cut
+                return text, above, marks, rows[:-1]  # the last may be cut
             size *= 8
 
-    def names_of(self, rows: Sequence[layouts.Row], top: int, heading: layouts.Heading, has_quoted_rows: bool
-                 ) -> list[str]:
+    def names_of(
+        self, rows: Sequence[layouts.Row], top: int, heading: layouts.Heading, has_quoted_rows: bool
+    ) -> list[str]:
         cells = rows[top].cells if rows else []
-        width = max((len(row.cells) for row in rows[top + 1:] if layouts.filled(row.cells)), default=len(cells))
+        width = max((len(row.cells) for row in rows[top + 1 :] if layouts.filled(row.cells)), default=len(cells))
         if not self.is_named:
             return [""] * len(cells)
-        if len(cells) > 1 and not cells[-1] and all(
-                len(row.cells) < len(cells) or not row.cells[len(cells) - 1] for row in rows[top + 1:]) and len(
-                [cell for cell in cells if not cell]) == 1:
-            return cells[:-1]                                # each line ends with a separator
-        if has_quoted_rows and width == heading.width == len(cells) + 1 and all(cells) and all(
-                len(row.cells) != len(cells) for row in rows[top + 1:]):
-            return ["", *cells]                              # R: row names without a heading
+        if (
+            len(cells) > 1
+            and not cells[-1]
+            and all(len(row.cells) < len(cells) or not row.cells[len(cells) - 1] for row in rows[top + 1 :])
+            and len([cell for cell in cells if not cell]) == 1
+        ):
+            return cells[:-1]  # each line ends with a separator
+        if (
+            has_quoted_rows
+            and width == heading.width == len(cells) + 1
+            and all(cells)
+            and all(len(row.cells) != len(cells) for row in rows[top + 1 :])
+        ):
+            return ["", *cells]  # R: row names without a heading
         return cells
 
     def end(self, delimiter: str) -> int | None:
@@ -239,15 +274,17 @@ class _Csv(SourceFile):
             size = file.seek(0, 2)
             file.seek(max(0, size - TAIL_BYTES))
             tail = file.read()
-        if len(self.names) == 1:                             # an empty line is NULL, except at the end
-            self.empty_end = max(0, tail[len(tail.rstrip()):].count(b"\n") - 1)
+        if len(self.names) == 1:  # an empty line is NULL, except at the end
+            self.empty_end = max(0, tail[len(tail.rstrip()) :].count(b"\n") - 1)
             return size - len(tail) + len(tail.rstrip()) + 1 if self.empty_end else None
         footer = layouts.find_footer(tail.decode("utf-8", "replace"), delimiter)
         if footer is None or not footer.lines:
             return None
-        self.notes.append(f'what stands below the table is not part of it: "{footer.lines[0][:40]}" '
-                          f"({self.option('skip', '0')} says otherwise)")
-        below = tail.decode("utf-8", "replace")[footer.start:].encode()
+        self.notes.append(
+            f'what stands below the table is not part of it: "{footer.lines[0][:40]}" '
+            f"({self.option('skip', '0')} says otherwise)"
+        )
+        below = tail.decode("utf-8", "replace")[footer.start :].encode()
         return size - len(below)
 
     @property
@@ -267,8 +304,10 @@ class _Csv(SourceFile):
     def look(self, report: Report | None = None, targets: Sequence[Type | None] | None = None) -> list[Type]:
         types = super().look(report, targets)
         if self.empty_rows:
-            self.notes.append(f"{self.empty_rows:,} empty row{'s' * (self.empty_rows > 1)} passed over "
-                              f"({self.option('skip', '0')} keeps them)")
+            self.notes.append(
+                f"{self.empty_rows:,} empty row{'s' * (self.empty_rows > 1)} passed over "
+                f"({self.option('skip', '0')} keeps them)"
+            )
         return types
 
 
@@ -278,7 +317,8 @@ class _Text(SourceFile):
     def __init__(self, detected: Recognized, form: Form, option: Option) -> None:
         super().__init__(detected, form, option)
         self.file_format = FileFormat(
-            "text", form.delimiter or "\t", "\\N" if form.null is None else form.null, has_header=bool(form.header))
+            "text", form.delimiter or "\t", "\\N" if form.null is None else form.null, has_header=bool(form.header)
+        )
         header = header_of(self.path, self.file_format)
         self.is_named = bool(form.header)
         self.names = header if self.is_named else [""] * len(header)
@@ -291,14 +331,17 @@ class _Text(SourceFile):
 class _Json(SourceFile):
     def __init__(self, detected: Recognized, form: Form, option: Option) -> None:
         super().__init__(detected, form, option)
-        self.is_lines = detected.name.lower().endswith((".jsonl", ".ndjson"))    # then a single object is one row
+        self.is_lines = detected.name.lower().endswith((".jsonl", ".ndjson"))  # then a single object is one row
         self.is_extended = json.is_extended(self.path)
 
     @cached_property
     def layout(self) -> Layout:
         """Found only for a table: a collection takes the objects as they are."""
-        layout = Layout(iter) if self.is_lines else find_layout(
-            partial(json.items, self.path), self.form.header, self.form.sheet, self.option)
+        layout = (
+            Layout(iter)
+            if self.is_lines
+            else find_layout(partial(json.items, self.path), self.form.header, self.form.sheet, self.option)
+        )
         if layout.note:
             self.notes.append(layout.note)
         return layout
@@ -328,39 +371,56 @@ class _Columnar(SourceFile):
 class _Excel(SourceFile):
     def __init__(self, detected: Recognized, form: Form, option: Option) -> None:
         from phantomdb.core.files.formats.workbooks import lacks_results, read_sheet
+
         super().__init__(detected, form, option)
         with opened(self.path) as file:
             sheet = read_sheet(file, form.sheet)
-        rows = [[(cell or "").strip() for cell in row] for row in sheet.rows[:layouts.SAMPLE_ROWS]]
+        rows = [[(cell or "").strip() for cell in row] for row in sheet.rows[: layouts.SAMPLE_ROWS]]
         heading = layouts.find_heading(rows)
         top = heading.top if form.skip is None else form.skip
         self.is_named = heading.has_names if form.header is None else form.header
         width = max(map(len, sheet.rows[top:]), default=0)
         self.names = (rows[top] if self.is_named and rows else []) + [""] * (
-            width - (len(rows[top]) if self.is_named and rows else 0))
+            width - (len(rows[top]) if self.is_named and rows else 0)
+        )
         self.first_row = sheet.first_row + top + self.is_named
-        self.cells = [(number, row) for number, row in enumerate(sheet.rows[top + self.is_named:], self.first_row)
-                      if any(cell for cell in row) or form.skip == 0]
-        empty = [name or f"column{position + 1}" for position, name in enumerate(self.names)
-                 if not any(row[position:position + 1] not in ([], [None]) for _, row in self.cells)]
+        self.cells = [
+            (number, row)
+            for number, row in enumerate(sheet.rows[top + self.is_named :], self.first_row)
+            if any(cell for cell in row) or form.skip == 0
+        ]
+        empty = [
+            name or f"column{position + 1}"
+            for position, name in enumerate(self.names)
+            if not any(row[position : position + 1] not in ([], [None]) for _, row in self.cells)
+        ]
         with opened(self.path) as file:
             if empty and self.cells and lacks_results(file):
-                self.notes.append(f"{', '.join(empty)}: the results of formulas are not in the file; open it in a "
-                                  "spreadsheet, and save it")
+                self.notes.append(
+                    f"{', '.join(empty)}: the results of formulas are not in the file; open it in a "
+                    "spreadsheet, and save it"
+                )
         if sheet.others:
-            self.notes.append(f'the sheet "{sheet.name}" is read, not {", ".join(sheet.others)} '
-                              f"({option('sheet', 'NAME')} says otherwise)")
+            self.notes.append(
+                f'the sheet "{sheet.name}" is read, not {", ".join(sheet.others)} '
+                f"({option('sheet', 'NAME')} says otherwise)"
+            )
         if skipped := [cell for row in rows[:top] for cell in row if cell]:
-            self.notes.append(f'what stands above row {sheet.first_row + top} is not part of the table: '
-                              f'"{skipped[0][:40]}" '
-                              f"({option('skip', '0')} says otherwise)")
+            self.notes.append(
+                f"what stands above row {sheet.first_row + top} is not part of the table: "
+                f'"{skipped[0][:40]}" '
+                f"({option('skip', '0')} says otherwise)"
+            )
 
     def rows(self, report: Report | None) -> Iterator[Batch]:
         import pyarrow as pa
+
         for start in range(0, len(self.cells), files.BATCH_ROWS):
-            part = self.cells[start:start + files.BATCH_ROWS]
-            columns = [pa.array([row[position] if position < len(row) else None for _, row in part], pa.string())
-                       for position in range(len(self.names))]
+            part = self.cells[start : start + files.BATCH_ROWS]
+            columns = [
+                pa.array([row[position] if position < len(row) else None for _, row in part], pa.string())
+                for position in range(len(self.names))
+            ]
             yield Batch(self.names, columns, len(part), partial(_row_of, part))
 
 
@@ -373,12 +433,14 @@ class _Sqlite(SourceFile):
 
     def __init__(self, detected: Recognized, form: Form, option: Option) -> None:
         from phantomdb.core.files.sqlite import tables as sqlite_files
+
         super().__init__(detected, form, option)
         self.files, tables = sqlite_files, sqlite_files.tables_of(self.path)
         if form.sheet is None and len(tables) != 1:
             choices = " or ".join([option("sheet", name) for name in tables])
-            raise AmbiguousFile(f"the database has several tables: use {choices}" if tables else
-                                "the database has no tables")
+            raise AmbiguousFile(
+                f"the database has several tables: use {choices}" if tables else "the database has no tables"
+            )
         if form.sheet is not None and form.sheet not in tables:
             raise BadFileFormat(f'the database has no table "{form.sheet}"; it has {", ".join(tables)}')
         self.table = form.sheet or tables[0]
@@ -388,8 +450,11 @@ class _Sqlite(SourceFile):
 
     def key_among(self, columns: Sequence[str]) -> Sequence[str]:
         names = names_of_columns(self.names)
-        key = sorted((column.place_in_key, name, column.has_nulls)
-                     for column, name in zip(self.columns, names, strict=True) if column.place_in_key)
+        key = sorted(
+            (column.place_in_key, name, column.has_nulls)
+            for column, name in zip(self.columns, names, strict=True)
+            if column.place_in_key
+        )
         if any(has_nulls or name not in columns for _, name, has_nulls in key):
             self.notes.append(f"{self.table}: the primary key is not kept: a column of it has NULL, or is not read")
             return ()
@@ -400,18 +465,29 @@ class _Sqlite(SourceFile):
 
     def look(self, report: Report | None = None, targets: Sequence[Type | None] | None = None) -> list[Type]:
         """A column has the type that it is declared with if its values fit that, which SQLite does not enforce."""
-        known = [target or column.certain_type
-                 for target, column in zip(targets or [None] * len(self.names), self.columns, strict=True)]
+        known = [
+            target or column.certain_type
+            for target, column in zip(targets or [None] * len(self.names), self.columns, strict=True)
+        ]
         found = super().look(report, known)
-        self.types = [certain or column.type_for(type_)
-                      for certain, column, type_ in zip(known, self.columns, found, strict=True)]
-        self.notes += [f"{self.table}.{column.name} is {type_}: not all of its values are {column.declared}"
-                       + ("; empty texts become NULL" if type_ is column.wanted else "")
-                       for certain, column, type_ in zip(known, self.columns, self.types, strict=True)
-                       if not certain and not column.is_kept_by(type_)]
+        self.types = [
+            certain or column.type_for(type_) for certain, column, type_ in zip(known, self.columns, found, strict=True)
+        ]
+        self.notes += [
+            f"{self.table}.{column.name} is {type_}: not all of its values are {column.declared}"
+            + ("; empty texts become NULL" if type_ is column.wanted else "")
+            for certain, column, type_ in zip(known, self.columns, self.types, strict=True)
+            if not certain and not column.is_kept_by(type_)
+        ]
         return self.types
 
 
 _SOURCES: dict[str, Callable[[Recognized, Form, Option], SourceFile]] = {
-    "csv": _Csv, "text": _Text, "jsonl": _Json, "parquet": _Columnar, "arrow": _Columnar, "excel": _Excel,
-    "sqlite": _Sqlite}
+    "csv": _Csv,
+    "text": _Text,
+    "jsonl": _Json,
+    "parquet": _Columnar,
+    "arrow": _Columnar,
+    "excel": _Excel,
+    "sqlite": _Sqlite,
+}

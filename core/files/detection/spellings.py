@@ -6,6 +6,7 @@
 Each function takes one text and returns None if it has another spelling. Callers pass only a column's distinct texts,
 which are usually few.
 """
+
 from __future__ import annotations
 
 import datetime
@@ -19,7 +20,7 @@ SPACES = " \u00a0\u202f\u2009"
 _MINUS = str.maketrans({"\u2212": "-"})
 _SEPARATORS = dict.fromkeys(map(ord, SPACES + "'’"))
 _EXPONENT = r"(?:[eE][+-]?\d{1,3})?"
-_CODE = re.compile(r"\d+[eE]\d+", re.ASCII)     # 20E3 is a code: programs write numbers with a point or a sign there
+_CODE = re.compile(r"\d+[eE]\d+", re.ASCII)  # 20E3 is a code: programs write numbers with a point or a sign there
 
 
 def _number(thousands: str, point: str) -> re.Pattern[str]:
@@ -77,8 +78,9 @@ def taken_for(texts: Sequence[str]) -> str | None:
         return "a list or a code"
     signed = [text for text in texts if text.startswith("+")]
     is_counted = any(text[:1] in "-\u2212" or text == "0" or "," in text or "." in text for text in texts)
-    if signed and (not is_counted or all(_PHONE.fullmatch(text) and not re.search(r"\.\d\d?$", text)
-                                         for text in signed)):
+    if signed and (
+        not is_counted or all(_PHONE.fullmatch(text) and not re.search(r"\.\d\d?$", text) for text in signed)
+    ):
         return "a phone number or another code with a sign"
     return None
 
@@ -89,17 +91,24 @@ def is_grouped(text: str, spelling: Spelling) -> bool:
     return read is not None and "." not in read and not text.strip(SPACES + "()+-\u2212").isdecimal()
 
 
-_MONTHS = {name: number for number, name in enumerate(
-    "jan feb mar apr may jun jul aug sep oct nov dec".split(), 1)}
-_MONTH = (r"(?P<month>jan(?:uary)?|feb(?:ruary)?|mar(?:ch)?|apr(?:il)?|may|june?|july?|aug(?:ust)?|sept?(?:ember)?|"
-          r"oct(?:ober)?|nov(?:ember)?|dec(?:ember)?)\.?")
-_CLOCK = (r"(?:(?:[T ]|, )\s*(?P<hour>\d{1,2}):(?P<minute>[0-5]\d)(?P<second>:[0-5]\d(?:[.,]\d{1,9})?)?"
-          r"(?: ?(?P<half>[ap])\.?m\.?)?(?P<zone>\s?(?:Z|(?:UTC|GMT)(?:[+-]\d{1,2}(?::?\d\d)?)?|"
-          r"[+-]\d\d(?::?\d\d)?))?)?")
-_MOMENTS = [re.compile(day + _CLOCK, re.ASCII | re.IGNORECASE) for day in (
-    r"(?P<first>\d{1,4})(?P<mark>[-/.])(?P<second_part>\d{1,2})(?P=mark)(?P<last>\d{4}|\d{1,2})",
-    rf"(?P<day>\d{{1,2}})(?:st|nd|rd|th)?[ -]{_MONTH}[ ,-]+(?P<year>\d{{4}})",
-    rf"{_MONTH} (?P<day>\d{{1,2}})(?:st|nd|rd|th)?,? (?P<year>\d{{4}})")]
+_MONTHS = {name: number for number, name in enumerate("jan feb mar apr may jun jul aug sep oct nov dec".split(), 1)}
+_MONTH = (
+    r"(?P<month>jan(?:uary)?|feb(?:ruary)?|mar(?:ch)?|apr(?:il)?|may|june?|july?|aug(?:ust)?|sept?(?:ember)?|"
+    r"oct(?:ober)?|nov(?:ember)?|dec(?:ember)?)\.?"
+)
+_CLOCK = (
+    r"(?:(?:[T ]|, )\s*(?P<hour>\d{1,2}):(?P<minute>[0-5]\d)(?P<second>:[0-5]\d(?:[.,]\d{1,9})?)?"
+    r"(?: ?(?P<half>[ap])\.?m\.?)?(?P<zone>\s?(?:Z|(?:UTC|GMT)(?:[+-]\d{1,2}(?::?\d\d)?)?|"
+    r"[+-]\d\d(?::?\d\d)?))?)?"
+)
+_MOMENTS = [
+    re.compile(day + _CLOCK, re.ASCII | re.IGNORECASE)
+    for day in (
+        r"(?P<first>\d{1,4})(?P<mark>[-/.])(?P<second_part>\d{1,2})(?P=mark)(?P<last>\d{4}|\d{1,2})",
+        rf"(?P<day>\d{{1,2}})(?:st|nd|rd|th)?[ -]{_MONTH}[ ,-]+(?P<year>\d{{4}})",
+        rf"{_MONTH} (?P<day>\d{{1,2}})(?:st|nd|rd|th)?,? (?P<year>\d{{4}})",
+    )
+]
 SHORT_YEAR = re.compile(r"\d{1,2}([/.])\d{1,2}\1\d\d(?!\d)", re.ASCII)
 
 
@@ -111,10 +120,10 @@ def _day(match: re.Match[str], day_first: bool) -> tuple[int, int, int] | None:
     first, second, last, mark = parts["first"], parts["second_part"], parts["last"], parts["mark"]
     if len(first) == 4:
         return (int(first), int(second), int(last)) if len(last) <= 2 else None
-    if len(first) > 2 or (mark == "." and not day_first):    # nobody writes 12.31.2024
+    if len(first) > 2 or (mark == "." and not day_first):  # nobody writes 12.31.2024
         return None
     if len(last) < 4 and (mark == "-" or len(last) < 2 or (mark == "." and len(first + second) < 4)):
-        return None                      # 24-03-15 may begin with the year, 10.4.12 may be a version
+        return None  # 24-03-15 may begin with the year, 10.4.12 may be a version
     year = int(last) if len(last) == 4 else int(last) + (2000 if int(last) < 70 else 1900)
     return (year, int(second), int(first)) if day_first else (year, int(first), int(second))
 
@@ -146,8 +155,10 @@ def _moment(text: str, day_first: bool) -> str | None:
     return f"{date} {int(hour):02}:{match['minute']}{(match['second'] or ':00').replace(',', '.')[:10]}{zone}"
 
 
-_UNIT = re.compile(r"(?:[$\u20ac\u00a3\u00a5]|[A-Z]{3} )\s*([-0-9.,]+)|"
-                   r"([-0-9.,]+)(?:\s*[%$\u20ac\u00a3\u00a5]|\s[^\W\d_]{1,4}[23]?)")
+_UNIT = re.compile(
+    r"(?:[$\u20ac\u00a3\u00a5]|[A-Z]{3} )\s*([-0-9.,]+)|"
+    r"([-0-9.,]+)(?:\s*[%$\u20ac\u00a3\u00a5]|\s[^\W\d_]{1,4}[23]?)"
+)
 
 
 def has_unit(text: str) -> bool:
@@ -157,8 +168,10 @@ def has_unit(text: str) -> bool:
     return bool(number) and (with_point(str(number)) or with_comma(str(number))) is not None
 
 
-_DAY_LIKE = re.compile(r"(?:\d{4}|\d{1,2})([-/.])\d{1,2}\1(?:\d{4}|\d{1,2})(?!\d)"
-                       r"|\d{1,2}\.? (?:de )?[^\W\d_]{3,10}\.? (?:de )?\d{4}|\d\d:[0-5]\d\.\d$")
+_DAY_LIKE = re.compile(
+    r"(?:\d{4}|\d{1,2})([-/.])\d{1,2}\1(?:\d{4}|\d{1,2})(?!\d)"
+    r"|\d{1,2}\.? (?:de )?[^\W\d_]{3,10}\.? (?:de )?\d{4}|\d\d:[0-5]\d\.\d$"
+)
 
 
 def looks_like_day(text: str) -> bool:

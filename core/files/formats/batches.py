@@ -6,6 +6,7 @@ Two things go beyond PostgreSQL. An extra empty field at the end of a line is ig
 the files of TPC-H end each line with the delimiter. In a CSV file of more than one column, empty lines are skipped (and
 not counted in messages).
 """
+
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
@@ -16,8 +17,9 @@ from phantomdb.core.files.files import FileFormat, Report, opened
 from phantomdb.core.files.values import Batch
 
 
-def batches_of(path: str, form: FileFormat, names: Sequence[str], is_named: bool, report: Report | None = None
-               ) -> tuple[Sequence[str], Iterator[Batch]]:
+def batches_of(
+    path: str, form: FileFormat, names: Sequence[str], is_named: bool, report: Report | None = None
+) -> tuple[Sequence[str], Iterator[Batch]]:
     """(columns, rows) of a file. Text and CSV are matched by position, other formats by name: these return only the
     columns that the file has, unless `is_named`. `report` is called with the bytes read so far. BadFileFormat,
     CharacterNotInRepertoire, UndefinedColumn."""
@@ -25,14 +27,18 @@ def batches_of(path: str, form: FileFormat, names: Sequence[str], is_named: bool
         require_narrow(path)
     if form.kind == "text":
         from phantomdb.core.files.formats.text import TextFile
+
         return names, TextFile(path, form, names).batches(report)
     if form.kind == "csv":
         from phantomdb.core.files.formats.csv import batches
+
         return names, batches(path, form, names, report)
     if form.kind == "jsonl":
         from phantomdb.core.files.formats import json
+
         return names, json.batches(path, names, report)
     from phantomdb.core.files.formats import columnar
+
     return columnar.batches(path, form.kind, names, is_named, report)
 
 
@@ -47,6 +53,7 @@ def header_of(path: str, form: FileFormat) -> list[str]:
     """The fields of the first line of a text or CSV file. May raise BadFileFormat."""
     if form.kind == "csv":
         from phantomdb.core.files.formats.csv import first_record
+
         fields = first_record(path, form)
     else:
         with opened(path) as file:

@@ -1,7 +1,8 @@
 """The binary format of PostgreSQL's COPY.
 
-    signature, flags, length of an extension    then for each row: number of fields, (length, bytes) of each    then -1
+signature, flags, length of an extension    then for each row: number of fields, (length, bytes) of each    then -1
 """
+
 from __future__ import annotations
 
 import struct
@@ -32,6 +33,7 @@ def row_writer(types: Sequence[Type], encoding: str) -> Callable[[Sequence[Any]]
                 data = writer(value)
                 parts += _INT32.pack(len(data)), data
         return b"".join(parts)
+
     return write
 
 

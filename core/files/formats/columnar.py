@@ -1,4 +1,5 @@
 """Parquet and Arrow files as batches of rows."""
+
 from __future__ import annotations
 
 import json
@@ -16,17 +17,18 @@ if TYPE_CHECKING:
 
     Read = Callable[[Sequence[str]], Iterator[pa.RecordBatch]]
 
-COLUMN_BUFFER_BYTES = 64 << 10           # of Parquet; by default Arrow reads the whole file into memory first
+COLUMN_BUFFER_BYTES = 64 << 10  # of Parquet; by default Arrow reads the whole file into memory first
 _PANDAS_INDEX = re.compile(r"__index_level_\d+__")
 
 
-def batches(path: str, kind: str, names: Sequence[str], is_named: bool, report: Report | None = None
-            ) -> tuple[Sequence[str], Iterator[Batch]]:
+def batches(
+    path: str, kind: str, names: Sequence[str], is_named: bool, report: Report | None = None
+) -> tuple[Sequence[str], Iterator[Batch]]:
     file = opened(path, report=report)
     try:
         schema, read = _opened(file, kind)
         fields = columns_of(schema)
-        if not is_named:                                     # names match exactly or in lower case
+        if not is_named:  # names match exactly or in lower case
             field_by_column = {name if name in names else name.lower(): name for name in fields}
         else:
             field_by_column = {name: name for name in names}
@@ -53,6 +55,7 @@ def batches(path: str, kind: str, names: Sequence[str], is_named: bool, report: 
 def _next(batches: Iterator[pa.RecordBatch], done: int) -> pa.RecordBatch | None:
     """None at the end of the file. May raise BadFileFormat."""
     import pyarrow as pa
+
     try:
         return next(batches, None)
     except (pa.ArrowException, OSError) as error:
@@ -68,19 +71,27 @@ def schema_of(path: str, kind: str) -> pa.Schema:
 def columns_of(schema: pa.Schema) -> list[str]:
     """The column names, without the row numbers that pandas adds to a filtered frame."""
     import pyarrow as pa
-    return [name for name in schema.names if not _PANDAS_INDEX.fullmatch(name) or not _has_unnamed_index(schema, name)
-            or not pa.types.is_integer(schema.field(name).type)]
+
+    return [
+        name
+        for name in schema.names
+        if not _PANDAS_INDEX.fullmatch(name)
+        or not _has_unnamed_index(schema, name)
+        or not pa.types.is_integer(schema.field(name).type)
+    ]
 
 
 def _has_unnamed_index(schema: pa.Schema, name: str) -> bool:
     metadata = json.loads((schema.metadata or {}).get(b"pandas", b"{}"))
     return name in metadata.get("index_columns", ()) and not any(
-        column.get("field_name") == name and column.get("name") for column in metadata.get("columns", ()))
+        column.get("field_name") == name and column.get("name") for column in metadata.get("columns", ())
+    )
 
 
 def _with_range(schema: pa.Schema, read: Read) -> tuple[pa.Schema, Read]:
     """Adds a named RangeIndex as a column: pandas stores only its start and step."""
     import pyarrow as pa
+
     metadata = json.loads((schema.metadata or {}).get(b"pandas", b"{}")).get("index_columns", ())
     index = next((one for one in metadata if isinstance(one, dict) and one.get("name")), None)
     if index is None or index["name"] in schema.names:
@@ -97,17 +108,16 @@ def _with_range(schema: pa.Schema, read: Read) -> tuple[pa.Schema, Read]:
     return schema.insert(0, pa.field(name, pa.int64())), read_with_range
 
 
-def _opened(file: IO[bytes], kind: str
-            ) -> tuple[pa.Schema, Read]:
+def _opened(file: IO[bytes], kind: str) -> tuple[pa.Schema, Read]:
     """(schema, function from names of columns to batches with at least these columns)"""
     import pyarrow as pa
     from pyarrow import parquet
+
     try:
         if kind == "parquet":
             source = parquet.ParquetFile(file, pre_buffer=False, buffer_size=COLUMN_BUFFER_BYTES)
-            return _with_range(source.schema_arrow,
-                               lambda names: source.iter_batches(BATCH_ROWS, columns=list(names)))
-        if file.read(6) == b"ARROW1":                        # with an index at its end
+            return _with_range(source.schema_arrow, lambda names: source.iter_batches(BATCH_ROWS, columns=list(names)))
+        if file.read(6) == b"ARROW1":  # with an index at its end
             whole = pa.ipc.open_file(file)
             return whole.schema, lambda _names: map(whole.get_batch, range(whole.num_record_batches))
         file.seek(0)

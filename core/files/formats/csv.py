@@ -5,6 +5,7 @@
 pyarrow gets one block at a time. If it reads the file itself, it loses a line break inside a cell at its own block
 boundaries, takes everything after an unclosed quote for one cell, and rejects cells larger than a block.
 """
+
 from __future__ import annotations
 
 import codecs
@@ -22,7 +23,7 @@ from phantomdb.core.files.values import Batch
 if TYPE_CHECKING:
     import pyarrow as pa
 
-RECORD_BYTES_MAX = (1 << 31) - 2                 # pyarrow counts in 32 bits
+RECORD_BYTES_MAX = (1 << 31) - 2  # pyarrow counts in 32 bits
 
 
 class _Blocks:
@@ -33,13 +34,16 @@ class _Blocks:
         self._delimiter, self._quote = ord(form.delimiter), form.quote.encode()
         self._encoding = form.encoding
         self._decoder = None if form.encoding == "utf-8" else codecs.getincrementaldecoder(form.encoding)()
-        self._plain = PlainCells(self._delimiter, self._quote[0], form.has_escapes, form.is_padded,
-                                 ord(form.escape)) if form.has_escapes or form.is_padded else None
-        self._left = form.end                    # bytes that may be read; None: all
-        self._above = form.first_line - 1        # lines still to be skipped
+        self._plain = (
+            PlainCells(self._delimiter, self._quote[0], form.has_escapes, form.is_padded, ord(form.escape))
+            if form.has_escapes or form.is_padded
+            else None
+        )
+        self._left = form.end  # bytes that may be read; None: all
+        self._above = form.first_line - 1  # lines still to be skipped
         self._is_at_start = True
-        self._next_quote = 0                     # a file offset before which a quote is known to come
-        self.line = form.first_line              # of the first unread record
+        self._next_quote = 0  # a file offset before which a quote is known to come
+        self.line = form.first_line  # of the first unread record
 
     def _read(self, size: int) -> bytes:
         """Empty at the end of the file."""
@@ -55,7 +59,8 @@ class _Blocks:
                     data = self._decoder.decode(data, final=is_end).encode()
                 except UnicodeDecodeError:
                     raise CharacterNotInRepertoire(
-                        f"after line {self.line}: the file is not in {self._encoding}") from None
+                        f"after line {self.line}: the file is not in {self._encoding}"
+                    ) from None
             while self._above and data:
                 _, end, data = data.partition(b"\n" if b"\n" in data or b"\r" not in data else b"\r")
                 self._above -= len(end)
@@ -107,8 +112,10 @@ class _Blocks:
 
     def _refuse(self, data: bytes, quote: int) -> NoReturn:
         line = self.line + count_lines(data[:quote])
-        raise BadFileFormat(f"line {line}: a quoted cell begins here, and the quote is never closed. To put a quote "
-                            "into a cell, double it and quote the cell")
+        raise BadFileFormat(
+            f"line {line}: a quoted cell begins here, and the quote is never closed. To put a quote "
+            "into a cell, double it and quote the cell"
+        )
 
 
 def count_lines(data: bytes) -> int:
@@ -120,6 +127,7 @@ def first_record(path: str, form: FileFormat) -> list[str]:
     """The cells of the first record; an empty file has none, an empty line one. BadFileFormat,
     CharacterNotInRepertoire."""
     import pyarrow as pa
+
     with opened(path) as file:
         record = next(_Blocks(file, path, form).read(only_first=True), b"")
     if not record.strip(b"\r\n"):
@@ -134,14 +142,24 @@ def _table(block: bytes, form: FileFormat, names: Sequence[str] | None) -> pa.Ta
     """If `names` is None, the first record has them. ArrowInvalid."""
     import pyarrow as pa
     from pyarrow import csv
+
     return csv.read_csv(
         pa.BufferReader(block),
         csv.ReadOptions(use_threads=False, block_size=len(block) + 1, column_names=names),
-        csv.ParseOptions(delimiter=form.delimiter, quote_char=form.quote, double_quote=True, newlines_in_values=True,
-                         ignore_empty_lines=names is None or len(names) > 1),
-        csv.ConvertOptions(column_types=dict.fromkeys(names or (), pa.string()), strings_can_be_null=True,
-                           quoted_strings_can_be_null=form.quotes_all,
-                           null_values=[form.null, form.other_null or form.null]))
+        csv.ParseOptions(
+            delimiter=form.delimiter,
+            quote_char=form.quote,
+            double_quote=True,
+            newlines_in_values=True,
+            ignore_empty_lines=names is None or len(names) > 1,
+        ),
+        csv.ConvertOptions(
+            column_types=dict.fromkeys(names or (), pa.string()),
+            strings_can_be_null=True,
+            quoted_strings_can_be_null=form.quotes_all,
+            null_values=[form.null, form.other_null or form.null],
+        ),
+    )
 
 
 class _Lines:
@@ -192,23 +210,28 @@ class _Lines:
             body = record.rstrip(b"\r\n")
             count = quoted.sub(b"", body).count(delimiter) + 1
             if count > cells and body.endswith(delimiter * (count - cells)):
-                return body[:cells - count] + record[len(body):]
-            return body + delimiter * (cells - count) + record[len(body):] if columns <= count < cells else record
+                return body[: cells - count] + record[len(body) :]
+            return body + delimiter * (cells - count) + record[len(body) :] if columns <= count < cells else record
 
         return b"".join(map(even, self._records()))
 
 
-def batches(path: str, form: FileFormat, names: Sequence[str], report: Report | None = None,
-            dropped: Callable[[int], None] | None = None) -> Iterator[Batch]:
+def batches(
+    path: str,
+    form: FileFormat,
+    names: Sequence[str],
+    report: Report | None = None,
+    dropped: Callable[[int], None] | None = None,
+) -> Iterator[Batch]:
     """`dropped` is called with the number of empty rows skipped. May raise BadFileFormat or
     CharacterNotInRepertoire."""
     first = first_record(path, form)
     if not first or not names:
         return
-    if len(names) != len(first) + 1 or not form.drops_empty:           # R has no heading for its row names
+    if len(names) != len(first) + 1 or not form.drops_empty:  # R has no heading for its row names
         right_width(first, names, form.first_line)
     if form.has_header and form.matches_header:
-        match_header(first[:len(names)], names)
+        match_header(first[: len(names)], names)
     cells = [str(position) for position in range(max(len(first), len(names)))]
     with opened(path, report=report) as file:
         blocks = _Blocks(file, path, form)
@@ -223,11 +246,18 @@ def batches(path: str, form: FileFormat, names: Sequence[str], report: Report | 
                 yield from _batch(block, line, form, names, cells, dropped)
 
 
-def _batch(block: bytes, line: int, form: FileFormat, names: Sequence[str], cells: Sequence[str],
-           dropped: Callable[[int], None] | None) -> Iterator[Batch]:
+def _batch(
+    block: bytes,
+    line: int,
+    form: FileFormat,
+    names: Sequence[str],
+    cells: Sequence[str],
+    dropped: Callable[[int], None] | None,
+) -> Iterator[Batch]:
     """`cells`: a name for each cell of a row; there may be one more than `names`."""
     import pyarrow as pa
     import pyarrow.compute as pc
+
     lines = _Lines(block, line, form, has_empty=len(cells) == 1)
     try:
         table = _table(block, form, cells)
@@ -247,7 +277,7 @@ def _batch(block: bytes, line: int, form: FileFormat, names: Sequence[str], cell
     locate, count = lines.name, table.num_rows
     if form.drops_empty and all(column.null_count for column in columns):
         is_empty = reduce(pc.and_, [column.is_null() for column in columns])
-        if b"\\N" in block or form.quotes_all:               # a row of explicit NULLs is not empty
+        if b"\\N" in block or form.quotes_all:  # a row of explicit NULLs is not empty
             is_empty = pa.array(lines.are_empty())
         if len(rows := pc.indices_nonzero(pc.invert(is_empty))) < count:
             if dropped is not None:
@@ -261,6 +291,7 @@ def _batch(block: bytes, line: int, form: FileFormat, names: Sequence[str], cell
 def _forced(column: pa.Array, name: str, form: FileFormat) -> pa.Array:
     """FORCE_NULL: the word for NULL means it in quotes, too. FORCE_NOT_NULL: without quotes it is a text."""
     import pyarrow.compute as pc
+
     is_quoted = pc.equal(column, form.null).fill_null(False)
     if {name, "*"}.intersection(form.force_not_null):
         column = column.fill_null(form.null)
@@ -279,7 +310,10 @@ def _explained(text: str, lines: _Lines, names: Sequence[str]) -> BadFileFormat 
         return CharacterNotInRepertoire(f"{location}: invalid byte sequence for encoding UTF8")
     if width := re.search(r"Expected (\d+) columns, got (\d+)", text):
         expected, count = map(int, width.groups())
-        what = f'missing data for column "{names[count]}"' if count < len(names) else (
-            "extra data after last expected column")
+        what = (
+            f'missing data for column "{names[count]}"'
+            if count < len(names)
+            else ("extra data after last expected column")
+        )
         return BadFileFormat(f"{location}: {what} ({count} cells, and {expected} in the first line)")
     return BadFileFormat(f"{location}: {text.splitlines()[0]}")

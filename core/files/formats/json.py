@@ -2,6 +2,7 @@
 
 msgspec parses it rather than pyarrow, because numbers must keep all their digits. A missing field is NULL.
 """
+
 from __future__ import annotations
 
 import codecs
@@ -22,9 +23,11 @@ if TYPE_CHECKING:
     import msgspec
 
 BATCH_ROWS = 8_192
-_EXTENDED = re.compile(rb'\{\s*"\$(oid|date|numberLong|numberInt|numberDouble|numberDecimal|binary|uuid|timestamp|regex'
-                       rb'|minKey|maxKey)"\s*:')
-_DATE = re.compile(rb'("\$date"\s*:\s*"\d{4}-\d\d-\d\d) ')      # as people write it; Extended JSON has a T there
+_EXTENDED = re.compile(
+    rb'\{\s*"\$(oid|date|numberLong|numberInt|numberDouble|numberDecimal|binary|uuid|timestamp|regex'
+    rb'|minKey|maxKey)"\s*:'
+)
+_DATE = re.compile(rb'("\$date"\s*:\s*"\d{4}-\d\d-\d\d) ')  # as people write it; Extended JSON has a T there
 
 
 class Item(NamedTuple):
@@ -60,6 +63,7 @@ def items(path: str, report: Report | None = None) -> Iterator[Item]:
 def _is_whole(line: bytes) -> bool:
     """Whether the line has exactly one complete object."""
     import msgspec
+
     for data in (line, _strict(line)):
         try:
             msgspec.json.decode(data, type=dict[str, msgspec.Raw])
@@ -77,13 +81,14 @@ def _text(data: bytes) -> str:
     try:
         return data.decode()
     except UnicodeDecodeError as error:
-        before = data[max(0, error.start - 20):error.start].decode(errors="ignore")
+        before = data[max(0, error.start - 20) : error.start].decode(errors="ignore")
         raise CharacterNotInRepertoire(f"invalid byte sequence for encoding UTF8 after {before!r}") from None
 
 
 def _of_list(file: IO[bytes]) -> Iterator[Item]:
     """The items point into the mapped file, so the operating system decides how much of it stays in memory."""
     import msgspec
+
     data = memoryview(mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ))
     if bytes(data[:3]) == codecs.BOM_UTF8:
         data = data[3:]
@@ -104,6 +109,7 @@ def _one_by_one(data: bytes) -> Iterator[Item]:
     """Reads objects that span lines, consecutive lists (as programs print the pages of a response), and lenient JSON,
     which is made strict when parsing fails."""
     import msgspec
+
     text, at, line, is_strict = _text(data), 0, 1, False
     decoder, between = json.JSONDecoder(parse_constant=_refuse), re.compile(r"[\s,;\x1e]*+")
     while True:
@@ -118,8 +124,11 @@ def _one_by_one(data: bytes) -> Iterator[Item]:
                 text, at, is_strict = json_spellings.strict(text[at:]), 0, True
                 continue
             error_at = getattr(error, "pos", at)
-            why = "the file ends in the middle of a value: is it whole?" if not text[error_at:].strip() or str(
-                error).startswith("Unterminated") else f"this is not JSON: {getattr(error, 'msg', error)}"
+            why = (
+                "the file ends in the middle of a value: is it whole?"
+                if not text[error_at:].strip() or str(error).startswith("Unterminated")
+                else f"this is not JSON: {getattr(error, 'msg', error)}"
+            )
             raise BadFileFormat(f"line {line + text.count(chr(10), at, error_at)}: {why}") from None
         value = text[at:end].encode()
         if value.startswith(b"["):
@@ -132,6 +141,7 @@ def _one_by_one(data: bytes) -> Iterator[Item]:
 
 def _decoded(decoder: msgspec.json.Decoder[dict[str, Any]], item: Item) -> dict[str, Any]:
     import msgspec
+
     if item.data.__class__ is dict:
         return cast("dict[str, Any]", item.data)
     try:
@@ -149,6 +159,7 @@ def batches(path: str, names: Sequence[str], report: Report | None = None, arran
     """Names match exactly or in lower case. `arrange` turns the file's items into rows (json_layouts.py).
     BadFileFormat; UndefinedColumn: an object has an unknown field."""
     import msgspec
+
     decoder = msgspec.json.Decoder(dict[str, Any], float_hook=Decimal)
     expected = set(names)
     rows: list[dict[str, Any]] = []
@@ -176,6 +187,7 @@ def _batch(names: Sequence[str], rows: Sequence[dict[str, Any]], locations: Sequ
 def names_of(path: str, arrange: Arrange = iter) -> list[str]:
     """The names of all fields, in the order in which they first come. May raise BadFileFormat."""
     import msgspec
+
     decoder = msgspec.json.Decoder(dict[str, msgspec.Raw])
     names: dict[str, None] = {}
     for item in arrange(items(path)):
@@ -194,6 +206,7 @@ def is_extended(path: str) -> bool:
 def documents(path: str, report: Report | None = None) -> Iterator[dict[str, Any]]:
     """For a collection: with ObjectIds, dates and the like where it is Extended JSON. BadFileFormat."""
     from bson import json_util
+
     for item in items(path, report):
         text = bytes(item.data)
         try:

@@ -5,28 +5,42 @@
 
 Only text that failed to parse comes here. Line numbers are preserved for error messages.
 """
+
 from __future__ import annotations
 
 import re
 
 _TEXT = r'"(?:[^"\\]|\\.)*+"'
-_PART = re.compile(rf"""(?P<text>{_TEXT}|'(?:[^'\\]|\\.)*+'|“[^”]*+”)
+_PART = re.compile(
+    rf"""(?P<text>{_TEXT}|'(?:[^'\\]|\\.)*+'|“[^”]*+”)
     |(?P<comment>//[^\n]*+|/\*(?:.*?\*/|.*)|\#[^\n]*+|^```[^\n]*+)
     |\d[\w.+-]*+
-    |(?P<name>-?[^\W\d][\w$]*+)(?P<colon>\s*+:)?""", re.VERBOSE | re.DOTALL | re.MULTILINE)
+    |(?P<name>-?[^\W\d][\w$]*+)(?P<colon>\s*+:)?""",
+    re.VERBOSE | re.DOTALL | re.MULTILINE,
+)
 _LAST_COMMA = re.compile(rf"({_TEXT})|,(?=\s*+[\]}}])", re.DOTALL)
 _ASSIGNMENT = re.compile(r"\s*(?:(?:var|let|const)\s+)?[\w$.]+\s*=(?=\s*[\[{])|\s*export\s+default\b")
 _ESCAPE = re.compile(r'\\x([0-9a-fA-F]{2})|\\(.)|(["\n\r\t])', re.DOTALL)
 _BARE = {'"': '\\"', "\n": "\\n", "\r": "\\r", "\t": "\\t"}
 _JSON_ESCAPES = '"\\/bfnrtu'
-_WORDS = {"None": "null", "undefined": "null", "NaN": "null", "nan": "null", "True": "true", "False": "false",
-          "Infinity": '"Infinity"', "-Infinity": '"-Infinity"', "inf": '"Infinity"', "-inf": '"-Infinity"'}
+_WORDS = {
+    "None": "null",
+    "undefined": "null",
+    "NaN": "null",
+    "nan": "null",
+    "True": "true",
+    "False": "false",
+    "Infinity": '"Infinity"',
+    "-Infinity": '"-Infinity"',
+    "inf": '"Infinity"',
+    "-inf": '"-Infinity"',
+}
 
 
 def strict(text: str) -> str:
     """The same value in strict JSON. Other errors are left for the parser to report."""
     assignment = _ASSIGNMENT.match(text)
-    text = text if assignment is None else "\n" * assignment[0].count("\n") + text[assignment.end():]
+    text = text if assignment is None else "\n" * assignment[0].count("\n") + text[assignment.end() :]
     return _LAST_COMMA.sub(lambda part: part[1] or "", _PART.sub(_strict_part, text))
 
 

@@ -3,6 +3,7 @@
 A block of text with a backslash in it, or one that pyarrow refuses, is read here, line by line: slower, and with exact
 errors.
 """
+
 from __future__ import annotations
 
 import codecs
@@ -43,8 +44,8 @@ def _escaped_byte(match: re.Match[bytes]) -> bytes:
 class TextFile:
     def __init__(self, path: str, form: FileFormat, names: Sequence[str]) -> None:
         self.path, self.form, self.names = path, form, names
-        self.line = 1                                        # of the block's first row
-        self.is_ended = False                                # by a line \.
+        self.line = 1  # of the block's first row
+        self.is_ended = False  # by a line \.
         # a field ends at the first unescaped delimiter
         self.fields = re.compile(rf"(?:[^\\{re.escape(form.delimiter)}]|\\.)*", re.DOTALL)
 
@@ -52,7 +53,7 @@ class TextFile:
         with opened(self.path, report=report) as file:
             rest = b""
             while not self.is_ended:
-                data = file.read(max(BLOCK_BYTES, len(rest)))        # twice as much each time, for a very long line
+                data = file.read(max(BLOCK_BYTES, len(rest)))  # twice as much each time, for a very long line
                 block, rest = _at_line_end(rest + data) if data else (rest, b"")
                 if not data and not block:
                     return
@@ -69,7 +70,8 @@ class TextFile:
                 block = block.decode(self.form.encoding).encode()
             except UnicodeDecodeError:
                 raise CharacterNotInRepertoire(
-                    f"after line {self.line}: the file is not in {self.form.encoding}") from None
+                    f"after line {self.line}: the file is not in {self.form.encoding}"
+                ) from None
         if self.line == 1 and self.form.has_header:
             header, _, block = block.partition(b"\n")
             self.line = 2
@@ -88,9 +90,10 @@ class TextFile:
         import pyarrow as pa
         import pyarrow.compute as pc
         from pyarrow import csv as arrow_csv
+
         if block.count(b"\r") != block.count(b"\r\n") or b"\n\n" in block or b"\n\r" in block:
-            return None                                      # pyarrow takes a lone \r and an empty line for rows
-        first = block[:block.find(b"\n")] if b"\n" in block else block
+            return None  # pyarrow takes a lone \r and an empty line for rows
+        first = block[: block.find(b"\n")] if b"\n" in block else block
         width = first.count(self.form.delimiter.encode()) + 1
         if width - len(self.names) not in (0, 1):
             return None
@@ -99,10 +102,19 @@ class TextFile:
             table = arrow_csv.read_csv(
                 pa.BufferReader(block),
                 arrow_csv.ReadOptions(use_threads=False, block_size=len(block) + 1, column_names=names),
-                arrow_csv.ParseOptions(delimiter=self.form.delimiter, quote_char=False, double_quote=False,
-                                       escape_char=False, ignore_empty_lines=False),
-                arrow_csv.ConvertOptions(column_types=dict.fromkeys(names, pa.string()), strings_can_be_null=True,
-                                         null_values=[self.form.null]))
+                arrow_csv.ParseOptions(
+                    delimiter=self.form.delimiter,
+                    quote_char=False,
+                    double_quote=False,
+                    escape_char=False,
+                    ignore_empty_lines=False,
+                ),
+                arrow_csv.ConvertOptions(
+                    column_types=dict.fromkeys(names, pa.string()),
+                    strings_can_be_null=True,
+                    null_values=[self.form.null],
+                ),
+            )
         except pa.ArrowInvalid:
             return None
         columns = table.columns
@@ -115,6 +127,7 @@ class TextFile:
     def by_line(self, block: bytes) -> tuple[list[Any], int]:
         """The columns and the number of rows, which a table without columns has, too."""
         import pyarrow as pa
+
         rows: list[list[str | None]] = []
         lines = block.split(b"\n")
         if lines[-1] == b"":

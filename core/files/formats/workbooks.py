@@ -1,4 +1,5 @@
 """Workbooks of Excel and LibreOffice: read by calamine as rows of texts, written by XlsxWriter."""
+
 from __future__ import annotations
 
 import datetime
@@ -14,9 +15,9 @@ from phantomdb.core.files.detection.layouts import find_heading
 from phantomdb.core.values import Kind, Type
 from phantomdb.core.values.casts import to_text
 
-ROWS_MAX, TEXT_MAX = 1 << 20, 32_767     # of a sheet, of a cell
+ROWS_MAX, TEXT_MAX = 1 << 20, 32_767  # of a sheet, of a cell
 _NO_RESULT = re.compile(rb"</f>\s*(<v>\s*</v>|<v\s*/>)?\s*</c>")
-DIGITS_MAX = 15                          # that a spreadsheet keeps of a number
+DIGITS_MAX = 15  # that a spreadsheet keeps of a number
 
 
 class Sheet(NamedTuple):
@@ -31,12 +32,16 @@ class Sheet(NamedTuple):
 def read_sheet(file: IO[bytes], name: str | None) -> Sheet:
     """The sheet of this name, else the first that has a table. May raise BadFileFormat."""
     import python_calamine as calamine
+
     try:
         book = calamine.CalamineWorkbook.from_filelike(file)
         if name is not None and name not in book.sheet_names:
             raise BadFileFormat(f'the workbook has no sheet "{name}"; it has {", ".join(book.sheet_names)}')
-        hidden = {sheet.name for sheet in book.sheets_metadata
-                  if sheet.visible != calamine.SheetVisibleEnum.Visible} if name is None else set()
+        hidden = (
+            {sheet.name for sheet in book.sheets_metadata if sheet.visible != calamine.SheetVisibleEnum.Visible}
+            if name is None
+            else set()
+        )
         sheets = [_rows(book, title) for title in ([name] if name else book.sheet_names) if title not in hidden]
     except (calamine.CalamineError, OSError) as error:
         raise BadFileFormat(f"the workbook cannot be read: {error}") from None
@@ -66,8 +71,11 @@ def lacks_results(file: IO[bytes]) -> bool:
     if not zipfile.is_zipfile(file):
         return False
     with zipfile.ZipFile(file) as book:
-        return any(_NO_RESULT.search(book.read(name)) for name in book.namelist()
-                   if name.startswith("xl/worksheets/") and name.endswith(".xml"))
+        return any(
+            _NO_RESULT.search(book.read(name))
+            for name in book.namelist()
+            if name.startswith("xl/worksheets/") and name.endswith(".xml")
+        )
 
 
 def text_of(cell: Any) -> str | None:
@@ -82,7 +90,7 @@ def text_of(cell: Any) -> str | None:
         return cell.date().isoformat()
     if isinstance(cell, datetime.datetime):
         return cell.isoformat(" ")
-    if isinstance(cell, datetime.timedelta):                 # [h]:mm:ss
+    if isinstance(cell, datetime.timedelta):  # [h]:mm:ss
         minutes, seconds = divmod(cell.total_seconds(), 60)
         return f"{int(minutes // 60)}:{int(minutes % 60):02}:{seconds:09.6f}".rstrip("0").rstrip(".")
     return cell.isoformat() if isinstance(cell, datetime.date | datetime.time) else str(cell)
@@ -90,14 +98,24 @@ def text_of(cell: Any) -> str | None:
 
 # -------------------------------------------------------------------- writing
 
-def write_sheet(names: Sequence[str], types: Sequence[Type], batches: Iterable[Sequence[Sequence[Any]]],
-                file: IO[bytes]) -> int:
+
+def write_sheet(
+    names: Sequence[str], types: Sequence[Type], batches: Iterable[Sequence[Sequence[Any]]], file: IO[bytes]
+) -> int:
     """Returns the number of rows. Cells are typed, so a text such as =1+1 or 007 stays text. May raise
     FeatureNotSupported."""
     import xlsxwriter
-    with xlsxwriter.Workbook(file, {
-            "constant_memory": True, "strings_to_formulas": False, "strings_to_urls": False,
-            "strings_to_numbers": False, "default_date_format": "yyyy-mm-dd hh:mm:ss"}) as book:
+
+    with xlsxwriter.Workbook(
+        file,
+        {
+            "constant_memory": True,
+            "strings_to_formulas": False,
+            "strings_to_urls": False,
+            "strings_to_numbers": False,
+            "default_date_format": "yyyy-mm-dd hh:mm:ss",
+        },
+    ) as book:
         sheet = book.add_worksheet()
         day = book.add_format({"num_format": "yyyy-mm-dd"})
         heading = book.add_format({"bold": True})

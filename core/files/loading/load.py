@@ -10,6 +10,7 @@ its foreign keys have not changed since it began; otherwise it fails and leaves 
 with the others and cannot ingest tables, so there a load is one large transaction; or several, until the cluster's
 upgrade is finalized.
 """
+
 from __future__ import annotations
 
 import contextlib
@@ -54,14 +55,15 @@ if TYPE_CHECKING:
 
     from phantomdb.core.query.sessions.session import Session
 
-FEW_ROWS = 20_000                        # up to this many, a transaction is the better way
-SORT_BYTES = 128 << 20                   # of rows and index entries in memory, all together
+FEW_ROWS = 20_000  # up to this many, a transaction is the better way
+SORT_BYTES = 128 << 20  # of rows and index entries in memory, all together
 BATCH_ROWS = 65_536
-CACHED_PARENTS = 1_000_000               # parent keys cached for each foreign key
+CACHED_PARENTS = 1_000_000  # parent keys cached for each foreign key
 
 
-def load(session: Session, table: str, data: Any, columns: Sequence[str] | None = None, *, schema: str = "public"
-         ) -> int:
+def load(
+    session: Session, table: str, data: Any, columns: Sequence[str] | None = None, *, schema: str = "public"
+) -> int:
     """Adds the rows of anything with __arrow_c_stream__; see Database.load()."""
     reader = reader_of(data)
     catalog = session.catalog
@@ -84,17 +86,25 @@ def load(session: Session, table: str, data: Any, columns: Sequence[str] | None 
 def reader_of(data: Any) -> pa.RecordBatchReader:
     """The columns of a frame or of Arrow data. DatatypeMismatch: it has none."""
     import pyarrow as pa
+
     if hasattr(data, "to_frame") or not (hasattr(data, "iloc") or hasattr(data, "__arrow_c_stream__")):
-        more = "; to_frame() makes one of it" if hasattr(data, "to_frame") else (
-            "; dicts go by collection(table).insert_many(), tuples by executemany() of a cursor (phantomdb.dbapi)"
-            if hasattr(data, "__iter__") else "")
+        more = (
+            "; to_frame() makes one of it"
+            if hasattr(data, "to_frame")
+            else (
+                "; dicts go by collection(table).insert_many(), tuples by executemany() of a cursor (phantomdb.dbapi)"
+                if hasattr(data, "__iter__")
+                else ""
+            )
+        )
         raise DatatypeMismatch(f"a load takes Arrow data or a data frame, not {type(data).__name__}{more}")
     index: Any = getattr(data, "index", None)
     if type(index).__name__ == "RangeIndex" and index.name is not None:
-        data = data.reset_index()                            # or Arrow would get only the index's first number
+        data = data.reset_index()  # or Arrow would get only the index's first number
     try:
-        return pa.RecordBatchReader.from_stream(data if hasattr(data, "__arrow_c_stream__") else
-                                                pa.Table.from_pandas(data))
+        return pa.RecordBatchReader.from_stream(
+            data if hasattr(data, "__arrow_c_stream__") else pa.Table.from_pandas(data)
+        )
     except (pa.ArrowInvalid, pa.ArrowTypeError) as error:
         raise DatatypeMismatch(f"Arrow cannot take the data: {', '.join(map(str, error.args))}") from None
 
@@ -102,10 +112,13 @@ def reader_of(data: Any) -> pa.RecordBatchReader:
 def new_table(table: str, data: Any, columns: Sequence[str] | None, schema: str) -> tuple[Any, str]:
     """(a one-time reader of the data, a CREATE TABLE statement for it). May raise FeatureNotSupported."""
     from phantomdb.core.functions.text.quoting import quote_ident
+
     reader = reader_of(data)
     fields = columns_of(reader.schema)
-    parts = [f"{quote_ident(name)} {column_type(reader.schema.field(field).type)}"
-             for name, field in zip(columns or fields, fields, strict=False)]
+    parts = [
+        f"{quote_ident(name)} {column_type(reader.schema.field(field).type)}"
+        for name, field in zip(columns or fields, fields, strict=False)
+    ]
     return reader, f"CREATE TABLE IF NOT EXISTS {quote_ident(schema)}.{quote_ident(table)} ({', '.join(parts)})"
 
 
@@ -140,10 +153,14 @@ def load_batches(session: Session, table: Table, names: Sequence[str], batches: 
         count += batch.row_count
     whole = few if count <= FEW_ROWS else chain(few, pending)
     store = session.engine.store
-    takes_tables = store.replica is None                     # a node's tables come only from the shared log
+    takes_tables = store.replica is None  # a node's tables come only from the shared log
     with _transaction(session):
-        may_ingest = is_free and count > FEW_ROWS and store.engine.routing is None and session.run(
-            lambda rows: _may_ingest(rows.unguarded, table.id), writes=False)
+        may_ingest = (
+            is_free
+            and count > FEW_ROWS
+            and store.engine.routing is None
+            and session.run(lambda rows: _may_ingest(rows.unguarded, table.id), writes=False)
+        )
         if not may_ingest:
             loaded = session.run(lambda rows: _insert(rows, table.id, columns, whole))
         elif takes_tables:
@@ -158,8 +175,9 @@ def _require_loading(session: Session, table: Table) -> bool:
     """Whether the rows need no checks of the role's rights. FeatureNotSupported: policies apply, as in PostgreSQL."""
     rights = session.limits(session.catalog)
     if rights is not None and rights.has_policies(table):
-        raise FeatureNotSupported("COPY FROM and loads are not supported with row-level security; use INSERT",
-                                  table=table.name)
+        raise FeatureNotSupported(
+            "COPY FROM and loads are not supported with row-level security; use INSERT", table=table.name
+        )
     if rights is not None:
         rights.require("insert", table, ())
     return rights is None or rights.is_free_in(table)
@@ -189,10 +207,11 @@ def _columns(table: Table, names: Sequence[str]) -> list[Column]:
         raise FeatureNotSupported(f'loading into the collection "{table.name}"')
     columns = []
     for name in names:
-        column = table.column(name) or table.column(name.lower())        # as SQL reads names without quotes
+        column = table.column(name) or table.column(name.lower())  # as SQL reads names without quotes
         if column is None:
-            raise UndefinedColumn(f'column "{name}" of relation "{table.name}" does not exist', table=table.name,
-                                  column=name)
+            raise UndefinedColumn(
+                f'column "{name}" of relation "{table.name}" does not exist', table=table.name, column=name
+            )
         if column.generated is not None:
             raise GeneratedColumn(f'column "{name}" is a generated column', table=table.name, column=name)
         if column in columns:
@@ -212,8 +231,10 @@ def _insert(rows: RowTransaction, number: int, columns: Sequence[Column], batche
             count = sum(_insert_values(writer, columns, batch) for batch in batches)
         statement.finish()
     except LimitExceeded as error:
-        raise LimitExceeded(f"{error}. A load outside of a transaction into an empty table has no such limit; or load "
-                            "in parts, or open the database with a larger memtable_bytes") from None
+        raise LimitExceeded(
+            f"{error}. A load outside of a transaction into an empty table has no such limit; or load "
+            "in parts, or open the database with a larger memtable_bytes"
+        ) from None
     return count
 
 
@@ -221,8 +242,14 @@ def _insert_whole(rows: RowTransaction, writer: TableWriter, whole: WholeRows) -
     layout, count = writer.layout, whole.valid_count()
     first = rows.sequences.next_row_ids(layout.table.id, count).start if layout.has_hidden_key and count else 0
     with RowInErrors(whole.batch) as at:
-        insert_rows(writer, writer.rules.inserting(tuple(range(len(whole.arrays)))),
-                    [array.slice(0, count) for array in whole.arrays], count, first, at)
+        insert_rows(
+            writer,
+            writer.rules.inserting(tuple(range(len(whole.arrays)))),
+            [array.slice(0, count) for array in whole.arrays],
+            count,
+            first,
+            at,
+        )
     whole.refuse(count)
     return count
 
@@ -255,7 +282,7 @@ def _load_in_parts(session: Session, number: int, columns: Sequence[Column], bat
                 start += part.row_count
                 loaded += part.row_count
     except BaseException:
-        with contextlib.suppress(PhantomError), _transaction(session):       # the first error counts
+        with contextlib.suppress(PhantomError), _transaction(session):  # the first error counts
             session.run(lambda rows: _take_back(rows.unguarded, number, loaded))
         raise
     return loaded
@@ -267,8 +294,9 @@ def _take_back(rows: RowTransaction, number: int, count: int) -> None:
         rows.clear(layout)
 
 
-def _with_defaults(layout: TableLayout, columns: Sequence[Column], lists: Sequence[list[Any]], count: int
-                ) -> Iterable[Row]:
+def _with_defaults(
+    layout: TableLayout, columns: Sequence[Column], lists: Sequence[list[Any]], count: int
+) -> Iterable[Row]:
     """Whole rows from the values of some columns, with DEFAULT in the others."""
     by_position: list[Any] = [[DEFAULT] * count] * len(layout.table.columns)
     for column, values in zip(columns, lists, strict=True):
@@ -296,7 +324,7 @@ def load_accepted(session: Session, table: Table, names: Sequence[str], batch: B
             if row not in refused:
                 try:
                     writer.insert(cells)
-                except QueryError as error:                  # before anything of the row was written
+                except QueryError as error:  # before anything of the row was written
                     refused[row] = error
         statement.finish()
         return batch.row_count - len(refused)
@@ -309,6 +337,7 @@ def load_accepted(session: Session, table: Table, names: Sequence[str], batch: B
 
 # -------------------------------------------------------------------- ingestion, which bypasses the transaction
 
+
 def _may_ingest(rows: RowTransaction, number: int) -> bool:
     """Whether the table is empty and nothing about it needs to see its own new rows."""
     layout = rows.layout(number)
@@ -316,7 +345,7 @@ def _may_ingest(rows: RowTransaction, number: int) -> bool:
     if any(trigger.is_block and trigger.is_enabled for trigger in layout.table.triggers):
         return False
     if any(other.first_interval is not None for other in (layout.keys, *(index.keys for index in layout.indexes))):
-        return False                     # equal intervals can have different keys
+        return False  # equal intervals can have different keys
     if layout.expiry is not None or any(key.target == number or key.is_deferrable for key in keys):
         return False
     if any(rows.layout(key.target).expiry is not None for key in keys):
@@ -349,8 +378,11 @@ class _Ingest:
         with contextlib.ExitStack() as stack:
             for runs in self.runs.values():
                 stack.enter_context(runs)
-            count = sum(map(self.add_whole, whole_rows(self.writer, self.columns, batches)) if self.takes_columns else
-                        map(self.add, batches))
+            count = sum(
+                map(self.add_whole, whole_rows(self.writer, self.columns, batches))
+                if self.takes_columns
+                else map(self.add, batches)
+            )
             store.ingest(ROWS_PREFIX, self.pairs(), self.check)
         return count
 
@@ -373,8 +405,11 @@ class _Ingest:
         rows = self.complete(batch)
         layout = self.layout
         if not layout.indexes and not self.outgoing:
-            first = self.rows.sequences.next_row_ids(self.table.id, batch.row_count).start if (
-                layout.has_hidden_key) else None
+            first = (
+                self.rows.sequences.next_row_ids(self.table.id, batch.row_count).start
+                if (layout.has_hidden_key)
+                else None
+            )
             self.runs[self.table.id].add(self.writer.encoded(rows, first))
             return batch.row_count
         rows = list(rows)
@@ -388,8 +423,9 @@ class _Ingest:
         self.runs[self.table.id].add(list(zip(keys, map(layout.record, rows), strict=True)))
         for index in layout.indexes:
             entries = index.entries
-            self.runs[index.index.id].add([pair for row, key in zip(rows, row_keys, strict=True)
-                                           for pair in entries(row, key).items()])
+            self.runs[index.index.id].add(
+                [pair for row, key in zip(rows, row_keys, strict=True) for pair in entries(row, key).items()]
+            )
         for outgoing, verified in self.outgoing:
             self.require_parents(outgoing, verified, rows, batch)
         return len(rows)
@@ -397,9 +433,13 @@ class _Ingest:
     def complete(self, batch: Batch) -> Iterable[Row]:
         """The rows with defaults and generated columns, after the per-row checks. The result can be iterated once."""
         layout, writer, count = self.layout, self.writer, batch.row_count
-        supplied: dict[int, list[Any]] = dict(zip(
-            [layout.positions[column.id] for column in self.columns],
-            batch.values([column.type for column in self.columns]), strict=True))
+        supplied: dict[int, list[Any]] = dict(
+            zip(
+                [layout.positions[column.id] for column in self.columns],
+                batch.values([column.type for column in self.columns]),
+                strict=True,
+            )
+        )
         generated = {position for position, _ in layout.generated}
         lists = []
         for position in range(len(self.table.columns)):
@@ -440,8 +480,9 @@ class _Ingest:
 
     def pairs(self) -> Iterator[Pair]:
         """All keys in order. May raise UniqueViolation."""
-        return chain.from_iterable(DistinctPairs(self.runs[number], partial(self.duplicate, number))
-                                   for number in sorted(self.runs))
+        return chain.from_iterable(
+            DistinctPairs(self.runs[number], partial(self.duplicate, number)) for number in sorted(self.runs)
+        )
 
     def duplicate(self, number: int, key: bytes) -> Exception:
         if number == self.table.id:
@@ -462,7 +503,11 @@ class _Ingest:
             fences.append(fence_key(key.target))
         # an open READ COMMITTED transaction that has written to a table holds its fence
         if any(rows.changed_since(self.snapshot, start, stop) for start, stop in ranges) or any(
-                catalog.changed_since(self.snapshot, fence, fence + b"\0")
-                or engine.holder(bytes((CATALOG_PREFIX,)) + fence) for fence in fences):
-            raise RetryableConflict(f'table "{self.table.name}", or one its foreign keys point to, was changed during '
-                                    "the load; nothing was loaded, run it again")
+            catalog.changed_since(self.snapshot, fence, fence + b"\0")
+            or engine.holder(bytes((CATALOG_PREFIX,)) + fence)
+            for fence in fences
+        ):
+            raise RetryableConflict(
+                f'table "{self.table.name}", or one its foreign keys point to, was changed during '
+                "the load; nothing was loaded, run it again"
+            )

@@ -3,6 +3,7 @@
 Pairs stay in memory up to a limit; beyond it, sorted runs go to a temporary file and are merged at the end. Runs that
 do not overlap, as from a file that is already sorted, are simply read in turn.
 """
+
 from __future__ import annotations
 
 import contextlib
@@ -18,7 +19,7 @@ from phantomdb.core._ext.rows.packed_pairs import PackedPairs, UnpackedPairs
 from phantomdb.core.errors import DiskFull, StorageError
 
 Pair = tuple[bytes, bytes]
-CHUNK_BYTES = 256 << 10                  # of each run are in memory while they are merged
+CHUNK_BYTES = 256 << 10  # of each run are in memory while they are merged
 
 
 class SortedRuns:
@@ -29,8 +30,8 @@ class SortedRuns:
         self._limit_bytes, self._folder = limit_bytes, folder
         self.pairs = PackedPairs()
         self._file: IO[bytes] | None = None
-        self._runs: list[list[tuple[int, int]]] = []             # (offset, length) of each run's chunks
-        self._edges: list[tuple[bytes, bytes]] = []              # first and last key of each
+        self._runs: list[list[tuple[int, int]]] = []  # (offset, length) of each run's chunks
+        self._edges: list[tuple[bytes, bytes]] = []  # first and last key of each
 
     def add(self, pairs: Iterable[Pair]) -> None:
         self.pairs.add(pairs)
@@ -44,9 +45,12 @@ class SortedRuns:
             self._write_run()
         except OSError as error:
             kind = DiskFull if error.errno in (errno.ENOSPC, errno.EDQUOT) else StorageError
-            raise kind("a load sorts its rows in a temporary file, which could not be written; the option "
-                       "temporary_folder chooses another place", path=self._folder or tempfile.tempdir,
-                       errno=error.errno) from None
+            raise kind(
+                "a load sorts its rows in a temporary file, which could not be written; the option "
+                "temporary_folder chooses another place",
+                path=self._folder or tempfile.tempdir,
+                errno=error.errno,
+            ) from None
 
     def _write_run(self) -> None:
         if self._file is None:
@@ -83,12 +87,13 @@ class SortedRuns:
     def close(self) -> None:
         self.pairs = PackedPairs()
         if self._file is not None:
-            with contextlib.suppress(OSError):               # it repeats a write that has failed
+            with contextlib.suppress(OSError):  # it repeats a write that has failed
                 self._file.close()
 
     def __enter__(self) -> SortedRuns:
         return self
 
-    def __exit__(self, kind: type[BaseException] | None, error: BaseException | None,
-                 traceback: TracebackType | None) -> None:
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
+    ) -> None:
         self.close()

@@ -6,6 +6,7 @@
 
 The values and the errors are those of values.py, which decides whatever is in doubt.
 """
+
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
@@ -20,7 +21,7 @@ if TYPE_CHECKING:
     import pyarrow as pa
 
 _DAY_MICROSECONDS = 86_400_000_000
-_DAYS = (-719_162, 2_932_897)                                # of the years 1 to 9999
+_DAYS = (-719_162, 2_932_897)  # of the years 1 to 9999
 _MOMENTS = (_DAYS[0] * _DAY_MICROSECONDS, _DAYS[1] * _DAY_MICROSECONDS)
 _RANGES = {Kind.DATE: _DAYS, Kind.TIME: (0, _DAY_MICROSECONDS), Kind.TIMESTAMP: _MOMENTS, Kind.TIMESTAMPTZ: _MOMENTS}
 _AS_THEY_ARE = frozenset({Kind.BOOL, Kind.INT, Kind.FLOAT, Kind.BYTES})
@@ -31,6 +32,7 @@ def by_arrow(column: Any, target: Type) -> pa.Array | None:
     """A column of a batch for a stored column of this type; None: by_python() must convert it. Any thread may call
     it."""
     import pyarrow as pa
+
     if isinstance(column, list):
         return None
     try:
@@ -42,15 +44,19 @@ def by_arrow(column: Any, target: Type) -> pa.Array | None:
 def _of_type(column: pa.Array, target: Type) -> pa.Array | None:
     import pyarrow as pa
     import pyarrow.compute as pc
+
     column, source = typed_by_arrow(column, target)
     if target.kind is Kind.TEXT and fits(column, source, target):
-        column.validate(full=True)                           # that it is UTF-8
+        column.validate(full=True)  # that it is UTF-8
         return column
     if target.kind is Kind.DECIMAL and source.kind in (Kind.DECIMAL, Kind.INT) and target.precision is not None:
         if source.kind is Kind.INT:
             column = column.cast(pa.decimal128(19, 0))
-        return column.cast(arrow_type(target)) if target.precision <= 38 and (
-            0 <= (target.scale or 0) <= target.precision) else None      # a cast that would round is refused
+        return (
+            column.cast(arrow_type(target))
+            if target.precision <= 38 and (0 <= (target.scale or 0) <= target.precision)
+            else None
+        )  # a cast that would round is refused
     if source != target:
         return None
     if target.kind in _RANGES:
@@ -63,6 +69,7 @@ def _of_type(column: pa.Array, target: Type) -> pa.Array | None:
 def _uuids(column: pa.Array) -> pa.Array | None:
     import pyarrow as pa
     import pyarrow.compute as pc
+
     if isinstance(column, pa.ExtensionArray) and column.type.extension_name == "arrow.uuid":
         return column.storage.cast(pa.binary())
     if column.type == pa.binary(16):
@@ -74,12 +81,16 @@ def _uuids(column: pa.Array) -> pa.Array | None:
 def by_python(batch: Batch, column: Any, target: Type) -> pa.Array:
     """The same for any column. Errors as for values_of()."""
     import pyarrow as pa
-    if isinstance(column, pa.Array) and column.type == pa.string() and (
-            len(column.slice(0, SAMPLE_ROWS).unique()) <= SAMPLE_ROWS // 2):
+
+    if (
+        isinstance(column, pa.Array)
+        and column.type == pa.string()
+        and (len(column.slice(0, SAMPLE_ROWS).unique()) <= SAMPLE_ROWS // 2)
+    ):
         encoded = column.dictionary_encode()
         try:
             return of_values(batch.values_of(encoded.dictionary, target), target).take(encoded.indices)
-        except QueryError:                                   # the whole column names the row
+        except QueryError:  # the whole column names the row
             pass
     return of_values(batch.values_of(column, target), target)
 
@@ -87,4 +98,5 @@ def by_python(batch: Batch, column: Any, target: Type) -> pa.Array:
 def of_values(values: list[Any], type_: Type) -> pa.Array:
     """Values of a stored column's type."""
     import pyarrow as pa
+
     return pa.array(value_bytes(int(type_.kind), values), pa.binary())

@@ -1,4 +1,5 @@
 """The batches of a load as whole rows in Arrow columns, which core/_ext/rows/arrow/writer encodes or inserts."""
+
 from __future__ import annotations
 
 from collections.abc import Container, Iterable, Iterator, Sequence
@@ -26,39 +27,52 @@ def suits(layout: TableLayout) -> bool:
     table = layout.table
     expressions = [*(check.condition for check in table.checks), *(column.default for column in table.columns)]
     return not (layout.generated or layout.triggers) and not any(
-        facts(expression.bound).traits & ROUTINE for expression in expressions if expression is not None)
+        facts(expression.bound).traits & ROUTINE for expression in expressions if expression is not None
+    )
 
 
 class WholeRows:
     """One batch. `arrays` has a column for each of the table's. `converted`: the given ones by
     stored_columns.by_arrow(). Raises the errors of casts and defaults."""
 
-    def __init__(self, writer: TableWriter, columns: Sequence[Column], batch: Batch,
-                 converted: Sequence[pa.Array | None]) -> None:
+    def __init__(
+        self, writer: TableWriter, columns: Sequence[Column], batch: Batch, converted: Sequence[pa.Array | None]
+    ) -> None:
         import pyarrow as pa
+
         self._writer, self._layout, self._columns, self.batch = writer, writer.layout, columns, batch
         all_columns, count = writer.layout.table.columns, batch.row_count
-        arrays = {self._layout.positions[column.id]:
-                  stored_columns.by_python(batch, data, column.type) if array is None else array
-                  for data, column, array in zip(batch.columns, columns, converted, strict=True)}
+        arrays = {
+            self._layout.positions[column.id]: stored_columns.by_python(batch, data, column.type)
+            if array is None
+            else array
+            for data, column, array in zip(batch.columns, columns, converted, strict=True)
+        }
         self._defaults: dict[int, list[Any]] = {
-            position: [] for position, column in enumerate(all_columns)
-            if position not in arrays and (column.default is not None or column.sequence is not None)}
+            position: []
+            for position, column in enumerate(all_columns)
+            if position not in arrays and (column.default is not None or column.sequence is not None)
+        }
         with RowInErrors(batch) as at:
-            for at.row in range(count if self._defaults else 0):     # by rows: columns may share a sequence
+            for at.row in range(count if self._defaults else 0):  # by rows: columns may share a sequence
                 for position, values in self._defaults.items():
                     values.append(writer.default(position))
         for position, values in self._defaults.items():
             arrays[position] = stored_columns.of_values(values, all_columns[position].type)
-        self.arrays = [arrays[position] if position in arrays else pa.nulls(count, pa.binary())
-                       for position in range(len(all_columns))]
+        self.arrays = [
+            arrays[position] if position in arrays else pa.nulls(count, pa.binary())
+            for position in range(len(all_columns))
+        ]
 
     def values(self, positions: Container[int], start: int = 0, count: int | None = None) -> list[Row]:
         """Rows with Python's values at these positions; others may be None."""
         batch = self.batch if count is None else self.batch.part(start, count)
         lists: list[Iterable[Any]] = [
-            self._defaults[position][start:start + batch.row_count] if position in self._defaults else
-            repeat(None, batch.row_count) for position in range(len(self.arrays))]
+            self._defaults[position][start : start + batch.row_count]
+            if position in self._defaults
+            else repeat(None, batch.row_count)
+            for position in range(len(self.arrays))
+        ]
         for data, column in zip(batch.columns, self._columns, strict=True):
             if (position := self._layout.positions[column.id]) in positions:
                 lists[position] = batch.values_of(data, column.type)
@@ -67,10 +81,17 @@ class WholeRows:
     def valid_count(self) -> int:
         """The number of rows before the first that NOT NULL or a check refuses."""
         layout = self._layout
-        count: int = min([self.arrays[position].is_null().index(True).as_py() for position in layout.not_null
-                          if self.arrays[position].null_count], default=self.batch.row_count)
-        read = {layout.positions[number] for check in layout.table.checks
-                for number in columns_of(check.condition.bound)}
+        count: int = min(
+            [
+                self.arrays[position].is_null().index(True).as_py()
+                for position in layout.not_null
+                if self.arrays[position].null_count
+            ],
+            default=self.batch.row_count,
+        )
+        read = {
+            layout.positions[number] for check in layout.table.checks for number in columns_of(check.condition.bound)
+        }
         for number, row in enumerate(self.values(read)[:count] if layout.checks else ()):
             try:
                 if any(condition(row) is False for _, condition in layout.checks):
@@ -90,6 +111,7 @@ class WholeRows:
 
 def whole_rows(writer: TableWriter, columns: Sequence[Column], batches: Iterable[Batch]) -> Iterator[WholeRows]:
     """Arrow converts a batch in another thread, while this one stores the last and reads the next."""
+
     def converted(batch: Batch) -> list[pa.Array | None]:
         return [stored_columns.by_arrow(data, column.type) for data, column in zip(batch.columns, columns, strict=True)]
 
@@ -97,13 +119,13 @@ def whole_rows(writer: TableWriter, columns: Sequence[Column], batches: Iterable
         return WholeRows(writer, columns, batch, converted(batch) if arrays is None else arrays.result())
 
     pending = iter(batches)
-    batch, arrays = next(pending, None), None                # a single batch needs no thread
+    batch, arrays = next(pending, None), None  # a single batch needs no thread
     with ThreadPoolExecutor(1, "phantomdb-load") as helper:
         while batch is not None:
             try:
                 following = next(pending, None)
             except QueryError:
-                yield finished(batch, arrays)                # an error in an earlier line comes first
+                yield finished(batch, arrays)  # an error in an earlier line comes first
                 raise
             coming = None if following is None else helper.submit(converted, following)
             yield finished(batch, arrays)

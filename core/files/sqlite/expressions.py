@@ -1,4 +1,5 @@
 """The parts of SQLite's CREATE statements that its pragmas do not tell, and its expressions in our SQL."""
+
 from __future__ import annotations
 
 import re
@@ -7,17 +8,24 @@ from collections.abc import Iterator, Mapping, Sequence
 from phantomdb.core.functions.text.quoting import quote_ident
 from phantomdb.core.values import BOOL, TEXT, TIMESTAMPTZ, Type
 
-_TOKEN = re.compile(r"""--[^\n]*|/\*.*?(?:\*/|\Z)|([xX]?'(?:[^']|'')*'|"(?:[^"]|"")*"|`(?:[^`]|``)*`|\[[^\]]*\]"""
-                    r"""|0[xX]\w+|(?:\d+\.?\d*|\.\d+)(?:[eE][+-]?\d+)?|[\w$]+|->>|[<>=!]=|<>|\|\||<<|>>|->|\S)""",
-                    re.DOTALL)
-_WORDS = {"==": "=", "LIKE": "ILIKE", "IFNULL": "coalesce", "INSTR": "strpos"}       # SQLite's LIKE ignores case
+_TOKEN = re.compile(
+    r"""--[^\n]*|/\*.*?(?:\*/|\Z)|([xX]?'(?:[^']|'')*'|"(?:[^"]|"")*"|`(?:[^`]|``)*`|\[[^\]]*\]"""
+    r"""|0[xX]\w+|(?:\d+\.?\d*|\.\d+)(?:[eE][+-]?\d+)?|[\w$]+|->>|[<>=!]=|<>|\|\||<<|>>|->|\S)""",
+    re.DOTALL,
+)
+_WORDS = {"==": "=", "LIKE": "ILIKE", "IFNULL": "coalesce", "INSTR": "strpos"}  # SQLite's LIKE ignores case
 _NOW = "(now() AT TIME ZONE 'UTC')"
 # The spellings of the present moment, and how each is written into a column of text.
-_MOMENTS = {"CURRENT_TIMESTAMP": "YYYY-MM-DD HH24:MI:SS", "DATETIME('NOW')": "YYYY-MM-DD HH24:MI:SS",
-            "CURRENT_DATE": "YYYY-MM-DD", "DATE('NOW')": "YYYY-MM-DD",
-            "CURRENT_TIME": "HH24:MI:SS", "TIME('NOW')": "HH24:MI:SS",
-            "STRFTIME('%Y-%M-%D %H:%M:%F','NOW')": "YYYY-MM-DD HH24:MI:SS.MS",
-            "STRFTIME('%Y-%M-%DT%H:%M:%FZ','NOW')": 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"'}
+_MOMENTS = {
+    "CURRENT_TIMESTAMP": "YYYY-MM-DD HH24:MI:SS",
+    "DATETIME('NOW')": "YYYY-MM-DD HH24:MI:SS",
+    "CURRENT_DATE": "YYYY-MM-DD",
+    "DATE('NOW')": "YYYY-MM-DD",
+    "CURRENT_TIME": "HH24:MI:SS",
+    "TIME('NOW')": "HH24:MI:SS",
+    "STRFTIME('%Y-%M-%D %H:%M:%F','NOW')": "YYYY-MM-DD HH24:MI:SS.MS",
+    "STRFTIME('%Y-%M-%DT%H:%M:%FZ','NOW')": 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"',
+}
 _SECONDS = ("UNIXEPOCH()", "UNIXEPOCH('NOW')", "STRFTIME('%S','NOW')", "CAST(STRFTIME('%S','NOW')ASINTEGER)")
 _TRUTH = {"0": "false", "1": "true"}
 Tokens = Sequence[str]
@@ -40,8 +48,8 @@ def group_at(tokens: Tokens, start: int) -> Tokens:
     for at in range(start, len(tokens)):
         depth += {"(": 1, ")": -1}.get(tokens[at], 0)
         if not depth:
-            return tokens[start + 1:at]
-    return tokens[start + 1:]
+            return tokens[start + 1 : at]
+    return tokens[start + 1 :]
 
 
 def items_of(tokens: Tokens) -> Iterator[Tokens]:
@@ -63,26 +71,27 @@ def expression(tokens: Tokens, columns: Mapping[str, tuple[str, Type]]) -> str:
     """`columns`: our name and type by SQLite's name in lower case. What we do not have is left for the parser to
     refuse."""
     parts: list[str] = []
-    is_truth = False                                         # numbers here are compared with a boolean column
+    is_truth = False  # numbers here are compared with a boolean column
     for at, token in enumerate(tokens):
         word, after = token.upper(), tokens[at + 1].upper() if at + 1 < len(tokens) else ""
         column = None if token[0] == "'" or after == "(" else columns.get(name_of(token).lower())
-        if after == "." or token == ".":                     # the table's name
+        if after == "." or token == ".":  # the table's name
             continue
         if column is not None and not (token.isalpha() and word in ("END", "DESC", "NULL")):
             parts.append(quote_ident(column[0]))
             is_truth = column[1] is BOOL
         elif is_truth and token in _TRUTH:
             parts.append(_TRUTH[token])
-        elif token[0] == '"':                                # SQLite takes an unknown name for a text
+        elif token[0] == '"':  # SQLite takes an unknown name for a text
             parts.append(_text(name_of(token)))
         elif word.startswith("X'"):
             parts.append(f"'\\x{token[2:-1]}'::bytea")
         else:
             parts.append(str(int(token, 16)) if re.fullmatch("0X[0-9A-F]+", word) else _WORDS.get(word, token))
             is_truth = is_truth and word not in ("AND", "OR", "THEN")
-    return "".join(part if not at or part in (")", ",") or parts[at - 1] == "(" else f" {part}"
-                   for at, part in enumerate(parts))
+    return "".join(
+        part if not at or part in (")", ",") or parts[at - 1] == "(" else f" {part}" for at, part in enumerate(parts)
+    )
 
 
 def default(text: str, type_: Type) -> str:
@@ -92,14 +101,17 @@ def default(text: str, type_: Type) -> str:
         tokens = tokens[1:-1]
     whole = "".join(tokens).upper().replace('"', "'")
     if whole in _MOMENTS:
-        return f"to_char({_NOW}, '{_MOMENTS[whole]}')" if type_ is TEXT else (
-            "now()" if type_ is TIMESTAMPTZ else f"{_NOW}::{type_}")
+        return (
+            f"to_char({_NOW}, '{_MOMENTS[whole]}')"
+            if type_ is TEXT
+            else ("now()" if type_ is TIMESTAMPTZ else f"{_NOW}::{type_}")
+        )
     if whole in _SECONDS:
         return "floor(extract(epoch FROM now()))::bigint"
     if whole in ("TRUE", "FALSE") and type_ is not BOOL:
         return str(int(whole == "TRUE"))
     if len(tokens) == 1 and whole != "NULL" and not whole.startswith(("X'", "0X")):
-        return _text(name_of(tokens[0]))                     # the column's type reads it, as SQLite's affinity does
+        return _text(name_of(tokens[0]))  # the column's type reads it, as SQLite's affinity does
     return expression(tokens, {})
 
 

@@ -1,4 +1,5 @@
 """Reads the tables of an SQLite database as batches of rows, and finds the types of their columns."""
+
 from __future__ import annotations
 
 import graphlib
@@ -39,13 +40,19 @@ BATCH_ROWS = 8_192
 # By the words in a declared type, the first that fits; and an SQL test of a value `{0}` for it. None: the values are
 # texts, which are looked at one by one.
 _DECLARED: Sequence[tuple[str, Type, str | None]] = (
-    ("BOOL", BOOL, "{0} IN (0, 1)"), ("INT(?!ERVAL)(?<!POINT)", BIGINT, "typeof({0}) = 'integer'"),
+    ("BOOL", BOOL, "{0} IN (0, 1)"),
+    ("INT(?!ERVAL)(?<!POINT)", BIGINT, "typeof({0}) = 'integer'"),
     ("JSON", JSON, "CASE typeof({0}) WHEN 'blob' THEN 0 ELSE json_valid({0}) END"),
     ("CHAR|CLOB|TEXT|STRING", TEXT, "typeof({0}) <> 'blob'"),
-    ("BLOB|BINARY|BYTEA", BYTES, "1"), ("REAL|FLOA|DOUB", DOUBLE, "typeof({0}) IN ('integer', 'real')"),
+    ("BLOB|BINARY|BYTEA", BYTES, "1"),
+    ("REAL|FLOA|DOUB", DOUBLE, "typeof({0}) IN ('integer', 'real')"),
     ("NUM|DEC|MONEY", NUMERIC, "typeof({0}) IN ('integer', 'real')"),
-    ("TIMESTAMPTZ|WITH TIME ZONE", TIMESTAMPTZ, None), ("DATETIME|TIMESTAMP", TIMESTAMP, None), ("DATE", DATE, None),
-    ("TIME", TIME, None), ("UUID|GUID", UUID_TYPE, None))
+    ("TIMESTAMPTZ|WITH TIME ZONE", TIMESTAMPTZ, None),
+    ("DATETIME|TIMESTAMP", TIMESTAMP, None),
+    ("DATE", DATE, None),
+    ("TIME", TIME, None),
+    ("UUID|GUID", UUID_TYPE, None),
+)
 # A foreign key without a type has that of its parent.
 _DESCRIPTION = """
     SELECT c.name, coalesce(nullif(c.type, ''), (
@@ -81,21 +88,33 @@ class Column(NamedTuple):
 
     def is_kept_by(self, type_: Type) -> bool:
         """Whether a column without a certain type is what it was declared to be. Only texts are found to fit late."""
-        return self.wanted is None or (self.wanted in _MOMENTS and type_ in _MOMENTS) or (
-            self.wanted is type_ and type_ in (TIME, UUID_TYPE))
+        return (
+            self.wanted is None
+            or (self.wanted in _MOMENTS and type_ in _MOMENTS)
+            or (self.wanted is type_ and type_ in (TIME, UUID_TYPE))
+        )
 
 
 def tables_of(path: str) -> list[str]:
     """Parents come before the tables that refer to them, as far as there is such an order. May raise BadFileFormat."""
-    names = [name for name, in rows_of(path, "SELECT name FROM sqlite_master WHERE type = 'table' "
-                                       "AND name NOT LIKE 'sqlite!_%' ESCAPE '!' ORDER BY rowid")]
-    if sqlite3.sqlite_version_info >= (3, 37):               # earlier ones do not tell the inner tables of an index
-        inner = {name for name, in rows_of(path, "SELECT name FROM pragma_table_list WHERE type = 'shadow'")}
+    names = [
+        name
+        for (name,) in rows_of(
+            path,
+            "SELECT name FROM sqlite_master WHERE type = 'table' "
+            "AND name NOT LIKE 'sqlite!_%' ESCAPE '!' ORDER BY rowid",
+        )
+    ]
+    if sqlite3.sqlite_version_info >= (3, 37):  # earlier ones do not tell the inner tables of an index
+        inner = {name for (name,) in rows_of(path, "SELECT name FROM pragma_table_list WHERE type = 'shadow'")}
         names = [name for name in names if name not in inner]
     parents: dict[str, list[str]] = {name: [] for name in names}
-    for child, parent in rows_of(path, "SELECT child.name, parent.name FROM sqlite_master child, "
-                                 "pragma_foreign_key_list(child.name) k, sqlite_master parent WHERE child.type = "
-                                 "'table' AND parent.name = k.\"table\" COLLATE NOCASE AND parent.name <> child.name"):
+    for child, parent in rows_of(
+        path,
+        "SELECT child.name, parent.name FROM sqlite_master child, "
+        "pragma_foreign_key_list(child.name) k, sqlite_master parent WHERE child.type = "
+        "'table' AND parent.name = k.\"table\" COLLATE NOCASE AND parent.name <> child.name",
+    ):
         if child in parents and parent in parents:
             parents[child].append(parent)
     try:
@@ -107,17 +126,24 @@ def tables_of(path: str) -> list[str]:
 def columns_of(path: str, table: str) -> list[Column]:
     columns = []
     described = list(rows_of(path, _DESCRIPTION, table, table))
-    for start in range(0, len(described), 400):              # a result of SQLite has at most 2,000 columns
-        part = described[start:start + 400]
-        wanted = [next(((type_, test) for words, type_, test in _DECLARED if re.search(words, declared.upper())),
-                       (None, None)) for _, declared, _ in part]
-        tests = [_FLAGS.replace("FITS", test or "0").format(_quoted(name))
-                 for (name, _, _), (_, test) in zip(part, wanted, strict=True)]
+    for start in range(0, len(described), 400):  # a result of SQLite has at most 2,000 columns
+        part = described[start : start + 400]
+        wanted = [
+            next(
+                ((type_, test) for words, type_, test in _DECLARED if re.search(words, declared.upper())), (None, None)
+            )
+            for _, declared, _ in part
+        ]
+        tests = [
+            _FLAGS.replace("FITS", test or "0").format(_quoted(name))
+            for (name, _, _), (_, test) in zip(part, wanted, strict=True)
+        ]
         (flags,) = rows_of(path, f"SELECT {', '.join(tests)} FROM {_quoted(table)}")
         for at, ((name, declared, place), (type_, _)) in enumerate(zip(part, wanted, strict=True)):
-            has_misfits, has_bytes, has_nulls = map(bool, flags[3 * at:3 * at + 3])
-            columns.append(Column(name, declared, type_, type_ is not None and not has_misfits, has_bytes, has_nulls,
-                                  place))
+            has_misfits, has_bytes, has_nulls = map(bool, flags[3 * at : 3 * at + 3])
+            columns.append(
+                Column(name, declared, type_, type_ is not None and not has_misfits, has_bytes, has_nulls, place)
+            )
     return columns
 
 
@@ -125,8 +151,10 @@ def batches(path: str, table: str, names: Sequence[str], types: Sequence[Type | 
     """`types`: those that the values are meant for, once they are known."""
     rows, first = rows_of(path, f"SELECT {', '.join(map(_quoted, names))} FROM {_quoted(table)}"), 1
     while part := [row for _, row in zip(range(BATCH_ROWS), rows, strict=False)]:
-        columns = [_values(column, type_) for column, type_ in zip(
-            zip(*part, strict=True), types or [None] * len(names), strict=True)]
+        columns = [
+            _values(column, type_)
+            for column, type_ in zip(zip(*part, strict=True), types or [None] * len(names), strict=True)
+        ]
         yield Batch(names, columns, len(part), partial(location_of, "row", first))
         first += len(part)
 
@@ -135,8 +163,9 @@ def _values(column: Sequence[Any], type_: Type | None) -> Any:
     kind = None if type_ is None else type_.kind
     if kind is Kind.BYTES:
         return [value if value is None or value.__class__ is bytes else str(value).encode() for value in column]
-    if kind in (Kind.BOOL, Kind.JSON):                       # as texts, which the casts read
+    if kind in (Kind.BOOL, Kind.JSON):  # as texts, which the casts read
         import pyarrow as pa
+
         return pa.array([None if value is None else str(_value(value)) for value in column], pa.string())
     return list(map(_value, column))
 
@@ -154,7 +183,7 @@ def _opened(path: str) -> sqlite3.Connection:
         return sqlite3.connect(f"file:{quote(path)}?mode=ro", uri=True)
     # A temporary file may have no name by which SQLite could open it, and must get no log beside it.
     data = bytearray(Path(path).read_bytes())
-    data[18:20] = b"\1\1"                                    # turns off WAL mode: the copy has no log
+    data[18:20] = b"\1\1"  # turns off WAL mode: the copy has no log
     connection = sqlite3.connect(":memory:")
     connection.deserialize(bytes(data))
     return connection

@@ -2,6 +2,7 @@
 
 Frontends put these functions into plans. Their names contain a blank, so no statement can call them.
 """
+
 from __future__ import annotations
 
 import datetime
@@ -39,13 +40,15 @@ def _set_fields(document: dict[str, Any] | None, *pairs: Any) -> dict[str, Any]:
             if inner is None and value is None:
                 break
             if inner is not None and not isinstance(inner, dict):
-                raise DatatypeMismatch(f'"{".".join(path[:depth + 1])}" has a value without fields: '
-                                       f'"{".".join(path)}" cannot be set', column=".".join(path))
+                raise DatatypeMismatch(
+                    f'"{".".join(path[: depth + 1])}" has a value without fields: "{".".join(path)}" cannot be set',
+                    column=".".join(path),
+                )
             node[name] = node = dict(inner or {})
         else:
             if value is None:
                 node.pop(path[-1], None)
-            elif type(value) is int and is_small_long(old := node.get(path[-1])):        # SQL has one kind of integer
+            elif type(value) is int and is_small_long(old := node.get(path[-1])):  # SQL has one kind of integer
                 node[path[-1]] = cast("type[int]", type(old))(value)
             else:
                 node[path[-1]] = None if value is JSON_NULL else value
@@ -102,24 +105,69 @@ def _has_elements(test: Callable[..., bool]) -> Callable[[Any, list[Any]], bool]
     return lambda value, wanted: isinstance(value, list) and test(value, wanted, _element_key, is_null_equal=True)
 
 
-scalar("has all elements", (ANY, Like.ARRAY), BOOL, _has_elements(long_arrays.has_all),
-       summary="whether an array of a document has all elements")
-scalar("has any element", (ANY, Like.ARRAY), BOOL, _has_elements(long_arrays.has_any),
-       summary="whether an array of a document has at least one of the elements")
+scalar(
+    "has all elements",
+    (ANY, Like.ARRAY),
+    BOOL,
+    _has_elements(long_arrays.has_all),
+    summary="whether an array of a document has all elements",
+)
+scalar(
+    "has any element",
+    (ANY, Like.ARRAY),
+    BOOL,
+    _has_elements(long_arrays.has_any),
+    summary="whether an array of a document has at least one of the elements",
+)
 scalar("whole document", (ANY, JSON), JSON, _whole, summary="a document of a collection with its _id")
-scalar("set fields", (JSON, Like.ANY), JSON, _set_fields, is_variadic=True, is_strict=False,
-       summary="a document with new values at some paths")
-scalar("document id", (JSON,), ANY, _identity, summary="the document's _id, or a new one",
-       volatility=Volatility.VOLATILE)
-scalar("document fields", (JSON,), JSON, _require_object,
-       summary="the document's fields; an error if it is not an object")
+scalar(
+    "set fields",
+    (JSON, Like.ANY),
+    JSON,
+    _set_fields,
+    is_variadic=True,
+    is_strict=False,
+    summary="a document with new values at some paths",
+)
+scalar(
+    "document id", (JSON,), ANY, _identity, summary="the document's _id, or a new one", volatility=Volatility.VOLATILE
+)
+scalar(
+    "document fields", (JSON,), JSON, _require_object, summary="the document's fields; an error if it is not an object"
+)
 scalar("read document", (TEXT,), JSON, lambda text: floats(read_json(text)), summary="JSON text as a document")
 scalar("short float", (ANY,), ANY, _short, summary="a numeric as a float that shows the same digits")
-scalar("must be there", (Like.ELEMENT,), Like.ELEMENT, _must_be_there, fast("{0} IS NOT NULL", "{0}"), is_strict=False,
-       summary="the value; an error for a null or missing field")
-scalar("exact int", (DOUBLE, BOOL), DOUBLE, _exact_int, fast(f"NOT {{1}} OR abs({{0}}) < {MAX_FLOAT_INT}", "{0}"),
-       is_strict=False, summary="the number; an error for an int that a double may not hold exactly")
-scalar("clock in utc", (TIMESTAMPTZ,), TIMESTAMP, lambda moment: moment.astimezone(datetime.UTC).replace(tzinfo=None),
-       "make_timestamp(epoch_us({0}))", summary="what a clock in UTC shows")
-scalar("moment in utc", (TIMESTAMP,), TIMESTAMPTZ, lambda clock: clock.replace(tzinfo=datetime.UTC),
-       "make_timestamptz(epoch_us({0}))", summary="the moment at which a clock in UTC shows a timestamp")
+scalar(
+    "must be there",
+    (Like.ELEMENT,),
+    Like.ELEMENT,
+    _must_be_there,
+    fast("{0} IS NOT NULL", "{0}"),
+    is_strict=False,
+    summary="the value; an error for a null or missing field",
+)
+scalar(
+    "exact int",
+    (DOUBLE, BOOL),
+    DOUBLE,
+    _exact_int,
+    fast(f"NOT {{1}} OR abs({{0}}) < {MAX_FLOAT_INT}", "{0}"),
+    is_strict=False,
+    summary="the number; an error for an int that a double may not hold exactly",
+)
+scalar(
+    "clock in utc",
+    (TIMESTAMPTZ,),
+    TIMESTAMP,
+    lambda moment: moment.astimezone(datetime.UTC).replace(tzinfo=None),
+    "make_timestamp(epoch_us({0}))",
+    summary="what a clock in UTC shows",
+)
+scalar(
+    "moment in utc",
+    (TIMESTAMP,),
+    TIMESTAMPTZ,
+    lambda clock: clock.replace(tzinfo=datetime.UTC),
+    "make_timestamptz(epoch_us({0}))",
+    summary="the moment at which a clock in UTC shows a timestamp",
+)

@@ -2,6 +2,7 @@
 
 The filter is a tree of core/_ext/rows/documents/matcher.pyx, encoded as a document.
 """
+
 from __future__ import annotations
 
 from functools import lru_cache
@@ -34,5 +35,13 @@ def _matches(identity: Any, fields: Any, tree: bytes) -> bool:
     return matcher_of(tree).matches(encode(fields), encode(None if identity is JSON_NULL else identity))
 
 
-register(Overload(NAME, FunctionKind.SCALAR, (ANY, JSON, BYTES), BOOL, _matches,
-                  summary="whether a document, given as _id and fields, matches a compiled filter"))
+register(
+    Overload(
+        NAME,
+        FunctionKind.SCALAR,
+        (ANY, JSON, BYTES),
+        BOOL,
+        _matches,
+        summary="whether a document, given as _id and fields, matches a compiled filter",
+    )
+)

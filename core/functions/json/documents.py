@@ -3,6 +3,7 @@
 Arguments and results are whole values, whose JSON null is JSON_NULL; `inner` and `outer` convert between that and the
 None that stands for null inside a document.
 """
+
 from __future__ import annotations
 
 import re
@@ -71,11 +72,15 @@ def contains(document: Any, part: Any) -> bool:
 def _contains(document: Any, part: Any) -> bool:
     if isinstance(part, dict):
         return isinstance(document, dict) and all(
-            key in document and _contains(document[key], value) for key, value in part.items())
+            key in document and _contains(document[key], value) for key, value in part.items()
+        )
     if isinstance(part, list):
         return isinstance(document, list) and all(
-            any(_is_container(item) and _contains(item, wanted) for item in document) if _is_container(wanted)
-            else _has_element(document, wanted) for wanted in part)
+            any(_is_container(item) and _contains(item, wanted) for item in document)
+            if _is_container(wanted)
+            else _has_element(document, wanted)
+            for wanted in part
+        )
     return not _is_container(document) and bool(json_key(document) == json_key(part))
 
 
@@ -85,6 +90,7 @@ def _has_element(items: list[Any], scalar: Any) -> bool:
 
 
 # ---- changes
+
 
 def concatenate(a: Any, b: Any) -> Any:
     if isinstance(a, dict) and isinstance(b, dict):
@@ -110,8 +116,11 @@ def without_element(document: Any, index: int) -> Any:
         raise InvalidParameterValue("cannot delete from object using integer index")
     if not isinstance(document, list):
         raise InvalidParameterValue("cannot delete from scalar")
-    return document if not -len(document) <= index < len(document) else [
-        item for position, item in enumerate(document) if position != index % len(document)]
+    return (
+        document
+        if not -len(document) <= index < len(document)
+        else [item for position, item in enumerate(document) if position != index % len(document)]
+    )
 
 
 def without_path(document: Any, path: Sequence[str | None]) -> Any:
@@ -141,8 +150,9 @@ def _changed(node: Any, path: Sequence[str | None], level: int, value: Any, chan
     return _changed_array(node, step, is_last, path, level, value, change)
 
 
-def _changed_object(node: dict[str, Any], step: str, is_last: bool, path: Sequence[str | None], level: int, value: Any,
-                    change: Change) -> dict[str, Any]:
+def _changed_object(
+    node: dict[str, Any], step: str, is_last: bool, path: Sequence[str | None], level: int, value: Any, change: Change
+) -> dict[str, Any]:
     if not is_last:
         return {**node, step: _changed(node[step], path, level + 1, value, change)} if step in node else node
     if change == "delete":
@@ -154,16 +164,20 @@ def _changed_object(node: dict[str, Any], step: str, is_last: bool, path: Sequen
     return node if change == "replace" else {**node, step: value}
 
 
-def _changed_array(node: list[Any], step: str, is_last: bool, path: Sequence[str | None], level: int, value: Any,
-                   change: Change) -> list[Any]:
+def _changed_array(
+    node: list[Any], step: str, is_last: bool, path: Sequence[str | None], level: int, value: Any, change: Change
+) -> list[Any]:
     index = index_of(step)
     if index is None:
         raise InvalidTextRepresentation(f'path element at position {level + 1} is not an integer: "{step}"')
     position = index + len(node) if index < 0 else index
     is_there = 0 <= position < len(node)
     if not is_last:
-        return [*node[:position], _changed(node[position], path, level + 1, value, change), *node[position + 1:]] if (
-            is_there) else node
+        return (
+            [*node[:position], _changed(node[position], path, level + 1, value, change), *node[position + 1 :]]
+            if (is_there)
+            else node
+        )
     if not is_there:
         if change in ("delete", "replace"):
             return node
@@ -172,10 +186,10 @@ def _changed_array(node: list[Any], step: str, is_last: bool, path: Sequence[str
         case "before":
             return [*node[:position], value, *node[position:]]
         case "after":
-            return [*node[:position + 1], value, *node[position + 1:]]
+            return [*node[: position + 1], value, *node[position + 1 :]]
         case "delete":
-            return [*node[:position], *node[position + 1:]]
-    return [*node[:position], value, *node[position + 1:]]
+            return [*node[:position], *node[position + 1 :]]
+    return [*node[:position], value, *node[position + 1 :]]
 
 
 def without_nulls(document: Any) -> Any:

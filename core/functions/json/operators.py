@@ -6,6 +6,7 @@ json and jsonb are one type here, which behaves as jsonb: each key once, exact n
 A whole value that is JSON null is JSON_NULL; inside a value it is None. `outer` and `inner` convert between the two.
 DuckDB reads numbers with a fraction as floats, so its forms call the definition where the result has such a number.
 """
+
 from __future__ import annotations
 
 import math
@@ -45,13 +46,21 @@ def _both(name: str) -> tuple[str, str]:
     return f"jsonb_{name}", f"json_{name}"
 
 
-def _register(names: str | tuple[str, ...], arguments: tuple[Pattern, ...], result: Type, python: Callable[..., Any],
-              duckdb: DuckForm | None = None, summary: str = "", **options: Any) -> None:
+def _register(
+    names: str | tuple[str, ...],
+    arguments: tuple[Pattern, ...],
+    result: Type,
+    python: Callable[..., Any],
+    duckdb: DuckForm | None = None,
+    summary: str = "",
+    **options: Any,
+) -> None:
     for name in (names,) if isinstance(names, str) else names:
         scalar(name, arguments, result, python, duckdb, summary, **options)
 
 
 # ---- SQL values made JSON
+
 
 def document_of(value: Any, type_: Type) -> Any:
     """A value of any type as part of a document; a value without a JSON form becomes its text."""
@@ -140,25 +149,69 @@ def _array_to_json(types: Sequence[Type], items: list[Any], _with_line_feeds: bo
 
 
 # the text of a moment depends on the session's zone
-_register(("to_jsonb", "to_json"), (Like.ANY,), JSON, _to_json, None, "any value as JSON", takes_types=True,
-          volatility=Volatility.STABLE)
-_register(_both("build_array"), (Like.ANY,), JSON, _build_array, None, "the arguments as a JSON array",
-          is_variadic=True, is_strict=False, takes_types=True, volatility=Volatility.STABLE)
-_register(_both("build_object"), (Like.ANY,), JSON, _build_object, None,
-          "an object of alternating keys and values", is_variadic=True, is_strict=False, takes_types=True,
-          volatility=Volatility.STABLE)
-_register("array_to_json", (Like.ARRAY,), JSON, _array_to_json, None, "an array as JSON", takes_types=True,
-          volatility=Volatility.STABLE)
-_register("array_to_json", (Like.ARRAY, BOOL), JSON, _array_to_json, None,
-          "an array as JSON; the boolean has no effect",
-          takes_types=True, volatility=Volatility.STABLE)
+_register(
+    ("to_jsonb", "to_json"),
+    (Like.ANY,),
+    JSON,
+    _to_json,
+    None,
+    "any value as JSON",
+    takes_types=True,
+    volatility=Volatility.STABLE,
+)
+_register(
+    _both("build_array"),
+    (Like.ANY,),
+    JSON,
+    _build_array,
+    None,
+    "the arguments as a JSON array",
+    is_variadic=True,
+    is_strict=False,
+    takes_types=True,
+    volatility=Volatility.STABLE,
+)
+_register(
+    _both("build_object"),
+    (Like.ANY,),
+    JSON,
+    _build_object,
+    None,
+    "an object of alternating keys and values",
+    is_variadic=True,
+    is_strict=False,
+    takes_types=True,
+    volatility=Volatility.STABLE,
+)
+_register(
+    "array_to_json",
+    (Like.ARRAY,),
+    JSON,
+    _array_to_json,
+    None,
+    "an array as JSON",
+    takes_types=True,
+    volatility=Volatility.STABLE,
+)
+_register(
+    "array_to_json",
+    (Like.ARRAY, BOOL),
+    JSON,
+    _array_to_json,
+    None,
+    "an array as JSON; the boolean has no effect",
+    takes_types=True,
+    volatility=Volatility.STABLE,
+)
 _register(_both("object"), (TEXTS,), JSON, _object_of_texts, None, "an object of alternating keys and values")
 _register(_both("object"), (array(TEXTS),), JSON, _object_of_rows, None, "an object of pairs of key and value")
-_register(_both("object"), (TEXTS, TEXTS), JSON, _object_of_two, None,
-          "an object of an array of keys and an array of values")
+_register(
+    _both("object"), (TEXTS, TEXTS), JSON, _object_of_two, None, "an object of an array of keys and an array of values"
+)
 
 
 # ---- a part of a document
+
 
 def _field(document: Any, key: str) -> Any:
     return outer(document[key]) if isinstance(document, dict) and key in document else None
@@ -193,6 +246,7 @@ def _as_text(python: Callable[..., Any]) -> Callable[..., str | None]:
     def function(*arguments: Any) -> str | None:
         value = python(*arguments)
         return None if value is None else text_of(value)
+
     return function
 
 
@@ -201,13 +255,12 @@ for _second, _python in ((TEXT, _field), (INT, _element)):
     _register("->>", (JSON, _second), TEXT, _as_text(_python), None, "... as text")
 _register("#>", (JSON, TEXTS), JSON, _at_path, None, "the value at a path")
 _register("#>>", (JSON, TEXTS), TEXT, _as_text(_at_path), None, "... as text")
-_register(_both("extract_path"), (JSON, TEXT), JSON, _at_steps, None, "the value at a path",
-          is_variadic=True)
-_register(_both("extract_path_text"), (JSON, TEXT), TEXT, _as_text(_at_steps), None,
-          "... as text", is_variadic=True)
+_register(_both("extract_path"), (JSON, TEXT), JSON, _at_steps, None, "the value at a path", is_variadic=True)
+_register(_both("extract_path_text"), (JSON, TEXT), TEXT, _as_text(_at_steps), None, "... as text", is_variadic=True)
 
 
 # ---- tests
+
 
 def _has_key(document: Any, key: str) -> bool:
     if isinstance(document, dict):
@@ -224,8 +277,14 @@ def _has_all(document: Any, keys: list[str | None]) -> bool:
 
 
 _register("@>", (JSON, JSON), BOOL, documents.contains, None, "whether the first document contains the second")
-_register("<@", (JSON, JSON), BOOL, lambda a, b: documents.contains(b, a), None,
-          "whether the second document contains the first")
+_register(
+    "<@",
+    (JSON, JSON),
+    BOOL,
+    lambda a, b: documents.contains(b, a),
+    None,
+    "whether the second document contains the first",
+)
 for _name in ("?", "jsonb_exists"):
     _register(_name, (JSON, TEXT), BOOL, _has_key, None, "whether the document has the key, or the text as an element")
 for _name in ("?|", "jsonb_exists_any"):
@@ -240,17 +299,28 @@ def _is_json(kinds: tuple[type, ...]) -> Callable[[str], bool]:
             return isinstance(read_json(text), kinds)
         except QueryError:
             return False
+
     return test
 
 
-for _name, _kinds in (("is json", (object,)), ("is json value", (object,)), ("is json object", (dict,)),
-                      ("is json array", (list,)), ("is json scalar", (str, int, Decimal, bool, JsonNull))):
+for _name, _kinds in (
+    ("is json", (object,)),
+    ("is json value", (object,)),
+    ("is json object", (dict,)),
+    ("is json array", (list,)),
+    ("is json scalar", (str, int, Decimal, bool, JsonNull)),
+):
     _register(_name, (TEXT,), BOOL, _is_json(_kinds), None, "whether the text is valid JSON of the kind")
-    _register(_name, (JSON,), BOOL, lambda value, kinds=_kinds: isinstance(value, kinds), None,
-              "whether the document is of the kind")
+    _register(
+        _name,
+        (JSON,),
+        BOOL,
+        lambda value, kinds=_kinds: isinstance(value, kinds),
+        None,
+        "whether the document is of the kind",
+    )
 
-_register(_both("typeof"), (JSON,), TEXT, documents.kind_of, None,
-          "object, array, string, number, boolean or null")
+_register(_both("typeof"), (JSON,), TEXT, documents.kind_of, None, "object, array, string, number, boolean or null")
 
 
 def _array_length(document: Any) -> int:
@@ -266,8 +336,14 @@ _register(_both("array_length"), (JSON,), INT, _array_length, None, "the number 
 # ---- changed documents
 
 _register("||", (JSON, JSON), JSON, documents.concatenate, None, "two objects merged, two arrays joined")
-_register("-", (JSON, TEXT), JSON, documents.without_key, None,
-          "the document without a key, or without elements equal to the text")
+_register(
+    "-",
+    (JSON, TEXT),
+    JSON,
+    documents.without_key,
+    None,
+    "the document without a key, or without elements equal to the text",
+)
 _register("-", (JSON, TEXTS), JSON, documents.without_keys, None, "the document without the keys")
 _register("-", (JSON, INT), JSON, documents.without_element, None, "the array without one element")
 _register("#-", (JSON, TEXTS), JSON, documents.without_path, None, "the document without the value at a path")
@@ -281,8 +357,13 @@ def _insert(document: Any, path: list[str | None], value: Any, is_after: bool = 
     return documents.with_path(document, path, value, "after" if is_after else "before")
 
 
-def _set_lax(document: Any, path: list[str | None] | None, value: Any, creates: bool | None = True,
-             null_treatment: str | None = "use_json_null") -> Any:
+def _set_lax(
+    document: Any,
+    path: list[str | None] | None,
+    value: Any,
+    creates: bool | None = True,
+    null_treatment: str | None = "use_json_null",
+) -> Any:
     if document is None or path is None or creates is None:
         return None
     if null_treatment is None:
@@ -301,21 +382,37 @@ def _set_lax(document: Any, path: list[str | None] | None, value: Any, creates: 
     raise InvalidParameterValue(_NULL_TREATMENTS)
 
 
-_NULL_TREATMENTS = ('null_value_treatment must be "delete_key", "return_target", "use_json_null", or '
-                    '"raise_exception"')
-_register("jsonb_set", (JSON, TEXTS, JSON, BOOL), JSON, _set, None, "the document with a new value at a path",
-          optional=1)
-_register("jsonb_set_lax", (JSON, TEXTS, JSON, BOOL, TEXT), JSON, _set_lax, None, "jsonb_set() that also takes NULL",
-          optional=2,
-          is_strict=False)
-_register("jsonb_insert", (JSON, TEXTS, JSON, BOOL), JSON, _insert, None,
-          "the document with a value inserted at a path", optional=1)
-_register(_both("strip_nulls"), (JSON,), JSON, documents.without_nulls, None,
-          "the document without fields that are null")
+_NULL_TREATMENTS = 'null_value_treatment must be "delete_key", "return_target", "use_json_null", or "raise_exception"'
+_register(
+    "jsonb_set", (JSON, TEXTS, JSON, BOOL), JSON, _set, None, "the document with a new value at a path", optional=1
+)
+_register(
+    "jsonb_set_lax",
+    (JSON, TEXTS, JSON, BOOL, TEXT),
+    JSON,
+    _set_lax,
+    None,
+    "jsonb_set() that also takes NULL",
+    optional=2,
+    is_strict=False,
+)
+_register(
+    "jsonb_insert",
+    (JSON, TEXTS, JSON, BOOL),
+    JSON,
+    _insert,
+    None,
+    "the document with a value inserted at a path",
+    optional=1,
+)
+_register(
+    _both("strip_nulls"), (JSON,), JSON, documents.without_nulls, None, "the document without fields that are null"
+)
 _register("jsonb_pretty", (JSON,), TEXT, documents.pretty, None, "the document as indented text")
 
 
 # ---- documents as rows
+
 
 def _elements(document: Any) -> list[Any]:
     if not isinstance(document, list):
@@ -329,6 +426,7 @@ def _pairs(name: str, convert: Callable[[Any], Any]) -> Callable[[Any], list[tup
         if not isinstance(document, dict):
             raise InvalidParameterValue(f"cannot call {name} on a non-object")
         return [(key, convert(document[key])) for key in documents.keys_in_order(document)]
+
     return python
 
 
@@ -339,17 +437,25 @@ def _keys(document: Any) -> list[str]:
     return documents.keys_in_order(document)
 
 
-def _table(names: str | tuple[str, str], python: Callable[..., Any], result: Type, summary: str,
-           columns: tuple[tuple[str, Type], ...] = ()) -> None:
+def _table(
+    names: str | tuple[str, str],
+    python: Callable[..., Any],
+    result: Type,
+    summary: str,
+    columns: tuple[tuple[str, Type], ...] = (),
+) -> None:
     for name in (names,) if isinstance(names, str) else names:
         register(Overload(name, FunctionKind.TABLE, (JSON,), result, python, summary=summary, columns=columns))
 
 
 _table(_both("array_elements"), _elements, JSON, "a row for each element")
-_table(_both("array_elements_text"),
-       lambda document: [text_of(item) for item in _elements(document)], TEXT, "... as text")
+_table(
+    _both("array_elements_text"), lambda document: [text_of(item) for item in _elements(document)], TEXT, "... as text"
+)
 _table(_both("object_keys"), _keys, TEXT, "a row for each key")
 for _prefix in ("jsonb", "json"):
-    for _name, _convert, _value_type, _summary in ((f"{_prefix}_each", outer, JSON, "a row for each field"),
-                                                   (f"{_prefix}_each_text", text_of, TEXT, "... as text")):
+    for _name, _convert, _value_type, _summary in (
+        (f"{_prefix}_each", outer, JSON, "a row for each field"),
+        (f"{_prefix}_each_text", text_of, TEXT, "... as text"),
+    ):
         _table(_name, _pairs(_name, _convert), _value_type, _summary, (("key", TEXT), ("value", _value_type)))

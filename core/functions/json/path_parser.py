@@ -10,6 +10,7 @@ A node is a tuple that begins with its kind:
     ("or", a, b) ("and", a, b) ("not", a) ("compare", sign, a, b) ("exists", a) ("unknown", a)
     ("starts", a, b) ("like", a, pattern, flags)
 """
+
 from __future__ import annotations
 
 import json
@@ -24,10 +25,12 @@ from phantomdb.core.values.numbers import read_numeric
 Node = tuple[Any, ...]
 MAX_LENGTH, MAX_DEPTH = 10_000, 100
 METHODS = {"type", "size", "double", "ceiling", "floor", "abs", "keyvalue"}
-_TOKEN = pattern(r"""(?P<blank>(?:\s|/\*.*?\*/)+)|(?P<text>"(?:[^"\\]|\\.)*")
+_TOKEN = pattern(
+    r"""(?P<blank>(?:\s|/\*.*?\*/)+)|(?P<text>"(?:[^"\\]|\\.)*")
     |(?P<number>(?:\d+\.?\d*|\.\d+)(?:[eE][+-]?\d+)?)
     |(?P<sign>\*\*|&&|\|\||==|!=|<>|<=|>=|[?%$.\[\]{}()|&!=<>@\#,*:+/-])|(?P<word>[^\s?%$.\[\]{}()|&!=<>@\#,*:+/"\\-]+)""",
-                 re.VERBOSE | re.DOTALL)
+    re.VERBOSE | re.DOTALL,
+)
 _COMPARISONS = {"==": "=", "!=": "<>", "<>": "<>", "<": "<", "<=": "<=", ">": ">", ">=": ">="}
 _CONSTANTS = {"true": True, "false": False, "null": None}
 
@@ -53,7 +56,7 @@ class _Parser:
         while position < len(text):
             match = _TOKEN.match(text, position)
             if match is None:
-                raise SyntaxFailure(f'syntax error in the path "{text}" at "{text[position:position + 20]}"')
+                raise SyntaxFailure(f'syntax error in the path "{text}" at "{text[position : position + 20]}"')
             position = match.end()
             if match.lastgroup != "blank":
                 self.tokens.append((str(match.lastgroup), match[0]))
@@ -78,7 +81,7 @@ class _Parser:
 
     def accept(self, *words: str) -> bool:
         """Steps over `words` if they are the next tokens, and says whether they were."""
-        if [word for _, word in self.tokens[self.at:self.at + len(words)]] != list(words):
+        if [word for _, word in self.tokens[self.at : self.at + len(words)]] != list(words):
             return False
         self.at += len(words)
         return True

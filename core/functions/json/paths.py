@@ -3,6 +3,7 @@
 In a lax path, which is the default, a step that does not fit the value finds nothing, and a step that needs an array's
 elements unwraps the array. In a strict path both are errors. A predicate is true, false or unknown, which is None.
 """
+
 from __future__ import annotations
 
 import math
@@ -31,10 +32,16 @@ from phantomdb.core.functions.text.pattern_syntax import regular_expression
 from phantomdb.core.values import BOOL, JSON, TEXT
 from phantomdb.core.values.numbers import EXACT
 
-MAX_WORK, _CHECKED_EACH = 20_000_000, 10_000                 # counted in steps and the items they find
+MAX_WORK, _CHECKED_EACH = 20_000_000, 10_000  # counted in steps and the items they find
 _FATAL = (UndefinedObject, StatementTooComplex, StatementCancelled)
 _COMPARE: dict[str, Callable[[Any, Any], bool]] = {
-    "=": operator.eq, "<>": operator.ne, "<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge}
+    "=": operator.eq,
+    "<>": operator.ne,
+    "<": operator.lt,
+    "<=": operator.le,
+    ">": operator.gt,
+    ">=": operator.ge,
+}
 
 
 def find_items(document: Any, path: str, variables: Any = None, is_silent: bool = False) -> list[Any] | None:
@@ -66,7 +73,7 @@ class _Query:
             self.checked = self.work
             if (cancellation := context.current().cancellation) is not None:
                 cancellation.check()
-            if self.work > MAX_WORK:                         # repeated `.**` finds the same items again and again
+            if self.work > MAX_WORK:  # repeated `.**` finds the same items again and again
                 raise StatementTooComplex("the path finds too many items")
         return result
 
@@ -106,8 +113,11 @@ class _Query:
             if isinstance(each, dict) and name in each:
                 result.append(each[name])
             elif self.is_strict:
-                raise JsonMemberNotFound(f'JSON object does not contain key "{name}"' if isinstance(each, dict) else
-                                         "jsonpath member accessor can only be applied to an object")
+                raise JsonMemberNotFound(
+                    f'JSON object does not contain key "{name}"'
+                    if isinstance(each, dict)
+                    else "jsonpath member accessor can only be applied to an object"
+                )
         return result
 
     def _members(self, item: Any, base: Node) -> list[Any]:
@@ -148,7 +158,7 @@ class _Query:
                 first, last = self.index(start, item), self.index(stop, item)
                 if self.is_strict and not 0 <= first <= last < len(each):
                     raise InvalidJsonSubscript("jsonpath array subscript is out of bounds")
-                result += each[max(first, 0):max(last + 1, 0)]
+                result += each[max(first, 0) : max(last + 1, 0)]
             self.lasts.pop()
         return result
 
@@ -186,8 +196,12 @@ class _Query:
                 return Decimal(repr(number))
         if kind_of(value) != "number":
             raise NonNumericJsonItem(f"jsonpath item method .{name}() can only be applied to a numeric value")
-        return {"double": lambda: value, "abs": lambda: abs(value), "floor": lambda: math.floor(value),
-                "ceiling": lambda: math.ceil(value)}[name]()
+        return {
+            "double": lambda: value,
+            "abs": lambda: abs(value),
+            "floor": lambda: math.floor(value),
+            "ceiling": lambda: math.ceil(value),
+        }[name]()
 
     # ---------------------------------------------------------------- numbers
 
@@ -229,10 +243,15 @@ class _Query:
             if kind == "like":
                 flags = operands[2]
                 lines = {(False, False): "p", (True, False): "", (False, True): "n", (True, True): "w"}[
-                    "s" in flags, "m" in flags]
+                    "s" in flags, "m" in flags
+                ]
                 regex = regular_expression(operands[1], lines + "".join(flag for flag in flags if flag in "ixq"))
-                return self.pairs(operands[0], ("constant", ""), item, lambda text, _: None if not isinstance(text, str)
-                                  else regex.search(text) is not None)
+                return self.pairs(
+                    operands[0],
+                    ("constant", ""),
+                    item,
+                    lambda text, _: None if not isinstance(text, str) else regex.search(text) is not None,
+                )
             values = self.items(node, item)
         except QueryError as error:
             if isinstance(error, _FATAL):
@@ -259,6 +278,7 @@ def _comparison(sign: str) -> Callable[[Any, Any], bool | None]:
         if kind in ("array", "object"):
             return None
         return compare(0, 0) if kind == "null" else compare(one, other)
+
     return test
 
 
@@ -267,10 +287,16 @@ def _starts(text: Any, start: Any) -> bool | None:
 
 
 _ARITHMETIC: dict[str, Callable[[Decimal, Decimal], Decimal]] = {
-    "+": EXACT.add, "-": EXACT.subtract, "*": EXACT.multiply, "/": numeric_quotient, "%": EXACT.remainder}
+    "+": EXACT.add,
+    "-": EXACT.subtract,
+    "*": EXACT.multiply,
+    "/": numeric_quotient,
+    "%": EXACT.remainder,
+}
 
 
 # -------------------------------------------------------------------- functions
+
 
 def _exists(document: Any, path: str, variables: Any = None, is_silent: bool = False) -> bool | None:
     items = find_items(document, path, variables, is_silent)
@@ -302,12 +328,41 @@ def _query_array(document: Any, path: str, variables: Any = None, is_silent: boo
 _ARGUMENTS = (JSON, TEXT, JSON, BOOL)
 scalar("jsonb_path_exists", _ARGUMENTS, BOOL, _exists, None, "whether an SQL/JSON path finds anything", optional=2)
 scalar("jsonb_path_match", _ARGUMENTS, BOOL, _match, None, "the result of a path's predicate", optional=2)
-scalar("jsonb_path_query_array", _ARGUMENTS, JSON, _query_array, None, "an array of the items that a path finds",
-       optional=2)
+scalar(
+    "jsonb_path_query_array",
+    _ARGUMENTS,
+    JSON,
+    _query_array,
+    None,
+    "an array of the items that a path finds",
+    optional=2,
+)
 scalar("jsonb_path_query_first", _ARGUMENTS, JSON, _first, None, "the first item that a path finds", optional=2)
-scalar("@?", (JSON, TEXT), BOOL, lambda document, path: _exists(document, path, None, True), None,
-       "whether a path finds anything; NULL instead of an error")
-scalar("@@", (JSON, TEXT), BOOL, lambda document, path: _match(document, path, None, True), None,
-       "the result of a path's predicate; NULL instead of an error")
-register(Overload("jsonb_path_query", FunctionKind.TABLE, _ARGUMENTS, JSON, _query, None, optional=2,
-                  summary="a row for each item that a path finds"))
+scalar(
+    "@?",
+    (JSON, TEXT),
+    BOOL,
+    lambda document, path: _exists(document, path, None, True),
+    None,
+    "whether a path finds anything; NULL instead of an error",
+)
+scalar(
+    "@@",
+    (JSON, TEXT),
+    BOOL,
+    lambda document, path: _match(document, path, None, True),
+    None,
+    "the result of a path's predicate; NULL instead of an error",
+)
+register(
+    Overload(
+        "jsonb_path_query",
+        FunctionKind.TABLE,
+        _ARGUMENTS,
+        JSON,
+        _query,
+        None,
+        optional=2,
+        summary="a row for each item that a path finds",
+    )
+)

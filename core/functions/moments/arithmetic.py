@@ -6,6 +6,7 @@
 Plain functions on Python values. Months and days are added to a timestamp with time zone on the clock of the session's
 zone. Moments are Python's, years 1 to 9999; a result outside of them raises DatetimeOutOfRange.
 """
+
 from __future__ import annotations
 
 import calendar
@@ -24,7 +25,7 @@ MICROSECONDS_PER_HOUR = 3600 * MICROSECONDS_PER_SECOND
 MICROSECOND = timedelta(microseconds=1)
 EPOCH = datetime(1970, 1, 1)
 EPOCH_UTC = EPOCH.replace(tzinfo=UTC)
-DAYS_PER_MONTH = 30                  # for results that need an interval's months as days
+DAYS_PER_MONTH = 30  # for results that need an interval's months as days
 SECONDS_PER_DAY = 86_400
 _MAX_INT32, _MAX_INT64 = (1 << 31) - 1, (1 << 63) - 1
 
@@ -43,6 +44,7 @@ def midnight(day: date) -> datetime:
 
 
 # ---- moments and intervals
+
 
 def add_days(day: date, days: int) -> date:
     try:
@@ -123,6 +125,7 @@ def date_bin(stride: Interval, moment: datetime, origin: datetime) -> datetime:
 
 # ---- intervals
 
+
 def negate(span: Interval) -> Interval:
     return interval(-span.months, -span.days, -span.microseconds)
 
@@ -149,8 +152,11 @@ def _scaled(span: Interval, scale: Callable[[float], float]) -> Interval:
     """Scales each part; a fraction of a month goes to the days, a fraction of a day to the clock. Like PostgreSQL, this
     computes with floats."""
     try:
-        months_exact, days_exact, clock = scale(float(span.months)), scale(float(span.days)), scale(
-            float(span.microseconds))
+        months_exact, days_exact, clock = (
+            scale(float(span.months)),
+            scale(float(span.days)),
+            scale(float(span.microseconds)),
+        )
         months, days = int(months_exact), int(days_exact)
         rest_days = _to_microsecond((months_exact - months) * DAYS_PER_MONTH)
         rest_seconds = _to_microsecond((days_exact - days + rest_days - int(rest_days)) * SECONDS_PER_DAY)
@@ -158,7 +164,7 @@ def _scaled(span: Interval, scale: Callable[[float], float]) -> Interval:
             carried = int(rest_seconds / SECONDS_PER_DAY)
             days, rest_seconds = days + carried, rest_seconds - carried * SECONDS_PER_DAY
         return interval(months, days + int(rest_days), round(clock + rest_seconds * MICROSECONDS_PER_SECOND))
-    except (OverflowError, ValueError):                      # infinity, NaN
+    except (OverflowError, ValueError):  # infinity, NaN
         raise DatetimeOutOfRange("interval out of range") from None
 
 
@@ -206,15 +212,16 @@ def justify_interval(span: Interval) -> Interval:
 Instant = TypeVar("Instant", datetime, time)
 
 
-def overlaps(start: Instant | None, stop: Instant | None, other_start: Instant | None,
-             other_stop: Instant | None) -> bool | None:
+def overlaps(
+    start: Instant | None, stop: Instant | None, other_start: Instant | None, other_stop: Instant | None
+) -> bool | None:
     """Whether two periods have a moment in common. A period includes its start but not its end, unless both are the
     same. Its ends may come in either order. An unknown end gives NULL if the answer depends on it."""
     first, second = _period(start, stop), _period(other_start, other_stop)
     if first is None or second is None:
         return None
     (a, a_end), (b, b_end) = first, second
-    if a == b:                           # both periods include their start
+    if a == b:  # both periods include their start
         return None if a_end is None or b_end is None else True
     if a > b:
         (a, a_end), (b, b_end) = second, first

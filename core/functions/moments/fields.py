@@ -5,6 +5,7 @@
 Units have PostgreSQL's names and abbreviations. An unknown unit raises InvalidParameterValue, a unit that the type
 lacks FeatureNotSupported.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
@@ -33,12 +34,28 @@ MONTHS_PER_YEAR = 12
 _JULIAN_STEP = Decimal("1e-20")
 
 _UNITS = {
-    "microsecond": "microseconds microsecon us usec usecs usecond useconds", "second": "s sec secs seconds",
-    "millisecond": "milliseconds millisecon ms msec msecs msecond mseconds", "minute": "m min mins minutes",
-    "hour": "h hr hrs hours", "day": "d days", "week": "w weeks", "month": "mon mons months", "quarter": "qtr",
-    "year": "y yr yrs years", "decade": "dec decs decades", "century": "c cent centuries",
-    "millennium": "mil mils millennia", "dow": "", "doy": "", "isodow": "", "isoyear": "", "julian": "j jd",
-    "epoch": "", "timezone": "", "timezone_hour": "timezone_h", "timezone_minute": "timezone_m",
+    "microsecond": "microseconds microsecon us usec usecs usecond useconds",
+    "second": "s sec secs seconds",
+    "millisecond": "milliseconds millisecon ms msec msecs msecond mseconds",
+    "minute": "m min mins minutes",
+    "hour": "h hr hrs hours",
+    "day": "d days",
+    "week": "w weeks",
+    "month": "mon mons months",
+    "quarter": "qtr",
+    "year": "y yr yrs years",
+    "decade": "dec decs decades",
+    "century": "c cent centuries",
+    "millennium": "mil mils millennia",
+    "dow": "",
+    "doy": "",
+    "isodow": "",
+    "isoyear": "",
+    "julian": "j jd",
+    "epoch": "",
+    "timezone": "",
+    "timezone_hour": "timezone_h",
+    "timezone_minute": "timezone_m",
 }
 UNITS = {word: unit for unit, others in _UNITS.items() for word in (unit, *others.split())}
 
@@ -70,21 +87,33 @@ def _scaled(number: int, digits: int) -> Decimal:
 
 # ---- extract
 
+
 def _clock(instant: time | datetime) -> int:
     """Microseconds since the start of the minute."""
     return instant.second * MICROSECONDS_PER_SECOND + instant.microsecond
 
 
 _OF_DAY: dict[str, Field] = {
-    "day": lambda d: d.day, "week": lambda d: d.isocalendar()[1], "month": lambda d: d.month,
-    "quarter": lambda d: (d.month + 2) // 3, "year": lambda d: d.year, "decade": lambda d: d.year // 10,
-    "century": lambda d: (d.year + 99) // 100, "millennium": lambda d: (d.year + 999) // 1000,
-    "dow": lambda d: d.isoweekday() % 7, "doy": lambda d: d.timetuple().tm_yday, "isodow": lambda d: d.isoweekday(),
-    "isoyear": lambda d: d.isocalendar()[0], "julian": lambda d: d.toordinal() + JULIAN_DAY_OF_ORDINAL_0,
+    "day": lambda d: d.day,
+    "week": lambda d: d.isocalendar()[1],
+    "month": lambda d: d.month,
+    "quarter": lambda d: (d.month + 2) // 3,
+    "year": lambda d: d.year,
+    "decade": lambda d: d.year // 10,
+    "century": lambda d: (d.year + 99) // 100,
+    "millennium": lambda d: (d.year + 999) // 1000,
+    "dow": lambda d: d.isoweekday() % 7,
+    "doy": lambda d: d.timetuple().tm_yday,
+    "isodow": lambda d: d.isoweekday(),
+    "isoyear": lambda d: d.isocalendar()[0],
+    "julian": lambda d: d.toordinal() + JULIAN_DAY_OF_ORDINAL_0,
 }
 _OF_CLOCK: dict[str, Field] = {
-    "microsecond": _clock, "millisecond": lambda t: _scaled(_clock(t), 3), "second": lambda t: _scaled(_clock(t), 6),
-    "minute": lambda t: t.minute, "hour": lambda t: t.hour,
+    "microsecond": _clock,
+    "millisecond": lambda t: _scaled(_clock(t), 3),
+    "second": lambda t: _scaled(_clock(t), 6),
+    "minute": lambda t: t.minute,
+    "hour": lambda t: t.hour,
 }
 
 
@@ -95,8 +124,9 @@ def _julian(local: datetime) -> Decimal:
 
 _OF_DATE: dict[str, Field] = _OF_DAY | {"epoch": lambda d: (d - EPOCH.date()).days * SECONDS_PER_DAY}
 _OF_TIME: dict[str, Field] = _OF_CLOCK | {"epoch": lambda t: _scaled(clock_of(t), 6)}
-_OF_TIMESTAMP: dict[str, Field] = _OF_DAY | _OF_CLOCK | {
-    "julian": _julian, "epoch": lambda t: _scaled((t - EPOCH) // MICROSECOND, 6)}
+_OF_TIMESTAMP: dict[str, Field] = (
+    _OF_DAY | _OF_CLOCK | {"julian": _julian, "epoch": lambda t: _scaled((t - EPOCH) // MICROSECOND, 6)}
+)
 
 
 def _offset(moment: datetime) -> int:
@@ -113,7 +143,8 @@ def _remainder(number: int, divisor: int) -> int:
 
 
 _OF_MOMENT: dict[str, Field] = {
-    "epoch": lambda m: _scaled((m - EPOCH_UTC) // MICROSECOND, 6), "timezone": _offset,
+    "epoch": lambda m: _scaled((m - EPOCH_UTC) // MICROSECOND, 6),
+    "timezone": _offset,
     "timezone_hour": lambda m: _toward_zero(_offset(m), 3600),
     "timezone_minute": lambda m: _remainder(_toward_zero(_offset(m), 60), 60),
 }
@@ -136,11 +167,15 @@ _OF_INTERVAL: dict[str, Field] = {
     "millisecond": lambda i: _scaled(_remainder(i.microseconds, _MINUTE), 3),
     "second": lambda i: _scaled(_remainder(i.microseconds, _MINUTE), 6),
     "minute": lambda i: _remainder(_toward_zero(i.microseconds, _MINUTE), 60),
-    "hour": lambda i: _toward_zero(i.microseconds, MICROSECONDS_PER_HOUR), "day": lambda i: i.days,
+    "hour": lambda i: _toward_zero(i.microseconds, MICROSECONDS_PER_HOUR),
+    "day": lambda i: i.days,
     "month": lambda i: _remainder(i.months, MONTHS_PER_YEAR),
-    "quarter": lambda i: _toward_zero(_remainder(i.months, MONTHS_PER_YEAR), 3) + 1, "year": years_of,
-    "decade": lambda i: _toward_zero(years_of(i), 10), "century": lambda i: _toward_zero(years_of(i), 100),
-    "millennium": lambda i: _toward_zero(years_of(i), 1000), "epoch": _interval_epoch,
+    "quarter": lambda i: _toward_zero(_remainder(i.months, MONTHS_PER_YEAR), 3) + 1,
+    "year": years_of,
+    "decade": lambda i: _toward_zero(years_of(i), 10),
+    "century": lambda i: _toward_zero(years_of(i), 100),
+    "millennium": lambda i: _toward_zero(years_of(i), 1000),
+    "epoch": _interval_epoch,
 }
 
 
@@ -186,6 +221,7 @@ def extract_interval(field: str, span: Interval) -> Decimal:
 
 # ---- date_trunc
 
+
 def _truncate_microseconds(unit: int) -> Callable[[datetime], datetime]:
     return lambda t: t.replace(microsecond=t.microsecond - t.microsecond % unit)
 
@@ -197,14 +233,18 @@ def _first_of_year(day: datetime, year: int) -> datetime:
 
 
 _TRUNCATE_CLOCK: dict[str, Callable[[datetime], datetime]] = {
-    "microsecond": lambda t: t, "millisecond": _truncate_microseconds(1000), "second": _truncate_microseconds(10**6),
+    "microsecond": lambda t: t,
+    "millisecond": _truncate_microseconds(1000),
+    "second": _truncate_microseconds(10**6),
     "minute": lambda t: t.replace(second=0, microsecond=0),
     "hour": lambda t: t.replace(minute=0, second=0, microsecond=0),
 }
 _TRUNCATE_DAY: dict[str, Callable[[datetime], datetime]] = {
-    "day": midnight, "week": lambda t: midnight(t) - timedelta(days=t.weekday()),
+    "day": midnight,
+    "week": lambda t: midnight(t) - timedelta(days=t.weekday()),
     "month": lambda t: datetime(t.year, t.month, 1),
-    "quarter": lambda t: datetime(t.year, (t.month - 1) // 3 * 3 + 1, 1), "year": lambda t: datetime(t.year, 1, 1),
+    "quarter": lambda t: datetime(t.year, (t.month - 1) // 3 * 3 + 1, 1),
+    "year": lambda t: datetime(t.year, 1, 1),
     "decade": lambda t: _first_of_year(t, t.year // 10 * 10),
     "century": lambda t: _first_of_year(t, (t.year + 99) // 100 * 100 - 99),
     "millennium": lambda t: _first_of_year(t, (t.year + 999) // 1000 * 1000 - 999),
@@ -229,8 +269,13 @@ def truncate_moment(field: str, moment: datetime, zone_name: str | None = None) 
 
 
 _MONTHS = {"month": 1, "quarter": 3, "year": 12, "decade": 120, "century": 1200, "millennium": 12_000}
-_MICROSECONDS = {"microsecond": 1, "millisecond": 1000, "second": MICROSECONDS_PER_SECOND, "minute": _MINUTE,
-                 "hour": MICROSECONDS_PER_HOUR}
+_MICROSECONDS = {
+    "microsecond": 1,
+    "millisecond": 1000,
+    "second": MICROSECONDS_PER_SECOND,
+    "minute": _MINUTE,
+    "hour": MICROSECONDS_PER_HOUR,
+}
 
 
 def truncate_interval(field: str, span: Interval) -> Interval:

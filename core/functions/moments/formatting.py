@@ -4,6 +4,7 @@
 
 Patterns that need a calendar day raise InvalidDatetime for an interval.
 """
+
 from __future__ import annotations
 
 import calendar
@@ -24,12 +25,15 @@ from phantomdb.core.values.moments import is_infinite
 MONTHS = tuple(calendar.month_name)[1:]
 DAYS = ("Sunday", "Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday")
 ROMAN_MONTHS = ("I", "II", "III", "IV", "V", "VI", "VII", "VIII", "IX", "X", "XI", "XII")
-_NAME_COLUMNS = 9                        # the length of the longest name, to which shorter ones are padded
+_NAME_COLUMNS = 9  # the length of the longest name, to which shorter ones are padded
 
-_UPPER = ("A.D. A.M. AD AM B.C. BC CC DAY DDD DD DY D FF1 FF2 FF3 FF4 FF5 FF6 FX HH24 HH12 HH IDDD ID IW IYYY IYY IY I "
-          "J MI MM MONTH MON MS OF P.M. PM Q RM SSSSS SSSS SS TZH TZM TZ US WW W Y,YYY YYYY YYY YY Y").split()
-PATTERNS = tuple(sorted([*_UPPER, *(pattern.lower() for pattern in _UPPER), "Day", "Dy", "Month", "Mon"],
-                        key=len, reverse=True))
+_UPPER = (
+    "A.D. A.M. AD AM B.C. BC CC DAY DDD DD DY D FF1 FF2 FF3 FF4 FF5 FF6 FX HH24 HH12 HH IDDD ID IW IYYY IYY IY I "
+    "J MI MM MONTH MON MS OF P.M. PM Q RM SSSSS SSSS SS TZH TZM TZ US WW W Y,YYY YYYY YYY YY Y"
+).split()
+PATTERNS = tuple(
+    sorted([*_UPPER, *(pattern.lower() for pattern in _UPPER), "Day", "Dy", "Month", "Mon"], key=len, reverse=True)
+)
 
 
 @lru_cache(maxsize=512)
@@ -46,7 +50,7 @@ class _Fields(Struct):
     minute: int
     second: int
     microsecond: int
-    day_of_calendar: date | None         # None: an interval
+    day_of_calendar: date | None  # None: an interval
     offset_seconds: int = 0
     zone_name: str = ""
 
@@ -65,7 +69,7 @@ class _Fields(Struct):
         return year, week, weekday
 
 
-_CYCLE_YEARS, _CYCLE_DAYS = 400, 146_097   # the calendar repeats after this cycle
+_CYCLE_YEARS, _CYCLE_DAYS = 400, 146_097  # the calendar repeats after this cycle
 
 
 def _iso_of_numbers(year: int, month: int, day: int) -> tuple[int, int, int]:
@@ -97,8 +101,12 @@ def format_moment(moment: datetime, template: str) -> str | None:
 
 def format_time(clock: time, template: str) -> str | None:
     """Formats a time as the interval since midnight."""
-    return format_interval(Interval(0, 0, ((clock.hour * 60 + clock.minute) * 60 + clock.second)
-                                    * MICROSECONDS_PER_SECOND + clock.microsecond), template)
+    return format_interval(
+        Interval(
+            0, 0, ((clock.hour * 60 + clock.minute) * 60 + clock.second) * MICROSECONDS_PER_SECOND + clock.microsecond
+        ),
+        template,
+    )
 
 
 def format_interval(span: Interval, template: str) -> str | None:
@@ -106,13 +114,34 @@ def format_interval(span: Interval, template: str) -> str | None:
     months = span.months - years * 12
     sign = -1 if span.microseconds < 0 else 1
     seconds, microsecond = divmod(abs(span.microseconds), MICROSECONDS_PER_SECOND)
-    return _format(_Fields(years, months, span.days, span.months * DAYS_PER_MONTH + span.days, sign * (seconds // 3600),
-                           sign * (seconds // 60 % 60), sign * (seconds % 60), sign * microsecond, None), template)
+    return _format(
+        _Fields(
+            years,
+            months,
+            span.days,
+            span.months * DAYS_PER_MONTH + span.days,
+            sign * (seconds // 3600),
+            sign * (seconds // 60 % 60),
+            sign * (seconds % 60),
+            sign * microsecond,
+            None,
+        ),
+        template,
+    )
 
 
 def _fields(local: datetime) -> _Fields:
-    return _Fields(local.year, local.month, local.day, local.timetuple().tm_yday, local.hour, local.minute,
-                   local.second, local.microsecond, local.date())
+    return _Fields(
+        local.year,
+        local.month,
+        local.day,
+        local.timetuple().tm_yday,
+        local.hour,
+        local.minute,
+        local.second,
+        local.microsecond,
+        local.date(),
+    )
 
 
 def _format(fields: _Fields, template: str) -> str | None:
@@ -157,15 +186,16 @@ def _roman_month(fields: _Fields, part: Part) -> str:
     if fields.month:
         month = fields.month - 1 if fields.month > 0 else fields.month + 12
     else:
-        month = 11 if fields.year >= 0 else 0                # whole years
+        month = 11 if fields.year >= 0 else 0  # whole years
     name = ROMAN_MONTHS[month] if part.text == "RM" else ROMAN_MONTHS[month].lower()
     return name if part.fills else name.ljust(4)
 
 
 def _era(word: str) -> Callable[[_Fields, Part], str]:
     def write(fields: _Fields, part: Part) -> str:
-        fields.calendar_day                                  # noqa: B018 (not of an interval)
+        fields.calendar_day  # noqa: B018 (not of an interval)
         return word if part.text.isupper() else word.lower()
+
     return write
 
 
@@ -174,6 +204,7 @@ def _half_day(dots: bool) -> Callable[[_Fields, Part], str]:
         letter = "P" if fields.hour >= 0 and fields.hour % 24 >= 12 else "A"
         word = f"{letter}.M." if dots else f"{letter}M"
         return word if part.text.isupper() else word.lower()
+
     return write
 
 
@@ -181,6 +212,7 @@ def _fraction(digits: int) -> Callable[[_Fields, Part], str]:
     def write(fields: _Fields, _part: Part) -> str:
         shown = abs(fields.microsecond) // 10 ** (6 - digits)
         return f"{'-' if fields.microsecond < 0 and shown else ''}{shown:0{digits}}"
+
     return write
 
 
@@ -197,8 +229,9 @@ def _number_in(value: int, columns: int, part: Part) -> str:
 def _low_digits(digits: int, of_week: bool = False) -> Callable[[_Fields, Part], str]:
     def write(fields: _Fields, part: Part) -> str:
         year = fields.iso[0] if of_week else fields.year
-        value = abs(year) % 10 ** digits * (-1 if year < 0 else 1)
+        value = abs(year) % 10**digits * (-1 if year < 0 else 1)
         return _number_in(value, digits + (fields.year < 0), part)
+
     return write
 
 
@@ -222,7 +255,7 @@ def _quarter(fields: _Fields, _part: Part) -> str:
 
 
 def _offset(fields: _Fields, part: Part) -> str:
-    fields.calendar_day                                      # noqa: B018 (not of an interval)
+    fields.calendar_day  # noqa: B018 (not of an interval)
     sign, seconds = "-" if fields.offset_seconds < 0 else "+", abs(fields.offset_seconds)
     match part.text.upper():
         case "TZH":
@@ -234,7 +267,7 @@ def _offset(fields: _Fields, part: Part) -> str:
 
 
 def _zone(fields: _Fields, part: Part) -> str:
-    fields.calendar_day                                      # noqa: B018 (not of an interval)
+    fields.calendar_day  # noqa: B018 (not of an interval)
     return fields.zone_name if part.text == "TZ" else fields.zone_name.lower()
 
 
@@ -247,25 +280,74 @@ def _julian(fields: _Fields, _part: Part) -> str:
 
 
 _WRITERS: dict[str, Callable[[_Fields, Part], str]] = {
-    "A.D.": _era("A.D."), "B.C.": _era("A.D."), "AD": _era("AD"), "BC": _era("AD"),
-    "A.M.": _half_day(True), "P.M.": _half_day(True), "AM": _half_day(False), "PM": _half_day(False),
-    "CC": _century, "Q": _quarter, "RM": _roman_month, "OF": _offset, "TZH": _offset, "TZM": _offset, "TZ": _zone,
-    "HH": _hour12, "HH12": _hour12, "HH24": lambda f, p: _number(f.hour, 2, p),
-    "MI": lambda f, p: _number(f.minute, 2, p), "SS": lambda f, p: _number(f.second, 2, p),
-    "SSSS": _seconds_of_day, "SSSSS": _seconds_of_day,
-    "MS": _fraction(3), "US": _fraction(6), **{f"FF{digits}": _fraction(digits) for digits in range(1, 7)},
-    "MONTH": _month, "MON": lambda f, p: _month(f, p, is_short=True), "MM": lambda f, p: _number(f.month, 2, p),
+    "A.D.": _era("A.D."),
+    "B.C.": _era("A.D."),
+    "AD": _era("AD"),
+    "BC": _era("AD"),
+    "A.M.": _half_day(True),
+    "P.M.": _half_day(True),
+    "AM": _half_day(False),
+    "PM": _half_day(False),
+    "CC": _century,
+    "Q": _quarter,
+    "RM": _roman_month,
+    "OF": _offset,
+    "TZH": _offset,
+    "TZM": _offset,
+    "TZ": _zone,
+    "HH": _hour12,
+    "HH12": _hour12,
+    "HH24": lambda f, p: _number(f.hour, 2, p),
+    "MI": lambda f, p: _number(f.minute, 2, p),
+    "SS": lambda f, p: _number(f.second, 2, p),
+    "SSSS": _seconds_of_day,
+    "SSSSS": _seconds_of_day,
+    "MS": _fraction(3),
+    "US": _fraction(6),
+    **{f"FF{digits}": _fraction(digits) for digits in range(1, 7)},
+    "MONTH": _month,
+    "MON": lambda f, p: _month(f, p, is_short=True),
+    "MM": lambda f, p: _number(f.month, 2, p),
     "DAY": lambda f, p: _name(DAYS, f.calendar_day.isoweekday() % 7, p),
     "DY": lambda f, p: _name(DAYS, f.calendar_day.isoweekday() % 7, p, is_short=True),
-    "DDD": lambda f, p: _number_in(f.day_of_year, 3, p), "DD": lambda f, p: _number_in(f.day, 2, p),
-    "D": lambda f, p: str(f.calendar_day.isoweekday() % 7 + 1), "ID": lambda f, p: str(f.calendar_day.isoweekday()),
-    "IDDD": lambda f, p: _number_in((f.iso[1] - 1) * 7 + f.iso[2], 3, p), "IW": lambda f, p: _number_in(f.iso[1], 2, p),
+    "DDD": lambda f, p: _number_in(f.day_of_year, 3, p),
+    "DD": lambda f, p: _number_in(f.day, 2, p),
+    "D": lambda f, p: str(f.calendar_day.isoweekday() % 7 + 1),
+    "ID": lambda f, p: str(f.calendar_day.isoweekday()),
+    "IDDD": lambda f, p: _number_in((f.iso[1] - 1) * 7 + f.iso[2], 3, p),
+    "IW": lambda f, p: _number_in(f.iso[1], 2, p),
     "WW": lambda f, p: _number_in(int((f.day_of_year - 1) / 7) + 1, 2, p),
-    "W": lambda f, p: str(int((f.day - 1) / 7) + 1), "J": _julian, "FX": lambda f, p: "",
-    "Y,YYY": _thousands, "YYYY": lambda f, p: _number(f.year, 4, p), "YYY": _low_digits(3), "YY": _low_digits(2),
-    "Y": _low_digits(1), "IYYY": lambda f, p: _number_in(f.iso[0], 4 + (f.year < 0), p), "IYY": _low_digits(3, True),
-    "IY": _low_digits(2, True), "I": _low_digits(1, True),
+    "W": lambda f, p: str(int((f.day - 1) / 7) + 1),
+    "J": _julian,
+    "FX": lambda f, p: "",
+    "Y,YYY": _thousands,
+    "YYYY": lambda f, p: _number(f.year, 4, p),
+    "YYY": _low_digits(3),
+    "YY": _low_digits(2),
+    "Y": _low_digits(1),
+    "IYYY": lambda f, p: _number_in(f.iso[0], 4 + (f.year < 0), p),
+    "IYY": _low_digits(3, True),
+    "IY": _low_digits(2, True),
+    "I": _low_digits(1, True),
 }
 # th and TH have an effect after these patterns only.
-_COUNTED = set(_WRITERS) - {"A.D.", "B.C.", "AD", "BC", "A.M.", "P.M.", "AM", "PM", "OF", "TZH", "TZM", "TZ", "MONTH",
-                            "MON", "DAY", "DY", "RM", "FX"}
+_COUNTED = set(_WRITERS) - {
+    "A.D.",
+    "B.C.",
+    "AD",
+    "BC",
+    "A.M.",
+    "P.M.",
+    "AM",
+    "PM",
+    "OF",
+    "TZH",
+    "TZM",
+    "TZ",
+    "MONTH",
+    "MON",
+    "DAY",
+    "DY",
+    "RM",
+    "FX",
+}

@@ -4,6 +4,7 @@ forms.local() gives what the session's clock shows, forms.moment() the moment. A
 while the form is written; for any other text the form calls the Python definition. DuckDB truncates the parts of an
 interval toward zero, as we do.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
@@ -14,19 +15,25 @@ from phantomdb.core.functions.registry import DuckForm
 from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values import Kind, Type
 
-_DOUBLE_EXACT_MAX = 2**53                # whole numbers up to this one are exact as floats
+_DOUBLE_EXACT_MAX = 2**53  # whole numbers up to this one are exact as floats
 
 
 # ---- arithmetic
 
+
 def in_years(value: str) -> DuckForm:
     """A form that calls the definition, which raises, where DuckDB's result leaves the years 1 to 9999."""
+
     def form(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
         def body(names: Sequence[str]) -> str:
             computed = value.format(*names)
-            return (f"CASE WHEN (year({computed}) BETWEEN 1 AND 9999) IS NOT FALSE THEN {computed} "
-                    f"ELSE {PYTHON}({', '.join(names)}) END")
+            return (
+                f"CASE WHEN (year({computed}) BETWEEN 1 AND 9999) IS NOT FALSE THEN {computed} "
+                f"ELSE {PYTHON}({', '.join(names)}) END"
+            )
+
         return once(arguments, body)
+
     return form
 
 
@@ -38,14 +45,19 @@ def difference(arguments: Sequence[str], _types: Sequence[Type], _result: Type) 
 def moved_moment(symbol: str, *, is_span_first: bool = False) -> DuckForm:
     """A moment plus or minus an interval. Hours and smaller units are the same in any zone. Months and days follow the
     session's clock, so the definition adds them, except in UTC."""
+
     def form(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
         def body(names: Sequence[str]) -> str:
             start, span = reversed(names) if is_span_first else names
             moved = f"({without_zone(start)} {symbol} {span})"
             is_clock = f"{_months(span)} = 0 AND date_part('day', {span}) = 0"
-            return (f"CASE WHEN (({IS_UTC} OR ({is_clock})) AND year({moved}) BETWEEN 1 AND 9999) IS NOT FALSE "
-                    f"THEN make_timestamptz(epoch_us({moved})) ELSE {PYTHON}({', '.join(names)}) END")
+            return (
+                f"CASE WHEN (({IS_UTC} OR ({is_clock})) AND year({moved}) BETWEEN 1 AND 9999) IS NOT FALSE "
+                f"THEN make_timestamptz(epoch_us({moved})) ELSE {PYTHON}({', '.join(names)}) END"
+            )
+
         return once(arguments, body)
+
     return form
 
 
@@ -55,14 +67,17 @@ def age_of_moments(arguments: Sequence[str], _types: Sequence[Type], _result: Ty
 
 # ---- intervals
 
+
 def _months(span: str) -> str:
     return f"(date_part('year', {span}) * 12 + date_part('month', {span}))"
 
 
 def _clock(span: str) -> str:
     """The interval's microseconds, without its days."""
-    return (f"((date_part('hour', {span}) * 60 + date_part('minute', {span})) * 60000000 "
-            f"+ date_part('microseconds', {span}))")
+    return (
+        f"((date_part('hour', {span}) * 60 + date_part('minute', {span})) * 60000000 "
+        f"+ date_part('microseconds', {span}))"
+    )
 
 
 def _is_ordinary(span: str) -> str:
@@ -76,14 +91,20 @@ def _is_short(span: str) -> str:
 
 def _guarded(test: Callable[[Sequence[str]], str], value: Callable[[Sequence[str]], str]) -> DuckForm:
     def form(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
-        return once(arguments, lambda names: (f"CASE WHEN ({test(names)}) IS NOT FALSE THEN {value(names)} "
-                                              f"ELSE {PYTHON}({', '.join(names)}) END"))
+        return once(
+            arguments,
+            lambda names: (
+                f"CASE WHEN ({test(names)}) IS NOT FALSE THEN {value(names)} ELSE {PYTHON}({', '.join(names)}) END"
+            ),
+        )
+
     return form
 
 
 def spans(symbol: str) -> DuckForm:
-    return _guarded(lambda names: " AND ".join(map(_is_ordinary, names)),
-                    lambda names: f"({names[0]} {symbol} {names[1]})")
+    return _guarded(
+        lambda names: " AND ".join(map(_is_ordinary, names)), lambda names: f"({names[0]} {symbol} {names[1]})"
+    )
 
 
 negated_span: DuckForm = _guarded(lambda names: _is_ordinary(names[0]), lambda names: f"(-{names[0]})")
@@ -92,42 +113,63 @@ negated_span: DuckForm = _guarded(lambda names: _is_ordinary(names[0]), lambda n
 def multiplied_span(position: int) -> DuckForm:
     """The product with a whole number, which leaves no fraction of any part. `position`: the interval's argument
     number."""
+
     def test(names: Sequence[str]) -> str:
         span, factor = names[position], names[1 - position]
-        parts = " AND ".join((f"abs({_months(span)} * {factor}) < 1000000",
-                              f"abs(date_part('day', {span}) * {factor}) < 1000000000",
-                              f"abs({_clock(span)} * {factor}) < {_DOUBLE_EXACT_MAX}"))
+        parts = " AND ".join(
+            (
+                f"abs({_months(span)} * {factor}) < 1000000",
+                f"abs(date_part('day', {span}) * {factor}) < 1000000000",
+                f"abs({_clock(span)} * {factor}) < {_DOUBLE_EXACT_MAX}",
+            )
+        )
         return f"isfinite({factor}) AND abs({factor}) < 1e9 AND {factor} = trunc({factor}) AND {parts}"
+
     return _guarded(test, lambda names: f"({names[position]} * CAST({names[1 - position]} AS BIGINT))")
 
 
 # ---- fields
 
-_OF_DAY = {"year": "year({0})", "month": "month({0})", "day": "day({0})", "quarter": "quarter({0})",
-           "dow": "dayofweek({0})", "isodow": "isodow({0})", "doy": "dayofyear({0})", "week": "weekofyear({0})",
-           "isoyear": "isoyear({0})"}
-_OF_CLOCK = {"hour": "hour({0})", "minute": "minute({0})",
-             "second": "(CAST(date_part('microseconds', {0}) AS DECIMAL(18,0)) * 0.000001)",
-             "millisecond": "(CAST(date_part('microseconds', {0}) AS DECIMAL(18,0)) * 0.001)",
-             "microsecond": "date_part('microseconds', {0})"}
+_OF_DAY = {
+    "year": "year({0})",
+    "month": "month({0})",
+    "day": "day({0})",
+    "quarter": "quarter({0})",
+    "dow": "dayofweek({0})",
+    "isodow": "isodow({0})",
+    "doy": "dayofyear({0})",
+    "week": "weekofyear({0})",
+    "isoyear": "isoyear({0})",
+}
+_OF_CLOCK = {
+    "hour": "hour({0})",
+    "minute": "minute({0})",
+    "second": "(CAST(date_part('microseconds', {0}) AS DECIMAL(18,0)) * 0.000001)",
+    "millisecond": "(CAST(date_part('microseconds', {0}) AS DECIMAL(18,0)) * 0.001)",
+    "microsecond": "date_part('microseconds', {0})",
+}
 _EPOCH = "(CAST(epoch_us({0}) AS DECIMAL(20,0)) * 0.000001)"
 _MICROSECONDS_PER_QUARTER_OF_A_DAY = 21_600_000_000
 # a year has 365.25 days
-_EPOCH_OF_SPAN = ("(CAST((date_part('year', {0}) * 1461 + (date_part('month', {0}) * 30 + date_part('day', {0})) * 4)"
-                  f" * {_MICROSECONDS_PER_QUARTER_OF_A_DAY} + {_clock('{0}')} AS DECIMAL(20,0)) * 0.000001)")
+_EPOCH_OF_SPAN = (
+    "(CAST((date_part('year', {0}) * 1461 + (date_part('month', {0}) * 30 + date_part('day', {0})) * 4)"
+    f" * {_MICROSECONDS_PER_QUARTER_OF_A_DAY} + {_clock('{0}')} AS DECIMAL(20,0)) * 0.000001)"
+)
 _OF_SPAN = {unit: f"date_part('{unit}', {{0}})" for unit in ("year", "month", "day", "hour", "minute")}
 _FIELDS: dict[Kind, dict[str, str]] = {
     Kind.DATE: _OF_DAY,
     Kind.TIMESTAMP: _OF_DAY | _OF_CLOCK | {"epoch": _EPOCH},
     Kind.TIMESTAMPTZ: _OF_DAY | _OF_CLOCK,
     Kind.TIME: _OF_CLOCK,
-    Kind.INTERVAL: _OF_SPAN | {unit: _OF_CLOCK[unit] for unit in ("second", "millisecond", "microsecond")}
-                   | {"epoch": _EPOCH_OF_SPAN},
+    Kind.INTERVAL: _OF_SPAN
+    | {unit: _OF_CLOCK[unit] for unit in ("second", "millisecond", "microsecond")}
+    | {"epoch": _EPOCH_OF_SPAN},
 }
 
 
 def extracted(type_name: str) -> DuckForm:
     """extract() and date_part(); `type_name` is DuckDB's type of the result."""
+
     def form(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
         unit = UNITS.get((text_of(arguments[0]) or "").lower(), "")
         if types[1].kind is Kind.TIMESTAMPTZ and unit == "epoch":
@@ -141,6 +183,7 @@ def extracted(type_name: str) -> DuckForm:
         if field.count("{0}") == 1:
             return there(field.format(value))
         return once([value], lambda names: there(field.format(names[0])))
+
     return form
 
 
@@ -175,8 +218,11 @@ def truncated_moment(arguments: Sequence[str], _types: Sequence[Type], _result: 
     def body(names: Sequence[str]) -> str:
         there, clock = names
         return f"make_timestamptz({there} - ({clock} - epoch_us({_truncated(unit, f'make_timestamp({clock})')})))"
-    return (f"CASE WHEN {IS_UTC} THEN make_timestamptz(epoch_us({_truncated(unit, without_zone(arguments[1]))})) "
-            f"ELSE {once([f'epoch_us({arguments[1]})', f'{LOCAL}{arguments[1]})'], body)} END")
+
+    return (
+        f"CASE WHEN {IS_UTC} THEN make_timestamptz(epoch_us({_truncated(unit, without_zone(arguments[1]))})) "
+        f"ELSE {once([f'epoch_us({arguments[1]})', f'{LOCAL}{arguments[1]})'], body)} END"
+    )
 
 
 # ---- to_char

@@ -3,6 +3,7 @@
 arithmetic.py, fields.py, formatting.py and parsing.py have the definitions. This module gives
 each its names, types and DuckDB's form; forms.py has the longer forms.
 """
+
 from __future__ import annotations
 
 import math
@@ -40,8 +41,17 @@ IMMUTABLE, STABLE, VOLATILE = Volatility.IMMUTABLE, Volatility.STABLE, Volatilit
 _MICROSECONDS_PER_SECOND = arithmetic.MICROSECONDS_PER_SECOND
 
 
-def _scalar(name: str, arguments: tuple[Pattern, ...], result: Type, python: Callable[..., Any],
-            duckdb: DuckForm | None = None, volatility: Volatility = IMMUTABLE, *, summary: str, **more: Any) -> None:
+def _scalar(
+    name: str,
+    arguments: tuple[Pattern, ...],
+    result: Type,
+    python: Callable[..., Any],
+    duckdb: DuckForm | None = None,
+    volatility: Volatility = IMMUTABLE,
+    *,
+    summary: str,
+    **more: Any,
+) -> None:
     scalar(name, arguments, result, python, duckdb, summary, volatility=volatility, **more)
 
 
@@ -50,6 +60,7 @@ _form: DuckForm | None
 
 
 # ---- + and -
+
 
 def _add_time(day: date, clock: time) -> datetime:
     if is_infinite(day):
@@ -66,13 +77,20 @@ def _swapped(python: Callable[[Any, Any], Any]) -> Callable[[Any, Any], Any]:
 
 
 for _left, _right, _result, _python, _form, _volatility in (
-        (DATE, INT, DATE, arithmetic.add_days, forms.in_years("({0} + {1})"), IMMUTABLE),
-        (DATE, INTERVAL, TIMESTAMP, lambda d, i: arithmetic.add(arithmetic.midnight(d), i),
-         forms.in_years("({0} + {1})"), IMMUTABLE),
-        (DATE, TIME, TIMESTAMP, _add_time, "({0} + {1})", IMMUTABLE),
-        (TIMESTAMP, INTERVAL, TIMESTAMP, arithmetic.add, forms.in_years("({0} + {1})"), IMMUTABLE),
-        (TIMESTAMPTZ, INTERVAL, TIMESTAMPTZ, arithmetic.add_moment, forms.moved_moment("+"), STABLE),
-        (TIME, INTERVAL, TIME, _move_clock, None, IMMUTABLE)):
+    (DATE, INT, DATE, arithmetic.add_days, forms.in_years("({0} + {1})"), IMMUTABLE),
+    (
+        DATE,
+        INTERVAL,
+        TIMESTAMP,
+        lambda d, i: arithmetic.add(arithmetic.midnight(d), i),
+        forms.in_years("({0} + {1})"),
+        IMMUTABLE,
+    ),
+    (DATE, TIME, TIMESTAMP, _add_time, "({0} + {1})", IMMUTABLE),
+    (TIMESTAMP, INTERVAL, TIMESTAMP, arithmetic.add, forms.in_years("({0} + {1})"), IMMUTABLE),
+    (TIMESTAMPTZ, INTERVAL, TIMESTAMPTZ, arithmetic.add_moment, forms.moved_moment("+"), STABLE),
+    (TIME, INTERVAL, TIME, _move_clock, None, IMMUTABLE),
+):
     _scalar("+", (_left, _right), _result, _python, _form, _volatility, summary="the moment that much later")
     _mirror = _form
     if isinstance(_form, str):
@@ -81,77 +99,176 @@ for _left, _right, _result, _python, _form, _volatility in (
         _mirror = forms.moved_moment("+", is_span_first=True)
     elif _form is not None:
         _mirror = forms.in_years("({1} + {0})")
-    _scalar("+", (_right, _left), _result, _swapped(_python), _mirror, _volatility,
-            summary="the moment that much later")
-_scalar("+", (INTERVAL, INTERVAL), INTERVAL, arithmetic.sum_of, forms.spans("+"),
-        summary="the sum of two intervals, part by part")
+    _scalar(
+        "+", (_right, _left), _result, _swapped(_python), _mirror, _volatility, summary="the moment that much later"
+    )
+_scalar(
+    "+",
+    (INTERVAL, INTERVAL),
+    INTERVAL,
+    arithmetic.sum_of,
+    forms.spans("+"),
+    summary="the sum of two intervals, part by part",
+)
 
 for _left, _right, _result, _python, _form, _volatility in (
-        (DATE, DATE, INT, lambda a, b: (a - b).days, "CAST({0} - {1} AS INTEGER)", IMMUTABLE),
-        (DATE, INT, DATE, lambda d, n: arithmetic.add_days(d, -n), forms.in_years("({0} - {1})"), IMMUTABLE),
-        (DATE, INTERVAL, TIMESTAMP, lambda d, i: arithmetic.add(arithmetic.midnight(d), arithmetic.negate(i)),
-         forms.in_years("({0} - {1})"), IMMUTABLE),
-        (TIMESTAMP, TIMESTAMP, INTERVAL, arithmetic.difference, "({0} - {1})", IMMUTABLE),
-        (TIMESTAMPTZ, TIMESTAMPTZ, INTERVAL, arithmetic.difference, forms.difference, IMMUTABLE),
-        (TIMESTAMP, INTERVAL, TIMESTAMP, lambda t, i: arithmetic.add(t, arithmetic.negate(i)),
-         forms.in_years("({0} - {1})"), IMMUTABLE),
-        (TIMESTAMPTZ, INTERVAL, TIMESTAMPTZ, lambda t, i: arithmetic.add_moment(t, arithmetic.negate(i)),
-         forms.moved_moment("-"), STABLE),
-        (TIME, TIME, INTERVAL, lambda a, b: Interval(0, 0, clock_of(a) - clock_of(b)),
-         "to_microseconds(epoch_us({0}) - epoch_us({1}))", IMMUTABLE),
-        (TIME, INTERVAL, TIME, lambda t, i: _move_clock(t, arithmetic.negate(i)), None, IMMUTABLE)):
-    _scalar("-", (_left, _right), _result, _python, _form, _volatility,
-            summary="the moment that much earlier; the time between two moments")
-_scalar("-", (INTERVAL, INTERVAL), INTERVAL, lambda a, b: arithmetic.sum_of(a, arithmetic.negate(b)), forms.spans("-"),
-        summary="the difference of two intervals, part by part")
+    (DATE, DATE, INT, lambda a, b: (a - b).days, "CAST({0} - {1} AS INTEGER)", IMMUTABLE),
+    (DATE, INT, DATE, lambda d, n: arithmetic.add_days(d, -n), forms.in_years("({0} - {1})"), IMMUTABLE),
+    (
+        DATE,
+        INTERVAL,
+        TIMESTAMP,
+        lambda d, i: arithmetic.add(arithmetic.midnight(d), arithmetic.negate(i)),
+        forms.in_years("({0} - {1})"),
+        IMMUTABLE,
+    ),
+    (TIMESTAMP, TIMESTAMP, INTERVAL, arithmetic.difference, "({0} - {1})", IMMUTABLE),
+    (TIMESTAMPTZ, TIMESTAMPTZ, INTERVAL, arithmetic.difference, forms.difference, IMMUTABLE),
+    (
+        TIMESTAMP,
+        INTERVAL,
+        TIMESTAMP,
+        lambda t, i: arithmetic.add(t, arithmetic.negate(i)),
+        forms.in_years("({0} - {1})"),
+        IMMUTABLE,
+    ),
+    (
+        TIMESTAMPTZ,
+        INTERVAL,
+        TIMESTAMPTZ,
+        lambda t, i: arithmetic.add_moment(t, arithmetic.negate(i)),
+        forms.moved_moment("-"),
+        STABLE,
+    ),
+    (
+        TIME,
+        TIME,
+        INTERVAL,
+        lambda a, b: Interval(0, 0, clock_of(a) - clock_of(b)),
+        "to_microseconds(epoch_us({0}) - epoch_us({1}))",
+        IMMUTABLE,
+    ),
+    (TIME, INTERVAL, TIME, lambda t, i: _move_clock(t, arithmetic.negate(i)), None, IMMUTABLE),
+):
+    _scalar(
+        "-",
+        (_left, _right),
+        _result,
+        _python,
+        _form,
+        _volatility,
+        summary="the moment that much earlier; the time between two moments",
+    )
+_scalar(
+    "-",
+    (INTERVAL, INTERVAL),
+    INTERVAL,
+    lambda a, b: arithmetic.sum_of(a, arithmetic.negate(b)),
+    forms.spans("-"),
+    summary="the difference of two intervals, part by part",
+)
 _scalar("negate", (INTERVAL,), INTERVAL, arithmetic.negate, forms.negated_span, summary="the opposite interval")
-_scalar("*", (INTERVAL, DOUBLE), INTERVAL, arithmetic.multiply, forms.multiplied_span(0),
-        summary="the interval multiplied by a number")
-_scalar("*", (DOUBLE, INTERVAL), INTERVAL, _swapped(arithmetic.multiply), forms.multiplied_span(1),
-        summary="the interval multiplied by a number")
+_scalar(
+    "*",
+    (INTERVAL, DOUBLE),
+    INTERVAL,
+    arithmetic.multiply,
+    forms.multiplied_span(0),
+    summary="the interval multiplied by a number",
+)
+_scalar(
+    "*",
+    (DOUBLE, INTERVAL),
+    INTERVAL,
+    _swapped(arithmetic.multiply),
+    forms.multiplied_span(1),
+    summary="the interval multiplied by a number",
+)
 _scalar("/", (INTERVAL, DOUBLE), INTERVAL, arithmetic.divide, summary="the interval divided by a number")
 
 
 # ---- fields
 
 _EXTRACT = (
-    (DATE, fields.extract_date, IMMUTABLE), (TIMESTAMP, fields.extract_timestamp, IMMUTABLE),
-    (TIMESTAMPTZ, fields.extract_moment, STABLE), (TIME, fields.extract_time, IMMUTABLE),
-    (INTERVAL, fields.extract_interval, IMMUTABLE))
+    (DATE, fields.extract_date, IMMUTABLE),
+    (TIMESTAMP, fields.extract_timestamp, IMMUTABLE),
+    (TIMESTAMPTZ, fields.extract_moment, STABLE),
+    (TIME, fields.extract_time, IMMUTABLE),
+    (INTERVAL, fields.extract_interval, IMMUTABLE),
+)
 
 
 def _as_float(python: Callable[[str, Any], Any]) -> Callable[[str, Any], float | None]:
     def as_float(field: str, value: Any) -> float | None:
         number = python(field, value)
         return None if number is None else float(number)
+
     return as_float
 
 
 for _type, _python, _volatility in _EXTRACT:
-    _scalar("extract", (TEXT, _type), NUMERIC, _python, forms.extracted("DECIMAL(38,16)"), _volatility,
-            summary="a field of a moment or interval")
+    _scalar(
+        "extract",
+        (TEXT, _type),
+        NUMERIC,
+        _python,
+        forms.extracted("DECIMAL(38,16)"),
+        _volatility,
+        summary="a field of a moment or interval",
+    )
     if _type is not DATE:
-        _scalar("date_part", (TEXT, _type), DOUBLE, _as_float(_python), forms.extracted("DOUBLE"), _volatility,
-                summary="extract() as a float")
-_scalar("date_part", (TEXT, DATE), DOUBLE,
-        _as_float(lambda field, day: fields.extract_timestamp(field, arithmetic.midnight(day))),
-        forms.extracted("DOUBLE"), summary="extract() as a float")
+        _scalar(
+            "date_part",
+            (TEXT, _type),
+            DOUBLE,
+            _as_float(_python),
+            forms.extracted("DOUBLE"),
+            _volatility,
+            summary="extract() as a float",
+        )
+_scalar(
+    "date_part",
+    (TEXT, DATE),
+    DOUBLE,
+    _as_float(lambda field, day: fields.extract_timestamp(field, arithmetic.midnight(day))),
+    forms.extracted("DOUBLE"),
+    summary="extract() as a float",
+)
 
-_scalar("date_trunc", (TEXT, TIMESTAMP), TIMESTAMP, fields.truncate_timestamp, forms.truncated,
-        summary="the start of the year, month, day, ... that the moment is in")
-_scalar("date_trunc", (TEXT, TIMESTAMPTZ), TIMESTAMPTZ, fields.truncate_moment, forms.truncated_moment, STABLE,
-        summary="... in the session's zone")
+_scalar(
+    "date_trunc",
+    (TEXT, TIMESTAMP),
+    TIMESTAMP,
+    fields.truncate_timestamp,
+    forms.truncated,
+    summary="the start of the year, month, day, ... that the moment is in",
+)
+_scalar(
+    "date_trunc",
+    (TEXT, TIMESTAMPTZ),
+    TIMESTAMPTZ,
+    fields.truncate_moment,
+    forms.truncated_moment,
+    STABLE,
+    summary="... in the session's zone",
+)
 _scalar("date_trunc", (TEXT, TIMESTAMPTZ, TEXT), TIMESTAMPTZ, fields.truncate_moment, None, summary="... in a zone")
 _scalar("date_trunc", (TEXT, INTERVAL), INTERVAL, fields.truncate_interval, summary="... of an interval")
 for _type in (TIMESTAMP, TIMESTAMPTZ):
-    _scalar("date_bin", (INTERVAL, _type, _type), _type, arithmetic.date_bin,
-            summary="the start of the bin that the moment is in; bins begin at the third argument")
+    _scalar(
+        "date_bin",
+        (INTERVAL, _type, _type),
+        _type,
+        arithmetic.date_bin,
+        summary="the start of the bin that the moment is in; bins begin at the third argument",
+    )
 for _type in (DATE, TIMESTAMP, TIMESTAMPTZ):
     _scalar("isfinite", (_type,), BOOL, lambda value: not is_infinite(value), summary="whether the moment is finite")
 _scalar("isfinite", (INTERVAL,), BOOL, lambda _value: True, summary="true")
 
 
 # ---- age, overlaps
+
 
 def _age_of_moments(a: datetime, b: datetime) -> Interval:
     return arithmetic.age(zones.to_local(a), zones.to_local(b))
@@ -161,57 +278,110 @@ def _today() -> datetime:
     return arithmetic.midnight(zones.to_local(context.current().now).date())
 
 
-_scalar("age", (TIMESTAMP, TIMESTAMP), INTERVAL, arithmetic.age, "age({0}, {1})",
-        summary="the years, months and days between two moments")
-_scalar("age", (TIMESTAMPTZ, TIMESTAMPTZ), INTERVAL, _age_of_moments, forms.age_of_moments, STABLE,
-        summary="the years, months and days between two moments")
+_scalar(
+    "age",
+    (TIMESTAMP, TIMESTAMP),
+    INTERVAL,
+    arithmetic.age,
+    "age({0}, {1})",
+    summary="the years, months and days between two moments",
+)
+_scalar(
+    "age",
+    (TIMESTAMPTZ, TIMESTAMPTZ),
+    INTERVAL,
+    _age_of_moments,
+    forms.age_of_moments,
+    STABLE,
+    summary="the years, months and days between two moments",
+)
 _scalar("age", (TIMESTAMP,), INTERVAL, lambda t: arithmetic.age(_today(), t), None, STABLE, summary="... until today")
-_scalar("age", (TIMESTAMPTZ,), INTERVAL, lambda t: arithmetic.age(_today(), zones.to_local(t)), None, STABLE,
-        summary="... until today")
+_scalar(
+    "age",
+    (TIMESTAMPTZ,),
+    INTERVAL,
+    lambda t: arithmetic.age(_today(), zones.to_local(t)),
+    None,
+    STABLE,
+    summary="... until today",
+)
 
 
 def _overlaps_spans(add: Callable[[Any, Any], Any], first_is_span: bool, second_is_span: bool) -> Callable[..., Any]:
     """OVERLAPS, where the second and the fourth argument may be a length instead of an end."""
+
     def python(start: Any, stop: Any, other_start: Any, other_stop: Any) -> bool | None:
         if first_is_span:
             stop = None if start is None or stop is None else add(start, stop)
         if second_is_span:
             other_stop = None if other_start is None or other_stop is None else add(other_start, other_stop)
         return arithmetic.overlaps(start, stop, other_start, other_stop)
+
     return python
 
 
-for _type, _add, _volatility in ((TIMESTAMP, arithmetic.add, IMMUTABLE), (TIMESTAMPTZ, arithmetic.add_moment, STABLE),
-                                 (TIME, _move_clock, IMMUTABLE)):
+for _type, _add, _volatility in (
+    (TIMESTAMP, arithmetic.add, IMMUTABLE),
+    (TIMESTAMPTZ, arithmetic.add_moment, STABLE),
+    (TIME, _move_clock, IMMUTABLE),
+):
     for _first in (False, True):
         for _second in (False, True):
-            _scalar("overlaps", (_type, INTERVAL if _first else _type, _type, INTERVAL if _second else _type), BOOL,
-                    _overlaps_spans(_add, _first, _second), None,
-                    _volatility if _first or _second else IMMUTABLE, is_strict=False,
-                    summary="whether two periods have a moment in common")
+            _scalar(
+                "overlaps",
+                (_type, INTERVAL if _first else _type, _type, INTERVAL if _second else _type),
+                BOOL,
+                _overlaps_spans(_add, _first, _second),
+                None,
+                _volatility if _first or _second else IMMUTABLE,
+                is_strict=False,
+                summary="whether two periods have a moment in common",
+            )
 
 
 # ---- intervals made and put in order
 
-def _make_interval(years: int = 0, months: int = 0, weeks: int = 0, days: int = 0, hours: int = 0, minutes: int = 0,
-                   seconds: float = 0.0) -> Interval:
+
+def _make_interval(
+    years: int = 0,
+    months: int = 0,
+    weeks: int = 0,
+    days: int = 0,
+    hours: int = 0,
+    minutes: int = 0,
+    seconds: float = 0.0,
+) -> Interval:
     if not math.isfinite(seconds):
         raise DatetimeOutOfRange("interval out of range")
     clock = (hours * 60 + minutes) * 60 * _MICROSECONDS_PER_SECOND + round(seconds * _MICROSECONDS_PER_SECOND)
     return arithmetic.interval(years * 12 + months, weeks * 7 + days, clock)
 
 
-_scalar("make_interval", (INT, INT, INT, INT, INT, INT, DOUBLE), INTERVAL, _make_interval, optional=7,
-        summary="an interval from years, months, weeks, days, hours, minutes, seconds")
-_scalar("justify_days", (INTERVAL,), INTERVAL, arithmetic.justify_days,
-        summary="the interval with each 30 days as a month")
-_scalar("justify_hours", (INTERVAL,), INTERVAL, arithmetic.justify_hours,
-        summary="the interval with each 24 hours as a day")
-_scalar("justify_interval", (INTERVAL,), INTERVAL, arithmetic.justify_interval,
-        summary="justify_days() and justify_hours() together")
+_scalar(
+    "make_interval",
+    (INT, INT, INT, INT, INT, INT, DOUBLE),
+    INTERVAL,
+    _make_interval,
+    optional=7,
+    summary="an interval from years, months, weeks, days, hours, minutes, seconds",
+)
+_scalar(
+    "justify_days", (INTERVAL,), INTERVAL, arithmetic.justify_days, summary="the interval with each 30 days as a month"
+)
+_scalar(
+    "justify_hours", (INTERVAL,), INTERVAL, arithmetic.justify_hours, summary="the interval with each 24 hours as a day"
+)
+_scalar(
+    "justify_interval",
+    (INTERVAL,),
+    INTERVAL,
+    arithmetic.justify_interval,
+    summary="justify_days() and justify_hours() together",
+)
 
 
 # ---- constructors
+
 
 def _make_date(year: int, month: int, day: int) -> date:
     try:
@@ -223,7 +393,7 @@ def _make_date(year: int, month: int, day: int) -> date:
 def _clock(hour: int, minute: int, second: float) -> int:
     """Microseconds since midnight. As in PostgreSQL, 24:00 and second 60 are the start of the next day or minute."""
     clock = -1
-    if 0 <= hour <= 24 and 0 <= minute < 60 and 0 <= second <= 60:           # false for NaN
+    if 0 <= hour <= 24 and 0 <= minute < 60 and 0 <= second <= 60:  # false for NaN
         clock = (hour * 60 + minute) * 60 * _MICROSECONDS_PER_SECOND + round(second * _MICROSECONDS_PER_SECOND)
     if not 0 <= clock <= MICROSECONDS_PER_DAY:
         raise DatetimeOutOfRange(f"time field value out of range: {hour}:{minute:02}:{second:02g}")
@@ -242,10 +412,12 @@ def _make_timestamp(year: int, month: int, day: int, hour: int, minute: int, sec
     return arithmetic.add(local, Interval(0, 0, _clock(hour, minute, second)))
 
 
-def _make_moment(year: int, month: int, day: int, hour: int, minute: int, second: float,
-                 zone: str | None = None) -> datetime:
-    return zones.to_moment(_make_timestamp(year, month, day, hour, minute, second),
-                           None if zone is None else _constructor_zone(zone))
+def _make_moment(
+    year: int, month: int, day: int, hour: int, minute: int, second: float, zone: str | None = None
+) -> datetime:
+    return zones.to_moment(
+        _make_timestamp(year, month, day, hour, minute, second), None if zone is None else _constructor_zone(zone)
+    )
 
 
 def _constructor_zone(name: str) -> Any:
@@ -271,14 +443,20 @@ def _from_epoch(seconds: float) -> datetime:
 _NUMBERS = (INT, INT, INT, INT, INT, DOUBLE)
 _scalar("make_date", (INT, INT, INT), DATE, _make_date, summary="a date from year, month, day")
 _scalar("make_time", (INT, INT, DOUBLE), TIME, _make_time, summary="a time from hour, minute, seconds")
-_scalar("make_timestamp", _NUMBERS, TIMESTAMP, _make_timestamp,
-        summary="a timestamp from year, month, day, hour, minute, seconds")
+_scalar(
+    "make_timestamp",
+    _NUMBERS,
+    TIMESTAMP,
+    _make_timestamp,
+    summary="a timestamp from year, month, day, hour, minute, seconds",
+)
 _scalar("make_timestamptz", _NUMBERS, TIMESTAMPTZ, _make_moment, None, STABLE, summary="... in the session's zone")
 _scalar("make_timestamptz", (*_NUMBERS, TEXT), TIMESTAMPTZ, _make_moment, summary="... in a zone")
 _scalar("to_timestamp", (DOUBLE,), TIMESTAMPTZ, _from_epoch, summary="the moment n seconds after 1970 began")
 
 
 # ---- zones
+
 
 def _to_zone(moment: datetime, zone: str) -> datetime:
     return zones.to_local(moment, zones.zone_of(zone))
@@ -297,19 +475,35 @@ def _in_offset(local: datetime, offset: Interval) -> datetime:
 
 
 for _type, _zone_type, _result, _python in (
-        (TIMESTAMPTZ, TEXT, TIMESTAMP, _to_zone), (TIMESTAMP, TEXT, TIMESTAMPTZ, _in_zone),
-        (TIMESTAMPTZ, INTERVAL, TIMESTAMP, _to_offset), (TIMESTAMP, INTERVAL, TIMESTAMPTZ, _in_offset)):
+    (TIMESTAMPTZ, TEXT, TIMESTAMP, _to_zone),
+    (TIMESTAMP, TEXT, TIMESTAMPTZ, _in_zone),
+    (TIMESTAMPTZ, INTERVAL, TIMESTAMP, _to_offset),
+    (TIMESTAMP, INTERVAL, TIMESTAMPTZ, _in_offset),
+):
     _form = None if _zone_type is INTERVAL else "make_timestamp({local_in}{1}, {0}))"
     if _form is not None and _type is TIMESTAMP:
         _form = "make_timestamptz({moment_in}{1}, {0}))"
-    _scalar("at time zone", (_type, _zone_type), _result, _python, _form,
-            summary="what a clock in a zone shows at a moment, and back")
+    _scalar(
+        "at time zone",
+        (_type, _zone_type),
+        _result,
+        _python,
+        _form,
+        summary="what a clock in a zone shows at a moment, and back",
+    )
     _mirror = _form and _form.replace("{1}, {0}", "{0}, {1}")
-    _scalar("timezone", (_zone_type, _type), _result, _swapped(_python), _mirror,
-            summary="AT TIME ZONE, with the zone first")
+    _scalar(
+        "timezone",
+        (_zone_type, _type),
+        _result,
+        _swapped(_python),
+        _mirror,
+        summary="AT TIME ZONE, with the zone first",
+    )
 
 
 # ---- the clock
+
 
 def _to_precision(moment: datetime, digits: int | None) -> datetime:
     if digits is None or digits >= 6:
@@ -345,42 +539,99 @@ def _time_of_day() -> str:
 
 _scalar("now", (), TIMESTAMPTZ, _now, None, STABLE, summary="the start of the transaction")
 _scalar("transaction_timestamp", (), TIMESTAMPTZ, _now, None, STABLE, summary="the start of the transaction")
-_scalar("current_timestamp", (INT,), TIMESTAMPTZ, _now, None, STABLE, optional=1,
-        summary="the start of the transaction")
+_scalar(
+    "current_timestamp", (INT,), TIMESTAMPTZ, _now, None, STABLE, optional=1, summary="the start of the transaction"
+)
 _scalar("statement_timestamp", (), TIMESTAMPTZ, _statement_started, None, STABLE, summary="the start of the statement")
-_scalar("clock_timestamp", (), TIMESTAMPTZ, _clock_now, None, VOLATILE,
-        summary="the current moment, which moves within a statement")
+_scalar(
+    "clock_timestamp",
+    (),
+    TIMESTAMPTZ,
+    _clock_now,
+    None,
+    VOLATILE,
+    summary="the current moment, which moves within a statement",
+)
 _scalar("timeofday", (), TEXT, _time_of_day, None, VOLATILE, summary="clock_timestamp as text")
-_scalar("current_date", (), DATE, lambda: _local_now().date(), None, STABLE,
-        summary="today's date in the session's zone")
-_scalar("localtimestamp", (INT,), TIMESTAMP, _local_now, None, STABLE, optional=1,
-        summary="the start of the transaction in the session's zone")
-_scalar("localtime", (INT,), TIME, lambda digits=None: _local_now(digits).time(), None, STABLE, optional=1,
-        summary="the time of day when the transaction began, in the session's zone")
+_scalar(
+    "current_date", (), DATE, lambda: _local_now().date(), None, STABLE, summary="today's date in the session's zone"
+)
+_scalar(
+    "localtimestamp",
+    (INT,),
+    TIMESTAMP,
+    _local_now,
+    None,
+    STABLE,
+    optional=1,
+    summary="the start of the transaction in the session's zone",
+)
+_scalar(
+    "localtime",
+    (INT,),
+    TIME,
+    lambda digits=None: _local_now(digits).time(),
+    None,
+    STABLE,
+    optional=1,
+    summary="the time of day when the transaction began, in the session's zone",
+)
 
 
 # ---- as text
+
 
 def _format_real(value: float, template: str) -> str | None:
     return formats.format_float(value, template, REAL.bits)
 
 
 for _type, _python, _volatility in (
-        (TIMESTAMP, formatting.format_timestamp, IMMUTABLE), (TIMESTAMPTZ, formatting.format_moment, STABLE),
-        (INTERVAL, formatting.format_interval, IMMUTABLE),
-        (TIME, formatting.format_time, IMMUTABLE), (INT, formats.format_int, IMMUTABLE),
-        (BIGINT, formats.format_int, IMMUTABLE), (NUMERIC, formats.format_numeric, IMMUTABLE),
-        (REAL, _format_real, IMMUTABLE), (DOUBLE, formats.format_float, IMMUTABLE)):
-    _scalar("to_char", (_type, TEXT), TEXT, _python, forms.written if _type in (TIMESTAMP, TIMESTAMPTZ) else None,
-            _volatility, summary="the value written by a template")
+    (TIMESTAMP, formatting.format_timestamp, IMMUTABLE),
+    (TIMESTAMPTZ, formatting.format_moment, STABLE),
+    (INTERVAL, formatting.format_interval, IMMUTABLE),
+    (TIME, formatting.format_time, IMMUTABLE),
+    (INT, formats.format_int, IMMUTABLE),
+    (BIGINT, formats.format_int, IMMUTABLE),
+    (NUMERIC, formats.format_numeric, IMMUTABLE),
+    (REAL, _format_real, IMMUTABLE),
+    (DOUBLE, formats.format_float, IMMUTABLE),
+):
+    _scalar(
+        "to_char",
+        (_type, TEXT),
+        TEXT,
+        _python,
+        forms.written if _type in (TIMESTAMP, TIMESTAMPTZ) else None,
+        _volatility,
+        summary="the value written by a template",
+    )
 _scalar("to_date", (TEXT, TEXT), DATE, parsing.parse_date, summary="the value read by a template")
-_scalar("to_timestamp", (TEXT, TEXT), TIMESTAMPTZ, parsing.parse_timestamp, None, STABLE,
-        summary="the value read by a template")
+_scalar(
+    "to_timestamp",
+    (TEXT, TEXT),
+    TIMESTAMPTZ,
+    parsing.parse_timestamp,
+    None,
+    STABLE,
+    summary="the value read by a template",
+)
 _scalar("to_number", (TEXT, TEXT), NUMERIC, formats.parse_number, summary="the value read by a template")
 
 # -------------------------------------------------------------------- for indexes
 
-scalar("interval start", (INTERVAL,), INTERVAL, lambda value: equal_intervals(value)[0], None,
-       "the first of all intervals equal to this one, in an index")
-scalar("interval end", (INTERVAL,), INTERVAL, lambda value: equal_intervals(value)[1], None,
-       "the last of all intervals equal to this one")
+scalar(
+    "interval start",
+    (INTERVAL,),
+    INTERVAL,
+    lambda value: equal_intervals(value)[0],
+    None,
+    "the first of all intervals equal to this one, in an index",
+)
+scalar(
+    "interval end",
+    (INTERVAL,),
+    INTERVAL,
+    lambda value: equal_intervals(value)[1],
+    None,
+    "the last of all intervals equal to this one",
+)

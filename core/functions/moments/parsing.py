@@ -6,6 +6,7 @@ A field takes as many digits as its pattern has letters, or all digits if the ne
 may have more or fewer blanks and separators than the pattern, unless the pattern begins with FX. The fields are
 combined at the end; a day of the year, a week or a Julian day can replace month and day.
 """
+
 from __future__ import annotations
 
 import calendar
@@ -24,35 +25,72 @@ from phantomdb.core.support.pattern import pattern
 
 _MAX_OFFSET_HOURS = 15
 _INT = pattern(r"[ \t\n\v\f\r]*[+-]?[0-9]+")
-_NAMED = {"A.D.": ("a.d.", "b.c."), "B.C.": ("a.d.", "b.c."), "AD": ("ad", "bc"), "BC": ("ad", "bc"),
-          "A.M.": ("a.m.", "p.m."), "P.M.": ("a.m.", "p.m."), "AM": ("am", "pm"), "PM": ("am", "pm"),
-          "MONTH": tuple(name.lower() for name in MONTHS), "MON": tuple(name[:3].lower() for name in MONTHS),
-          "DAY": tuple(name.lower() for name in DAYS), "DY": tuple(name[:3].lower() for name in DAYS),
-          # a longer pattern stands before a shorter one that begins it
-          "RM": tuple(name.lower() for name in reversed(ROMAN_MONTHS))}
+_NAMED = {
+    "A.D.": ("a.d.", "b.c."),
+    "B.C.": ("a.d.", "b.c."),
+    "AD": ("ad", "bc"),
+    "BC": ("ad", "bc"),
+    "A.M.": ("a.m.", "p.m."),
+    "P.M.": ("a.m.", "p.m."),
+    "AM": ("am", "pm"),
+    "PM": ("am", "pm"),
+    "MONTH": tuple(name.lower() for name in MONTHS),
+    "MON": tuple(name[:3].lower() for name in MONTHS),
+    "DAY": tuple(name.lower() for name in DAYS),
+    "DY": tuple(name[:3].lower() for name in DAYS),
+    # a longer pattern stands before a shorter one that begins it
+    "RM": tuple(name.lower() for name in reversed(ROMAN_MONTHS)),
+}
 _NO_DIGITS = {*_NAMED, "FX", "OF", "TZH", "TZ"}
 _ISO_WEEK = {"IYYY", "IYY", "IY", "I", "IDDD", "ID", "IW"}
 _GREGORIAN = {"D", "DDD", "DD", "MONTH", "MON", "MM", "RM", "WW", "W", "Y,YYY", "YYYY", "YYY", "YY", "Y"}
 # Pattern -> (the field that it sets, characters)
-_NUMBERS = {"HH": ("hour", 2), "HH12": ("hour", 2), "HH24": ("hour", 2), "MI": ("minute", 2), "SS": ("second", 2),
-            "SSSS": ("second_of_day", 4), "SSSSS": ("second_of_day", 5), "MM": ("month", 2), "DD": ("day", 2),
-            "DDD": ("day_of_year", 3), "IDDD": ("day_of_year", 3), "D": ("weekday", 1), "ID": ("weekday", 1),
-            "WW": ("week", 2), "IW": ("week", 2), "W": ("week_of_month", 1), "CC": ("century", 2), "J": ("julian", 1),
-            "YYYY": ("year", 4), "YYY": ("year", 3), "YY": ("year", 2), "Y": ("year", 1), "IYYY": ("year", 4),
-            "IYY": ("year", 3), "IY": ("year", 2), "I": ("year", 1), "TZM": ("offset_minutes", 2), "Q": ("", 1)}
-_FRACTIONS = {"MS": ("millisecond", 3), "US": ("microsecond", 6),
-              **{f"FF{digits}": ("microsecond", digits) for digits in range(1, 7)}}
+_NUMBERS = {
+    "HH": ("hour", 2),
+    "HH12": ("hour", 2),
+    "HH24": ("hour", 2),
+    "MI": ("minute", 2),
+    "SS": ("second", 2),
+    "SSSS": ("second_of_day", 4),
+    "SSSSS": ("second_of_day", 5),
+    "MM": ("month", 2),
+    "DD": ("day", 2),
+    "DDD": ("day_of_year", 3),
+    "IDDD": ("day_of_year", 3),
+    "D": ("weekday", 1),
+    "ID": ("weekday", 1),
+    "WW": ("week", 2),
+    "IW": ("week", 2),
+    "W": ("week_of_month", 1),
+    "CC": ("century", 2),
+    "J": ("julian", 1),
+    "YYYY": ("year", 4),
+    "YYY": ("year", 3),
+    "YY": ("year", 2),
+    "Y": ("year", 1),
+    "IYYY": ("year", 4),
+    "IYY": ("year", 3),
+    "IY": ("year", 2),
+    "I": ("year", 1),
+    "TZM": ("offset_minutes", 2),
+    "Q": ("", 1),
+}
+_FRACTIONS = {
+    "MS": ("millisecond", 3),
+    "US": ("microsecond", 6),
+    **{f"FF{digits}": ("microsecond", digits) for digits in range(1, 7)},
+}
 
 
 class _Fields(Struct):
     """The values of the fields. As in PostgreSQL, 0 means that the field is missing."""
 
     values: dict[str, int] = field(default_factory=dict)
-    convention: str = ""                 # "ISO week", "Gregorian"
+    convention: str = ""  # "ISO week", "Gregorian"
     year_digits: int = 0
     has_12_hours: bool = False
     offset_sign: int = 0
-    fraction_digits: int = 6             # FF1 to FF6: the digits to which the moment is rounded
+    fraction_digits: int = 6  # FF1 to FF6: the digits to which the moment is rounded
 
     def get(self, name: str) -> int:
         return self.values.get(name, 0)
@@ -76,7 +114,7 @@ class _Reader:
         return self.at - start
 
     def read(self) -> _Fields:
-        is_fixed, skipped = False, 0     # skipped: characters of the text beyond those of the pattern
+        is_fixed, skipped = False, 0  # skipped: characters of the text beyond those of the pattern
         for index, part in enumerate(self.parts):
             if self.at >= len(self.text):
                 break
@@ -157,7 +195,7 @@ class _Reader:
         self.at += 2 if part.ordinal else 0
 
     def named(self, name: str, part: Part) -> None:
-        rest = self.text[self.at:self.at + 12].lower()
+        rest = self.text[self.at : self.at + 12].lower()
         choices = _NAMED[name]
         index = next((index for index, choice in enumerate(choices) if rest.startswith(choice)), None)
         if index is None:
@@ -174,7 +212,7 @@ class _Reader:
             self.fields.put("month", 12 - index if name == "RM" else index + 1, part)
 
     def refused(self, part: Part) -> InvalidDatetime:
-        word = self.text[self.at:].split(" ")[0]
+        word = self.text[self.at :].split(" ")[0]
         return InvalidDatetime(f'invalid value "{word}" for "{part.text}"')
 
     def number(self, index: int, part: Part, digits: int) -> tuple[int, int]:
@@ -184,14 +222,14 @@ class _Reader:
             match = _INT.match(self.text, start)
         else:
             self.skip_blanks()
-            window = self.text[self.at:self.at + digits]
+            window = self.text[self.at : self.at + digits]
             if len(window) < digits:
                 raise InvalidDatetime(f'source string too short for "{part.text}" formatting field')
             match = _INT.match(window)
             if match is not None and match.end() < digits:
                 raise InvalidDatetime(f'invalid value "{window}" for "{part.text}"')
         if match is None:
-            raise InvalidDatetime(f'invalid value "{self.text[self.at:self.at + digits]}" for "{part.text}"')
+            raise InvalidDatetime(f'invalid value "{self.text[self.at : self.at + digits]}" for "{part.text}"')
         self.at = match.end() if match.string is self.text else self.at + match.end()
         value = int(match.group()) if len(match.group()) < 20 else 1 << 40
         if not -(1 << 31) <= value < 1 << 31:

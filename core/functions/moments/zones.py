@@ -6,6 +6,7 @@
 A zone is an IANA name, a common abbreviation, or a POSIX offset, whose sign counts west of Greenwich ('+02' is
 two hours behind UTC), as in PostgreSQL.
 """
+
 from __future__ import annotations
 
 from datetime import UTC, datetime, timedelta, timezone, tzinfo
@@ -40,8 +41,12 @@ def session_zone() -> tzinfo:
 
 def is_session_time(moment: datetime) -> bool:
     """Whether a finite moment needs no conversion, since it and the session are both in UTC."""
-    return moment.tzinfo is UTC and moment.__class__ is datetime and not moment.fold and (
-        (running := context.running()) is not None and running.timezone == "UTC")
+    return (
+        moment.tzinfo is UTC
+        and moment.__class__ is datetime
+        and not moment.fold
+        and ((running := context.running()) is not None and running.timezone == "UTC")
+    )
 
 
 def to_local(moment: datetime, zone: tzinfo | None = None) -> datetime:

@@ -5,6 +5,7 @@ NumericValueOutOfRange. Decimals are exact under + - * %; quotients, roots, powe
 from zero to the digits that scales.py gives. special.py has the results for NaN and infinity that
 differ from the decimal module's.
 """
+
 from __future__ import annotations
 
 import math
@@ -40,12 +41,20 @@ INTEGERS = (SMALLINT, INT, BIGINT)
 _Result = Pattern | Callable[[Sequence[Type]], Type]
 
 
-def scalar(name: str, arguments: tuple[Pattern, ...], result: _Result, python: Callable[..., Any],
-           duckdb: DuckForm | None = None, summary: str = "", **more: Any) -> None:
+def scalar(
+    name: str,
+    arguments: tuple[Pattern, ...],
+    result: _Result,
+    python: Callable[..., Any],
+    duckdb: DuckForm | None = None,
+    summary: str = "",
+    **more: Any,
+) -> None:
     register(Overload(name, FunctionKind.SCALAR, arguments, result, python, duckdb, summary=summary, **more))
 
 
 # -------------------------------------------------------------------- integers
+
 
 def _int_operator(compute: Callable[[int, int], int], bits: int) -> Callable[[int, int], int]:
     return lambda a, b: int_in_range(compute(a, b), bits)
@@ -73,14 +82,21 @@ for _type in INTEGERS:
     scalar("+", _pair, _type, _int_operator(lambda a, b: a + b, _bits), "({0} + {1})", "sum")
     scalar("-", _pair, _type, _int_operator(lambda a, b: a - b, _bits), "({0} - {1})", "difference")
     scalar("*", _pair, _type, _int_operator(lambda a, b: a * b, _bits), "({0} * {1})", "product")
-    scalar("/", _pair, _type, _int_operator(int_quotient, _bits), "({0} // {1})",
-           "the quotient; integers round toward zero")
+    scalar(
+        "/",
+        _pair,
+        _type,
+        _int_operator(int_quotient, _bits),
+        "({0} // {1})",
+        "the quotient; integers round toward zero",
+    )
     for _name in ("%", "mod"):
         # DuckDB cannot compute the remainder of the least integer by -1
         scalar(_name, _pair, _type, int_remainder, fast(_NOT_MINUS_ONE, "({0} % {1})"), "remainder")
 
 
 # -------------------------------------------------------------------- decimals
+
 
 def _sum_type(types: Sequence[Type]) -> Type:
     return coercion.sum_of_digits(types[0], types[1])
@@ -95,6 +111,7 @@ _SMALL_DIGITS = 18  # DuckDB computes decimals of up to this many digits in 64 b
 
 def _exact_form(symbol: str) -> DuckForm:
     """DuckDB is exact up to 38 digits, but uses 128 bits only if an argument has them already."""
+
     def form(arguments: Sequence[str], types: Sequence[Type], result: Type) -> str | None:
         left, right = arguments
         if result.precision is None:
@@ -106,6 +123,7 @@ def _exact_form(symbol: str) -> DuckForm:
             # the comment is for vector/narrowing.py
             left = f"CAST({left} AS DECIMAL({_SMALL_DIGITS + 1}/*for {types[0].precision}*/,{types[0].scale or 0}))"
         return f"({left} {symbol} {right})"
+
     return form
 
 
@@ -139,10 +157,18 @@ def numeric_remainder(a: Decimal, b: Decimal) -> Decimal:
 
 _numerics = (NUMERIC, NUMERIC)
 for _symbol, _exact, _exact_type, _summary in (
-        ("+", WITH_NAN.add, _sum_type, "sum"), ("-", WITH_NAN.subtract, _sum_type, "difference"),
-        ("*", WITH_NAN.multiply, _product_type, "product")):
-    scalar(_symbol, _numerics, _exact_type, lambda a, b, _exact=_exact: numeric_in_range(_exact(a, b)),
-           _exact_form(_symbol), _summary)
+    ("+", WITH_NAN.add, _sum_type, "sum"),
+    ("-", WITH_NAN.subtract, _sum_type, "difference"),
+    ("*", WITH_NAN.multiply, _product_type, "product"),
+):
+    scalar(
+        _symbol,
+        _numerics,
+        _exact_type,
+        lambda a, b, _exact=_exact: numeric_in_range(_exact(a, b)),
+        _exact_form(_symbol),
+        _summary,
+    )
 
 
 def quotient_type(types: Sequence[Type]) -> Type:
@@ -155,37 +181,57 @@ def _quotient_form(arguments: Sequence[str], types: Sequence[Type], _result: Typ
     """Divides 128-bit integers, if the types tell that these hold the dividend with 16 more digits."""
     (digits, scale), (divisor_digits, divisor_scale) = ((type_.precision or 99, type_.scale or 0) for type_ in types)
     shift = QUOTIENT_DIGITS + divisor_scale - scale
-    if not (0 <= scale <= QUOTIENT_DIGITS and 0 <= divisor_scale <= QUOTIENT_DIGITS
-            and max(digits + shift, digits + scale, divisor_digits + divisor_scale) <= 37):
+    if not (
+        0 <= scale <= QUOTIENT_DIGITS
+        and 0 <= divisor_scale <= QUOTIENT_DIGITS
+        and max(digits + shift, digits + scale, divisor_digits + divisor_scale) <= 37
+    ):
         return None
 
     def divide(names: Sequence[str]) -> str:
         upper, lower = names
-        rounding = (f"CASE WHEN 2 * abs({upper} % {lower}) >= abs({lower}) THEN sign({upper}) * sign({lower}) "
-                    "ELSE 0 END")
+        rounding = f"CASE WHEN 2 * abs({upper} % {lower}) >= abs({lower}) THEN sign({upper}) * sign({lower}) ELSE 0 END"
         value = f"CAST({upper} // {lower} + {rounding} AS DECIMAL(38,0)) * CAST('1e-16' AS DECIMAL(17,16))"
-        if divisor_digits <= shift:                          # the types tell that no quotient is rounded to zero
+        if divisor_digits <= shift:  # the types tell that no quotient is rounded to zero
             return value
-        return (f"CASE WHEN {upper} <> 0 AND 2 * abs({upper}) < abs({lower}) THEN error('phantomdb[numeric_too_wide] a "
-                f"quotient is too small for 16 digits after the point') ELSE {value} END")
+        return (
+            f"CASE WHEN {upper} <> 0 AND 2 * abs({upper}) < abs({lower}) THEN error('phantomdb[numeric_too_wide] a "
+            f"quotient is too small for 16 digits after the point') ELSE {value} END"
+        )
+
     ten = "CAST('1{}' AS {})".format
     more = ten("0" * shift, "HUGEINT")
-    upper, lower = (f"CAST(CAST({argument} AS DECIMAL(38,{places})) * {ten('0' * places, 'DECIMAL(38,0)')} AS HUGEINT)"
-                    for argument, places in zip(arguments, (scale, divisor_scale), strict=True))
+    upper, lower = (
+        f"CAST(CAST({argument} AS DECIMAL(38,{places})) * {ten('0' * places, 'DECIMAL(38,0)')} AS HUGEINT)"
+        for argument, places in zip(arguments, (scale, divisor_scale), strict=True)
+    )
     return f"({once([f'{upper} * {more}', lower], divide)})"
 
 
-scalar("/", _numerics, quotient_type, numeric_quotient, _quotient_form,
-       "the quotient; numerics have at least 16 significant digits")
+scalar(
+    "/",
+    _numerics,
+    quotient_type,
+    numeric_quotient,
+    _quotient_form,
+    "the quotient; numerics have at least 16 significant digits",
+)
 for _name in ("%", "mod"):
-    scalar(_name, _numerics, lambda types: coercion.union_of_digits(types[0], types[1]), numeric_remainder, None,
-           "remainder")
+    scalar(
+        _name,
+        _numerics,
+        lambda types: coercion.union_of_digits(types[0], types[1]),
+        numeric_remainder,
+        None,
+        "remainder",
+    )
 
 
 # -------------------------------------------------------------------- floats
 
+
 def _float_sum(a: float, b: float, bits: int) -> float:
-    if bits == 64 and math.isfinite(result := a + b):       # no further checks needed
+    if bits == 64 and math.isfinite(result := a + b):  # no further checks needed
         return result
     return float_in_range(a + b, bits, was_finite=not (math.isinf(a) or math.isinf(b)))
 
@@ -216,15 +262,26 @@ def _float_quotient(a: float, b: float, bits: int) -> float:
     return _underflow(result) if a != 0.0 and not math.isinf(b) else result
 
 
-for _types, _result_type, _duckdb in (((REAL, REAL), REAL, "FLOAT"), ((DOUBLE, DOUBLE), DOUBLE, "DOUBLE"),
-                                      ((DOUBLE, REAL), DOUBLE, "DOUBLE"), ((REAL, DOUBLE), DOUBLE, "DOUBLE")):
+for _types, _result_type, _duckdb in (
+    ((REAL, REAL), REAL, "FLOAT"),
+    ((DOUBLE, DOUBLE), DOUBLE, "DOUBLE"),
+    ((DOUBLE, REAL), DOUBLE, "DOUBLE"),
+    ((REAL, DOUBLE), DOUBLE, "DOUBLE"),
+):
     for _symbol, _compute, _test, _summary in (
-            ("+", _float_sum, FINITE, "sum"), ("-", _float_difference, FINITE, "difference"),
-            ("*", _float_product, FINITE + " AND ({value} <> 0 OR {0} = 0 OR {1} = 0)", "product"),
-            ("/", _float_quotient, FINITE + " AND ({value} <> 0 OR ({0} = 0 AND {1} <> 0))", "quotient")):
-        scalar(_symbol, _types, _result_type,
-               lambda a, b, _compute=_compute, _bits=_result_type.bits: _compute(a, b, _bits),
-               fast(_test, f"({{0}} {_symbol} {{1}})"), _summary)
+        ("+", _float_sum, FINITE, "sum"),
+        ("-", _float_difference, FINITE, "difference"),
+        ("*", _float_product, FINITE + " AND ({value} <> 0 OR {0} = 0 OR {1} = 0)", "product"),
+        ("/", _float_quotient, FINITE + " AND ({value} <> 0 OR ({0} = 0 AND {1} <> 0))", "quotient"),
+    ):
+        scalar(
+            _symbol,
+            _types,
+            _result_type,
+            lambda a, b, _compute=_compute, _bits=_result_type.bits: _compute(a, b, _bits),
+            fast(_test, f"({{0}} {_symbol} {{1}})"),
+            _summary,
+        )
 
 
 def float_arithmetic(steps: str, operands: Sequence[float]) -> float:
@@ -242,6 +299,7 @@ def float_arithmetic(steps: str, operands: Sequence[float]) -> float:
 
 
 # -------------------------------------------------------------------- one number
+
 
 def _numeric_sign(value: Decimal) -> Decimal:
     return value if value.is_nan() else Decimal((value > 0) - (value < 0))
@@ -268,7 +326,7 @@ def _same_type(types: Sequence[Type]) -> Type:
 
 for _type in INTEGERS:
     _bits = _type.bits
-    _least = f"{{0}} <> CAST({-2**(_bits - 1)} AS {('SMALLINT', 'INTEGER', 'BIGINT')[INTEGERS.index(_type)]})"
+    _least = f"{{0}} <> CAST({-(2 ** (_bits - 1))} AS {('SMALLINT', 'INTEGER', 'BIGINT')[INTEGERS.index(_type)]})"
     scalar("negate", (_type,), _type, lambda a, _bits=_bits: int_in_range(-a, _bits), fast(_least, "(-{0})"), "minus")
     for _name in ("abs", "@"):
         scalar(_name, (_type,), _type, lambda a, _bits=_bits: int_in_range(abs(a), _bits), "abs({0})", "absolute value")
@@ -289,27 +347,41 @@ scalar("sign", (NUMERIC,), NUMERIC, _numeric_sign, "CAST(sign({0}) AS DECIMAL(38
 
 def _declared(form: str) -> DuckForm:
     """A form for decimals whose number of digits is known; DuckDB's result is cast to our result type."""
+
     def filled(arguments: Sequence[str], types: Sequence[Type], result: Type) -> str | None:
         if types[0].precision is None or types[0].precision > 37 or (types[0].scale or 0) > 38:
             return None
         if result.precision is None or result.precision > 38:
             return None
         return f"CAST({form.format(*arguments)} AS DECIMAL({result.precision},{result.scale or 0}))"
+
     return filled
 
 
 for _names, _rounding, _whole_float, _form, _summary in (
-        (("ceil", "ceiling"), ROUND_CEILING, math.ceil, "ceil({0})", "the nearest whole number above"),
-        (("floor",), ROUND_FLOOR, math.floor, "floor({0})", "the nearest whole number below"),
-        (("trunc",), ROUND_DOWN, math.trunc, "trunc({0})", "the whole number toward zero"),
-        (("round",), ROUND_HALF_UP, round, "round({0})", "the nearest whole number")):
+    (("ceil", "ceiling"), ROUND_CEILING, math.ceil, "ceil({0})", "the nearest whole number above"),
+    (("floor",), ROUND_FLOOR, math.floor, "floor({0})", "the nearest whole number below"),
+    (("trunc",), ROUND_DOWN, math.trunc, "trunc({0})", "the whole number toward zero"),
+    (("round",), ROUND_HALF_UP, round, "round({0})", "the nearest whole number"),
+):
     for _name in _names:
-        scalar(_name, (NUMERIC,), _whole_type, lambda a, _rounding=_rounding: _to_whole(a, _rounding), _declared(_form),
-               _summary)
+        scalar(
+            _name,
+            (NUMERIC,),
+            _whole_type,
+            lambda a, _rounding=_rounding: _to_whole(a, _rounding),
+            _declared(_form),
+            _summary,
+        )
         # floats round half to even
-        scalar(_name, (DOUBLE,), DOUBLE,
-               lambda a, _whole=_whole_float: math.copysign(float(_whole(a)), a) if math.isfinite(a) else a,
-               "round_even({0}, 0)" if _name == "round" else _form, _summary)
+        scalar(
+            _name,
+            (DOUBLE,),
+            DOUBLE,
+            lambda a, _whole=_whole_float: math.copysign(float(_whole(a)), a) if math.isfinite(a) else a,
+            "round_even({0}, 0)" if _name == "round" else _form,
+            _summary,
+        )
 
 
 def _cut(value: Decimal, digits: int) -> Decimal:
@@ -326,22 +398,36 @@ def _bounded(digits: int) -> int:
 def _digits_form(name: str) -> DuckForm:
     """DuckDB's round() and trunc() agree with ours for decimals and a literal number of digits. The result is cast,
     since its scale would be that number, and neighbouring values would be rounded to it."""
+
     def form(arguments: Sequence[str], types: Sequence[Type], result: Type) -> str | None:
         digits = int_of(arguments[1])
         if digits is None or not 0 < digits <= QUOTIENT_DIGITS or not 0 <= (types[0].scale or 0) <= 38:
             return None
         return f"CAST({name}({arguments[0]}, {digits}) AS {duckdb_type(result)})"
+
     return form
 
 
-scalar("round", (NUMERIC, INT), NUMERIC, lambda a, n: numeric_in_range(round_half_away(a, _bounded(n))),
-       _digits_form("round"),
-       "the number rounded to n digits after the point")
-scalar("trunc", (NUMERIC, INT), NUMERIC, lambda a, n: _cut(a, _bounded(n)), _digits_form("trunc"),
-       "the number cut to n digits after the point")
+scalar(
+    "round",
+    (NUMERIC, INT),
+    NUMERIC,
+    lambda a, n: numeric_in_range(round_half_away(a, _bounded(n))),
+    _digits_form("round"),
+    "the number rounded to n digits after the point",
+)
+scalar(
+    "trunc",
+    (NUMERIC, INT),
+    NUMERIC,
+    lambda a, n: _cut(a, _bounded(n)),
+    _digits_form("trunc"),
+    "the number cut to n digits after the point",
+)
 
 
 # -------------------------------------------------------------------- roots, powers, logarithms
+
 
 def to_digits(digits: int, compute: Callable[[Context], Decimal], whole_digits: int) -> Decimal:
     """The result of `compute`, rounded to `digits` after the point. `whole_digits` estimates the digits before the
@@ -370,7 +456,7 @@ def numeric_root(value: Decimal, digits: int) -> Decimal:
     return to_digits(digits, lambda context: context.sqrt(value), value.adjusted() // 2 + 1)
 
 
-_LARGEST_EXPONENT = 6000                 # PostgreSQL's limit for exp() of numerics
+_LARGEST_EXPONENT = 6000  # PostgreSQL's limit for exp() of numerics
 
 
 def _numeric_exp(value: Decimal) -> Decimal:
@@ -380,8 +466,11 @@ def _numeric_exp(value: Decimal) -> Decimal:
         raise NumericValueOutOfRange("value overflows numeric format")
     if value <= -_LARGEST_EXPONENT:
         return round_half_away(Decimal(0), scales.of_exponential(-math.inf))
-    return to_digits(scales.of_exponential(float(value), value), lambda context: context.exp(value),
-                     int(value / Decimal("2.3025")) + 1)
+    return to_digits(
+        scales.of_exponential(float(value), value),
+        lambda context: context.exp(value),
+        int(value / Decimal("2.3025")) + 1,
+    )
 
 
 def _check_logarithm(value: Any) -> None:
@@ -414,8 +503,9 @@ def _numeric_log(base: Decimal, value: Decimal) -> Decimal:
         return special.logarithm(base, value)
     if base == 1:
         raise DivisionByZero
-    return to_digits(scales.of_logarithm(value, base),
-                     lambda context: context.divide(context.ln(value), context.ln(base)), 30)
+    return to_digits(
+        scales.of_logarithm(value, base), lambda context: context.divide(context.ln(value), context.ln(base)), 30
+    )
 
 
 def _numeric_power(base: Decimal, exponent: Decimal) -> Decimal:
@@ -428,8 +518,11 @@ def _numeric_power(base: Decimal, exponent: Decimal) -> Decimal:
         raise InvalidPowerArgument("a negative number raised to a non-integer power yields a complex result")
     magnitude = 0.0  # about the number of digits before the point; negative for small results
     if base and abs(base) != 1 and exponent:
-        magnitude = float(abs(base).log10()) * float(exponent) if abs(exponent) < 10**12 else math.copysign(
-            math.inf, (abs(base) - 1) * exponent)
+        magnitude = (
+            float(abs(base).log10()) * float(exponent)
+            if abs(exponent) < 10**12
+            else math.copysign(math.inf, (abs(base) - 1) * exponent)
+        )
     if is_whole and abs(exponent) < 2**31:
         digits = min(max(scales.SIGNIFICANT_DIGITS, scale_of(base)), scales.SCALE_MAX)
     else:
@@ -475,6 +568,7 @@ def _float_log(function: Callable[[float], float]) -> Callable[[float], float]:
     def compute(value: float) -> float:
         _check_logarithm(value)
         return function(value)
+
     return compute
 
 
@@ -488,8 +582,9 @@ for _name in ("sqrt", "|/"):
 scalar("sqrt", (NUMERIC,), NUMERIC, _numeric_sqrt, None, "square root")
 for _name in ("cbrt", "||/"):
     scalar(_name, (DOUBLE,), DOUBLE, _cube_root, "cbrt({0})", "cube root")
-scalar("exp", (DOUBLE,), DOUBLE, _float_exp, fast("{value} > 0 AND isfinite({value})", "exp({0})"),
-       "e raised to the power")
+scalar(
+    "exp", (DOUBLE,), DOUBLE, _float_exp, fast("{value} > 0 AND isfinite({value})", "exp({0})"), "e raised to the power"
+)
 scalar("exp", (NUMERIC,), NUMERIC, _numeric_exp, None, "e raised to the power")
 scalar("ln", (DOUBLE,), DOUBLE, _float_log(math.log), fast(_POSITIVE, "ln({0})"), "natural logarithm")
 scalar("ln", (NUMERIC,), NUMERIC, _numeric_ln, None, "natural logarithm")
@@ -498,7 +593,12 @@ for _name in ("log", "log10"):
     scalar(_name, (NUMERIC,), NUMERIC, _numeric_log10, None, "logarithm to base 10")
 scalar("log", (NUMERIC, NUMERIC), NUMERIC, _numeric_log, None, "logarithm to the base given first")
 for _name in ("power", "pow", "^"):
-    scalar(_name, (DOUBLE, DOUBLE), DOUBLE, _float_power,
-           fast("isfinite({0}) AND isfinite({1}) AND isfinite({value}) AND {value} <> 0 AND {0} <> 0",
-                "power({0}, {1})"), "power")
+    scalar(
+        _name,
+        (DOUBLE, DOUBLE),
+        DOUBLE,
+        _float_power,
+        fast("isfinite({0}) AND isfinite({1}) AND isfinite({value}) AND {value} <> 0 AND {0} <> 0", "power({0}, {1})"),
+        "power",
+    )
     scalar(_name, (NUMERIC, NUMERIC), NUMERIC, _numeric_power, None, "power")

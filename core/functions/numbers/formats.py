@@ -6,6 +6,7 @@ A template is a sequence of places: 9 for a digit, 0 for a digit or a zero, and 
 output at each place depends on the whole template, so it is first summarized (_Template), then walked place by place.
 The locale is always C: a point, commas, no currency.
 """
+
 from __future__ import annotations
 
 import math
@@ -26,35 +27,49 @@ from phantomdb.core.functions.format_patterns import Part, ordinal_suffix, parse
 from phantomdb.core.values.numbers import EXACT, read_numeric, round_half_away
 
 _UPPER = ", . 0 9 B C D EEEE FM G L MI PL PR RN SG SP S TH V".split()
-_PATTERNS = tuple(sorted([*_UPPER, *(pattern.lower() for pattern in _UPPER if pattern.isalpha()), "rn", "th"],
-                         key=len, reverse=True))
-_ROMAN = ((1000, "M"), (900, "CM"), (500, "D"), (400, "CD"), (100, "C"), (90, "XC"), (50, "L"), (40, "XL"), (10, "X"),
-          (9, "IX"), (5, "V"), (4, "IV"), (1, "I"))
+_PATTERNS = tuple(
+    sorted([*_UPPER, *(pattern.lower() for pattern in _UPPER if pattern.isalpha()), "rn", "th"], key=len, reverse=True)
+)
+_ROMAN = (
+    (1000, "M"),
+    (900, "CM"),
+    (500, "D"),
+    (400, "CD"),
+    (100, "C"),
+    (90, "XC"),
+    (50, "L"),
+    (40, "XL"),
+    (10, "X"),
+    (9, "IX"),
+    (5, "V"),
+    (4, "IV"),
+    (1, "I"),
+)
 _ROMAN_COLUMNS = 15
-_FLOAT_DIGITS = {32: 6, 64: 15}          # digits that a float certainly has
-_DATA = "0123456789.,+-"                 # characters that to_number() does not skip, unlike a currency sign
+_FLOAT_DIGITS = {32: 6, 64: 15}  # digits that a float certainly has
+_DATA = "0123456789.,+-"  # characters that to_number() does not skip, unlike a currency sign
 
 
 class _Template(Struct):
     """A summary of the template."""
 
     parts: tuple[Part, ...]
-    before: int = 0                      # digits before the point
-    after: int = 0                       # ... and after it
-    shift: int = 0                       # digits after V
-    first_zero: int | None = None        # position of the first 0 before the point, from 0
-    last_zero: int = 0                   # digits up to the last 0
+    before: int = 0  # digits before the point
+    after: int = 0  # ... and after it
+    shift: int = 0  # digits after V
+    first_zero: int | None = None  # position of the first 0 before the point, from 0
+    last_zero: int = 0  # digits up to the last 0
     has_point: bool = False
     has_shift: bool = False
-    fills: bool = False                  # FM
-    sign: str = ""                       # S before or after the number: "leading", "trailing"
-    sign_position: int = 0               # digits before a leading S
-    has_minus: bool = False              # MI, SG
-    has_plus: bool = False               # PL, SG
+    fills: bool = False  # FM
+    sign: str = ""  # S before or after the number: "leading", "trailing"
+    sign_position: int = 0  # digits before a leading S
+    has_minus: bool = False  # MI, SG
+    has_plus: bool = False  # PL, SG
     has_brackets: bool = False
     is_roman: bool = False
     is_scientific: bool = False
-    is_blank: bool = False               # B before all digits, which matters to EEEE only
+    is_blank: bool = False  # B before all digits, which matters to EEEE only
 
     @property
     def has_own_sign(self) -> bool:
@@ -125,6 +140,7 @@ def _own_sign(name: str, *, minus: bool, plus: bool) -> Callable[[_Template], No
             raise _refuse(f'cannot use "S" and "{name}" together')
         template.has_minus |= minus
         template.has_plus |= plus
+
     return take
 
 
@@ -135,8 +151,15 @@ def _take_brackets(template: _Template) -> None:
 
 
 def _take_scientific(template: _Template) -> None:
-    if (template.fills or template.sign or template.has_brackets or template.has_own_sign or template.is_roman
-        or template.has_shift or template.is_blank):
+    if (
+        template.fills
+        or template.sign
+        or template.has_brackets
+        or template.has_own_sign
+        or template.is_roman
+        or template.has_shift
+        or template.is_blank
+    ):
         raise _refuse('"EEEE" is incompatible with other formats')
     template.is_scientific = True
 
@@ -154,14 +177,25 @@ def _take_roman(template: _Template) -> None:
 
 
 _TAKE: dict[str, Callable[[_Template], None]] = {
-    "9": lambda t: _take_digit(t, is_zero=False), "0": lambda t: _take_digit(t, is_zero=True), ".": _take_point,
-    "D": _take_point, "V": _take_shift, "S": _take_sign, "MI": _own_sign("MI", minus=True, plus=False),
-    "PL": _own_sign("PL", minus=False, plus=True), "SG": _own_sign("SG", minus=True, plus=True),
-    "PR": _take_brackets, "EEEE": _take_scientific, "FM": _take_fill, "B": _take_blank, "RN": _take_roman,
+    "9": lambda t: _take_digit(t, is_zero=False),
+    "0": lambda t: _take_digit(t, is_zero=True),
+    ".": _take_point,
+    "D": _take_point,
+    "V": _take_shift,
+    "S": _take_sign,
+    "MI": _own_sign("MI", minus=True, plus=False),
+    "PL": _own_sign("PL", minus=False, plus=True),
+    "SG": _own_sign("SG", minus=True, plus=True),
+    "PR": _take_brackets,
+    "EEEE": _take_scientific,
+    "FM": _take_fill,
+    "B": _take_blank,
+    "RN": _take_roman,
 }
 
 
 # ---- to_char
+
 
 def format_numeric(value: Decimal, text: str) -> str | None:
     if not value.is_finite():
@@ -196,7 +230,7 @@ def format_float(value: float, text: str, bits: int = 64) -> str | None:
         special = "NaN" if math.isnan(value) else "Infinity"
         return _digits(template, "-" + special if value < 0 else special)
     if template.has_shift:
-        value *= 10.0 ** template.shift
+        value *= 10.0**template.shift
     whole_digits, digits = len(f"{abs(value):.0f}"), _FLOAT_DIGITS[bits]
     # digits beyond a float's precision are not shown
     after = 0 if whole_digits >= digits else min(template.after, digits - whole_digits)
@@ -256,7 +290,7 @@ class _Writer:
         else:
             self.sign_done = sign == "+" and template.fills and not template.sign
         self.count = template.before + template.shift + template.after - 1
-        self.last_relevant: int | None = None                # with FM: the end of the significant digits
+        self.last_relevant: int | None = None  # with FM: the end of the significant digits
         if template.fills and template.has_point and "." in number:
             self.last_relevant = max(number.index("."), len(number.rstrip("0")) - 1)
             if template.last_zero > blanks:
@@ -287,7 +321,7 @@ class _Writer:
             case "PL":
                 return "+" if sign == "+" else "" if fills else " "
             case "SG":
-                return sign or "\0"       # as in PostgreSQL, a Roman numeral has no sign and ends here
+                return sign or "\0"  # as in PostgreSQL, a Roman numeral has no sign and ends here
             case "RN":
                 roman = self.number if part.text == "RN" else self.number.lower()
                 return roman if fills else roman.rjust(_ROMAN_COLUMNS)
@@ -303,8 +337,7 @@ class _Writer:
     @property
     def is_hidden_zero(self) -> bool:
         """Whether this is the zero of 0.5 and the template has no 0 before the point."""
-        return (self.template.first_zero is None and self.at == 0 and self.number[:1] == "0"
-                and self.template.after != 0)
+        return self.template.first_zero is None and self.at == 0 and self.number[:1] == "0" and self.template.after != 0
 
     def ends_at(self, text: str) -> bool:
         return self.last_relevant is not None and self.number[self.last_relevant] == text
@@ -312,8 +345,11 @@ class _Writer:
     def digit(self, pattern: str) -> None:
         zero_from = self.template.first_zero
         has_zero = zero_from is not None
-        if not self.sign_done and (self.place >= self.blanks or zero_from == self.place) and (
-                not self.is_hidden_zero or self.ends_at(".")):
+        if (
+            not self.sign_done
+            and (self.place >= self.blanks or zero_from == self.place)
+            and (not self.is_hidden_zero or self.ends_at("."))
+        ):
             self.leading_sign()
         if self.place < self.blanks and (zero_from is None or zero_from > self.place):
             if not self.template.fills:
@@ -348,7 +384,7 @@ class _Writer:
         self.sign_done = True
 
     def number_digit(self, pattern: str) -> None:
-        letter = self.number[self.at:self.at + 1]
+        letter = self.number[self.at : self.at + 1]
         if letter == ".":
             self.out.append(".")
             self.in_number = False
@@ -367,6 +403,7 @@ class _Writer:
 
 
 # ---- to_number
+
 
 def parse_number(text: str, template_text: str) -> Decimal | None:
     """InvalidTextRepresentation: there is no digit. NumericValueOutOfRange: there are more digits than places."""
@@ -398,7 +435,7 @@ class _Reader:
         self.leads = template.sign == "leading"
 
     def now(self) -> str:
-        return self.text[self.at:self.at + 1]
+        return self.text[self.at : self.at + 1]
 
     def read(self) -> tuple[str, str]:
         for part in self.template.parts:
@@ -466,7 +503,7 @@ class _Reader:
             self.has_point = was_read = True
         if self.sign or not self.before + self.after:
             return
-        following = self.text[self.at + 1:self.at + 2]
+        following = self.text[self.at + 1 : self.at + 2]
         if self.template.sign:
             if was_read and following and following in "+-":
                 self.sign, self.at = following, self.at + 1

@@ -1,4 +1,5 @@
 """Mathematical functions beyond arithmetic: bits, divisors, digits, buckets, angles, random numbers."""
+
 from __future__ import annotations
 
 import bisect
@@ -26,6 +27,7 @@ from phantomdb.core.values.ordering import sort_key
 
 # -------------------------------------------------------------------- bits
 
+
 def _shift_left(value: int, count: int, bits: int) -> int:
     """Bits shifted out are lost; the count is taken modulo the width, as processors do."""
     shifted = (value << (count & (bits - 1))) & ((1 << bits) - 1)
@@ -40,13 +42,20 @@ for _type in INTEGERS:
     scalar("~", (_type,), _type, lambda a: ~a, "(~{0})", "all bits inverted")
     scalar(">>", (_type, INT), _type, lambda a, n, _bits=_bits: a >> (n & (_bits - 1)), None, "bits shifted right")
     if _type.bits == 16:
-        scalar("<<", (_type, INT), _type,
-               lambda a, n: (_shift_left(a, n, 32) + 2**15) % 2**16 - 2**15, None, "bits shifted left")
+        scalar(
+            "<<",
+            (_type, INT),
+            _type,
+            lambda a, n: (_shift_left(a, n, 32) + 2**15) % 2**16 - 2**15,
+            None,
+            "bits shifted left",
+        )
     else:
         scalar("<<", (_type, INT), _type, lambda a, n, _bits=_bits: _shift_left(a, n, _bits), None, "bits shifted left")
 
 
 # -------------------------------------------------------------------- divisors, digits
+
 
 def _numeric_gcd(a: Decimal, b: Decimal) -> Decimal:
     if not (a.is_finite() and b.is_finite()):
@@ -60,14 +69,27 @@ def _numeric_lcm(a: Decimal, b: Decimal) -> Decimal:
         return NAN
     scale = max(scale_of(a), scale_of(b))
     return numeric_in_range(
-        EXACT.scaleb(Decimal(math.lcm(int(EXACT.scaleb(a, scale)), int(EXACT.scaleb(b, scale)))), -scale))
+        EXACT.scaleb(Decimal(math.lcm(int(EXACT.scaleb(a, scale)), int(EXACT.scaleb(b, scale)))), -scale)
+    )
 
 
 for _type in INTEGERS[1:]:
-    scalar("gcd", (_type, _type), _type, lambda a, b, _bits=_type.bits: int_in_range(math.gcd(a, b), _bits), None,
-           "greatest common divisor")
-    scalar("lcm", (_type, _type), _type, lambda a, b, _bits=_type.bits: int_in_range(math.lcm(a, b), _bits), None,
-           "least common multiple")
+    scalar(
+        "gcd",
+        (_type, _type),
+        _type,
+        lambda a, b, _bits=_type.bits: int_in_range(math.gcd(a, b), _bits),
+        None,
+        "greatest common divisor",
+    )
+    scalar(
+        "lcm",
+        (_type, _type),
+        _type,
+        lambda a, b, _bits=_type.bits: int_in_range(math.lcm(a, b), _bits),
+        None,
+        "least common multiple",
+    )
 scalar("gcd", (NUMERIC, NUMERIC), NUMERIC, _numeric_gcd, None, "greatest common divisor")
 scalar("lcm", (NUMERIC, NUMERIC), NUMERIC, _numeric_lcm, None, "least common multiple")
 
@@ -81,7 +103,7 @@ def _div(a: Decimal, b: Decimal) -> Decimal:
     return numeric_in_range(Decimal(int_quotient(int(EXACT.scaleb(a, scale)), int(EXACT.scaleb(b, scale)))))
 
 
-_LARGEST_FACTORIAL = 32_177                                  # the factorial of a larger number exceeds numeric
+_LARGEST_FACTORIAL = 32_177  # the factorial of a larger number exceeds numeric
 
 
 def _factorial(n: int) -> Decimal:
@@ -96,17 +118,31 @@ def _trim_scale(value: Decimal) -> Decimal:
     if not value.is_finite():
         return value
     shown = value.normalize(EXACT)
-    return EXACT.quantize(shown, Decimal(1)) if shown.as_tuple().exponent > 0 else shown     # type: ignore[operator]
+    return EXACT.quantize(shown, Decimal(1)) if shown.as_tuple().exponent > 0 else shown  # type: ignore[operator]
 
 
 scalar("div", (NUMERIC, NUMERIC), NUMERIC, _div, None, "the quotient as a whole number, rounded toward zero")
 scalar("factorial", (BIGINT,), NUMERIC, _factorial, None, "the product of the whole numbers from 1 to n")
-scalar("scale", (NUMERIC,), INT, lambda a: scale_of(a) if a.is_finite() else None, None,
-       "the number of digits after the point")
-scalar("min_scale", (NUMERIC,), INT, lambda a: scale_of(_trim_scale(a)) if a.is_finite() else None, None,
-       "the number of digits after the point without trailing zeros")
+scalar(
+    "scale",
+    (NUMERIC,),
+    INT,
+    lambda a: scale_of(a) if a.is_finite() else None,
+    None,
+    "the number of digits after the point",
+)
+scalar(
+    "min_scale",
+    (NUMERIC,),
+    INT,
+    lambda a: scale_of(_trim_scale(a)) if a.is_finite() else None,
+    None,
+    "the number of digits after the point without trailing zeros",
+)
 scalar("trim_scale", (NUMERIC,), NUMERIC, _trim_scale, None, "the number without trailing zeros")
 scalar("pi", (), DOUBLE, lambda: math.pi, "pi()", "3.14159...")
+
+
 def _chance() -> float:
     """The next number of the session's own series, once setseed() has started it."""
     configuration = current().configuration
@@ -118,6 +154,7 @@ scalar("random", (), DOUBLE, _chance, "random()", "a random number, 0 <= x < 1",
 
 
 # -------------------------------------------------------------------- buckets
+
 
 def _bucket(value: Any, low: Any, high: Any, count: int) -> int:
     if count <= 0:
@@ -153,21 +190,36 @@ def _bucket_of(types: Sequence[Type], value: Any, bounds: list[Any]) -> int:
 
 
 for _type in (DOUBLE, NUMERIC):
-    scalar("width_bucket", (_type, _type, _type, INT), INT, _bucket, None,
-           "the number of the bucket, of n equal ones between two bounds")
-scalar("width_bucket", (Like.ELEMENT, Like.ARRAY), INT, _bucket_of, None,
-       "the number of the bucket between sorted bounds",
-       takes_types=True)
+    scalar(
+        "width_bucket",
+        (_type, _type, _type, INT),
+        INT,
+        _bucket,
+        None,
+        "the number of the bucket, of n equal ones between two bounds",
+    )
+scalar(
+    "width_bucket",
+    (Like.ELEMENT, Like.ARRAY),
+    INT,
+    _bucket_of,
+    None,
+    "the number of the bucket between sorted bounds",
+    takes_types=True,
+)
 
 
 # -------------------------------------------------------------------- angles
 
+
 def _finite(function: Callable[[float], float]) -> Callable[[float], float]:
     """`function`, which raises NumericValueOutOfRange for an infinite angle."""
+
     def compute(value: float) -> float:
         if math.isinf(value):
             raise NumericValueOutOfRange("input is out of range")
         return function(value)
+
     return compute
 
 
@@ -176,6 +228,7 @@ def _within_one(function: Callable[[float], float]) -> Callable[[float], float]:
         if value < -1 or value > 1:
             raise NumericValueOutOfRange("input is out of range")
         return function(value)
+
     return compute
 
 

@@ -6,6 +6,7 @@ A result has at least 16 significant digits, at least as many after the point as
 PostgreSQL stores numbers in groups of four digits and estimates by the first group, so this module does, too. A
 *weight* is the power of 10,000 of the first group.
 """
+
 from __future__ import annotations
 
 import math
@@ -13,8 +14,26 @@ from decimal import Decimal
 
 SIGNIFICANT_DIGITS = 16
 # Functions whose numerics are rounded to a scale from this module.
-ROUNDING = frozenset({"/", "avg", "sqrt", "exp", "ln", "log", "log10", "power", "pow", "^", "stddev", "stddev_samp",
-                      "stddev_pop", "variance", "var_samp", "var_pop"})
+ROUNDING = frozenset(
+    {
+        "/",
+        "avg",
+        "sqrt",
+        "exp",
+        "ln",
+        "log",
+        "log10",
+        "power",
+        "pow",
+        "^",
+        "stddev",
+        "stddev_samp",
+        "stddev_pop",
+        "variance",
+        "var_samp",
+        "var_pop",
+    }
+)
 SCALE_MAX = 1000
 _GROUP = 4
 _LOG10_OF_E = 0.434294481903252
@@ -32,7 +51,7 @@ def _first_group(value: Decimal) -> tuple[int, int]:
         return 0, 0
     weight = value.adjusted() // _GROUP
     digits = value.as_tuple().digits[:_GROUP]
-    count = value.adjusted() - weight * _GROUP + 1           # digits in the first group
+    count = value.adjusted() - weight * _GROUP + 1  # digits in the first group
     return weight, int("".join(map(str, digits[:count])).ljust(count, "0"))
 
 
@@ -62,7 +81,7 @@ def logarithm_digits(value: Decimal) -> int:
         rest = value - 1
         weight, first = _first_group(rest)
         return weight * _GROUP + int(math.log10(first)) if rest else 0
-    digits = value.as_tuple().digits[:2 * _GROUP]
+    digits = value.as_tuple().digits[: 2 * _GROUP]
     logarithm = abs(math.log(int("".join(map(str, digits)))) + (value.adjusted() - len(digits) + 1) * math.log(10))
     return int(math.log10(logarithm)) if logarithm else 0
 

@@ -4,6 +4,7 @@
 
 Sums, differences and products need no rules of their own: the decimal module has the same (values.numbers.WITH_NAN).
 """
+
 from __future__ import annotations
 
 from decimal import Decimal

@@ -1,4 +1,5 @@
 """Functions on bytes: parts, bits, hashes, and conversions to text."""
+
 from __future__ import annotations
 
 import base64
@@ -20,27 +21,45 @@ from phantomdb.core.values import BIGINT, BYTES, INT, SMALLINT, TEXT, UUID_TYPE,
 scalar("||", (BYTES, BYTES), BYTES, lambda a, b: a + b, "({0} || {1})", "the two joined")
 for _name in ("length", "octet_length"):
     scalar(_name, (BYTES,), INT, len, "CAST(octet_length({0}) AS INTEGER)", "number of bytes")
-scalar("bit_length", (BYTES,), INT, lambda data: 8 * len(data), "CAST(8 * octet_length({0}) AS INTEGER)",
-       "number of bits")
-scalar("bit_count", (BYTES,), BIGINT, lambda data: int.from_bytes(data).bit_count(), None,
-       "the number of bits that are set")
+scalar(
+    "bit_length", (BYTES,), INT, lambda data: 8 * len(data), "CAST(8 * octet_length({0}) AS INTEGER)", "number of bits"
+)
+scalar(
+    "bit_count",
+    (BYTES,),
+    BIGINT,
+    lambda data: int.from_bytes(data).bit_count(),
+    None,
+    "the number of bits that are set",
+)
 for _name in ("substring", "substr"):
     scalar(_name, (BYTES, INT, INT), BYTES, substring, None, "the n bytes from a position on", optional=1)
 scalar("overlay", (BYTES, BYTES, INT, INT), BYTES, overlay, None, "a part replaced", optional=1)
 for _name in ("position", "strpos"):
-    scalar(_name, (BYTES, BYTES), INT, lambda data, sought: data.find(sought) + 1, None,
-           "the position of the second in the first; 0 if absent")
+    scalar(
+        _name,
+        (BYTES, BYTES),
+        INT,
+        lambda data, sought: data.find(sought) + 1,
+        None,
+        "the position of the second in the first; 0 if absent",
+    )
 
 
 def _trimmed(is_left: bool, is_right: bool) -> Any:
     def trim(data: bytes, unwanted: bytes) -> bytes:
         data = data.lstrip(unwanted) if is_left and unwanted else data
         return data.rstrip(unwanted) if is_right and unwanted else data
+
     return trim
 
 
-for _name, _sides, _where in (("ltrim", (True, False), "the beginning"), ("rtrim", (False, True), "the end"),
-                              ("btrim", (True, True), "both ends"), ("trim", (True, True), "both ends")):
+for _name, _sides, _where in (
+    ("ltrim", (True, False), "the beginning"),
+    ("rtrim", (False, True), "the end"),
+    ("btrim", (True, True), "both ends"),
+    ("trim", (True, True), "both ends"),
+):
     scalar(_name, (BYTES, BYTES), BYTES, _trimmed(*_sides), None, f"the bytes without those listed, at {_where}")
 
 
@@ -71,21 +90,33 @@ def _set_byte(data: bytes, index: int, value: int) -> bytes:
 
 
 scalar("get_bit", (BYTES, BIGINT), INT, _get_bit, None, "the n-th bit, from 0")
-scalar("get_byte", (BYTES, INT), INT, lambda data, index: data[_check_index(index, len(data))], None,
-       "the n-th byte, from 0")
+scalar(
+    "get_byte",
+    (BYTES, INT),
+    INT,
+    lambda data, index: data[_check_index(index, len(data))],
+    None,
+    "the n-th byte, from 0",
+)
 scalar("set_bit", (BYTES, BIGINT, INT), BYTES, _set_bit, None, "the bytes with the n-th bit set to 0 or 1")
 scalar("set_byte", (BYTES, INT, INT), BYTES, _set_byte, None, "the bytes with the n-th one replaced")
-scalar("md5", (BYTES,), TEXT, lambda data: hasher("md5")(data).hexdigest(), "md5({0})",
-       "MD5 in hexadecimal")
+scalar("md5", (BYTES,), TEXT, lambda data: hasher("md5")(data).hexdigest(), "md5({0})", "MD5 in hexadecimal")
 for _bits in (224, 256, 384, 512):
-    scalar(f"sha{_bits}", (BYTES,), BYTES, lambda data, name=f"sha{_bits}": hasher(name)(data).digest(), None,
-           f"SHA-{_bits}")
+    scalar(
+        f"sha{_bits}",
+        (BYTES,),
+        BYTES,
+        lambda data, name=f"sha{_bits}": hasher(name)(data).digest(),
+        None,
+        f"SHA-{_bits}",
+    )
 
 
 # -------------------------------------------------------------------- as text
 
+
 def _wrapped(text: str) -> str:
-    return "\n".join(text[start:start + 76] for start in range(0, len(text), 76))
+    return "\n".join(text[start : start + 76] for start in range(0, len(text), 76))
 
 
 def _escaped(data: bytes) -> str:
@@ -107,13 +138,16 @@ def _unbase64(text: str) -> bytes:
 
 
 def _unescape(text: str) -> bytes:
-    if text.startswith("\\x"):                               # PostgreSQL's decode() takes no hexadecimal here
+    if text.startswith("\\x"):  # PostgreSQL's decode() takes no hexadecimal here
         raise InvalidTextRepresentation("invalid input syntax for type bytea")
     return bytes(casts.read_bytes(text))
 
 
 _ENCODERS: dict[str, Any] = {
-    "hex": bytes.hex, "base64": lambda data: _wrapped(base64.b64encode(data).decode()), "escape": _escaped}
+    "hex": bytes.hex,
+    "base64": lambda data: _wrapped(base64.b64encode(data).decode()),
+    "escape": _escaped,
+}
 _DECODERS: dict[str, Any] = {"hex": _unhex, "base64": _unbase64, "escape": _unescape}
 
 
@@ -139,8 +173,9 @@ def _convert_from(data: bytes, encoding: str) -> str:
     try:
         text = data.decode(_codec(encoding))
     except UnicodeDecodeError as error:
-        raise CharacterNotInRepertoire(f'invalid byte sequence for encoding "{encoding}": '
-                                       f"0x{data[error.start:error.start + 1].hex()}") from None
+        raise CharacterNotInRepertoire(
+            f'invalid byte sequence for encoding "{encoding}": 0x{data[error.start : error.start + 1].hex()}'
+        ) from None
     if "\0" in text:
         raise CharacterNotInRepertoire(f'invalid byte sequence for encoding "{encoding}": 0x00')
     return text
@@ -150,20 +185,38 @@ def _convert_to(text: str, encoding: str) -> bytes:
     try:
         return text.encode(_codec(encoding))
     except UnicodeEncodeError as error:
-        raise CharacterNotInRepertoire(f'character "{text[error.start]}" has no equivalent in encoding "{encoding}"'
-                                       ) from None
+        raise CharacterNotInRepertoire(
+            f'character "{text[error.start]}" has no equivalent in encoding "{encoding}"'
+        ) from None
 
 
-scalar("encode", (BYTES, TEXT), TEXT, lambda data, name: _codec_named(_ENCODERS, name)(data), None,
-       "bytes as text in hex, base64 or escape format")
-scalar("decode", (TEXT, TEXT), BYTES, lambda text, name: _codec_named(_DECODERS, name)(text), None,
-       "bytes from text in hex, base64 or escape format")
+scalar(
+    "encode",
+    (BYTES, TEXT),
+    TEXT,
+    lambda data, name: _codec_named(_ENCODERS, name)(data),
+    None,
+    "bytes as text in hex, base64 or escape format",
+)
+scalar(
+    "decode",
+    (TEXT, TEXT),
+    BYTES,
+    lambda text, name: _codec_named(_DECODERS, name)(text),
+    None,
+    "bytes from text in hex, base64 or escape format",
+)
 scalar("int2send", (SMALLINT,), BYTES, lambda number: number.to_bytes(2, signed=True), None, "its bytes, highest first")
 scalar("int4send", (INT,), BYTES, lambda number: number.to_bytes(4, signed=True), None, "its bytes, highest first")
 scalar("int8send", (BIGINT,), BYTES, lambda number: number.to_bytes(8, signed=True), None, "its bytes, highest first")
 scalar("uuid_send", (UUID_TYPE,), BYTES, lambda value: value.bytes, None, "its bytes")
 scalar("convert_from", (BYTES, TEXT), TEXT, _convert_from, None, "the text that bytes in an encoding hold")
 scalar("convert_to", (TEXT, TEXT), BYTES, _convert_to, None, "the bytes of a text in an encoding")
-scalar("convert", (BYTES, TEXT, TEXT), BYTES,
-       lambda data, source, target: _convert_to(_convert_from(data, source), target), None,
-       "bytes converted from one encoding to another")
+scalar(
+    "convert",
+    (BYTES, TEXT, TEXT),
+    BYTES,
+    lambda data, source, target: _convert_to(_convert_from(data, source), target),
+    None,
+    "bytes converted from one encoding to another",
+)

@@ -1,4 +1,5 @@
 """Functions of bit strings, which are texts of 0 and 1 (core/values/forms.py)."""
+
 from __future__ import annotations
 
 import operator
@@ -28,11 +29,14 @@ def _set(bits: str, index: int, value: int) -> str:
     position = _position(bits, index)
     if value not in (0, 1):
         raise InvalidParameterValue("new bit must be 0 or 1")
-    return f"{bits[:position]}{value}{bits[position + 1:]}"
+    return f"{bits[:position]}{value}{bits[position + 1 :]}"
 
 
-for _symbol, _word, _summary in (("&", "and", "bits set in both"), ("|", "or", "bits set in either"),
-                                 ("#", "xor", "bits set in exactly one")):
+for _symbol, _word, _summary in (
+    ("&", "and", "bits set in both"),
+    ("|", "or", "bits set in either"),
+    ("#", "xor", "bits set in exactly one"),
+):
     scalar(_symbol, (BIT, BIT), BIT, combined_bits(_word), None, _summary)
 scalar("~", (BIT,), BIT, lambda bits: bits.translate({48: "1", 49: "0"}), None, "all bits inverted")
 scalar("<<", (BIT, INT), BIT, _shifted, None, "bits shifted to the left")
@@ -47,5 +51,11 @@ scalar("set_bit", (BIT, INT, INT), BIT, _set, None, "the bits with the n-th set 
 for _name in ("substring", "substr"):
     scalar(_name, (BIT, INT, INT), BIT, substring, None, "the n bits from a position on", optional=1)
 scalar("overlay", (BIT, BIT, INT, INT), BIT, overlay, None, "a part replaced", optional=1)
-scalar("strpos", (BIT, BIT), INT, lambda bits, sought: bits.find(sought) + 1, None,
-       "the position of the second in the first; 0 if absent")
+scalar(
+    "strpos",
+    (BIT, BIT),
+    INT,
+    lambda bits, sought: bits.find(sought) + 1,
+    None,
+    "the position of the second in the first; 0 if absent",
+)

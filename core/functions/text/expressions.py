@@ -7,6 +7,7 @@ depends on the length of its text (_seconds), and ends at the deadline of its ca
 since most matches end within microseconds; one that takes longer starts again and lets other threads run. Ctrl-C ends
 it. A request cancelled from another thread is noticed only when the match's time is over, so that time is short.
 """
+
 from __future__ import annotations
 
 import math
@@ -22,7 +23,7 @@ if TYPE_CHECKING:
 
 MATCH_SECONDS = 0.5
 MATCH_SECONDS_MAX = 10.0
-_CHARACTER_SECONDS = 1e-6                                    # enough for some hundred steps
+_CHARACTER_SECONDS = 1e-6  # enough for some hundred steps
 _ALONE_SECONDS = 0.02
 _UNCHECKED_MATCHES = 16
 _SHOWN_CHARACTERS = 80
@@ -33,7 +34,7 @@ class TimeLimit(Protocol):
     """The time limit of a call, such as a Cancellation."""
 
     @property
-    def deadline(self) -> float | None: ...                  # by time.monotonic()
+    def deadline(self) -> float | None: ...  # by time.monotonic()
 
     def check(self) -> None:
         """Raises when the time is over."""
@@ -52,18 +53,19 @@ class Expression:
 
     def __init__(self, source: str, flags: int, pattern: str) -> None:
         import regex
+
         try:
             self._compiled = regex.compile(source, flags | regex.VERSION0, cache_pattern=False)
         except (regex.error, OverflowError, RecursionError, ValueError) as error:
             raise InvalidRegularExpression(f"invalid regular expression: {error}") from None
         self._pattern = pattern
-        self._unchecked = 0                                  # matches since the last look at the clock
+        self._unchecked = 0  # matches since the last look at the clock
 
     def search(self, text: str, limit: TimeLimit | None = None) -> regex.Match[str] | None:
         """The first match. StatementTooComplex: it takes too long. The limit raises StatementTimeout,
         StatementCancelled and others."""
         self._unchecked += 1
-        if self._unchecked >= _UNCHECKED_MATCHES:            # each may have taken almost _ALONE_SECONDS
+        if self._unchecked >= _UNCHECKED_MATCHES:  # each may have taken almost _ALONE_SECONDS
             self._check(limit)
         try:
             return self._compiled.search(text, timeout=_ALONE_SECONDS)
@@ -80,9 +82,11 @@ class Expression:
         except TimeoutError:
             return self._longer(text, limit, lambda **limits: self._compiled.fullmatch(text, **limits))
 
-    def matches(self, text: str, start: int = 0, count: int | None = None, limit: TimeLimit | None = None
-                ) -> list[regex.Match[str]]:
+    def matches(
+        self, text: str, start: int = 0, count: int | None = None, limit: TimeLimit | None = None
+    ) -> list[regex.Match[str]]:
         """The first `count` matches (None: all) from position `start` on; errors as of search()."""
+
         def find(**limits: Any) -> list[regex.Match[str]]:
             results = []
             for match in self._compiled.finditer(text, start, **limits):
@@ -90,6 +94,7 @@ class Expression:
                 if len(results) == count:
                     break
             return results
+
         self._unchecked += 1
         if self._unchecked >= _UNCHECKED_MATCHES:
             self._check(limit)
@@ -117,5 +122,6 @@ class Expression:
                 if deadline is not None and left < seconds:
                     time.sleep(max(deadline - time.monotonic(), 0.0))
                 limit.check()
-            raise StatementTooComplex("the regular expression takes too long to match: "
-                                      f'"{self._pattern[:_SHOWN_CHARACTERS]}"') from None
+            raise StatementTooComplex(
+                f'the regular expression takes too long to match: "{self._pattern[:_SHOWN_CHARACTERS]}"'
+            ) from None

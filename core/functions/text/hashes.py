@@ -1,4 +1,5 @@
 """PostgreSQL's hash, for hashtext() and for partitions: Bob Jenkins' lookup3."""
+
 from __future__ import annotations
 
 _MASK = 0xFFFFFFFF
@@ -33,12 +34,12 @@ def seeded_hash(data: bytes, seed: int) -> int:
     whole = len(data) // 12 * 12
     for start in range(0, whole, 12):
         for number in range(3):
-            words[number] += int.from_bytes(data[start + 4 * number:start + 4 * number + 4], "little")
+            words[number] += int.from_bytes(data[start + 4 * number : start + 4 * number + 4], "little")
         _mix(words)
     rest = data[whole:]
     words[0] += int.from_bytes(rest[:4], "little")
     words[1] += int.from_bytes(rest[4:8], "little")
-    words[2] += int.from_bytes(rest[8:], "little") << 8      # the lowest byte is reserved for the length
+    words[2] += int.from_bytes(rest[8:], "little") << 8  # the lowest byte is reserved for the length
     words = [word & _MASK for word in words]
     for one, other, bits in _END:
         words[one] = (words[one] ^ words[other]) - _rotated(words[other], bits) & _MASK

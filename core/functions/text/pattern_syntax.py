@@ -7,6 +7,7 @@
 The syntax is PostgreSQL's: bracket classes, \\m, \\y and the other escapes, flags. Python chooses the match: the first
 alternative that fits, where POSIX takes the longest match; docs/functions.md says so.
 """
+
 from __future__ import annotations
 
 import re
@@ -28,7 +29,7 @@ def like_pattern(pattern: str, escape: str = "\\", is_case_blind: bool = False) 
     """InvalidEscapeSequence: the pattern ends with its escape character, or that is more than one character."""
     if len(escape) > 1:
         raise InvalidEscapeSequence("invalid escape string: it must be empty or one character")
-    parts, letters = [""], iter(pattern)                 # the text between the % signs
+    parts, letters = [""], iter(pattern)  # the text between the % signs
     for letter in letters:
         if letter == escape:
             kept = next(letters, None)
@@ -74,15 +75,16 @@ def similar_pattern(pattern: str, escape: str | None = "\\") -> Expression:
                 # the outer parts match as little as possible, so the middle matches as much as it can
                 pieces.append("){1,1}?(" if separators == 1 else "){1,1}(?:")
             else:
-                pieces.append(_ESCAPES.get(kept) or re.escape(kept))         # \\m is the start of a word
+                pieces.append(_ESCAPES.get(kept) or re.escape(kept))  # \\m is the start of a word
         elif letter == "[":
             bracket, position = _bracket(pattern, position, escape)
             pieces.append(bracket)
         elif letter == "(":
             pieces.append("(?:")
         else:
-            pieces.append({"%": ".*", "_": "."}.get(letter)
-                          or (letter if letter in _UNCHANGED_IN_SIMILAR else re.escape(letter)))
+            pieces.append(
+                {"%": ".*", "_": "."}.get(letter) or (letter if letter in _UNCHANGED_IN_SIMILAR else re.escape(letter))
+            )
     body = "".join(pieces)
     if separators == 2:
         first, middle, last = re.split(r"\)\{1,1\}\??\((?:\?:)?", body)
@@ -93,16 +95,51 @@ def similar_pattern(pattern: str, escape: str | None = "\\") -> Expression:
 
 # -------------------------------------------------------------------- regular expressions
 
-_CLASSES = {"alpha": "^\\W\\d_", "digit": "\\d", "alnum": "^\\W_", "space": "\\s", "word": "\\w", "upper": "A-Z",
-            "lower": "a-z", "punct": "!-/:-@\\[-`{-~", "blank": " \\t", "cntrl": "\\x00-\\x1f\\x7f",
-            "xdigit": "0-9A-Fa-f",
-            "graph": "!-~", "print": " -~", "ascii": "\\x00-\\x7f"}
+_CLASSES = {
+    "alpha": "^\\W\\d_",
+    "digit": "\\d",
+    "alnum": "^\\W_",
+    "space": "\\s",
+    "word": "\\w",
+    "upper": "A-Z",
+    "lower": "a-z",
+    "punct": "!-/:-@\\[-`{-~",
+    "blank": " \\t",
+    "cntrl": "\\x00-\\x1f\\x7f",
+    "xdigit": "0-9A-Fa-f",
+    "graph": "!-~",
+    "print": " -~",
+    "ascii": "\\x00-\\x7f",
+}
 # Python can write these classes only as a negated set; beside other members of a bracket they are ranges
-_MIXED = {"alpha": "A-Za-z\u00aa-\u02af\u0370-\u1fff\u2c00-\ud7ff\uf900-\ufdff", "alnum":
-          "0-9A-Za-z\u00aa-\u02af\u0370-\u1fff\u2c00-\ud7ff\uf900-\ufdff"}
-_ESCAPES = {"m": r"\b(?=\w)", "M": r"\b(?<=\w)", "y": r"\b", "Y": r"\B", "A": r"\A", "Z": r"\Z", "a": r"\x07",
-            "b": r"\x08", "B": r"\\", "e": r"\x1b", "f": r"\f", "n": r"\n", "r": r"\r", "t": r"\t", "v": r"\v",
-            "d": r"\d", "D": r"\D", "s": r"\s", "S": r"\S", "w": r"\w", "W": r"\W", "0": r"\x00"}
+_MIXED = {
+    "alpha": "A-Za-z\u00aa-\u02af\u0370-\u1fff\u2c00-\ud7ff\uf900-\ufdff",
+    "alnum": "0-9A-Za-z\u00aa-\u02af\u0370-\u1fff\u2c00-\ud7ff\uf900-\ufdff",
+}
+_ESCAPES = {
+    "m": r"\b(?=\w)",
+    "M": r"\b(?<=\w)",
+    "y": r"\b",
+    "Y": r"\B",
+    "A": r"\A",
+    "Z": r"\Z",
+    "a": r"\x07",
+    "b": r"\x08",
+    "B": r"\\",
+    "e": r"\x1b",
+    "f": r"\f",
+    "n": r"\n",
+    "r": r"\r",
+    "t": r"\t",
+    "v": r"\v",
+    "d": r"\d",
+    "D": r"\D",
+    "s": r"\s",
+    "S": r"\S",
+    "w": r"\w",
+    "W": r"\W",
+    "0": r"\x00",
+}
 
 
 @lru_cache(maxsize=1024)
@@ -117,7 +154,7 @@ def regular_expression(pattern: str, flags: str = "") -> Expression:
     elif pattern.startswith("***:"):
         pattern = pattern[4:]
     if (match := re.match(r"\(\?([a-z]+)\)", pattern)) and "q" not in flags:
-        flags, pattern = flags + match.group(1), pattern[match.end():]
+        flags, pattern = flags + match.group(1), pattern[match.end() :]
     options, is_line_sensitive, is_literal = re.DOTALL, False, False
     for flag in flags:
         match flag:
@@ -158,7 +195,7 @@ def _translate(pattern: str, is_line_sensitive: bool, dot_is_all: bool) -> str:
     while position < len(pattern):
         letter = pattern[position]
         position += 1
-        is_quantifier = letter in "*+?" or (letter == "{" and pattern[position:position + 1].isdigit())
+        is_quantifier = letter in "*+?" or (letter == "{" and pattern[position : position + 1].isdigit())
         if is_quantifier and (after_quantifier or pieces[-1:] in ([_LINE_START], [_LINE_END], [r"\A"], [r"\Z"])):
             raise InvalidRegularExpression("invalid regular expression: quantifier operand invalid")
         after_quantifier = is_quantifier
@@ -184,7 +221,7 @@ def _translate(pattern: str, is_line_sensitive: bool, dot_is_all: bool) -> str:
             if letter == "{" and not re.fullmatch(r"\d+(,\d*)?\}", pattern[position:end]):
                 raise InvalidRegularExpression("invalid regular expression: invalid repetition count(s)")
             end += pattern.startswith("?", end)
-            piece, position = pattern[position - 1:end], end
+            piece, position = pattern[position - 1 : end], end
         elif letter == "{":
             piece = r"\{"
         else:
@@ -244,7 +281,7 @@ def _bracket(pattern: str, position: int, escape: str | None, excludes_newline: 
             piece, position = _escape(pattern, position + 1)
             members.append(piece)
         elif letter == escape:
-            members.append(re.escape(pattern[position + 1:position + 2]))
+            members.append(re.escape(pattern[position + 1 : position + 2]))
             position += 2
         else:
             # a hyphen between two letters is a range in both syntaxes

@@ -1,4 +1,5 @@
 """Pattern matching: LIKE, SIMILAR TO and regular expressions. pattern_syntax.py translates the patterns."""
+
 from __future__ import annotations
 
 import re
@@ -19,6 +20,7 @@ if TYPE_CHECKING:
     Match = regex.Match[str]
 
 # -------------------------------------------------------------------- LIKE
+
 
 def _like(text: str, pattern: str, escape: str = "\\") -> bool:
     return like_pattern(pattern, escape).fullmatch(text) is not None
@@ -48,7 +50,7 @@ def like_end(pattern: str) -> Any:
     if not start:
         return ...
     last = ord(start[-1]) + 1
-    return start[:-1] + chr(0xE000 if last == 0xD800 else last)          # half a surrogate pair is not a character
+    return start[:-1] + chr(0xE000 if last == 0xD800 else last)  # half a surrogate pair is not a character
 
 
 def _like_form(prefix: str) -> Any:
@@ -56,8 +58,9 @@ def _like_form(prefix: str) -> Any:
         if len(arguments) > 2:
             return None
         if _LITERAL.fullmatch(arguments[1]) and "\\" not in arguments[1]:
-            return f"({arguments[0]} {prefix}LIKE {arguments[1]})"           # DuckDB optimizes a plain LIKE
+            return f"({arguments[0]} {prefix}LIKE {arguments[1]})"  # DuckDB optimizes a plain LIKE
         return fast(_NO_ESCAPE, f"({{0}} {prefix}LIKE {{1}})")(arguments, types, result)
+
     return form
 
 
@@ -65,6 +68,7 @@ def _ilike_form(prefix: str) -> Any:
     def form(arguments: Sequence[str], types: Sequence[Type], result: Type) -> str | None:
         test = f"{ASCII} AND strlen({{1}}) = length({{1}}) AND {_NO_ESCAPE}"
         return fast(test, f"({{0}} {prefix}ILIKE {{1}})")(arguments, types, result) if len(arguments) == 2 else None
+
     return form
 
 
@@ -73,14 +77,22 @@ def _not(function: Callable[..., bool]) -> Callable[..., bool]:
 
 
 for _names, _python, _form, _summary in (
-        (("like", "~~"), _like, _like_form, "whether the text matches; % is any text, _ any character"),
-        (("ilike", "~~*"), _ilike, _ilike_form, "LIKE that ignores case")):
+    (("like", "~~"), _like, _like_form, "whether the text matches; % is any text, _ any character"),
+    (("ilike", "~~*"), _ilike, _ilike_form, "LIKE that ignores case"),
+):
     for _name in _names:
         _is_symbol = _name.startswith("~")
         _arguments = (TEXT, TEXT) if _is_symbol else (TEXT, TEXT, TEXT)
         scalar(_name, _arguments, BOOL, _python, _form(""), _summary, optional=len(_arguments) - 2)
-        scalar(("!" if _is_symbol else "not ") + _name, _arguments, BOOL, _not(_python), _form("NOT "),
-               "the opposite of " + _name, optional=len(_arguments) - 2)
+        scalar(
+            ("!" if _is_symbol else "not ") + _name,
+            _arguments,
+            BOOL,
+            _not(_python),
+            _form("NOT "),
+            "the opposite of " + _name,
+            optional=len(_arguments) - 2,
+        )
 
 
 scalar("like start", (TEXT,), TEXT, like_start, None, "the start of all texts that match a LIKE pattern; for indexes")
@@ -88,16 +100,34 @@ scalar("like end", (TEXT,), TEXT, like_end, None, "the first text after all that
 
 # -------------------------------------------------------------------- SIMILAR TO
 
+
 def _similar(text: str, pattern: str, escape: str = "\\") -> bool:
     return similar_pattern(pattern, escape or None).fullmatch(text) is not None
 
 
-scalar("similar to", (TEXT, TEXT, TEXT), BOOL, _similar, None, "whether the text matches an SQL regular expression",
-       optional=1, is_long=True)
-scalar("not similar to", (TEXT, TEXT, TEXT), BOOL, _not(_similar), None, "the opposite of similar to", optional=1,
-       is_long=True)
+scalar(
+    "similar to",
+    (TEXT, TEXT, TEXT),
+    BOOL,
+    _similar,
+    None,
+    "whether the text matches an SQL regular expression",
+    optional=1,
+    is_long=True,
+)
+scalar(
+    "not similar to",
+    (TEXT, TEXT, TEXT),
+    BOOL,
+    _not(_similar),
+    None,
+    "the opposite of similar to",
+    optional=1,
+    is_long=True,
+)
 
 # -------------------------------------------------------------------- regular expressions
+
 
 def _match(flags: str) -> Callable[[str, str], bool]:
     return lambda text, pattern: regular_expression(pattern, flags).search(text) is not None
@@ -108,6 +138,7 @@ _PLAIN = pattern(r"'\^?[A-Za-z0-9 _,;:@#%&=<>~-]+\$?'")
 
 def _plain_form(is_negated: bool) -> Any:
     """DuckDB's form for a pattern without operators, which is a search for plain text."""
+
     def form(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str | None:
         text, pattern = arguments
         if not _PLAIN.fullmatch(pattern):
@@ -122,18 +153,28 @@ def _plain_form(is_negated: bool) -> Any:
         else:
             test = f"contains({text}, {sought})"
         return f"(NOT {test})" if is_negated else test
+
     return form
 
 
-for _symbol, _flags, _summary in (("~", "", "whether the text matches the regular expression"),
-                                  ("~*", "i", "whether the text matches the regular expression, ignoring case")):
-    scalar(_symbol, (TEXT, TEXT), BOOL, _match(_flags), None if _flags else _plain_form(False), _summary,
-           is_long=True)
-    scalar("!" + _symbol, (TEXT, TEXT), BOOL, _not(_match(_flags)), None if _flags else _plain_form(True),
-           "the opposite of " + _symbol, is_long=True)
+for _symbol, _flags, _summary in (
+    ("~", "", "whether the text matches the regular expression"),
+    ("~*", "i", "whether the text matches the regular expression, ignoring case"),
+):
+    scalar(_symbol, (TEXT, TEXT), BOOL, _match(_flags), None if _flags else _plain_form(False), _summary, is_long=True)
+    scalar(
+        "!" + _symbol,
+        (TEXT, TEXT),
+        BOOL,
+        _not(_match(_flags)),
+        None if _flags else _plain_form(True),
+        "the opposite of " + _symbol,
+        is_long=True,
+    )
 
 
 # -------------------------------------------------------------------- regexp_*
+
 
 def _flags_without_g(name: str, flags: str) -> str:
     if "g" in flags:
@@ -162,8 +203,9 @@ def _regexp_count(text: str, pattern: str, start: int = 1, flags: str = "") -> i
     return len(expression.matches(text, min(_positive("start", start) - 1, len(text))))
 
 
-def _regexp_instr(text: str, pattern: str, start: int = 1, n: int = 1, endoption: int = 0, flags: str = "",
-                  group: int = 0) -> int:
+def _regexp_instr(
+    text: str, pattern: str, start: int = 1, n: int = 1, endoption: int = 0, flags: str = "", group: int = 0
+) -> int:
     _positive("start", start)
     _positive("n", n)
     if endoption not in (0, 1):
@@ -196,6 +238,7 @@ def _replacement(template: str) -> Callable[[Match], str]:
             else:
                 filled.append(piece)
         return "".join(filled)
+
     return fill
 
 
@@ -210,7 +253,7 @@ def _replaced(text: str, matches: Sequence[Match], fill: Callable[[Match], str])
     pieces: list[str] = []
     last = length = 0
     for match in matches:
-        pieces += text[last:match.start()], fill(match)
+        pieces += text[last : match.start()], fill(match)
         length = limited(length + len(pieces[-2]) + len(pieces[-1]))
         last = match.end()
     return "".join((*pieces, text[last:]))
@@ -219,9 +262,9 @@ def _replaced(text: str, matches: Sequence[Match], fill: Callable[[Match], str])
 def _regexp_replace_from(text: str, pattern: str, replacement: str, start: int, n: int = 1, flags: str = "") -> str:
     _positive("start", start)
     _positive("n", n, 0)
-    head, tail = text[:start - 1], text[start - 1:]
+    head, tail = text[: start - 1], text[start - 1 :]
     matches = regular_expression(pattern, flags).matches(tail, count=n or None)
-    return head + _replaced(tail, matches if n == 0 else matches[n - 1:], _replacement(replacement))
+    return head + _replaced(tail, matches if n == 0 else matches[n - 1 :], _replacement(replacement))
 
 
 def split_by(text: str, pattern: str, flags: str = "") -> list[str]:
@@ -231,7 +274,7 @@ def split_by(text: str, pattern: str, flags: str = "") -> list[str]:
     for match in regular_expression(pattern, flags).matches(text):
         if match.end() == match.start() and match.start() in (last, len(text)):
             continue
-        parts.append(text[last:match.start()])
+        parts.append(text[last : match.start()])
         last = match.end()
     return [*parts, text[last:]]
 
@@ -258,24 +301,79 @@ def _substring_similar(text: str, pattern: str, escape: str) -> str | None:
     return None if match is None else match.group(1 if match.groups() else 0)
 
 
-scalar("regexp_match", (TEXT, TEXT, TEXT), array(TEXT), regexp_match, None, "the groups of the first match",
-       optional=1, is_long=True)
-scalar("regexp_count", (TEXT, TEXT, INT, TEXT), INT, _regexp_count, None, "the number of matches", optional=2,
-       is_long=True)
-scalar("regexp_instr", (TEXT, TEXT, INT, INT, INT, TEXT, INT), INT, _regexp_instr, None,
-       "the position of the n-th match; 0 if there is none",
-       optional=5, is_long=True)
-scalar("regexp_like", (TEXT, TEXT, TEXT), BOOL, _regexp_like, None, "whether there is a match", optional=1,
-       is_long=True)
-scalar("regexp_replace", (TEXT, TEXT, TEXT, TEXT), TEXT, _regexp_replace, None,
-       "the text with the first match replaced; with flag g, all matches", optional=1, is_long=True)
-scalar("regexp_replace", (TEXT, TEXT, TEXT, INT, INT, TEXT), TEXT, _regexp_replace_from, None,
-       "the text with the n-th match from a position on replaced; 0 replaces all", optional=2, is_long=True)
-scalar("regexp_split_to_array", (TEXT, TEXT, TEXT), array(TEXT), _regexp_split_to_array, None,
-       "the parts between the matches", optional=1, is_long=True)
-scalar("regexp_substr", (TEXT, TEXT, INT, INT, TEXT, INT), TEXT, _regexp_substr, None, "the n-th match", optional=4,
-       is_long=True)
-scalar("substring", (TEXT, TEXT), TEXT, _substring_by, None, "the first match, or its first group",
-       is_long=True)
-scalar("substring", (TEXT, TEXT, TEXT), TEXT, _substring_similar, None,
-       "the part between the separators of an SQL regular expression", is_long=True)
+scalar(
+    "regexp_match",
+    (TEXT, TEXT, TEXT),
+    array(TEXT),
+    regexp_match,
+    None,
+    "the groups of the first match",
+    optional=1,
+    is_long=True,
+)
+scalar(
+    "regexp_count", (TEXT, TEXT, INT, TEXT), INT, _regexp_count, None, "the number of matches", optional=2, is_long=True
+)
+scalar(
+    "regexp_instr",
+    (TEXT, TEXT, INT, INT, INT, TEXT, INT),
+    INT,
+    _regexp_instr,
+    None,
+    "the position of the n-th match; 0 if there is none",
+    optional=5,
+    is_long=True,
+)
+scalar(
+    "regexp_like", (TEXT, TEXT, TEXT), BOOL, _regexp_like, None, "whether there is a match", optional=1, is_long=True
+)
+scalar(
+    "regexp_replace",
+    (TEXT, TEXT, TEXT, TEXT),
+    TEXT,
+    _regexp_replace,
+    None,
+    "the text with the first match replaced; with flag g, all matches",
+    optional=1,
+    is_long=True,
+)
+scalar(
+    "regexp_replace",
+    (TEXT, TEXT, TEXT, INT, INT, TEXT),
+    TEXT,
+    _regexp_replace_from,
+    None,
+    "the text with the n-th match from a position on replaced; 0 replaces all",
+    optional=2,
+    is_long=True,
+)
+scalar(
+    "regexp_split_to_array",
+    (TEXT, TEXT, TEXT),
+    array(TEXT),
+    _regexp_split_to_array,
+    None,
+    "the parts between the matches",
+    optional=1,
+    is_long=True,
+)
+scalar(
+    "regexp_substr",
+    (TEXT, TEXT, INT, INT, TEXT, INT),
+    TEXT,
+    _regexp_substr,
+    None,
+    "the n-th match",
+    optional=4,
+    is_long=True,
+)
+scalar("substring", (TEXT, TEXT), TEXT, _substring_by, None, "the first match, or its first group", is_long=True)
+scalar(
+    "substring",
+    (TEXT, TEXT, TEXT),
+    TEXT,
+    _substring_similar,
+    None,
+    "the part between the separators of an SQL regular expression",
+    is_long=True,
+)

@@ -3,6 +3,7 @@
 hashlib and hmac compute the hashes, and the package bcrypt those of passwords. The older schemes of crypt(), which
 tables from elsewhere may still hold, are the system's libcrypt's.
 """
+
 from __future__ import annotations
 
 import os
@@ -24,12 +25,12 @@ from phantomdb.core.values import BYTES, INT, TEXT
 
 ALGORITHMS = ("md5", "sha1", "sha224", "sha256", "sha384", "sha512")
 RANDOM_BYTES_MAX = 1024
-BCRYPT_BYTES = 72                        # of a password; bcrypt ignores the rest
-BCRYPT_COST_MAX = 18                     # some 15 s, in which the statement cannot be cancelled
+BCRYPT_BYTES = 72  # of a password; bcrypt ignores the rest
+BCRYPT_COST_MAX = 18  # some 15 s, in which the statement cannot be cancelled
 _LETTERS = "./0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
 _BCRYPT_SALT = re.compile(r"\$2[aby]\$(\d\d)\$[./A-Za-z0-9]{22}")
 _OLD_SALT = re.compile(r"\$1\$|_[./A-Za-z0-9]{8}|[./A-Za-z0-9]{2}")
-_libcrypt_mutex = threading.Lock()       # crypt(3) has one buffer for its result
+_libcrypt_mutex = threading.Lock()  # crypt(3) has one buffer for its result
 
 
 def _bytes(value: str | bytes) -> bytes:
@@ -38,8 +39,9 @@ def _bytes(value: str | bytes) -> bytes:
 
 def _algorithm(name: str) -> str:
     if name.lower() not in ALGORITHMS:
-        raise InvalidParameterValue(f'Cannot use "{name}": No such hash algorithm',
-                                    detail=f"There are {', '.join(ALGORITHMS)}.")
+        raise InvalidParameterValue(
+            f'Cannot use "{name}": No such hash algorithm', detail=f"There are {', '.join(ALGORITHMS)}."
+        )
     return name.lower()
 
 
@@ -49,6 +51,7 @@ def _digest(data: str | bytes, algorithm: str) -> bytes:
 
 def _hmac(data: str | bytes, key: str | bytes, algorithm: str) -> bytes:
     import hmac
+
     return hmac.digest(_bytes(key), _bytes(data), _algorithm(algorithm))
 
 
@@ -67,14 +70,18 @@ def _salt(scheme: str, rounds: int = 0) -> str:
     match scheme.lower():
         case "bf" if 4 <= (rounds or 6) <= 31:
             import bcrypt
+
             return bcrypt.gensalt(rounds or 6, b"2a").decode()
         case "md5":
             return "$1$" + _random_letters(8)
         case "des" if rounds in (0, 25):
             return _random_letters(2)
         case "xdes" if not rounds or (0 < rounds < 1 << 24 and rounds % 2):
-            return "_" + "".join(_LETTERS[(rounds or 725) >> shift & 63] for shift in (0, 6, 12, 18)) + (
-                _random_letters(4))
+            return (
+                "_"
+                + "".join(_LETTERS[(rounds or 725) >> shift & 63] for shift in (0, 6, 12, 18))
+                + (_random_letters(4))
+            )
         case "bf" | "des" | "xdes":
             raise InvalidParameterValue("gen_salt: Incorrect number of rounds")
     raise InvalidParameterValue("gen_salt: Unknown salt algorithm", detail="There are bf, md5, xdes and des.")
@@ -86,6 +93,7 @@ def _crypt(password: str, salt: str) -> str:
         if int(found[1]) > BCRYPT_COST_MAX:
             raise ProgramLimitExceeded(f"crypt() takes a cost of at most {BCRYPT_COST_MAX}, not {int(found[1])}")
         import bcrypt
+
         # The last letter of the salt has two bits; the package refuses one with others set, which pgcrypto ignores.
         letters = _LETTERS[:2] + _LETTERS[12:] + _LETTERS[2:12]
         plain = found[0][:-1] + letters[letters.index(found[0][-1]) & 0x30]
@@ -94,7 +102,7 @@ def _crypt(password: str, salt: str) -> str:
         with _libcrypt_mutex:
             hashed = _libcrypt()(password.encode(), salt.encode())
         if hashed is not None and not hashed.startswith(b"*"):
-            if salt.startswith("$1$") and not hashed.startswith(b"$1$"):     # macOS takes it for a salt of des
+            if salt.startswith("$1$") and not hashed.startswith(b"$1$"):  # macOS takes it for a salt of des
                 raise FeatureNotSupported("this system's crypt() has no md5; gen_salt('bf') works everywhere")
             return hashed.decode()
     raise InvalidParameterValue("invalid salt")
@@ -103,7 +111,8 @@ def _crypt(password: str, salt: str) -> str:
 @cache
 def _libcrypt() -> Callable[[bytes, bytes], bytes | None]:
     import ctypes
-    for name in ("libcrypt.so.1", "libcrypt.so.2", None):    # musl has it in its libc
+
+    for name in ("libcrypt.so.1", "libcrypt.so.2", None):  # musl has it in its libc
         try:
             function = ctypes.CDLL(name).crypt
         except (OSError, AttributeError):
@@ -116,9 +125,30 @@ def _libcrypt() -> Callable[[bytes, bytes], bytes | None]:
 for _type in (TEXT, BYTES):
     scalar("digest", (_type, TEXT), BYTES, _digest, None, f"the hash by {', '.join(ALGORITHMS)}")
     scalar("hmac", (_type, _type, TEXT), BYTES, _hmac, None, "the HMAC of data with a key, by one of these hashes")
-scalar("crypt", (TEXT, TEXT), TEXT, _crypt, None,
-       f"the hash of a password, with a new salt or that of an earlier hash; bf up to a cost of {BCRYPT_COST_MAX}")
-scalar("gen_salt", (TEXT, INT), TEXT, _salt, None, "a salt for crypt(): bf (bcrypt) with its cost, md5, xdes or des",
-       optional=1, volatility=Volatility.VOLATILE)
-scalar("gen_random_bytes", (INT,), BYTES, _random_bytes, None, f"1 to {RANDOM_BYTES_MAX} random bytes, fit for keys",
-       volatility=Volatility.VOLATILE)
+scalar(
+    "crypt",
+    (TEXT, TEXT),
+    TEXT,
+    _crypt,
+    None,
+    f"the hash of a password, with a new salt or that of an earlier hash; bf up to a cost of {BCRYPT_COST_MAX}",
+)
+scalar(
+    "gen_salt",
+    (TEXT, INT),
+    TEXT,
+    _salt,
+    None,
+    "a salt for crypt(): bf (bcrypt) with its cost, md5, xdes or des",
+    optional=1,
+    volatility=Volatility.VOLATILE,
+)
+scalar(
+    "gen_random_bytes",
+    (INT,),
+    BYTES,
+    _random_bytes,
+    None,
+    f"1 to {RANDOM_BYTES_MAX} random bytes, fit for keys",
+    volatility=Volatility.VOLATILE,
+)

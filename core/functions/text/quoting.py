@@ -1,4 +1,5 @@
 """Quoting of names and literals for SQL, format() and parse_ident()."""
+
 from __future__ import annotations
 
 import re
@@ -14,23 +15,27 @@ from phantomdb.core.values.lengths import limited
 from phantomdb.core.values.records import read_record, write_record
 
 # Words that need quotes as names, with PostgreSQL's classes: reserved, not for columns, not for functions and types.
-KEYWORDS = {word: kind for kind, words in {
-    "R": """
+KEYWORDS = {
+    word: kind
+    for kind, words in {
+        "R": """
         all analyse analyze and any array as asc asymmetric both case cast check collate column constraint create
         current_catalog current_date current_role current_time current_timestamp current_user default deferrable desc
         distinct do else end except false fetch for foreign from grant group having in initially intersect into lateral
         leading limit localtime localtimestamp not null offset on only or order placing primary references returning
         select session_user some symmetric table then to trailing true union unique user using variadic when where
         window with""",
-    "T": """
+        "T": """
         authorization binary collation concurrently cross current_schema freeze full ilike inner is isnull join left
         like natural notnull outer overlaps right similar tablesample verbose""",
-    "C": """
+        "C": """
         between bigint bit boolean char character coalesce dec decimal exists extract float greatest grouping inout int
         integer interval least national nchar none normalize nullif numeric out overlay position precision real row
         setof smallint substring time timestamp treat trim values varchar xmlattributes xmlconcat xmlelement xmlexists
         xmlforest xmlnamespaces xmlparse xmlpi xmlroot xmlserialize xmltable""",
-}.items() for word in words.split()}
+    }.items()
+    for word in words.split()
+}
 
 
 def quote_ident(name: str) -> str:
@@ -55,11 +60,26 @@ def _quote_nullable(types: Sequence[Type], value: Any) -> str:
 scalar("quote_ident", (TEXT,), TEXT, quote_ident, None, "the text quoted as a name in SQL, where needed")
 scalar("quote_literal", (TEXT,), TEXT, quote_literal, None, "the text quoted as a literal in SQL")
 scalar("quote_literal", (Like.ANY,), TEXT, _quote_any, None, "the value quoted as a literal in SQL", takes_types=True)
-scalar("quote_nullable", (TEXT,), TEXT, _quote_nullable, None, "the value quoted as a literal in SQL; NULL for NULL",
-       takes_types=True, is_strict=False)
-scalar("quote_nullable", (Like.ANY,), TEXT, _quote_nullable, None,
-       "the value quoted as a literal in SQL; NULL for NULL",
-       takes_types=True, is_strict=False)
+scalar(
+    "quote_nullable",
+    (TEXT,),
+    TEXT,
+    _quote_nullable,
+    None,
+    "the value quoted as a literal in SQL; NULL for NULL",
+    takes_types=True,
+    is_strict=False,
+)
+scalar(
+    "quote_nullable",
+    (Like.ANY,),
+    TEXT,
+    _quote_nullable,
+    None,
+    "the value quoted as a literal in SQL; NULL for NULL",
+    takes_types=True,
+    is_strict=False,
+)
 
 _SPECIFIER = pattern(r"%(?:(\d+)\$)?(-?)(\*(?:(\d+)\$)?|\d*)(.)?", re.DOTALL | re.ASCII)
 
@@ -109,11 +129,21 @@ def _format(types: Sequence[Type], template: str | None, *values: Any) -> str | 
             text = quote_ident(text) if kind == "I" else quote_literal(text) if kind == "L" else text
         length = limited(length + max(columns, len(text)))
         return text.ljust(columns) if is_left else text.rjust(columns)
+
     return _SPECIFIER.sub(fill, template)
 
 
-scalar("format", (TEXT, Like.ANY), TEXT, _format, None, "a template with values filled in", is_variadic=True,
-       is_strict=False, takes_types=True)
+scalar(
+    "format",
+    (TEXT, Like.ANY),
+    TEXT,
+    _format,
+    None,
+    "a template with values filled in",
+    is_variadic=True,
+    is_strict=False,
+    takes_types=True,
+)
 
 
 def parse_ident(text: str, is_strict: bool = True) -> list[str]:
@@ -126,7 +156,7 @@ def parse_ident(text: str, is_strict: bool = True) -> list[str]:
             raise InvalidParameterValue(f'string is not a valid identifier: "{text}"')
         names.append(match.group(1).replace('""', '"') if match.group(1) is not None else match.group(2).lower())
         position = match.end()
-        if text[position:position + 1] != ".":
+        if text[position : position + 1] != ".":
             break
         position += 1
     if is_strict and position < len(text):

@@ -2,6 +2,7 @@
 
 Case is changed letter by letter, so that a text keeps its length in every language.
 """
+
 from __future__ import annotations
 
 import unicodedata
@@ -26,13 +27,15 @@ from phantomdb.core.values.lengths import joined, limited
 
 # -------------------------------------------------------------------- joining
 
+
 def _joined(types: Sequence[Type], *values: Any) -> str:
     return "".join(casts.cast(value, type_, TEXT, True) for value, type_ in zip(values, types, strict=True))
 
 
 def _joined_form(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
-    texts = [cast_duckdb.native_cast(argument, type_, TEXT, True)
-             for argument, type_ in zip(arguments, types, strict=True)]
+    texts = [
+        cast_duckdb.native_cast(argument, type_, TEXT, True) for argument, type_ in zip(arguments, types, strict=True)
+    ]
     return f"({texts[0]} || {texts[1]})" if None not in texts else None
 
 
@@ -47,15 +50,18 @@ for _arguments in ((TEXT, Like.SINGLE), (Like.SINGLE, TEXT)):
 
 
 def _concat(types: Sequence[Type], *values: Any) -> str:
-    return joined(casts.output_text(value, type_) for value, type_ in zip(values, types, strict=True)
-                  if value is not None)
+    return joined(
+        casts.output_text(value, type_) for value, type_ in zip(values, types, strict=True) if value is not None
+    )
 
 
 def _concat_ws(types: Sequence[Type], separator: str | None, *values: Any) -> str | None:
     if separator is None:
         return None
-    return joined((casts.output_text(value, type_) for value, type_ in zip(values, types[1:], strict=True)
-                   if value is not None), separator)
+    return joined(
+        (casts.output_text(value, type_) for value, type_ in zip(values, types[1:], strict=True) if value is not None),
+        separator,
+    )
 
 
 def _concat_form(name: str) -> Any:
@@ -63,17 +69,36 @@ def _concat_form(name: str) -> Any:
         if not all(type_ == TEXT for type_ in types) or len(arguments) < 2:
             return None
         return f"{name}({', '.join(arguments)})"
+
     return form
 
 
-scalar("concat", (Like.ANY, Like.ANY), TEXT, _concat, _concat_form("concat"),
-       "the arguments joined as text, without NULLs",
-       is_variadic=True, is_strict=False, takes_types=True)
-scalar("concat_ws", (TEXT, Like.ANY), TEXT, _concat_ws, _concat_form("concat_ws"),
-       "the arguments joined by a separator, without NULLs", is_variadic=True, is_strict=False, takes_types=True)
+scalar(
+    "concat",
+    (Like.ANY, Like.ANY),
+    TEXT,
+    _concat,
+    _concat_form("concat"),
+    "the arguments joined as text, without NULLs",
+    is_variadic=True,
+    is_strict=False,
+    takes_types=True,
+)
+scalar(
+    "concat_ws",
+    (TEXT, Like.ANY),
+    TEXT,
+    _concat_ws,
+    _concat_form("concat_ws"),
+    "the arguments joined by a separator, without NULLs",
+    is_variadic=True,
+    is_strict=False,
+    takes_types=True,
+)
 
 
 # -------------------------------------------------------------------- case
+
 
 def _by_letter(change: Callable[[str], str]) -> Callable[[str], str]:
     def convert(text: str) -> str:
@@ -82,6 +107,7 @@ def _by_letter(change: Callable[[str], str]) -> Callable[[str], str]:
         if len(changed) == len(text) and "\u03c2" not in changed:
             return changed
         return "".join(new if len(new := change(letter)) == 1 else letter for letter in text)
+
     return convert
 
 
@@ -105,41 +131,65 @@ scalar("initcap", (TEXT,), TEXT, _initcap, None, "the text with each word capita
 
 for _name in ("length", "char_length", "character_length"):
     scalar(_name, (TEXT,), INT, len, "CAST(length({0}) AS INTEGER)", "number of characters")
-scalar("octet_length", (TEXT,), INT, lambda text: len(text.encode()), "CAST(strlen({0}) AS INTEGER)",
-       "number of bytes")
-scalar("bit_length", (TEXT,), INT, lambda text: 8 * len(text.encode()), "CAST(8 * strlen({0}) AS INTEGER)",
-       "number of bits")
+scalar("octet_length", (TEXT,), INT, lambda text: len(text.encode()), "CAST(strlen({0}) AS INTEGER)", "number of bytes")
+scalar(
+    "bit_length",
+    (TEXT,),
+    INT,
+    lambda text: 8 * len(text.encode()),
+    "CAST(8 * strlen({0}) AS INTEGER)",
+    "number of bits",
+)
 
 
 # -------------------------------------------------------------------- parts
 
+
 def substring(text: Any, start: int, length: int | None = None) -> Any:
     """Works on texts and bytes. Positions before the first character use up `length`."""
     if length is None:
-        return text[max(start, 1) - 1:]
+        return text[max(start, 1) - 1 :]
     if length < 0:
         raise SubstringError
     stop = max(start + length, 1)
-    return text[max(start, 1) - 1:stop - 1]
+    return text[max(start, 1) - 1 : stop - 1]
 
 
 def overlay(text: Any, new: Any, start: int, count: int | None = None) -> Any:
     if start <= 0:
         raise SubstringError
     removed = len(new) if count is None else count
-    return text[:start - 1] + new + substring(text, start + removed)
+    return text[: start - 1] + new + substring(text, start + removed)
 
 
 _PROPER = "{1} >= 1 AND {2} >= 0 AND {2} < 1000000000 AND {1} < 1000000000"
 for _name in ("substring", "substr"):
     scalar(_name, (TEXT, INT), TEXT, substring, fast("{1} >= 1", "substring({0}, {1})"), "the text from a position on")
-    scalar(_name, (TEXT, INT, INT), TEXT, substring, fast(_PROPER, "substring({0}, {1}, {2})"),
-           "the n characters from a position on")
+    scalar(
+        _name,
+        (TEXT, INT, INT),
+        TEXT,
+        substring,
+        fast(_PROPER, "substring({0}, {1}, {2})"),
+        "the n characters from a position on",
+    )
 scalar("overlay", (TEXT, TEXT, INT, INT), TEXT, overlay, None, "the text with a part replaced", optional=1)
-scalar("left", (TEXT, INT), TEXT, lambda text, n: text[:n] if n >= 0 else text[:max(len(text) + n, 0)],
-       fast("{1} >= 0", "left({0}, {1})"), "the first n characters; negative: all but the last n")
-scalar("right", (TEXT, INT), TEXT, lambda text, n: text[max(len(text) - n, 0):] if n >= 0 else text[-n:],
-       fast("{1} >= 0", "right({0}, {1})"), "the last n characters; negative: all but the first n")
+scalar(
+    "left",
+    (TEXT, INT),
+    TEXT,
+    lambda text, n: text[:n] if n >= 0 else text[: max(len(text) + n, 0)],
+    fast("{1} >= 0", "left({0}, {1})"),
+    "the first n characters; negative: all but the last n",
+)
+scalar(
+    "right",
+    (TEXT, INT),
+    TEXT,
+    lambda text, n: text[max(len(text) - n, 0) :] if n >= 0 else text[-n:],
+    fast("{1} >= 0", "right({0}, {1})"),
+    "the last n characters; negative: all but the first n",
+)
 
 
 def _split_part(text: str, delimiter: str, n: int) -> str:
@@ -150,18 +200,31 @@ def _split_part(text: str, delimiter: str, n: int) -> str:
     return parts[index] if 0 <= index < len(parts) else ""
 
 
-scalar("split_part", (TEXT, TEXT, INT), TEXT, _split_part,
-       fast("{2} > 0 AND {1} <> '' AND {0} <> ''", "split_part({0}, {1}, {2})"),
-       "the n-th part between delimiters; negative counts from the end")
+scalar(
+    "split_part",
+    (TEXT, TEXT, INT),
+    TEXT,
+    _split_part,
+    fast("{2} > 0 AND {1} <> '' AND {0} <> ''", "split_part({0}, {1}, {2})"),
+    "the n-th part between delimiters; negative counts from the end",
+)
 for _name in ("strpos", "position"):
-    scalar(_name, (TEXT, TEXT), INT, lambda text, sought: text.find(sought) + 1,
-           "CAST(strpos({0}, {1}) AS INTEGER)", "the position of the second in the first; 0 if absent")
+    scalar(
+        _name,
+        (TEXT, TEXT),
+        INT,
+        lambda text, sought: text.find(sought) + 1,
+        "CAST(strpos({0}, {1}) AS INTEGER)",
+        "the position of the second in the first; 0 if absent",
+    )
 for _name in ("starts_with", "^@"):
-    scalar(_name, (TEXT, TEXT), BOOL, str.startswith, "starts_with({0}, {1})",
-           "whether the first begins with the second")
+    scalar(
+        _name, (TEXT, TEXT), BOOL, str.startswith, "starts_with({0}, {1})", "whether the first begins with the second"
+    )
 
 
 # -------------------------------------------------------------------- padding, trimming, replacing
+
 
 def _fill(fill: str, count: int) -> str:
     return (fill * (count // len(fill) + 1))[:count] if fill else ""
@@ -181,27 +244,52 @@ def _pad_form(name: str) -> Any:
     def form(arguments: Sequence[str], types: Sequence[Type], result: Type) -> str:
         fill, is_filled = ("' '", "") if len(arguments) == 2 else ("{2}", " AND {2} <> ''")
         return fast("{1} >= 0 AND {1} < 1000000" + is_filled, f"{name}({{0}}, {{1}}, {fill})")(arguments, types, result)
+
     return form
 
 
-scalar("lpad", (TEXT, INT, TEXT), TEXT, _lpad, _pad_form("lpad"), "the text padded on the left, or cut, to a length",
-       optional=1)
-scalar("rpad", (TEXT, INT, TEXT), TEXT, _rpad, _pad_form("rpad"), "the text padded on the right, or cut, to a length",
-       optional=1)
+scalar(
+    "lpad",
+    (TEXT, INT, TEXT),
+    TEXT,
+    _lpad,
+    _pad_form("lpad"),
+    "the text padded on the left, or cut, to a length",
+    optional=1,
+)
+scalar(
+    "rpad",
+    (TEXT, INT, TEXT),
+    TEXT,
+    _rpad,
+    _pad_form("rpad"),
+    "the text padded on the right, or cut, to a length",
+    optional=1,
+)
 
 
 def _trim_form(name: str) -> Any:
     def form(arguments: Sequence[str], _types: Sequence[Type], _result: Type) -> str:
         return f"{name}({', '.join([*arguments, chr(39) + ' ' + chr(39)][:2])})"
+
     return form
 
 
-for _name, _trim, _where in (("ltrim", str.lstrip, "the beginning"), ("rtrim", str.rstrip, "the end"),
-                             ("btrim", str.strip, "both ends"), ("trim", str.strip, "both ends")):
-    scalar(_name, (TEXT, TEXT), TEXT, lambda text, letters=" ", _trim=_trim: _trim(text, letters),
-           _trim_form("trim" if _name == "btrim" else _name),
-           f"the text without blanks, or the characters listed, at {_where}",
-           optional=1)
+for _name, _trim, _where in (
+    ("ltrim", str.lstrip, "the beginning"),
+    ("rtrim", str.rstrip, "the end"),
+    ("btrim", str.strip, "both ends"),
+    ("trim", str.strip, "both ends"),
+):
+    scalar(
+        _name,
+        (TEXT, TEXT),
+        TEXT,
+        lambda text, letters=" ", _trim=_trim: _trim(text, letters),
+        _trim_form("trim" if _name == "btrim" else _name),
+        f"the text without blanks, or the characters listed, at {_where}",
+        optional=1,
+    )
 
 
 def _repeat(text: str, count: int) -> str:
@@ -218,26 +306,45 @@ def _replace(text: str, old: str, new: str) -> str:
 def _translate(text: str, before: str, after: str) -> str:
     table: dict[int, str] = {}
     for index, letter in enumerate(before):
-        table.setdefault(ord(letter), after[index:index + 1])
+        table.setdefault(ord(letter), after[index : index + 1])
     return text.translate(table)
 
 
-scalar("repeat", (TEXT, INT), TEXT, _repeat, fast("{1} >= 0 AND {1} * strlen({0}) < 1000000", "repeat({0}, {1})"),
-       "the text repeated n times")
-scalar("replace", (TEXT, TEXT, TEXT), TEXT, _replace,
-       fast("strlen({0}) * strlen({2}) < 1000000000", "replace({0}, {1}, {2})"),
-       "the text with each occurrence of the second replaced by the third")
-scalar("translate", (TEXT, TEXT, TEXT), TEXT, _translate, "translate({0}, {1}, {2})",
-       "the text with each character of the second replaced by that of the third")
+scalar(
+    "repeat",
+    (TEXT, INT),
+    TEXT,
+    _repeat,
+    fast("{1} >= 0 AND {1} * strlen({0}) < 1000000", "repeat({0}, {1})"),
+    "the text repeated n times",
+)
+scalar(
+    "replace",
+    (TEXT, TEXT, TEXT),
+    TEXT,
+    _replace,
+    fast("strlen({0}) * strlen({2}) < 1000000000", "replace({0}, {1}, {2})"),
+    "the text with each occurrence of the second replaced by the third",
+)
+scalar(
+    "translate",
+    (TEXT, TEXT, TEXT),
+    TEXT,
+    _translate,
+    "translate({0}, {1}, {2})",
+    "the text with each character of the second replaced by that of the third",
+)
 scalar("reverse", (TEXT,), TEXT, lambda text: text[::-1], fast(ASCII, "reverse({0})"), "the text in reverse order")
 
 
 # -------------------------------------------------------------------- characters, codes
 
+
 @cache
 def hasher(name: str) -> Callable[[bytes], Any]:
     """A hash of hashlib, which is imported on first use since it loads OpenSSL."""
     import hashlib
+
     return partial(getattr(hashlib, name), usedforsecurity=False)
 
 
@@ -251,12 +358,17 @@ def _chr(code: int) -> str:
     return chr(code)
 
 
-scalar("ascii", (TEXT,), INT, lambda text: ord(text[0]) if text else 0,
-       fast("{0} <> ''", "unicode({0})"), "the code of the first character")
+scalar(
+    "ascii",
+    (TEXT,),
+    INT,
+    lambda text: ord(text[0]) if text else 0,
+    fast("{0} <> ''", "unicode({0})"),
+    "the code of the first character",
+)
 scalar("chr", (INT,), TEXT, _chr, fast("{0} > 0 AND {0} < 55296", "chr({0})"), "the character of a code")
 scalar("hashtext", (TEXT,), INT, hash_of_text, None, "a hash of the text, as a number for advisory locks")
-scalar("md5", (TEXT,), TEXT, lambda text: hasher("md5")(text.encode()).hexdigest(),
-       "md5({0})", "MD5 in hexadecimal")
+scalar("md5", (TEXT,), TEXT, lambda text: hasher("md5")(text.encode()).hexdigest(), "md5({0})", "MD5 in hexadecimal")
 scalar("to_hex", (INT,), TEXT, lambda n: f"{n & 0xFFFFFFFF:x}", None, "the number in hexadecimal")
 scalar("to_hex", (BIGINT,), TEXT, lambda n: f"{n & 0xFFFFFFFFFFFFFFFF:x}", None, "the number in hexadecimal")
 scalar("pg_client_encoding", (), TEXT, lambda: "UTF8", "'UTF8'", "the encoding of texts", volatility=Volatility.STABLE)
@@ -270,15 +382,29 @@ def _form_named(name: str) -> Any:
     return name.upper()
 
 
-scalar("normalize", (TEXT, TEXT), TEXT, lambda text, form="NFC": unicodedata.normalize(_form_named(form), text), None,
-       "the text in a Unicode normal form", optional=1)
-scalar("is_normalized", (TEXT, TEXT), BOOL,
-       lambda text, form="NFC": unicodedata.is_normalized(_form_named(form), text), None,
-       "whether the text is in a Unicode normal form", optional=1)
+scalar(
+    "normalize",
+    (TEXT, TEXT),
+    TEXT,
+    lambda text, form="NFC": unicodedata.normalize(_form_named(form), text),
+    None,
+    "the text in a Unicode normal form",
+    optional=1,
+)
+scalar(
+    "is_normalized",
+    (TEXT, TEXT),
+    BOOL,
+    lambda text, form="NFC": unicodedata.is_normalized(_form_named(form), text),
+    None,
+    "whether the text is in a Unicode normal form",
+    optional=1,
+)
 
 
 def _unistr(text: str) -> str:
     import re
+
     match_code = re.compile(r"\\(?:(\\)|u([0-9a-fA-F]{4})|U([0-9a-fA-F]{8})|\+([0-9a-fA-F]{6})|([0-9a-fA-F]{4}))?")
 
     def letter(match: re.Match[str]) -> str:
@@ -290,9 +416,10 @@ def _unistr(text: str) -> str:
         if code == 0 or code > 0x10FFFF:
             raise SyntaxFailure("invalid Unicode escape value")
         return chr(code)
+
     decoded = match_code.sub(letter, text)
     try:
-        return decoded.encode("utf-16", "surrogatepass").decode("utf-16")     # a surrogate pair becomes one character
+        return decoded.encode("utf-16", "surrogatepass").decode("utf-16")  # a surrogate pair becomes one character
     except UnicodeDecodeError:
         raise CharacterNotInRepertoire("invalid Unicode surrogate pair") from None
 

@@ -3,6 +3,7 @@
 The query of a program computes what it can before the first row is changed. Calls of users' functions that may change
 rows are left for the moment when their row is written, so that they see the rows before it.
 """
+
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -31,8 +32,9 @@ if TYPE_CHECKING:
 _NO_RECORD = plan.Literal(BYTES, None)
 
 
-def compile_change(statement: plan.Change, engine: QueryEngine, catalog: Catalog, *, reads_records: bool
-                   ) -> ChangeProgram:
+def compile_change(
+    statement: plan.Change, engine: QueryEngine, catalog: Catalog, *, reads_records: bool
+) -> ChangeProgram:
     """`reads_records`: the query may return stored records, which only the row executor can. Raises WrongObjectType
     and FeatureNotSupported."""
     statement = with_early_calls(statement, catalog)
@@ -55,17 +57,19 @@ class _Compiler:
         self.positions = self.rules.layout.positions
         self.width = len(self.positions)
         self.source: plan.Node = statement.source
-        self.items: list[plan.Item] = []                     # what the query computes
+        self.items: list[plan.Item] = []  # what the query computes
         self.late: tuple[RowExpression, ...] | None = None
-        self.operations: list[tuple[Operation, list[int]]] = []          # with the columns that may get defaults
+        self.operations: list[tuple[Operation, list[int]]] = []  # with the columns that may get defaults
         self.subqueries: list[plan.Query] = []
         self.expressions: list[plan.Expression] = []
 
     # ---------------------------------------------------------------- the statements
 
     def insert(self, statement: plan.Insert) -> ChangeProgram:
-        assignments = sorted((item for item in statement.assignments if not isinstance(item.expression, plan.Default)),
-                             key=lambda item: self.positions[item.target])
+        assignments = sorted(
+            (item for item in statement.assignments if not isinstance(item.expression, plan.Default)),
+            key=lambda item: self.positions[item.target],
+        )
         expressions = [item.expression for item in assignments]
         values: list[tuple[plan.Expression, ...]] = []
         if isinstance(self.source, plan.Values):
@@ -74,11 +78,14 @@ class _Compiler:
                 cells = dict(zip(numbers, row, strict=True))
                 values.append(tuple([_with_cells(expression, cells) for expression in expressions]))
         if not values:
-            expressions = self.without_late_calls(expressions) or [_NO_RECORD]         # a query needs a column
+            expressions = self.without_late_calls(expressions) or [_NO_RECORD]  # a query needs a column
             self.compute(expressions)
         positions = tuple([self.positions[item.target] for item in assignments])
-        given = {position for at, position in enumerate(positions)
-                 if not any(isinstance(row[at], plan.Default) for row in values)}
+        given = {
+            position
+            for at, position in enumerate(positions)
+            if not any(isinstance(row[at], plan.Default) for row in values)
+        }
         operation = self.rules.inserting(positions)
         self.operations.append((operation, [position for position in range(self.width) if position not in given]))
         returned = self.returned(statement.returning, {}, len(expressions))
@@ -88,8 +95,9 @@ class _Compiler:
     def without_late_calls(self, expressions: list[plan.Expression]) -> list[plan.Expression]:
         """Moves calls of functions that may change rows from the SELECT list of an INSERT into its expressions."""
         source = self.source
-        if not isinstance(source, plan.Project) or not any(facts(item.expression).traits & WRITES
-                                                           for item in source.items):
+        if not isinstance(source, plan.Project) or not any(
+            facts(item.expression).traits & WRITES for item in source.items
+        ):
             return expressions
         meanings = {item.column.id: self.early(item.expression) for item in source.items}
         self.source, self.items = plan.Project(source.input, tuple(self.items)), []
@@ -105,22 +113,30 @@ class _Compiler:
         expressions = [item.expression for item in clause.assignments]
         used = columns_of((*expressions, clause.condition))
         return OnConflict(
-            clause.index, self.updating(clause.assignments), self.over(expressions, columns, 2 * self.width),
+            clause.index,
+            self.updating(clause.assignments),
+            self.over(expressions, columns, 2 * self.width),
             None if clause.condition is None else self.over([clause.condition], columns, 2 * self.width)[0],
-            [position for number, position in existing.items() if number in used])
+            [position for number, position in existing.items() if number in used],
+        )
 
     def stored(self, statement: plan.Update | plan.Delete, reads_records: bool) -> ChangeProgram:
         """An UPDATE or a DELETE."""
         is_scan = _is_scan(self.source)
         record = self.record(statement.key) if is_scan and reads_records else _NO_RECORD
         assignments = statement.assignments if isinstance(statement, plan.Update) else ()
-        wanted = set() if statement.returning is None else references(
-            tuple([item.expression for item in statement.returning.items])) - columns_of(statement.returning.stored)
+        wanted = (
+            set()
+            if statement.returning is None
+            else references(tuple([item.expression for item in statement.returning.items]))
+            - columns_of(statement.returning.stored)
+        )
         others = [column for column in outputs(self.source) if column.id in wanted]
         self.compute([*(item.expression for item in assignments), statement.key, record, *others])
         first = len(assignments) + 2
-        returned = self.returned(statement.returning, {column.id: first + at for at, column in enumerate(others)},
-                                 first + len(others))
+        returned = self.returned(
+            statement.returning, {column.id: first + at for at, column in enumerate(others)}, first + len(others)
+        )
         change: RowChange
         if isinstance(statement, plan.Update):
             change = RowUpdate(self.updating(assignments), self.numbers, *returned)
@@ -132,9 +148,13 @@ class _Compiler:
 
     def merge(self, statement: plan.Merge) -> ChangeProgram:
         self.early(statement.key)
-        early = [[self.early(expression) for expression in (clause.condition or plan.TRUE,
-                                                            *(item.expression for item in clause.assignments))]
-                 for clause in statement.clauses]
+        early = [
+            [
+                self.early(expression)
+                for expression in (clause.condition or plan.TRUE, *(item.expression for item in clause.assignments))
+            ]
+            for clause in statement.clauses
+        ]
         clauses = []
         for clause, expressions in zip(statement.clauses, early, strict=True):
             condition, *values = self.over_items(expressions)
@@ -146,19 +166,31 @@ class _Compiler:
             return None
         if clause.action is plan.MergeAction.UPDATE:
             return self.updating(clause.assignments)
-        operation = self.rules.deleting() if clause.action is plan.MergeAction.DELETE else self.rules.inserting(
-            tuple([self.positions[item.target] for item in clause.assignments]))
+        operation = (
+            self.rules.deleting()
+            if clause.action is plan.MergeAction.DELETE
+            else self.rules.inserting(tuple([self.positions[item.target] for item in clause.assignments]))
+        )
         self.operations.append((operation, list(range(self.width))))
         return operation
 
     def updating(self, assignments: Sequence[plan.Assignment]) -> Operation:
         operation = self.rules.updating(tuple([self.positions[item.target] for item in assignments]))
-        self.operations.append((operation, [self.positions[item.target] for item in assignments
-                                            if isinstance(item.expression, plan.Default)]))
+        self.operations.append(
+            (
+                operation,
+                [self.positions[item.target] for item in assignments if isinstance(item.expression, plan.Default)],
+            )
+        )
         return operation
 
-    def program(self, change: RowChange | RowMerge, *, key: int | None = None,
-                values: tuple[tuple[plan.Expression, ...], ...] = ()) -> ChangeProgram:
+    def program(
+        self,
+        change: RowChange | RowMerge,
+        *,
+        key: int | None = None,
+        values: tuple[tuple[plan.Expression, ...], ...] = (),
+    ) -> ChangeProgram:
         statement, query = self.statement, None
         if not values:
             items = self.items or [plan.Item(plan.extra_column(BYTES), _NO_RECORD)]
@@ -170,24 +202,49 @@ class _Compiler:
         row_checks = None
         if not isinstance(statement, plan.Delete) and statement.policies:
             from phantomdb.core.query.changes.policies import RowChecks
+
             row_checks = RowChecks(self.rules.table.name, statement.policies, self.positions)
             self.expressions += [check.condition for check in statement.policies]
             if isinstance(change, RowChange) and not row_checks.has_queries:
                 change.require = row_checks.require
         returning = (None if isinstance(statement, plan.Merge) else statement.returning) or plan.Returning((), (), ())
-        takes_many = bool(values) and not self.subqueries and len(self.operations) == 1 and not any(
-            facts(expression).traits & (PARAMETER | SUBQUERY) for expression in self.expressions)
+        takes_many = (
+            bool(values)
+            and not self.subqueries
+            and len(self.operations) == 1
+            and not any(facts(expression).traits & (PARAMETER | SUBQUERY) for expression in self.expressions)
+        )
         reach = reach_of(self.operations)
         # Functions and triggers could tell in which order rows are computed and written. A delete takes a list, whose
         # index entries it sorts.
-        is_streamed = isinstance(change, RowUpdate) and query is not None and self.late is None and (
-            not reach.has_triggers and facts(query.plan).traits & (RECORD | ROUTINE | SUBQUERY | VOLATILE) == RECORD)
+        is_streamed = (
+            isinstance(change, RowUpdate)
+            and query is not None
+            and self.late is None
+            and (
+                not reach.has_triggers and facts(query.plan).traits & (RECORD | ROUTINE | SUBQUERY | VOLATILE) == RECORD
+            )
+        )
         return ChangeProgram(
-            self.rules.number, type(statement).__name__.upper(), query, cells, key, self.late,
-            any(facts(cell).traits & WRITES for row in values for cell in row), change,
-            tuple(zip([check.view for check in checks], conditions, strict=True)), tuple(self.subqueries), values,
-            tuple(self.expressions), takes_many, reach, returning.names,
-            tuple([item.column.type for item in returning.items]), row_checks, is_streamed)
+            self.rules.number,
+            type(statement).__name__.upper(),
+            query,
+            cells,
+            key,
+            self.late,
+            any(facts(cell).traits & WRITES for row in values for cell in row),
+            change,
+            tuple(zip([check.view for check in checks], conditions, strict=True)),
+            tuple(self.subqueries),
+            values,
+            tuple(self.expressions),
+            takes_many,
+            reach,
+            returning.names,
+            tuple([item.column.type for item in returning.items]),
+            row_checks,
+            is_streamed,
+        )
 
     # ---------------------------------------------------------------- the query
 
@@ -199,7 +256,7 @@ class _Compiler:
         record = plan.extra_column(BYTES, "record")
         wider = replace(scan, columns=(*scan.columns, plan.ScanColumn(record, plan.ROW_RECORD)))
         source = transform(self.source, lambda part: wider if part is scan else part)
-        if record not in outputs(source):                    # a node above the scan drops it
+        if record not in outputs(source):  # a node above the scan drops it
             return _NO_RECORD
         self.source = source
         return record
@@ -213,6 +270,7 @@ class _Compiler:
 
     def early(self, expression: plan.Expression) -> plan.Expression:
         """Lets the query compute what it can of an expression, and returns the rest."""
+
         def computed(part: plan.Expression) -> plan.Column:
             self.items.append(plan.Item(plan.extra_column(part.type), part))
             return self.items[-1].column
@@ -221,37 +279,46 @@ class _Compiler:
             return expression
         if not facts(expression).traits & WRITES:
             return computed(expression)
-        return substitute(expression, lambda part, _: computed(part) if isinstance(part, plan.Column | plan.Subquery)
-                          else None)
+        return substitute(
+            expression, lambda part, _: computed(part) if isinstance(part, plan.Column | plan.Subquery) else None
+        )
 
     # ---------------------------------------------------------------- expressions over rows
 
-    def over(self, expressions: Sequence[plan.Expression], columns: Mapping[int, int], width: int
-             ) -> tuple[RowExpression, ...]:
+    def over(
+        self, expressions: Sequence[plan.Expression], columns: Mapping[int, int], width: int
+    ) -> tuple[RowExpression, ...]:
         self.expressions += expressions
         return tuple([over_row(expression, columns, width, self.subqueries) for expression in expressions])
 
     def over_items(self, expressions: Sequence[plan.Expression]) -> tuple[RowExpression, ...]:
         """The expressions over a row of the query."""
-        return self.over(expressions, {item.column.id: at for at, item in enumerate(self.items)},
-                         max(len(self.items), 1))
+        return self.over(
+            expressions, {item.column.id: at for at, item in enumerate(self.items)}, max(len(self.items), 1)
+        )
 
     def stored_positions(self, columns: Iterable[plan.ScanColumn]) -> dict[int, int]:
         return {item.column.id: self.positions[item.stored] for item in columns if item.stored > 0}
 
-    def returned(self, returning: plan.Returning | None, others: Mapping[int, int], source_width: int
-                 ) -> tuple[tuple[RowExpression, ...] | None, tuple[int, ...]]:
+    def returned(
+        self, returning: plan.Returning | None, others: Mapping[int, int], source_width: int
+    ) -> tuple[tuple[RowExpression, ...] | None, tuple[int, ...]]:
         """The expressions of RETURNING, and the positions of the stored columns that they read. `others`: the
         positions of columns in a source row."""
         if returning is None:
             return None, ()
         stored = self.stored_positions(returning.stored)
-        columns = {number: self.width + position for number, position in others.items()} | stored | {
-            item.column.id: self.width + source_width for item in returning.stored if item.stored == plan.ROW_CHANGE}
+        columns = (
+            {number: self.width + position for number, position in others.items()}
+            | stored
+            | {item.column.id: self.width + source_width for item in returning.stored if item.stored == plan.ROW_CHANGE}
+        )
         expressions = [item.expression for item in returning.items]
         used = columns_of(tuple(expressions))
-        return (self.over(expressions, columns, self.width + source_width + 1),
-                tuple([position for number, position in stored.items() if number in used]))
+        return (
+            self.over(expressions, columns, self.width + source_width + 1),
+            tuple([position for number, position in stored.items() if number in used]),
+        )
 
 
 def _with_cells(expression: plan.Expression, cells: Mapping[int, plan.Expression]) -> plan.Expression:

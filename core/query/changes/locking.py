@@ -9,6 +9,7 @@ The first two steps need a transaction that has read nothing yet; later its snap
 safe: a row returned by FOR UPDATE or FOR SHARE must be unchanged then, at any isolation level. So FOR SHARE takes no
 lock. The end of the transaction releases its locks.
 """
+
 from __future__ import annotations
 
 from collections.abc import Sequence
@@ -32,14 +33,15 @@ if TYPE_CHECKING:
     from phantomdb.core.query.query_executor import QueryExecutor
     from phantomdb.core.query.sessions.state import SessionState
 
-LEAST_LOOK = 8                           # rows to read at least, since others may have locked some
-MAX_LOOKS = 20                           # searches, if the rows keep changing while their locks are taken
+LEAST_LOOK = 8  # rows to read at least, since others may have locked some
+MAX_LOOKS = 20  # searches, if the rows keep changing while their locks are taken
 
 Row = tuple[Any, ...]
 
 
-def run(executor: QueryExecutor, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any], tag: str
-        ) -> Result:
+def run(
+    executor: QueryExecutor, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any], tag: str
+) -> Result:
     """Runs a query with a locking clause. LockNotAvailable: NOWAIT met a locked row; RetryableConflict: the wait was
     too long, there is a deadlock, or a row has changed since the transaction began; InsufficientPrivilege."""
     executor.session.require_writing("lock rows")
@@ -92,8 +94,9 @@ class _Locks:
 
 
 class _LockingQuery:
-    def __init__(self, executor: QueryExecutor, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any]
-                 ) -> None:
+    def __init__(
+        self, executor: QueryExecutor, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any]
+    ) -> None:
         assert query.locks is not None
         self._executor, self._rows, self._parameters = executor, rows, parameters
         self._clause = query.locks
@@ -118,18 +121,20 @@ class _LockingQuery:
             assert isinstance(node, plan.Limit)
             node = plan.Limit(node.input, plan.Parameter(BIGINT, len(self._parameters)))
         keys = [lock.key for lock in self._clause.rows]
-        return replace(query, plan=node, names=(*query.names, *[""] * len(keys)), columns=(*query.columns, *keys),
-                       locks=None)
+        return replace(
+            query, plan=node, names=(*query.names, *[""] * len(keys)), columns=(*query.columns, *keys), locks=None
+        )
 
     def _number(self, expression: plan.Expression | None) -> int | None:
-        number: int | None = None if expression is None else compile_expression(
-            expression, {}, EvaluationContext(self._parameters))(())
+        number: int | None = (
+            None if expression is None else compile_expression(expression, {}, EvaluationContext(self._parameters))(())
+        )
         return number
 
     def run(self) -> list[Row]:
         takes_locks = any(not lock.is_shared for lock in self._clause.rows)
         session = self._executor.session
-        self._rows.transaction.term.require()                # or nothing would keep the rows from changing
+        self._rows.transaction.term.require()  # or nothing would keep the rows from changing
         if takes_locks and session.refresh(self._rows):
             self._lock_ahead()
             session.refresh(self._rows)
@@ -164,7 +169,7 @@ class _LockingQuery:
             locked_rows = self._lock_rows(candidates)
             if most is None or len(candidates) < most or len(locked_rows) == self._count:
                 return locked_rows
-            most *= 4                                        # others have locked most of them
+            most *= 4  # others have locked most of them
 
     def _lock_ahead(self) -> None:
         session = self._executor.session
@@ -190,7 +195,7 @@ class _LockingQuery:
                 break
             if self._lock_row(row):
                 locked_rows.append(row)
-        return locked_rows[self._skipped:]
+        return locked_rows[self._skipped :]
 
     def _lock_row(self, row: Row) -> bool:
         for index, lock in enumerate(self._clause.rows):

@@ -1,4 +1,5 @@
 """MERGE: the first clause that applies to a row of the source says what the row writer does with it."""
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
@@ -20,7 +21,7 @@ if TYPE_CHECKING:
 class Clause(NamedTuple):
     is_matched: bool
     condition: RowExpression | None
-    operation: Operation | None          # None: DO NOTHING
+    operation: Operation | None  # None: DO NOTHING
     values: tuple[RowExpression, ...]
 
 
@@ -30,9 +31,15 @@ class RowMerge:
     def __init__(self, rules: TableRules, clauses: Sequence[Clause]) -> None:
         self._rules, self._clauses = rules, clauses
 
-    def run(self, core: TransactionCore, rows: RowTransaction, source: Iterable[tuple[Any, ...]],
-            tail: tuple[Any, ...], checks: tuple[tuple[str | None, Callable[..., object]], ...],
-            unfinished: Unfinished | None = None) -> int:
+    def run(
+        self,
+        core: TransactionCore,
+        rows: RowTransaction,
+        source: Iterable[tuple[Any, ...]],
+        tail: tuple[Any, ...],
+        checks: tuple[tuple[str | None, Callable[..., object]], ...],
+        unfinished: Unfinished | None = None,
+    ) -> int:
         """Returns the number of changed rows. The arguments are those of RowChange.run()."""
         writer = RowWriter(self._rules, core, rows, rows.sequences, unfinished)
         set_checks(writer, checks)
@@ -41,22 +48,33 @@ class RowMerge:
         touched, count, mark = set[bytes](), 0, core.mark()
         for row in source:
             row_key, whole = row[0], (*row, *tail)
-            clause = next((clause for clause in self._clauses if clause.is_matched is (row_key is not None) and (
-                clause.condition is None or clause.condition(whole) is True)), None)
+            clause = next(
+                (
+                    clause
+                    for clause in self._clauses
+                    if clause.is_matched is (row_key is not None)
+                    and (clause.condition is None or clause.condition(whole) is True)
+                ),
+                None,
+            )
             if clause is None or (operation := clause.operation) is None:
                 continue
             if row_key in touched:
-                raise CardinalityViolation("MERGE command cannot affect row a second time",
-                                           table=self._rules.table.name)
+                raise CardinalityViolation(
+                    "MERGE command cannot affect row a second time", table=self._rules.table.name
+                )
             if checks and row_key is not None and (old := rows.get(self._rules.layout, row_key)) is not None:
-                checks[0][1](operation.event.lower(), False, old)        # only policies check a MERGE
-            values, = computed_rows((whole,), clause.values)
+                checks[0][1](operation.event.lower(), False, old)  # only policies check a MERGE
+            (values,) = computed_rows((whole,), clause.values)
             if operation.event == "UPDATE":
                 require_unchanged(writer, row_key, mark)
             if row_key is None:
                 count += writer.insert_one(operation, values) is not None
-            elif writer.delete_one(operation, row_key) if operation.event == "DELETE" else writer.update_one(
-                    operation, row_key, values, ()):
+            elif (
+                writer.delete_one(operation, row_key)
+                if operation.event == "DELETE"
+                else writer.update_one(operation, row_key, values, ())
+            ):
                 touched.add(row_key)
                 count += 1
         set_checks(writer, ())

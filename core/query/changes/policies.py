@@ -1,4 +1,5 @@
 """Tests single rows against the conditions of policies (plan.PolicyCheck), for changes and for core/access."""
+
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
@@ -13,7 +14,7 @@ from phantomdb.core.plans.rewrite import transform
 from phantomdb.core.values import BOOL
 
 Row = Sequence[Any]
-RunQuery = Callable[[plan.Query, Row], Sequence[Row]]        # (query, parameters) -> its rows
+RunQuery = Callable[[plan.Query, Row], Sequence[Row]]  # (query, parameters) -> its rows
 
 
 class RowCondition:
@@ -40,8 +41,9 @@ class RowCondition:
         condition = transform(condition, placed)
         if has_subquery:
             result = plan.extra_column(BOOL)
-            self.query = plan.Query(plan.Project(plan.Values((), ((),)), (plan.Item(result, condition),)), ("",),
-                                    (result,))
+            self.query = plan.Query(
+                plan.Project(plan.Values((), ((),)), (plan.Item(result, condition),)), ("",), (result,)
+            )
         else:
             self._evaluate = compile_expression(condition, used, EvaluationContext())
 
@@ -57,8 +59,10 @@ class RowChecks:
 
     def __init__(self, table: str, checks: Sequence[plan.PolicyCheck], positions: Mapping[int, int]) -> None:
         self._table = table
-        self._checks = [(check.command, check.is_of_new_row, RowCondition(check.condition, positions), check.message)
-                        for check in checks]
+        self._checks = [
+            (check.command, check.is_of_new_row, RowCondition(check.condition, positions), check.message)
+            for check in checks
+        ]
         self.has_queries = any(condition.query is not None for _, _, condition, _ in self._checks)
 
     def failed(self, parameters: Row, run: RunQuery | None, command: str, is_new: bool, row: Row) -> str | None:

@@ -7,6 +7,7 @@
 
 compile.py makes programs. Rows of VALUES need no query: they are computed from the parameters.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -42,8 +43,8 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 Row = tuple[Any, ...]
 Cells = tuple[tuple[RowExpression, ...], ...]
-Checks = tuple[tuple[str | None, Callable[..., object]], ...]                # see row_changes.set_checks()
-PART_ROWS = 1000                         # rows that INSERT ... SELECT holds as Python's values at a time
+Checks = tuple[tuple[str | None, Callable[..., object]], ...]  # see row_changes.set_checks()
+PART_ROWS = 1000  # rows that INSERT ... SELECT holds as Python's values at a time
 
 
 class Queries(Protocol):
@@ -51,8 +52,9 @@ class Queries(Protocol):
 
     def query(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any], tag: str) -> Result: ...
     def rows_of(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any]) -> list[Row]: ...
-    def consumed(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any],
-                 consume: Callable[[Iterable[Row]], T]) -> T: ...
+    def consumed(
+        self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any], consume: Callable[[Iterable[Row]], T]
+    ) -> T: ...
 
 
 class ChangeProgram(Struct, frozen=True):
@@ -63,25 +65,31 @@ class ChangeProgram(Struct, frozen=True):
 
     table: int
     tag: str
-    query: plan.Query | None             # gives the source rows; None: `cells` do
-    cells: Cells                         # of each row of VALUES, over the tail
-    key: int | None                      # position of the row key in the query's result, if a row may come twice
-    late: tuple[RowExpression, ...] | None       # turn a row of the query into a source row, when its turn has come
-    is_late: bool                        # the cells, too, wait for their turn
+    query: plan.Query | None  # gives the source rows; None: `cells` do
+    cells: Cells  # of each row of VALUES, over the tail
+    key: int | None  # position of the row key in the query's result, if a row may come twice
+    late: tuple[RowExpression, ...] | None  # turn a row of the query into a source row, when its turn has come
+    is_late: bool  # the cells, too, wait for their turn
     change: RowChange | RowMerge
     view_checks: tuple[tuple[str, RowExpression], ...]
-    subqueries: tuple[plan.Query, ...]   # outside of `query`
-    values: tuple[tuple[plan.Expression, ...], ...]          # `cells` as the plan has them
-    expressions: tuple[plan.Expression, ...]                 # all others that read the tail
-    takes_many: bool                     # an INSERT for which many rows of parameters can be one statement
+    subqueries: tuple[plan.Query, ...]  # outside of `query`
+    values: tuple[tuple[plan.Expression, ...], ...]  # `cells` as the plan has them
+    expressions: tuple[plan.Expression, ...]  # all others that read the tail
+    takes_many: bool  # an INSERT for which many rows of parameters can be one statement
     reach: Reach
-    names: tuple[str, ...]               # of RETURNING
+    names: tuple[str, ...]  # of RETURNING
     types: tuple[Type, ...]
-    row_checks: RowChecks | None         # of row security
-    is_streamed: bool                    # a row may be written before the query has computed the next one
+    row_checks: RowChecks | None  # of row security
+    is_streamed: bool  # a row may be written before the query has computed the next one
 
-    def run(self, executor: Queries, rows: RowTransaction, parameters: Sequence[Any],
-            source: list[Row] | None = None, unfinished: Unfinished | None = None) -> int | list[Row]:
+    def run(
+        self,
+        executor: Queries,
+        rows: RowTransaction,
+        parameters: Sequence[Any],
+        source: list[Row] | None = None,
+        unfinished: Unfinished | None = None,
+    ) -> int | list[Row]:
         """Changes rows, and returns their number or the rows of RETURNING. `source`: the result of the query, if the
         caller has it. `unfinished`: see RowChange.run(). After an error the caller rolls back to a mark."""
         tail = tuple(parameters)
@@ -91,8 +99,9 @@ class ChangeProgram(Struct, frozen=True):
         checks = self._checks(tail, lambda query, values: executor.rows_of(query, rows, values))
 
         def write(source_rows: Iterable[Row]) -> int | list[Row]:
-            return self.change.run(rows.transaction.core, rows, self.shaped(source_rows, tail), tail, checks,
-                                   unfinished)
+            return self.change.run(
+                rows.transaction.core, rows, self.shaped(source_rows, tail), tail, checks, unfinished
+            )
 
         if self.query is None:
             return write(self.rows_of_cells((tail,)))
@@ -129,8 +138,9 @@ class ChangeProgram(Struct, frozen=True):
         return (computed_rows(((*row, *tail),), late)[0] for row in source)
 
     def _checks(self, tail: Row, run: RunQuery | None = None) -> Checks:
-        checks: Checks = self.view_checks and tuple([(view, partial(_with_tail, shows, tail))
-                                                     for view, shows in self.view_checks])
+        checks: Checks = self.view_checks and tuple(
+            [(view, partial(_with_tail, shows, tail)) for view, shows in self.view_checks]
+        )
         if self.row_checks is None:
             return checks
         return (None, partial(self.row_checks.require, tail[:-1] if self.subqueries else tail, run)), *checks
@@ -154,8 +164,12 @@ def _first_of_each(rows: Iterable[Row], key: int) -> list[Row]:
     return list(known.values())
 
 
-def over_row(expression: plan.Expression, columns: Mapping[int, int] = MappingProxyType({}), width: int = 0,
-             subqueries: list[plan.Query] | None = None) -> RowExpression:
+def over_row(
+    expression: plan.Expression,
+    columns: Mapping[int, int] = MappingProxyType({}),
+    width: int = 0,
+    subqueries: list[plan.Query] | None = None,
+) -> RowExpression:
     """An expression over a row of `width` values and the tail. `columns`: the positions of those that it may read.
     Its subqueries are added to `subqueries`; raises FeatureNotSupported if one names a column of the row."""
     if isinstance(expression, plan.Literal | plan.Default):

@@ -6,6 +6,7 @@
 The row writer computes a default when the turn of its row has come. Given values are computed earlier; but beside a
 function that may change rows, only the subqueries of VALUES are.
 """
+
 from __future__ import annotations
 
 from collections.abc import Mapping
@@ -22,13 +23,16 @@ if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
 
 _Assignments = tuple[plan.Assignment, ...]
-_Defaults = Mapping[int, plan.Expression]                    # by the id of the column
+_Defaults = Mapping[int, plan.Expression]  # by the id of the column
 
 
 def stable_defaults(catalog: Catalog, table: int) -> _Defaults:
     """The defaults that call a user's STABLE function."""
-    return {column.id: column.default.bound for column in catalog.table(table).columns
-            if column.default is not None and _is_stable_call(column.default.bound, catalog)}
+    return {
+        column.id: column.default.bound
+        for column in catalog.table(table).columns
+        if column.default is not None and _is_stable_call(column.default.bound, catalog)
+    }
 
 
 def with_early_calls(statement: plan.Change, catalog: Catalog) -> plan.Change:
@@ -41,9 +45,20 @@ def with_early_calls(statement: plan.Change, catalog: Catalog) -> plan.Change:
         case plan.Update() if defaults:
             return replace(statement, assignments=_written_out(statement.assignments, defaults))
         case plan.Merge() if defaults:
-            return replace(statement, clauses=tuple([replace(clause, assignments=(
-                _completed if clause.action is plan.MergeAction.INSERT else _written_out)(clause.assignments, defaults))
-                for clause in statement.clauses]))
+            return replace(
+                statement,
+                clauses=tuple(
+                    [
+                        replace(
+                            clause,
+                            assignments=(_completed if clause.action is plan.MergeAction.INSERT else _written_out)(
+                                clause.assignments, defaults
+                            ),
+                        )
+                        for clause in statement.clauses
+                    ]
+                ),
+            )
     return statement
 
 
@@ -56,31 +71,53 @@ def _of_values(statement: plan.Insert, values: plan.Values, defaults: _Defaults,
         return _as_subquery(cell) if writes and _is_stable_call(cell, catalog) else cell
 
     of_column = {item.expression: defaults[item.target] for item in statement.assignments if item.target in defaults}
-    rows = tuple([tuple([early(of_column.get(column, cell) if isinstance(cell, plan.Default) else cell)
-                         for column, cell in zip(values.columns, row, strict=True)]) for row in values.rows])
+    rows = tuple(
+        [
+            tuple(
+                [
+                    early(of_column.get(column, cell) if isinstance(cell, plan.Default) else cell)
+                    for column, cell in zip(values.columns, row, strict=True)
+                ]
+            )
+            for row in values.rows
+        ]
+    )
     assignments = _completed(statement.assignments, {number: early(default) for number, default in defaults.items()})
     return replace(statement, source=replace(values, rows=rows), assignments=assignments)
 
 
 def _written_out(assignments: _Assignments, defaults: _Defaults) -> _Assignments:
-    return tuple([replace(item, expression=defaults[item.target])
-                  if isinstance(item.expression, plan.Default) and item.target in defaults else item
-                  for item in assignments])
+    return tuple(
+        [
+            replace(item, expression=defaults[item.target])
+            if isinstance(item.expression, plan.Default) and item.target in defaults
+            else item
+            for item in assignments
+        ]
+    )
 
 
 def _completed(assignments: _Assignments, defaults: _Defaults) -> _Assignments:
     named = {item.target for item in assignments}
-    return (*_written_out(assignments, defaults),
-            *[plan.Assignment(number, default) for number, default in defaults.items() if number not in named])
+    return (
+        *_written_out(assignments, defaults),
+        *[plan.Assignment(number, default) for number, default in defaults.items() if number not in named],
+    )
 
 
 def _is_stable_call(expression: plan.Expression, catalog: Catalog) -> bool:
     return facts(expression).traits & (ROUTINE | VOLATILE) == ROUTINE and any(
         isinstance(function := catalog.get(plan.called_routine(part) or 0), Function)
-        and function.volatility == "stable" for part in walk(expression))
+        and function.volatility == "stable"
+        for part in walk(expression)
+    )
 
 
 def _as_subquery(value: plan.Expression) -> plan.Subquery:
     column = plan.extra_column(value.type)
-    return plan.Subquery(value.type, plan.SubqueryKind.SCALAR,
-                         plan.Project(plan.Values((), ((),)), (plan.Item(column, value),)), (column,))
+    return plan.Subquery(
+        value.type,
+        plan.SubqueryKind.SCALAR,
+        plan.Project(plan.Values((), ((),)), (plan.Item(column, value),)),
+        (column,),
+    )

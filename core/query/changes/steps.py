@@ -8,6 +8,7 @@
 As in PostgreSQL, all steps see the tables as they were before the first one, so a table that one step changes and a
 later one reads is read in advance. The caller ends all changes together (execution.py).
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
@@ -19,7 +20,7 @@ from phantomdb.core.plans.rewrite import transform, walk
 from phantomdb.core.query.result import TO_STORE, Result
 
 Row = tuple[Any, ...]
-Execute = Callable[[plan.Statement, Sequence[Any], str], Result]             # (statement, parameters, tag)
+Execute = Callable[[plan.Statement, Sequence[Any], str], Result]  # (statement, parameters, tag)
 T = TypeVar("T")
 
 
@@ -32,8 +33,9 @@ def run(execute: Execute, steps: plan.Steps, parameters: Sequence[Any], tag: str
         result = execute(statements[index], values, "")
         step_rows = result.fetchall() if result.has_rows else []
         if step.parameter is None:
-            statements[index + 1:] = [_with_rows(statement, step.table,
-                                                 step_rows) for statement in statements[index + 1:]]
+            statements[index + 1 :] = [
+                _with_rows(statement, step.table, step_rows) for statement in statements[index + 1 :]
+            ]
             continue
         if not step.is_array and len(step_rows) > 1:
             raise CardinalityViolation("more than one row returned by a subquery used as an expression")
@@ -45,8 +47,10 @@ def run(execute: Execute, steps: plan.Steps, parameters: Sequence[Any], tag: str
 
 def _with_rows(statement: T, table: int, rows: Sequence[Row]) -> T:
     """The statement with the rows of a step as VALUES where it reads them."""
-    return transform(statement, lambda part: _values(part.columns, rows)
-                     if isinstance(part, plan.CommonScan) and part.table == table else part)
+    return transform(
+        statement,
+        lambda part: _values(part.columns, rows) if isinstance(part, plan.CommonScan) and part.table == table else part,
+    )
 
 
 def _values(columns: Sequence[plan.Column], rows: Sequence[Row]) -> plan.Values:
@@ -59,6 +63,7 @@ def _read_ahead(execute: Execute, statements: list[Any], parameters: Sequence[An
     changed: set[int] = set()
     for index, statement in enumerate(statements):
         if changed and any(isinstance(part, plan.Scan) and part.table in changed for part in walk(statement)):
+
             def read(part: Any) -> Any:
                 if not isinstance(part, plan.Scan) or part.table not in changed or part.as_of is not None:
                     return part

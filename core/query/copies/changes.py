@@ -7,6 +7,7 @@ only while queries make use of it. Without it, the engine can still tell that a 
 changes while the feed is closed stays behind until a query opens the feed at that point, if it still reaches so far.
 A table is no longer followed after a commit that changes more of it than its copy would take over.
 """
+
 from __future__ import annotations
 
 import threading
@@ -22,21 +23,21 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.feed import Feed
     from phantomdb.core.storage.store import LocalStore
 
-COMMIT_BYTES = 128 << 20             # the memory for one commit from the feed; a larger one interrupts it
-LARGE_COMMIT = 100                   # writes; a smaller commit is not compared with the size of its tables
-KEPT_CHANGES = 10_000                # that a copy has applied already, for readers of older snapshots
-OLD_CHANGES = 500_000                # the most that the feed may gather from versions, where the log has none
-OLD_FACTOR = 8                       # ... and the most entries that it may pass for them, in rows of the table
+COMMIT_BYTES = 128 << 20  # the memory for one commit from the feed; a larger one interrupts it
+LARGE_COMMIT = 100  # writes; a smaller commit is not compared with the size of its tables
+KEPT_CHANGES = 10_000  # that a copy has applied already, for readers of older snapshots
+OLD_CHANGES = 500_000  # the most that the feed may gather from versions, where the log has none
+OLD_FACTOR = 8  # ... and the most entries that it may pass for them, in rows of the table
 
 
 class _TableChanges:
     def __init__(self, table: int, timestamp: int) -> None:
         self.table, self.range = table, id_range(table)
-        self.since = self.until = timestamp                  # all changes in (since, until] are listed
+        self.since = self.until = timestamp  # all changes in (since, until] are listed
         self.timestamps: list[int] = []
         self.keys: list[bytes] = []
-        self.is_fed = False                                  # the open feed has every change after `until`
-        self.is_behind = False                               # it has changed after `until`, and is not fed
+        self.is_fed = False  # the open feed has every change after `until`
+        self.is_behind = False  # it has changed after `until`, and is not fed
 
     def restart(self, timestamp: int) -> None:
         self.since, self.timestamps, self.keys = timestamp, [], []
@@ -50,10 +51,10 @@ class ChangedKeys:
         self._most_changes = most_changes
         self._store, self._rows = store, KeySpace(store.engine, ROWS_PREFIX)
         self._lock = threading.Lock()
-        self._tables: dict[bytes, _TableChanges] = {}        # by the prefix of their keys
+        self._tables: dict[bytes, _TableChanges] = {}  # by the prefix of their keys
         self._feed: Feed | None = None
-        self._snapshot: Snapshot | None = None               # keeps the engine able to tell what changed after it
-        self.unused = 0                                      # changes that the feed has handed over since a query came
+        self._snapshot: Snapshot | None = None  # keeps the engine able to tell what changed after it
+        self.unused = 0  # changes that the feed has handed over since a query came
 
     def resume(self, table: int, timestamp: int) -> None:
         """Follows a table whose copy stands at an earlier timestamp."""
@@ -64,7 +65,7 @@ class ChangedKeys:
         """Follows a table from now on. Returns the present, which the caller closes."""
         with self._lock:
             if self._feed is not None:
-                self._advance()                              # it may close the feed
+                self._advance()  # it may close the feed
             if self._feed is None:
                 self._open(None)
                 self._advance()
@@ -99,15 +100,21 @@ class ChangedKeys:
                 self._advance()
             if changes.until < newer or (older < changes.since and self._has_changed(changes, older)):
                 return None
-            return set(changes.keys[bisect_right(changes.timestamps, older):bisect_right(changes.timestamps, newer)])
+            return set(changes.keys[bisect_right(changes.timestamps, older) : bisect_right(changes.timestamps, newer)])
 
     def pending(self, table: int, timestamp: int) -> tuple[int, int] | None:
         """(the timestamp up to which changes are known, how many of them came after `timestamp`). None: they will
         never be known."""
         with self._lock:
             changes = self._tables.get(id_prefix(table))
-            if changes is None or timestamp < changes.since or (changes.is_behind and changes.until < min(
-                    self._store.log_complete_from_ts, self._store.control.gc_floor_ts())):
+            if (
+                changes is None
+                or timestamp < changes.since
+                or (
+                    changes.is_behind
+                    and changes.until < min(self._store.log_complete_from_ts, self._store.control.gc_floor_ts())
+                )
+            ):
                 return None
             return changes.until, len(changes.keys) - bisect_right(changes.timestamps, timestamp)
 
@@ -159,7 +166,7 @@ class ChangedKeys:
     def _has_changed(self, changes: _TableChanges, timestamp: int) -> bool:
         try:
             return self._rows.changed_since(timestamp, *changes.range)
-        except PhantomError:             # a group of the cluster does not answer; other tables must not suffer from it
+        except PhantomError:  # a group of the cluster does not answer; other tables must not suffer from it
             self._store.check_usable()
             return True
 
@@ -179,15 +186,19 @@ class ChangedKeys:
                 for changes in tables.values():
                     if changes.is_fed:
                         changes.until = max(changes.until, timestamp)
-                self._close_feed()                           # more such commits are likely to follow
+                self._close_feed()  # more such commits are likely to follow
                 return now
         return max(now, timestamp)
 
     def _drop_overrun(self, timestamp: int, write_count: int) -> bool:
         """Stops following the tables of which the newest commit has changed too much. Returns whether there are any."""
-        overrun = [prefix for prefix, changes in self._tables.items()
-                   if (most := self._most_changes(changes.table)) is not None and write_count > most
-                   and len(set(changes.keys[bisect_left(changes.timestamps, timestamp):])) > most]
+        overrun = [
+            prefix
+            for prefix, changes in self._tables.items()
+            if (most := self._most_changes(changes.table)) is not None
+            and write_count > most
+            and len(set(changes.keys[bisect_left(changes.timestamps, timestamp) :])) > most
+        ]
         for prefix in overrun:
             del self._tables[prefix]
         return bool(overrun)
@@ -203,14 +214,22 @@ class ChangedKeys:
         if self._store.log_complete_from_ts <= timestamp:
             return True
         files = list(self._store.tree.tables())
-        return sum(file.entry_count for file in files) <= OLD_FACTOR * row_count and sum(
-            file.entry_count for file in files if file.max_ts > timestamp) <= OLD_CHANGES
+        return (
+            sum(file.entry_count for file in files) <= OLD_FACTOR * row_count
+            and sum(file.entry_count for file in files if file.max_ts > timestamp) <= OLD_CHANGES
+        )
 
     def _open(self, timestamp: int | None) -> None:
         from phantomdb.core.storage.feed import open_feed
+
         try:
-            feed = open_feed(self._store, ROWS_PREFIX, timestamp, COMMIT_BYTES,
-                             wanted=lambda _until: [int.from_bytes(prefix, "big") for prefix in self._tables])
+            feed = open_feed(
+                self._store,
+                ROWS_PREFIX,
+                timestamp,
+                COMMIT_BYTES,
+                wanted=lambda _until: [int.from_bytes(prefix, "big") for prefix in self._tables],
+            )
         except PhantomError:
             return
         self._close_feed()
@@ -225,7 +244,7 @@ class ChangedKeys:
             self._feed = None
         for changes in self._tables.values():
             changes.is_fed = False
-            count = bisect_right(changes.timestamps, changes.until)      # a feed that is opened again repeats the rest
+            count = bisect_right(changes.timestamps, changes.until)  # a feed that is opened again repeats the rest
             del changes.timestamps[count:], changes.keys[count:]
 
     def _release(self) -> None:

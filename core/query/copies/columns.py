@@ -1,8 +1,9 @@
 """What a copy holds of a table: its columns, and their values as Arrow.
 
-    high, low      the row's key as a number (core/_ext/rows/row_identity.pxd), by which a changed row is found
-    v0, v1, ...    stored columns and fields of documents, in the types that the lowering expects
+high, low      the row's key as a number (core/_ext/rows/row_identity.pxd), by which a changed row is found
+v0, v1, ...    stored columns and fields of documents, in the types that the lowering expects
 """
+
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -24,9 +25,9 @@ if TYPE_CHECKING:
     from phantomdb.core.tables.layout import TableLayout
 
 IDENTITY = ("high", "low")
-ROW_GROUP = 122_880                  # DuckDB writes batches of this size at once; it gathers smaller ones in memory
-NARROW_BYTES = 24                    # a column whose values are larger on average is copied only when a query reads it
-UNASKED_COLUMNS = 64                 # at most so many are copied before a query reads them
+ROW_GROUP = 122_880  # DuckDB writes batches of this size at once; it gathers smaller ones in memory
+NARROW_BYTES = 24  # a column whose values are larger on average is copied only when a query reads it
+UNASKED_COLUMNS = 64  # at most so many are copied before a query reads them
 _OF_ANY_SIZE = frozenset({Kind.TEXT, Kind.BYTES, Kind.JSON, Kind.ANY, Kind.ARRAY})
 
 
@@ -36,7 +37,7 @@ class ColumnKey(NamedTuple):
 
     source: plan.Source
     stored_type: Type
-    missing: str                     # the value of rows that were written before the column was added
+    missing: str  # the value of rows that were written before the column was added
 
     @property
     def type(self) -> Type:
@@ -44,8 +45,8 @@ class ColumnKey(NamedTuple):
 
 
 class CopiedColumn(NamedTuple):
-    name: str                        # in DuckDB
-    scale: int                       # of a numeric without a declared one
+    name: str  # in DuckDB
+    scale: int  # of a numeric without a declared one
 
 
 Columns = Mapping[ColumnKey, CopiedColumn]
@@ -77,14 +78,18 @@ def is_current(table: Table, key: ColumnKey) -> bool:
 
 def narrow_columns(table: Table, figures: TableFigures) -> list[ColumnKey]:
     """The columns that cost little to copy, so that the next query finds them."""
+
     def is_narrow(number: int, type_: Type) -> bool:
         if type_.kind not in _OF_ANY_SIZE:
             return True
         statistics = figures.column(number)
         return statistics is not None and statistics.average_bytes <= NARROW_BYTES
 
-    keys = [key_of(table, column.id) for column in table.columns[:UNASKED_COLUMNS]
-            if not table.is_flexible and is_narrow(column.id, column.type)]
+    keys = [
+        key_of(table, column.id)
+        for column in table.columns[:UNASKED_COLUMNS]
+        if not table.is_flexible and is_narrow(column.id, column.type)
+    ]
     return [key for key in keys if key is not None]
 
 
@@ -104,17 +109,21 @@ class ColumnReader:
 
     def __init__(self, layout: TableLayout, columns: Columns, secret: bytes) -> None:
         from phantomdb.core.query.vector.table_reading import arrow_column
+
         self._layout, self._keys, self._secret = layout, list(columns), secret
         self._columns = [ArrowColumn(name, FROM_IDENTITY, half, int(Kind.INT)) for half, name in enumerate(IDENTITY)]
-        self._columns += [arrow_column(layout, column.name, key.source, key.type, column.scale)
-                          for key, column in columns.items()]
+        self._columns += [
+            arrow_column(layout, column.name, key.source, key.type, column.scale) for key, column in columns.items()
+        ]
 
     def schema(self) -> pa.Schema:
         import pyarrow as pa
+
         return pa.schema(self._reader([]))
 
     def batches(self, rows: Scan | list[tuple[bytes, bytes]]) -> Iterator[pa.RecordBatch]:
         import pyarrow as pa
+
         reader = self._reader(rows)
         try:
             yield from map(pa.record_batch, reader)
@@ -125,12 +134,13 @@ class ColumnReader:
     def table(self, keys: Sequence[bytes], records: Sequence[bytes | None]) -> pa.Table:
         """The rows that have a record."""
         import pyarrow as pa
+
         rows = [(key, record) for key, record in zip(keys, records, strict=True) if record is not None]
         return pa.Table.from_batches(list(self.batches(rows)), None if rows else self.schema())
 
     def _reader(self, rows: Scan | list[tuple[bytes, bytes]]) -> ArrowReader:
         layout = self._layout
-        size = min(len(rows) + 1, ROW_GROUP) if isinstance(rows, list) else ROW_GROUP    # a batch reserves its memory
+        size = min(len(rows) + 1, ROW_GROUP) if isinstance(rows, list) else ROW_GROUP  # a batch reserves its memory
         return ArrowReader(rows, ID_BYTES, layout.keys.codec, layout.record_codec, self._columns, size, self._secret)
 
 

@@ -6,6 +6,7 @@
 
 A copy has no log, since it can be made again. After any failure it is discarded.
 """
+
 from __future__ import annotations
 
 import contextlib
@@ -35,9 +36,9 @@ if TYPE_CHECKING:
     from phantomdb.core.query.vector.connections import DuckConnection
     from phantomdb.core.tables.layout import TableLayout
 
-STEP_KEYS = 50_000                   # changed rows that are in memory at a time
+STEP_KEYS = 50_000  # changed rows that are in memory at a time
 
-Records = Sequence[bytes | None]     # one for each key; None: there is no such row
+Records = Sequence[bytes | None]  # one for each key; None: there is no such row
 
 
 class LookupColumn(Struct):
@@ -57,22 +58,31 @@ class ColumnCopy:
 
     def __init__(self, description: Description, path: str | None, folder: CopyFolder | None) -> None:
         """`path`: of its file; None: it is in memory. `folder`: where it outlives the process, if it does."""
-        (self.name, self.table, self.primary_key, self.secret, self.timestamp, self.row_count, self.dead_count,
-         self.version, self.columns) = description
+        (
+            self.name,
+            self.table,
+            self.primary_key,
+            self.secret,
+            self.timestamp,
+            self.row_count,
+            self.dead_count,
+            self.version,
+            self.columns,
+        ) = description
         self.path, self.folder = path, folder
         self.alias = f"copy_{self.name.replace('-', '_')}"
-        self.relation = f"{self.alias}.{self.alias}"         # a file of another copy has no such table
+        self.relation = f"{self.alias}.{self.alias}"  # a file of another copy has no such table
         self.lock = threading.Lock()
-        self.row_bytes = 0.0                                 # an estimate, for a copy in memory
-        self.saved_timestamp: int | None = None              # of its description; None: the file has none
+        self.row_bytes = 0.0  # an estimate, for a copy in memory
+        self.saved_timestamp: int | None = None  # of its description; None: the file has none
         self.is_attached = self.is_discarded = False
-        self.readers: set[object] = set()                    # of running statements
+        self.readers: set[object] = set()  # of running statements
         # A reader that has no transaction in DuckDB saves three statements, but keeps the copy from moving. Once that
         # has been in the way, all readers begin one.
         self.blocking_readers: set[object] = set()
         self.is_contended = False
         self.served_count = 0
-        self.lookup_columns: dict[ColumnKey, LookupColumn] = {}          # replaced without the lock, never changed
+        self.lookup_columns: dict[ColumnKey, LookupColumn] = {}  # replaced without the lock, never changed
 
     @property
     def is_writable(self) -> bool:
@@ -106,10 +116,12 @@ class ColumnCopy:
             with contextlib.suppress(OSError):
                 os.unlink(self.path)
 
-    def fill(self, connection: DuckConnection, layout: TableLayout, snapshot: Snapshot, check: Callable[[], None]
-             ) -> None:
+    def fill(
+        self, connection: DuckConnection, layout: TableLayout, snapshot: Snapshot, check: Callable[[], None]
+    ) -> None:
         """`check` is called after each batch, with `row_count` up to date. Unfit, and what `check` raises."""
         from phantomdb.core.query.vector.connections import Stream
+
         reader = ColumnReader(layout, self.columns, self.secret)
 
         def batches() -> Iterator[pa.RecordBatch]:
@@ -123,8 +135,14 @@ class ColumnCopy:
         rows = connection.put(0, Stream(reader.schema(), self.row_count, batches))
         connection.execute(f"CREATE TABLE {self.relation} AS SELECT * FROM {rows}")
 
-    def bring_forward(self, connection: DuckConnection, layout: TableLayout, snapshot: Snapshot, keys: Sequence[bytes],
-                      held: Callable[[Sequence[bytes]], Records | None]) -> None:
+    def bring_forward(
+        self,
+        connection: DuckConnection,
+        layout: TableLayout,
+        snapshot: Snapshot,
+        keys: Sequence[bytes],
+        held: Callable[[Sequence[bytes]], Records | None],
+    ) -> None:
         """`keys`: all that changed up to the snapshot. `held` gives the records that the copy has for some of them, or
         None if they are not known. Columns that the table has lost, or that a new value does not fit, leave the copy.
         """
@@ -134,12 +152,13 @@ class ColumnCopy:
         self.version += 1
         self.columns = {key: column for key, column in self.columns.items() if is_current(layout.table, key)}
         for start in range(0, len(keys), STEP_KEYS):
-            step = keys[start:start + STEP_KEYS]
+            step = keys[start : start + STEP_KEYS]
             self._apply(connection, layout, step, held(step), snapshot.multi_get(step))
         self.timestamp = snapshot.timestamp
 
-    def _apply(self, connection: DuckConnection, layout: TableLayout, keys: Sequence[bytes], old: Records | None,
-               new: Records) -> None:
+    def _apply(
+        self, connection: DuckConnection, layout: TableLayout, keys: Sequence[bytes], old: Records | None, new: Records
+    ) -> None:
         present = keys if old is None else [key for key, record in zip(keys, old, strict=True) if record is not None]
         if old is not None and self._update(connection, layout, keys, old, new):
             new = [after if before is None else None for before, after in zip(old, new, strict=True)]
@@ -152,11 +171,12 @@ class ColumnCopy:
             writes.insert(connection, self.relation, rows)
             self.row_count += rows.num_rows
 
-    def _update(self, connection: DuckConnection, layout: TableLayout, keys: Sequence[bytes], old: Records, new: Records
-                ) -> bool:
+    def _update(
+        self, connection: DuckConnection, layout: TableLayout, keys: Sequence[bytes], old: Records, new: Records
+    ) -> bool:
         """Changes the rows that the copy has in their places. False: they must be deleted."""
         kept = [None if before is None else after for before, after in zip(old, new, strict=True)]
-        if not old.count(None) == kept.count(None) < len(keys):          # some are gone, or all are new
+        if not old.count(None) == kept.count(None) < len(keys):  # some are gone, or all are new
             return False
         reader = ColumnReader(layout, self.columns, self.secret)
         try:
@@ -181,8 +201,19 @@ class ColumnCopy:
     def describe(self) -> None:
         """Call it when the file is on disk, and so are the commits in it."""
         assert self.folder is not None
-        self.folder.describe(Description(self.name, self.table, self.primary_key, self.secret, self.timestamp,
-                                         self.row_count, self.dead_count, self.version, self.columns))
+        self.folder.describe(
+            Description(
+                self.name,
+                self.table,
+                self.primary_key,
+                self.secret,
+                self.timestamp,
+                self.row_count,
+                self.dead_count,
+                self.version,
+                self.columns,
+            )
+        )
         self.saved_timestamp = self.timestamp
 
     def columns_for(self, layout: TableLayout, keys: Sequence[ColumnKey]) -> dict[ColumnKey, CopiedColumn] | None:

@@ -6,6 +6,7 @@
 A description exists only while its file is complete, on disk and unchanged: it is removed before the first change, and
 written again after DuckDB's checkpoint. So after a crash a file is right, or has no description and is removed.
 """
+
 from __future__ import annotations
 
 import contextlib
@@ -24,20 +25,20 @@ from phantomdb.core.version import __version__
 if TYPE_CHECKING:
     from phantomdb.core.storage.store import LocalStore
 
-RESERVE_BYTES = 2 << 30              # of a disk stay free for the rows, or RESERVE_SHARE of it if that is less
+RESERVE_BYTES = 2 << 30  # of a disk stay free for the rows, or RESERVE_SHARE of it if that is less
 RESERVE_SHARE = 0.1
 _NAME = re.compile(r"(\d+-[0-9a-f]{16})\.(duckdb|about)(\.wal|\.new)?", re.ASCII)
 
 
 class Description(NamedTuple):
-    name: str                        # of the files
+    name: str  # of the files
     table: int
     primary_key: tuple[int, ...]
-    secret: bytes                    # of the rows' identities
+    secret: bytes  # of the rows' identities
     timestamp: int
     row_count: int
-    dead_count: int                  # rows that were deleted from it, and may still take space
-    version: int                     # grows when its rows change; 0: they are as they were filled in
+    dead_count: int  # rows that were deleted from it, and may still take space
+    version: int  # grows when its rows change; 0: they are as they were filled in
     columns: dict[ColumnKey, CopiedColumn]
 
 
@@ -114,7 +115,7 @@ class CopyFolder:
         columns = tuple((tuple(key), tuple(column)) for key, column in description.columns.items())
         data = codec.encode((self._origin(), *fields, columns))
         path = self._about(description.name)
-        with self._store.use():                              # the folder is ours only while the store is open
+        with self._store.use():  # the folder is ours only while the store is open
             with open(f"{path}.new", "wb") as file:
                 file.write(zlib.crc32(data).to_bytes(4) + data)
             os.replace(f"{path}.new", path)

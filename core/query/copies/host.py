@@ -1,4 +1,5 @@
 """What the copies need of the QueryEngine that owns them."""
+
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Protocol

@@ -6,6 +6,7 @@ made, or is lost before it has paid off, the table needs twice as many scans for
 One thread follows the changes, brings copies forward that fall far behind, saves them, and discards those of no use.
 Commits know nothing of all this.
 """
+
 from __future__ import annotations
 
 import contextlib
@@ -33,18 +34,18 @@ if TYPE_CHECKING:
     from phantomdb.core.query.copies.making import Making
     from phantomdb.core.query.vector.connections import DuckConnection
 
-FEWEST_ROWS = 2000                   # smaller tables are read from their rows in less time than a statement takes
-LARGE_ROWS = 50_000                  # ... unless they are joined with one of this size
-LEAST_MEMORY_BYTES = 64 << 20        # of query_memory_bytes; DuckDB needs as much to write and read its tables
-SCANS = 2                            # before a table gets a copy
+FEWEST_ROWS = 2000  # smaller tables are read from their rows in less time than a statement takes
+LARGE_ROWS = 50_000  # ... unless they are joined with one of this size
+LEAST_MEMORY_BYTES = 64 << 20  # of query_memory_bytes; DuckDB needs as much to write and read its tables
+SCANS = 2  # before a table gets a copy
 MOST_SCANS = 256
-PAID_OFF = 4                         # statements that a copy must serve to be worth its making
-MOST_ASKED = 128                     # columns and fields that a new copy takes over from the last
-CHANGED_SHARE = 0.2                  # of its rows; with more changes a new copy is cheaper
-FEW_CHANGES = 2000                   # ... but so many are always applied
-DEAD_SHARE = 0.5                     # of its rows; with more deleted ones it is written anew
-PENDING_CHANGES = 20_000             # more are applied without waiting for a query
-UNUSED_CHANGES = 100_000             # the feed is closed after these, and half as many as the copies have rows
+PAID_OFF = 4  # statements that a copy must serve to be worth its making
+MOST_ASKED = 128  # columns and fields that a new copy takes over from the last
+CHANGED_SHARE = 0.2  # of its rows; with more changes a new copy is cheaper
+FEW_CHANGES = 2000  # ... but so many are always applied
+DEAD_SHARE = 0.5  # of its rows; with more deleted ones it is written anew
+PENDING_CHANGES = 20_000  # more are applied without waiting for a query
+UNUSED_CHANGES = 100_000  # the feed is closed after these, and half as many as the copies have rows
 TICK_S = 0.25
 SAVE_S = 30.0
 STOP_S = 10.0
@@ -53,10 +54,10 @@ STOP_S = 10.0
 class _Demand(Struct):
     """What the queries of one table have needed."""
 
-    scans: int = 0                                           # that no copy served, since the last one was begun
+    scans: int = 0  # that no copy served, since the last one was begun
     needed: int = 0
     asked: dict[ColumnKey, None] = field(default_factory=dict)
-    unfit: set[ColumnKey] = field(default_factory=set)       # columns that the last copy could not hold
+    unfit: set[ColumnKey] = field(default_factory=set)  # columns that the last copy could not hold
     making: Making | None = None
 
     def slow_down(self) -> None:
@@ -74,9 +75,9 @@ class ColumnCopies:
         self._rows = KeySpace(self.store.engine, ROWS_PREFIX)
         self._folder = files.CopyFolder(self.store) if options.file_system is None else None
         self._mutex = threading.Lock()
-        self._making_lock = threading.Lock()                 # one copy is made at a time
+        self._making_lock = threading.Lock()  # one copy is made at a time
         self._copies: dict[int, ColumnCopy] = {}
-        self._discarded: list[ColumnCopy] = []               # still attached
+        self._discarded: list[ColumnCopy] = []  # still attached
         self._demands: dict[int, _Demand] = {}
         self._thread: threading.Thread | None = None
         self._stopped = threading.Event()
@@ -133,16 +134,19 @@ class ColumnCopies:
 
     def _begin(self, table: int, demand: _Demand) -> None:
         from phantomdb.core.query.copies.making import Making
+
         if not self._stopped.is_set():
             making = Making(table, list(demand.asked))
-            with contextlib.suppress(RuntimeError):          # no more threads, or Python is ending
-                threading.Thread(target=self._make, args=(making, demand), name="phantomdb-copy-making",
-                                 daemon=True).start()
+            with contextlib.suppress(RuntimeError):  # no more threads, or Python is ending
+                threading.Thread(
+                    target=self._make, args=(making, demand), name="phantomdb-copy-making", daemon=True
+                ).start()
                 demand.scans, demand.making = 0, making
                 self._start()
 
     def _make(self, making: Making, demand: _Demand) -> None:
         from phantomdb.core.query.copies.making import Places
+
         copy = None
         try:
             with self._making_lock, self._work() as connection, self.changes.begin(making.table) as snapshot:
@@ -152,7 +156,7 @@ class ColumnCopies:
                 if filled.path is not None:
                     self._save(filled, connection)
                 copy = filled
-        except Exception as error:       # noqa: BLE001 - whatever it is, queries read the rows
+        except Exception as error:  # noqa: BLE001 - whatever it is, queries read the rows
             self._note(error)
         finally:
             self._end(making, demand, copy)
@@ -227,7 +231,7 @@ class ColumnCopies:
     def _save(self, copy: ColumnCopy, connection: DuckConnection) -> None:
         copy.checkpoint(connection)
         if copy.folder is not None:
-            self.store.sync()           # a power loss must not take commits from the rows that stay in the copy
+            self.store.sync()  # a power loss must not take commits from the rows that stay in the copy
             copy.describe()
 
     @contextlib.contextmanager
@@ -285,7 +289,7 @@ class ColumnCopies:
             saves = time.monotonic() - saved_at >= SAVE_S
             try:
                 self.tend(saves=saves)
-            except PhantomError as error:                    # the store is closing, or has failed
+            except PhantomError as error:  # the store is closing, or has failed
                 self._note(error)
             if saves:
                 saved_at = time.monotonic()
@@ -295,19 +299,26 @@ class ColumnCopies:
         copies = self.all()
         self.changes.advance(UNUSED_CHANGES + sum(copy.row_count for copy in copies) // 2)
         catalog = self._engine.tables.catalogs.as_of(0)
-        is_short = self._folder is not None and os.path.isdir(self._folder.path) and not files.has_room(
-            self._folder.path, 0, 0.5)
+        is_short = (
+            self._folder is not None
+            and os.path.isdir(self._folder.path)
+            and not files.has_room(self._folder.path, 0, 0.5)
+        )
         for copy in copies:
             with copy.lock:
-                is_deleted = copy.path is not None and not os.path.exists(copy.path)     # DuckDB holds its space
-                if catalog.get(copy.table) is None or is_deleted or (
-                        is_short and copy.folder is not None and copy.is_writable):
+                is_deleted = copy.path is not None and not os.path.exists(copy.path)  # DuckDB holds its space
+                if (
+                    catalog.get(copy.table) is None
+                    or is_deleted
+                    or (is_short and copy.folder is not None and copy.is_writable)
+                ):
                     self.discard(copy)
                 elif not copy.is_discarded:
                     self._tend(copy, saves=saves)
         with self._mutex:
-            for table in [table for table, demand in self._demands.items()
-                          if demand.making is None and catalog.get(table) is None]:
+            for table in [
+                table for table, demand in self._demands.items() if demand.making is None and catalog.get(table) is None
+            ]:
                 del self._demands[table]
         self._detach_discarded()
 
@@ -340,8 +351,10 @@ class ColumnCopies:
     def _is_worn(copy: ColumnCopy) -> bool:
         """Whether it should be written anew: it has many deleted rows, or has outgrown memory."""
         from phantomdb.core.query.copies.making import SMALL_BYTES
+
         return copy.dead_count > max(PENDING_CHANGES, copy.row_count * DEAD_SHARE) or (
-            copy.path is None and copy.version > 0 and copy.size > 2 * SMALL_BYTES)
+            copy.path is None and copy.version > 0 and copy.size > 2 * SMALL_BYTES
+        )
 
     def _detach_discarded(self) -> None:
         with self._mutex:
@@ -351,7 +364,7 @@ class ColumnCopies:
             if copy.is_attached:
                 with contextlib.suppress(Exception), self._work() as connection:
                     copy.detach(connection)
-                self._engine.vector.close_idle()             # their prepared statements keep the file open
+                self._engine.vector.close_idle()  # their prepared statements keep the file open
 
     def stop(self) -> None:
         """Begins no more work, and lets the upkeep end its round: a copy whose change is interrupted is lost."""
@@ -371,7 +384,7 @@ class ColumnCopies:
             for copy in self.all():
                 with copy.lock:
                     if copy.is_attached and copy.folder is not None and not copy.is_discarded:
-                        self.catch_up(copy, self.store.engine.visible_timestamp)    # the log is about to go
+                        self.catch_up(copy, self.store.engine.visible_timestamp)  # the log is about to go
             self.tend(saves=True)
         self.changes.close()
 
@@ -381,7 +394,18 @@ class ColumnCopies:
         for copy in self.all():
             if isinstance(table := catalog.get(copy.table), Table):
                 place = "memory" if copy.path is None else "temporary file" if copy.folder is None else "file"
-                listed.append({"table": table.name, "rows": copy.row_count, "columns": len(copy.columns),
-                               "place": place, "bytes": copy.size})
-        return {"column_copies": listed, "column_copy_bytes": sum(copy.size for copy in self.all()),
-                "column_copies_made": self.made_count, "column_copy_error": self.last_error}
+                listed.append(
+                    {
+                        "table": table.name,
+                        "rows": copy.row_count,
+                        "columns": len(copy.columns),
+                        "place": place,
+                        "bytes": copy.size,
+                    }
+                )
+        return {
+            "column_copies": listed,
+            "column_copy_bytes": sum(copy.size for copy in self.all()),
+            "column_copies_made": self.made_count,
+            "column_copy_error": self.last_error,
+        }

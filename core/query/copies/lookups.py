@@ -6,6 +6,7 @@
 The result holds all rows that match and perhaps others, so the caller reads and tests each. The values belong to the
 table's copy, whose changes are followed anyway, and go with it.
 """
+
 from __future__ import annotations
 
 from collections.abc import Sequence
@@ -30,16 +31,17 @@ if TYPE_CHECKING:
     from phantomdb.core.tables.layout import TableLayout
     from phantomdb.core.tables.rows import RowTransaction
 
-MOST_MATCHES = 2000                  # DuckDB is faster for more
-MOST_CHANGED = 200                   # changed rows that each lookup reads; with more the values are renewed
-USES = 4                             # lookups between two readings of the values, at least
+MOST_MATCHES = 2000  # DuckDB is faster for more
+MOST_CHANGED = 200  # changed rows that each lookup reads; with more the values are renewed
+USES = 4  # lookups between two readings of the values, at least
 
 _FUNCTIONS = {"=": "equal", "<": "less", "<=": "less_equal", ">": "greater", ">=": "greater_equal"}
-Comparison = tuple[str, Any, Type]   # an operator, and the value to its right
+Comparison = tuple[str, Any, Type]  # an operator, and the value to its right
 
 
-def row_keys(copies: ColumnCopies, rows: RowTransaction, layout: TableLayout, column: int,
-             comparisons: Sequence[Comparison]) -> list[bytes] | None:
+def row_keys(
+    copies: ColumnCopies, rows: RowTransaction, layout: TableLayout, column: int, comparisons: Sequence[Comparison]
+) -> list[bytes] | None:
     """The keys, in order, of the existing rows that may pass all comparisons of a stored column. None: ask DuckDB."""
     copy, key, core = copies.of(layout.table.id), key_of(layout.table, column), rows.transaction.core
     if copy is None or key is None or copy.columns_for(layout, [key]) is None:
@@ -60,8 +62,9 @@ def row_keys(copies: ColumnCopies, rows: RowTransaction, layout: TableLayout, co
     return sorted(keys)
 
 
-def _known(copies: ColumnCopies, copy: ColumnCopy, layout: TableLayout, key: ColumnKey, timestamp: int
-           ) -> tuple[pa.Table, set[bytes]] | None:
+def _known(
+    copies: ColumnCopies, copy: ColumnCopy, layout: TableLayout, key: ColumnKey, timestamp: int
+) -> tuple[pa.Table, set[bytes]] | None:
     """(the values and keys at some moment, the keys that differ at `timestamp`)"""
     held = copy.lookup_columns.get(key)
     if held is not None:
@@ -75,16 +78,19 @@ def _known(copies: ColumnCopies, copy: ColumnCopy, layout: TableLayout, key: Col
             return None
     options = copies.store.options
     room = min(options.column_cache_bytes, options.query_memory_bytes // 16) - sum(
-        column.size for other in copies.all() for column in other.lookup_columns.values() if column is not held)
+        column.size for other in copies.all() for column in other.lookup_columns.values() if column is not held
+    )
     values = _read(copies, copy, layout, key, timestamp, min(EAGER_BYTES, room))
-    copy.lookup_columns = {**copy.lookup_columns, key: LookupColumn(timestamp, values)}      # others may iterate it
+    copy.lookup_columns = {**copy.lookup_columns, key: LookupColumn(timestamp, values)}  # others may iterate it
     return None if values is None else (values, set())
 
 
-def _read(copies: ColumnCopies, copy: ColumnCopy, layout: TableLayout, key: ColumnKey, timestamp: int, most_bytes: int
-          ) -> pa.Table | None:
+def _read(
+    copies: ColumnCopies, copy: ColumnCopy, layout: TableLayout, key: ColumnKey, timestamp: int, most_bytes: int
+) -> pa.Table | None:
     """The committed rows; None: they are too large, or a value does not fit."""
     import pyarrow as pa
+
     row_key = key_of(layout.table, plan.ROW_KEY)
     assert row_key is not None
     reader = ColumnReader(layout, {key: CopiedColumn("value", 0), row_key: CopiedColumn("key", 0)}, copy.secret)
@@ -103,9 +109,12 @@ def _read(copies: ColumnCopies, copy: ColumnCopy, layout: TableLayout, key: Colu
 
 def _matches(values: pa.Table, comparisons: Sequence[Comparison]) -> list[bytes] | None:
     import pyarrow.compute as pc
+
     try:
-        masks = [pc.call_function(_FUNCTIONS[operator], [values.column("value"), to_arrow([value], type_)[0]])
-                 for operator, value, type_ in comparisons]
+        masks = [
+            pc.call_function(_FUNCTIONS[operator], [values.column("value"), to_arrow([value], type_)[0]])
+            for operator, value, type_ in comparisons
+        ]
     except NumericTooWide:
         return None
     keys = values.column("key").filter(reduce(pc.and_, masks))

@@ -1,9 +1,10 @@
 """Makes a copy in a thread of its own: chooses its columns and its place, and fills it from a snapshot.
 
-    memory                    a small table, while column_cache_bytes has room
-    the database's folder     all others, if the disk keeps its reserve
-    the temporary folder      the same for a database that is read-only or not on a disk
+memory                    a small table, while column_cache_bytes has room
+the database's folder     all others, if the disk keeps its reserve
+the temporary folder      the same for a database that is read-only or not on a disk
 """
+
 from __future__ import annotations
 
 import os
@@ -23,11 +24,11 @@ if TYPE_CHECKING:
     from phantomdb.core.query.vector.connections import DuckConnection
     from phantomdb.core.tables.layout import TableLayout
 
-SMALL_BYTES = 8 << 20                # a table that takes less is read so quickly that a file would gain nothing
-COMPRESSED_SHARE = 0.5               # of the estimate, assumed for a file
-WAIT_S = 3.0                         # a query waits for a copy whose progress promises it so soon
-LATER_FACTOR = 4                     # later ones wait longer: scans beside the making delay it for all
-FIRST_PROGRESS_S = 0.3               # before this, the progress says little
+SMALL_BYTES = 8 << 20  # a table that takes less is read so quickly that a file would gain nothing
+COMPRESSED_SHARE = 0.5  # of the estimate, assumed for a file
+WAIT_S = 3.0  # a query waits for a copy whose progress promises it so soon
+LATER_FACTOR = 4  # later ones wait longer: scans beside the making delay it for all
+FIRST_PROGRESS_S = 0.3  # before this, the progress says little
 POLL_S = 0.02
 
 
@@ -43,16 +44,16 @@ class Making:
 
     def __init__(self, table: int, asked: Sequence[ColumnKey]) -> None:
         self.table, self.asked = table, asked
-        self.timestamp = 0                                   # of its snapshot, once it has one
+        self.timestamp = 0  # of its snapshot, once it has one
         self.copy: ColumnCopy | None = None
-        self.unfit: set[ColumnKey] = set()                   # columns that had to be left out
+        self.unfit: set[ColumnKey] = set()  # columns that had to be left out
         self.has_ended = threading.Event()
         self._expected_rows, self._began, self._was_awaited = 0.0, 0.0, False
 
     def wait(self, check: Callable[[], None]) -> None:
         """Returns when it has ended, or will take too long. Raises what `check` raises."""
         patience_s = WAIT_S * (LATER_FACTOR if self._was_awaited else 1)
-        deadline = time.monotonic() + 2 * patience_s         # who has waited does not give up just before the end
+        deadline = time.monotonic() + 2 * patience_s  # who has waited does not give up just before the end
         self._was_awaited = True
         while not self.has_ended.wait(POLL_S) and self._remaining_s() < patience_s and time.monotonic() < deadline:
             check()
@@ -74,16 +75,25 @@ class Making:
         columns = {key: CopiedColumn(f"v{position}", FREE_SCALE) for position, key in enumerate(keys)}
         each, name = row_bytes(keys, figures, stored_bytes), files.new_name(self.table)
         path, folder = places.choose(name, each * self._expected_rows)
-        copy = ColumnCopy(files.Description(name, self.table, table.primary_key, os.urandom(16), self.timestamp, 0, 0,
-                                            0, columns), path, folder)
+        copy = ColumnCopy(
+            files.Description(name, self.table, table.primary_key, os.urandom(16), self.timestamp, 0, 0, 0, columns),
+            path,
+            folder,
+        )
         copy.row_bytes = each
         self._began, self.copy = time.monotonic(), copy
         self._fill(copy, connection, engine.tables.layouts.of(table), snapshot, lambda: places.check(copy))
         self.unfit |= {key for key in self.asked if key not in copy.columns}
         return copy
 
-    def _fill(self, copy: ColumnCopy, connection: DuckConnection, layout: TableLayout, snapshot: Snapshot,
-              check: Callable[[], None]) -> None:
+    def _fill(
+        self,
+        copy: ColumnCopy,
+        connection: DuckConnection,
+        layout: TableLayout,
+        snapshot: Snapshot,
+        check: Callable[[], None],
+    ) -> None:
         """Starts again when a column needs a larger scale, or must be left out."""
         while True:
             try:
@@ -105,10 +115,12 @@ class Places:
         self._temporary = engine.temporary_folder
         # memory is shared with the queries
         self._memory_left = min(options.column_cache_bytes, options.query_memory_bytes // 8) - sum(
-            copy.size for copy in others if copy.path is None)
+            copy.size for copy in others if copy.path is None
+        )
         # half of the temporary files stays for what queries spill
         self._temporary_left = options.query_temporary_bytes // 2 - sum(
-            copy.size for copy in others if copy.path is not None and copy.folder is None)
+            copy.size for copy in others if copy.path is not None and copy.folder is None
+        )
 
     def choose(self, name: str, size: float) -> tuple[str | None, files.CopyFolder | None]:
         """(path, folder) for ColumnCopy. May raise NoRoom or OSError."""
@@ -126,6 +138,8 @@ class Places:
 
     def check(self, copy: ColumnCopy) -> None:
         """NoRoom: the estimate was too low, or others have filled the disk."""
-        if copy.path is not None and (not files.has_room(os.path.dirname(copy.path), 0) or (
-                copy.folder is None and copy.size > self._temporary_left)):
+        if copy.path is not None and (
+            not files.has_room(os.path.dirname(copy.path), 0)
+            or (copy.folder is None and copy.size > self._temporary_left)
+        ):
             raise NoRoom

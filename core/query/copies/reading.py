@@ -6,6 +6,7 @@ rows are hidden in it, and read from the store beside it:
     the transaction's own writes; rows that have expired
     changes between the snapshot and the copy, if that has moved further, or may not move now
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
@@ -32,7 +33,7 @@ if TYPE_CHECKING:
     from phantomdb.core.tables.layout import TableLayout
     from phantomdb.core.tables.rows import RowTransaction
 
-MOST_BESIDE = 200_000                # rows that are read beside a copy
+MOST_BESIDE = 200_000  # rows that are read beside a copy
 
 
 class CopyReading:
@@ -40,7 +41,7 @@ class CopyReading:
 
     def __init__(self, copies: keeper.ColumnCopies, connection: DuckConnection, check: Callable[[], None]) -> None:
         self._copies, self._connection, self._check = copies, connection, check
-        self._held: dict[ColumnCopy, tuple[int, Columns]] = {}           # the timestamp and columns that it sees
+        self._held: dict[ColumnCopy, tuple[int, Columns]] = {}  # the timestamp and columns that it sees
         self._missed: set[int] = set()
 
     def scan(self, rows: RowTransaction, layout: TableLayout, sources: Sequence[plan.Source]) -> StoredTable | None:
@@ -67,8 +68,9 @@ class CopyReading:
             except Unfit:
                 return None
             hidden = identities(layout, [*replaced, *expired], copy.secret)
-        return StoredTable(copy.relation, tuple([columns[key].name for key in keys]), copy.row_count, copy.version > 0,
-                           hidden, added)
+        return StoredTable(
+            copy.relation, tuple([columns[key].name for key in keys]), copy.row_count, copy.version > 0, hidden, added
+        )
 
     def missed(self, rows: RowTransaction, layout: TableLayout, sources: Sequence[plan.Source]) -> bool:
         """Notes that the statement reads these columns of a whole table, and that scan() gave none. Returns whether to
@@ -79,9 +81,9 @@ class CopyReading:
             return False
         self._missed.add(table)
         if core.write_count and own_keys(core, *layout.range(), keeper.FEW_CHANGES) is None:
-            return False                                     # the committed rows are not what it reads
+            return False  # the committed rows are not what it reads
         making = self._copies.missed(table, keys)
-        if making is None or not keys:                       # rows are counted much faster than they are copied
+        if making is None or not keys:  # rows are counted much faster than they are copied
             return False
         making.wait(self._check)
         return True

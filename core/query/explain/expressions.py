@@ -1,4 +1,5 @@
 """Expressions of a plan as text for people: columns by their names, conversions as ::type."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -19,8 +20,11 @@ def printed(expression: plan.Expression | plan.SortKey) -> str:
     """The expression on one line."""
     match expression:
         case plan.SortKey():
-            last = " NULLS FIRST" if expression.nulls_first and not expression.is_descending else (
-                " NULLS LAST" if expression.is_descending and not expression.nulls_first else "")
+            last = (
+                " NULLS FIRST"
+                if expression.nulls_first and not expression.is_descending
+                else (" NULLS LAST" if expression.is_descending and not expression.nulls_first else "")
+            )
             return f"{printed(expression.expression)}{' DESC' if expression.is_descending else ''}{last}"
         case plan.Column():
             return expression.name or f"c{expression.id}"

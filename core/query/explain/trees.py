@@ -1,9 +1,10 @@
 """Plans as EXPLAIN shows them: a tree of names, details and figures, from the executor that runs the plan.
 
-    row executor       its own tree (core/query/rows/parts.py), with estimates; after a measured run also the rows,
-                       starts and time of each operator
-    vector executor    the optimized plan; after a measured run the tree of DuckDB's operators, with rows and times
+row executor       its own tree (core/query/rows/parts.py), with estimates; after a measured run also the rows,
+                   starts and time of each operator
+vector executor    the optimized plan; after a measured run the tree of DuckDB's operators, with rows and times
 """
+
 from __future__ import annotations
 
 import re
@@ -42,12 +43,18 @@ class ExplainedNode(Struct):
 
 # -------------------------------------------------------------------- the row executor
 
+
 def of_rows(shown: row_plan.NodeSummary, *, is_measured: bool) -> ExplainedNode:
     """The tree of a RowPlan."""
-    details = {name: value if isinstance(value, str) else (" AND " if name in ("Filter", "Condition") else ", ").join(
-        map(printed, value)) for name, value in shown.details.items()}
-    node = ExplainedNode(shown.name, details, [of_rows(item, is_measured=is_measured) for item in shown.inputs],
-                         shown.estimated_rows)
+    details = {
+        name: value
+        if isinstance(value, str)
+        else (" AND " if name in ("Filter", "Condition") else ", ").join(map(printed, value))
+        for name, value in shown.details.items()
+    }
+    node = ExplainedNode(
+        shown.name, details, [of_rows(item, is_measured=is_measured) for item in shown.inputs], shown.estimated_rows
+    )
     if is_measured and shown.operator is not None:
         node.actual_rows, node.loops = shown.operator.rows, shown.operator.loops
         node.time_ms = shown.operator.seconds * 1000
@@ -55,6 +62,7 @@ def of_rows(shown: row_plan.NodeSummary, *, is_measured: bool) -> ExplainedNode:
 
 
 # -------------------------------------------------------------------- DuckDB
+
 
 class Operators:
     """The tree of DuckDB's operators that ran `query`. DuckDB calls a column c12 or, by its position, #1, and does not
@@ -64,7 +72,7 @@ class Operators:
 
     def __init__(self, query: plan.Query, catalog: Catalog, ways: Sequence[Way]) -> None:
         self.catalog, self.ways = catalog, ways
-        self._scanned: set[str] = set()                      # the copies that the profile names
+        self._scanned: set[str] = set()  # the copies that the profile names
         parts = list(walk(query))
         self.names = {f"c{part.id}": part.name for part in parts if isinstance(part, plan.Column) and part.name}
         self.names |= {f"r{index}": name for index, name in enumerate(query.names)}
@@ -75,9 +83,15 @@ class Operators:
             operators = operators[0]["children"]
         inputs = [self._shown(item) for item in operators]
         root = inputs[0] if len(inputs) == 1 else ExplainedNode("Result", {}, inputs)
-        root.inputs += [ExplainedNode(f"Scan on {self.catalog.table(way.scan.table).name}",
-                                      {"Access": f"{way.text}, of which the statistics sufficed"}, actual_rows=0)
-                        for way in self.ways if way.stored is not None and way.stored.relation not in self._scanned]
+        root.inputs += [
+            ExplainedNode(
+                f"Scan on {self.catalog.table(way.scan.table).name}",
+                {"Access": f"{way.text}, of which the statistics sufficed"},
+                actual_rows=0,
+            )
+            for way in self.ways
+            if way.stored is not None and way.stored.relation not in self._scanned
+        ]
         return root
 
     def _shown(self, item: dict[str, Any]) -> ExplainedNode:
@@ -86,14 +100,20 @@ class Operators:
         inputs = [self._shown(one) for one in children]
         if item["type"] == "TABLE_SCAN" and (way := self._way(item)) is not None:
             name = f"Scan on {self.catalog.table(way.scan.table).name}"
-            details = {"Access": way.text} | {key: value for key, value in details.items()
-                                              if key not in ("Function", "Table", "Type")}
+            details = {"Access": way.text} | {
+                key: value for key, value in details.items() if key not in ("Function", "Table", "Type")
+            }
         below = _columns(children[0]) if len(children) == 1 else []
-        texts = {key: value if key == "Access" else self._named(
-                     ", ".join(value) if isinstance(value, list) else str(value), below)
-                 for key, value in details.items() if value and not key.startswith("__")}
-        shown = ExplainedNode(name, texts, inputs, None if estimated is None else float(estimated),
-                              int(item["intermediate_rows"]))
+        texts = {
+            key: value
+            if key == "Access"
+            else self._named(", ".join(value) if isinstance(value, list) else str(value), below)
+            for key, value in details.items()
+            if value and not key.startswith("__")
+        }
+        shown = ExplainedNode(
+            name, texts, inputs, None if estimated is None else float(estimated), int(item["intermediate_rows"])
+        )
         shown.time_ms = item["timing"] * 1000 + sum(one.time_ms for one in shown.inputs)
         return shown
 
@@ -104,8 +124,10 @@ class Operators:
         for way in stored:
             assert way.stored is not None
             self._scanned.add(way.stored.relation)
-            self.names |= {name: scanned.column.name or name
-                           for name, scanned in zip(way.stored.columns, way.scan.columns, strict=True)}
+            self.names |= {
+                name: scanned.column.name or name
+                for name, scanned in zip(way.stored.columns, way.scan.columns, strict=True)
+            }
         columns = set(_columns(item))
         given = [way for way in self.ways if any(f"c{scanned.column.id}" in columns for scanned in way.scan.columns)]
         counted = [way for way in self.ways if "x" in columns and not way.scan.columns and way.stored is None]
@@ -132,13 +154,20 @@ def _columns(item: dict[str, Any]) -> list[str]:
 
 # -------------------------------------------------------------------- plans
 
+
 class Tree:
     """The nodes of an optimized plan."""
 
-    def __init__(self, catalog: Catalog, figures: FiguresCache, is_verbose: bool, copies: ColumnCopies | None = None,
-                 groups_of: Callable[[Table], str | None] = lambda _: None) -> None:
+    def __init__(
+        self,
+        catalog: Catalog,
+        figures: FiguresCache,
+        is_verbose: bool,
+        copies: ColumnCopies | None = None,
+        groups_of: Callable[[Table], str | None] = lambda _: None,
+    ) -> None:
         self.catalog, self.figures, self.is_verbose, self.copies = catalog, figures, is_verbose, copies
-        self.groups_of = groups_of                           # those that a read of a whole table asks
+        self.groups_of = groups_of  # those that a read of a whole table asks
 
     def node(self, node: plan.Node) -> ExplainedNode:
         shown = self.shown(node)
@@ -172,8 +201,11 @@ class Tree:
                     details["Grouping Sets"] = str(len(node.sets))
                 return ExplainedNode("Aggregate", details, [self.node(node.input)])
             case plan.Window():
-                return ExplainedNode("Window", {"Items": ", ".join(printed(item.expression) for item in node.items)},
-                                     [self.node(node.input)])
+                return ExplainedNode(
+                    "Window",
+                    {"Items": ", ".join(printed(item.expression) for item in node.items)},
+                    [self.node(node.input)],
+                )
             case plan.Sort():
                 return ExplainedNode("Sort", {"Sort Key": ", ".join(map(printed, node.keys))}, [self.node(node.input)])
             case plan.Limit():
@@ -193,8 +225,9 @@ class Tree:
             case plan.Values():
                 return ExplainedNode("Result" if not node.columns else "Values", estimated_rows=float(len(node.rows)))
             case plan.TableFunction():
-                return ExplainedNode(f"Function Scan on {node.name}",
-                                     {"Call": f"{node.name}({', '.join(map(printed, node.arguments))})"})
+                return ExplainedNode(
+                    f"Function Scan on {node.name}", {"Call": f"{node.name}({', '.join(map(printed, node.arguments))})"}
+                )
             case plan.VirtualTable():
                 return ExplainedNode(f"Catalog Scan on {node.name}")
         raise AssertionError(type(node).__name__)
@@ -202,8 +235,11 @@ class Tree:
     def scan(self, node: plan.Scan, conditions: Sequence[plan.Expression]) -> ExplainedNode:
         table = self.catalog.table(node.table)
         shown = ExplainedNode(f"Scan on {table.name}", {"Access": f"rows of {table.name}"})
-        if node.as_of is None and self.copies is not None and self.copies.has(
-                table, [item.source for item in node.columns]):
+        if (
+            node.as_of is None
+            and self.copies is not None
+            and self.copies.has(table, [item.source for item in node.columns])
+        ):
             shown.details["Access"] = f"column copy of {table.name}"
         if node.as_of is None:
             shown.estimated_rows = self.figures.of(table).row_count
@@ -233,5 +269,6 @@ def groups_of(tables: TableStore, table: Table) -> str | None:
     if not tables.store.engine.has_rules:
         return None
     from phantomdb.core.query.planning.trips import trips_of
+
     trips = trips_of(tables.store.engine.routing, tables.layouts.of(table))
     return None if trips is None else trips.describe()

@@ -6,6 +6,7 @@ has the attributes of both that can be read without an effect. Asking for any ot
 handler or a statement that is not bound yet does, is an AttributeError. After that or NeedsSession the change is
 undone, and runs in the session.
 """
+
 from __future__ import annotations
 
 import datetime
@@ -30,7 +31,7 @@ if TYPE_CHECKING:
     from phantomdb.core.tables.index_layout import Row
     from phantomdb.core.values import Type
 
-MAX_DEPTH = 8                            # of triggers; the session counts deeper ones against its own limit
+MAX_DEPTH = 8  # of triggers; the session counts deeper ones against its own limit
 
 
 class NeedsSession(Exception):
@@ -41,9 +42,16 @@ def needs_session(part: plan.Part, *, tries_functions: bool = False) -> bool:
     """Whether computing it may have an effect, wait, or read more than rows of tables. With `tries_functions`, those of
     users do not count."""
     traits = facts(part).traits
-    return bool(traits & (ELSEWHERE if tries_functions else ROUTINE | ELSEWHERE)) or (bool(traits & VOLATILE) and any(
-        isinstance(call, plan.Call) and call.name not in TRACELESS and call.name != "call routine"
-        and volatility_of(call.name, call.arguments) is Volatility.VOLATILE for call in walk(part)))
+    return bool(traits & (ELSEWHERE if tries_functions else ROUTINE | ELSEWHERE)) or (
+        bool(traits & VOLATILE)
+        and any(
+            isinstance(call, plan.Call)
+            and call.name not in TRACELESS
+            and call.name != "call routine"
+            and volatility_of(call.name, call.arguments) is Volatility.VOLATILE
+            for call in walk(part)
+        )
+    )
 
 
 class Attempt(AttemptFields):
@@ -96,7 +104,7 @@ class Attempt(AttemptFields):
         if self.trigger_depth >= MAX_DEPTH:
             raise NeedsSession
         self.trigger_depth += 1
-        caller: CallingSession = self.caller                 # type: ignore[assignment]
+        caller: CallingSession = self.caller  # type: ignore[assignment]
         returned: Row | None = caller.interpreter().fire(table, trigger, operation, new, old, self)
         self.trigger_depth -= 1
         return returned
@@ -110,11 +118,15 @@ class QueryAttempt(Attempt):
     def __init__(self, caller: SessionState, catalog: Catalog) -> None:
         super().__init__(caller, catalog, cast("TransactionCore", None), caller.all_rows)
 
-    def call(self, function: int, arguments: Sequence[Any], _may_write: bool, columns: Sequence[Type] | None = None
-             ) -> Any:
+    def call(
+        self, function: int, arguments: Sequence[Any], _may_write: bool, columns: Sequence[Type] | None = None
+    ) -> Any:
         """See context.Routines."""
-        return cast("CallingSession", self.caller).interpreter().call(
-            cast("Function", self.catalog.objects[function]), arguments, columns, self)
+        return (
+            cast("CallingSession", self.caller)
+            .interpreter()
+            .call(cast("Function", self.catalog.objects[function]), arguments, columns, self)
+        )
 
     def use(self, relations: frozenset[int], fences: tuple[bytes, ...]) -> None:
         raise NeedsSession

@@ -5,6 +5,7 @@
 
 A FastChange finds its rows by the row executor, and only if these are few, since long statements must stay cancellable.
 """
+
 from __future__ import annotations
 
 from collections.abc import Iterable
@@ -48,13 +49,26 @@ def prepare(statement: plan.Change, prepared: PreparedQueries, catalog: Catalog)
     except NotFast:
         read = None
     change = program.change
-    parts = [*(cell for row in program.values for cell in row if _moment(cell) is None), *program.expressions,
-             *program.reach.expressions, *(() if query is None else (query.query.plan,))]
-    if not isinstance(change, RowChange) or program.reach.expires or program.subqueries or program.view_checks or (
-            program.row_checks is not None and program.row_checks.has_queries) or any(map(needs_session, parts)):
+    parts = [
+        *(cell for row in program.values for cell in row if _moment(cell) is None),
+        *program.expressions,
+        *program.reach.expressions,
+        *(() if query is None else (query.query.plan,)),
+    ]
+    if (
+        not isinstance(change, RowChange)
+        or program.reach.expires
+        or program.subqueries
+        or program.view_checks
+        or (program.row_checks is not None and program.row_checks.has_queries)
+        or any(map(needs_session, parts))
+    ):
         return SessionChange(catalog, program, fits, read, None)
-    fast = _of_values(program, change, fits, catalog) if query is None else _of_query(
-        program, change, fits, read, query, catalog)
+    fast = (
+        _of_values(program, change, fits, catalog)
+        if query is None
+        else _of_query(program, change, fits, read, query, catalog)
+    )
     fast.add_relations(program.reach.fences)
     fast.fits = fits
     if query is not None and read is None:
@@ -74,12 +88,18 @@ class SessionChange(FastStatement):
 
     __slots__ = ("_fast", "_fits", "_passed", "_program", "_read", "_to_pass")
 
-    def __init__(self, catalog: Catalog, program: ChangeProgram, fits: ParameterTypes, read: KeyQuery | None,
-                 fast: FastChange | None) -> None:
+    def __init__(
+        self,
+        catalog: Catalog,
+        program: ChangeProgram,
+        fits: ParameterTypes,
+        read: KeyQuery | None,
+        fast: FastChange | None,
+    ) -> None:
         super().__init__(catalog, program.tag, True)
         self._program, self._fits, self._read, self._fast = program, fits, read, fast
         self.fits = fits
-        self._passed = self._to_pass = 1                     # the first run binds the statements of the triggers
+        self._passed = self._to_pass = 1  # the first run binds the statements of the triggers
 
     @property
     def needs_session(self) -> bool:
@@ -110,6 +130,7 @@ class SessionChange(FastStatement):
 
     def _run_in_session(self, session: Session, values: Parameters) -> Result | None:
         """It may wait, fail or take long, so other sessions must see it."""
+
         def work(rows: RowTransaction) -> Result:
             if rows.catalog is not self.catalog and not self.is_for(rows.catalog):
                 raise StalePlan
@@ -131,14 +152,23 @@ class SessionChange(FastStatement):
 
 # -------------------------------------------------------------------- VALUES
 
+
 def _of_values(program: ChangeProgram, change: RowChange, fits: ParameterTypes, catalog: Catalog) -> FastChange:
     raw = _raw_cells(program, change)
-    cells = (raw,) if raw is not None else tuple([
-        tuple([_moment(value) or cell for value, cell in zip(*row, strict=True)])
-        for row in zip(program.values, program.cells, strict=True)])
+    cells = (
+        (raw,)
+        if raw is not None
+        else tuple(
+            [
+                tuple([_moment(value) or cell for value, cell in zip(*row, strict=True)])
+                for row in zip(program.values, program.cells, strict=True)
+            ]
+        )
+    )
     values = ValuesChange(change.attempt, fits, cells, raw is not None)
-    return FastChange(catalog, program.tag, True, program.table, values.apply,
-                      values.apply_many if program.takes_many else None)
+    return FastChange(
+        catalog, program.tag, True, program.table, values.apply, values.apply_many if program.takes_many else None
+    )
 
 
 def _raw_cells(program: ChangeProgram, change: RowChange) -> tuple[RowExpression, ...] | None:
@@ -149,14 +179,24 @@ def _raw_cells(program: ChangeProgram, change: RowChange) -> tuple[RowExpression
     compiled, columns = [], change.operation.rules.table.columns
     for position, cell in zip(change.operation.positions, program.values[0], strict=True):
         type_ = columns[position].type
-        if isinstance(cell, plan.Default) or (isinstance(cell, plan.Literal) and (
-                cell.value is None or takes_values(type_))):
+        if isinstance(cell, plan.Default) or (
+            isinstance(cell, plan.Literal) and (cell.value is None or takes_values(type_))
+        ):
             compiled.append(over_row(cell))
             continue
-        argument = cell.argument if isinstance(cell, plan.Cast) and cell.type == type_ and (
-            type_.kind in (Kind.INT, Kind.TEXT) or cell.argument.type.kind is Kind.NULL) else cell
-        if not isinstance(argument, plan.Parameter) or not takes_values(type_) or (
-                argument.type.kind not in (type_.kind, Kind.NULL)) or type_.kind is Kind.INTERVAL:
+        argument = (
+            cell.argument
+            if isinstance(cell, plan.Cast)
+            and cell.type == type_
+            and (type_.kind in (Kind.INT, Kind.TEXT) or cell.argument.type.kind is Kind.NULL)
+            else cell
+        )
+        if (
+            not isinstance(argument, plan.Parameter)
+            or not takes_values(type_)
+            or (argument.type.kind not in (type_.kind, Kind.NULL))
+            or type_.kind is Kind.INTERVAL
+        ):
             return None
         compiled.append(ColumnValue(argument.index))
     return tuple(compiled)
@@ -165,19 +205,32 @@ def _raw_cells(program: ChangeProgram, change: RowChange) -> tuple[RowExpression
 def _moment(cell: plan.Expression) -> RowExpression | None:
     """The conversion of a text parameter to a date or a moment, which accepts ISO form only, since any other depends on
     settings."""
-    if isinstance(cell, plan.Cast) and isinstance(cell.argument, plan.Parameter) and (
-            cell.argument.type.kind is Kind.TEXT and cell.type.kind in PLAIN_MOMENTS):
+    if (
+        isinstance(cell, plan.Cast)
+        and isinstance(cell.argument, plan.Parameter)
+        and (cell.argument.type.kind is Kind.TEXT and cell.type.kind in PLAIN_MOMENTS)
+    ):
         return FunctionValue(PLAIN_MOMENTS[cell.type.kind], [ColumnValue(cell.argument.index)], True)
     return None
 
 
 # -------------------------------------------------------------------- queries
 
-def _of_query(program: ChangeProgram, change: RowChange, fits: ParameterTypes, read: KeyQuery | None,
-              query: PreparedQuery, catalog: Catalog) -> FastChange:
+
+def _of_query(
+    program: ChangeProgram,
+    change: RowChange,
+    fits: ParameterTypes,
+    read: KeyQuery | None,
+    query: PreparedQuery,
+    catalog: Catalog,
+) -> FastChange:
     shaped = None if program.key is None and program.late is None else program.shaped
-    rows = KeyChange(change.attempt, fits, read, shaped) if read is not None else ScanChange(
-        change.attempt, fits, query, MOST_COST, shaped, program.is_streamed)
+    rows = (
+        KeyChange(change.attempt, fits, read, shaped)
+        if read is not None
+        else ScanChange(change.attempt, fits, query, MOST_COST, shaped, program.is_streamed)
+    )
     return FastChange(catalog, program.tag, True, program.table, rows.apply)
 
 
@@ -192,7 +245,7 @@ def _read_by_key(query: plan.Query, preparer: Preparer) -> KeyQuery:
     items = {item.column.id: item.expression for item in query.plan.items}
     used = frozenset[int]().union(*[facts(expression).columns for expression in items.values()])
     sources = {item.column.id: item.source for item in simple.scan.columns if item.column.id in used}
-    if len(sources) < len(used):                             # the query uses columns of an inner projection
+    if len(sources) < len(used):  # the query uses columns of an inner projection
         raise NotFast
     reader = preparer.layout(simple.scan.table).reader(preparer.engine, list(sources.values()))
     positions = {number: position for position, number in enumerate(sources)}

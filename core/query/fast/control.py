@@ -1,4 +1,5 @@
 """Fast statements (statements.py) for BEGIN, COMMIT and ROLLBACK without options."""
+
 from __future__ import annotations
 
 from phantomdb.core._ext.rows.statement_runs import ControlRun

@@ -3,6 +3,7 @@
 Most values tell their type by their class, with the size of an integer and the zone of a moment. A list tells it by its
 items, and a dict or a timedelta needs a check or a conversion: these call Python, for that value alone.
 """
+
 from __future__ import annotations
 
 import datetime
@@ -19,11 +20,26 @@ from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.values import BIGINT, INT, TEXT, Kind, Type, array, class_of
 from phantomdb.core.values.parameters import bound_value, own_value
 
-Taker = Callable[[object], object]       # a parameter -> its value in the plan; None: it has another type
-Rule = tuple[type | None, bool, int, bool | None, Taker | None]              # see ParameterTypes
+Taker = Callable[[object], object]  # a parameter -> its value in the plan; None: it has another type
+Rule = tuple[type | None, bool, int, bool | None, Taker | None]  # see ParameterTypes
 
-_TOLD_BY_CLASS = frozenset({Kind.NULL, Kind.BOOL, Kind.INT, Kind.FLOAT, Kind.DECIMAL, Kind.TEXT, Kind.BYTES, Kind.DATE,
-                            Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.INTERVAL, Kind.UUID})
+_TOLD_BY_CLASS = frozenset(
+    {
+        Kind.NULL,
+        Kind.BOOL,
+        Kind.INT,
+        Kind.FLOAT,
+        Kind.DECIMAL,
+        Kind.TEXT,
+        Kind.BYTES,
+        Kind.DATE,
+        Kind.TIME,
+        Kind.TIMESTAMP,
+        Kind.TIMESTAMPTZ,
+        Kind.INTERVAL,
+        Kind.UUID,
+    }
+)
 # These operators work alike on NULL and integers of any size.
 _COMPARISONS = frozenset({"=", "<>", "<", "<=", ">", ">="})
 _CONVERTED = frozenset({list, tuple, dict, datetime.timedelta, bytearray, memoryview})
@@ -37,8 +53,11 @@ def fitting(tree: plan.Node | tuple[tuple[plan.Part, ...], ...]) -> ParameterTyp
     types: dict[int, Type] = {}
     uses = Counter[int]()
     # where a parameter may be NULL, an integer of another size or an empty list without changing the plan
-    free = Counter(cell.index for row in tree for cell in row if isinstance(cell, plan.Parameter)) if isinstance(
-        tree, tuple) else Counter[int]()
+    free = (
+        Counter(cell.index for row in tree for cell in row if isinstance(cell, plan.Parameter))
+        if isinstance(tree, tuple)
+        else Counter[int]()
+    )
     for part in walk(tree):
         if isinstance(part, plan.Parameter):
             types[part.index] = part.type
@@ -47,8 +66,12 @@ def fitting(tree: plan.Node | tuple[tuple[plan.Part, ...], ...]) -> ParameterTyp
             free.update(item.index for item in _free_places(part) if isinstance(item, plan.Parameter))
     if any(type_.kind not in (*_TOLD_BY_CLASS, Kind.JSON, Kind.ARRAY) for type_ in types.values()):
         return None
-    return ParameterTypes([_rule(types[index], uses[index] == free[index]) if index in types else
-                           (None, True, 0, None, None) for index in range(max(types, default=-1) + 1)])
+    return ParameterTypes(
+        [
+            _rule(types[index], uses[index] == free[index]) if index in types else (None, True, 0, None, None)
+            for index in range(max(types, default=-1) + 1)
+        ]
+    )
 
 
 def _free_places(part: object) -> list[plan.Expression]:
@@ -66,8 +89,13 @@ def _rule(type_: Type, is_free: bool) -> Rule:
     if type_.kind not in _TOLD_BY_CLASS:
         return _Nothing, is_free, 0, None, _taker(type_, is_free)
     has_zone = {Kind.TIME: False, Kind.TIMESTAMP: False, Kind.TIMESTAMPTZ: True}.get(type_.kind)
-    return (class_of(type_.kind) or type(None), is_free, 32 if type_.bits == 32 else 64, has_zone,
-            _taker(type_, is_free) if type_.kind in (Kind.INTERVAL, Kind.BYTES) else None)
+    return (
+        class_of(type_.kind) or type(None),
+        is_free,
+        32 if type_.bits == 32 else 64,
+        has_zone,
+        _taker(type_, is_free) if type_.kind in (Kind.INTERVAL, Kind.BYTES) else None,
+    )
 
 
 class _Nothing:
@@ -81,7 +109,7 @@ def _taker(type_: Type, is_free: bool) -> Taker:
         try:
             value = own_value(value)
             return bound_value(value) if type_of_value(value) == type_ else None
-        except (PhantomError, ValueError, OverflowError, RecursionError):    # the general path words the error
+        except (PhantomError, ValueError, OverflowError, RecursionError):  # the general path words the error
             return None
 
     def take_document(value: object) -> object:

@@ -1,4 +1,5 @@
 """Recognizes the parts of fast reads: one range of one table, and values that are parameters or constants."""
+
 from __future__ import annotations
 
 import datetime
@@ -58,10 +59,21 @@ class Preparer:
                 raise NotFast
         access = choose(self.catalog.table(scan.table), scan, conditions)
         index = access.index
-        if access.is_everything or access.rest or access.choices or access.is_null or access.is_not_null or (
-                index is not None and (
-                index.is_multi_key or index.predicate is not None
-                or any(part.column is None or part.path for part in index.columns))):
+        if (
+            access.is_everything
+            or access.rest
+            or access.choices
+            or access.is_null
+            or access.is_not_null
+            or (
+                index is not None
+                and (
+                    index.is_multi_key
+                    or index.predicate is not None
+                    or any(part.column is None or part.path for part in index.columns)
+                )
+            )
+        ):
             raise NotFast
         return access
 
@@ -116,6 +128,7 @@ def column_of(expression: plan.Expression) -> plan.Column:
 
 # -------------------------------------------------------------------- values
 
+
 def operand_of(expression: plan.Expression) -> Operand:
     match expression:
         case plan.Literal():
@@ -123,14 +136,16 @@ def operand_of(expression: plan.Expression) -> Operand:
         case plan.Parameter():
             return Operand(expression.index)
         case plan.Cast(argument=plan.Parameter(type=Type(kind=Kind.TEXT)) as inner) if (
-                expression.type.kind in PLAIN_MOMENTS):
+            expression.type.kind in PLAIN_MOMENTS
+        ):
             return Operand(inner.index, None, PLAIN_MOMENTS[expression.type.kind])
         case plan.Cast(argument=plan.Literal() | plan.Parameter() as inner):
             # one plan serves all integers up to 64 bits, whatever the size of the first one
             source = BIGINT if inner.type.kind is Kind.INT else inner.type
             # the class of a moment does not tell whether it has a time zone
             if not is_immutable_cast(source, expression.type) or (
-                    isinstance(inner, plan.Parameter) and source.kind in (Kind.TIMESTAMP, Kind.TIMESTAMPTZ)):
+                isinstance(inner, plan.Parameter) and source.kind in (Kind.TIMESTAMP, Kind.TIMESTAMPTZ)
+            ):
                 raise NotFast
             convert: Callable[[Any], Any] | None = caster(source, expression.type, expression.is_explicit)
             if convert is _SAME:
@@ -165,5 +180,7 @@ def _plain_moment(text: str | None, *, has_zone: bool) -> datetime.datetime | No
 _DATE = re.compile(r"\d{4}-\d\d-\d\d", re.ASCII)
 _MOMENT = re.compile(_DATE.pattern + r"[ T]\d\d:\d\d(?::\d\d(?:\.\d{1,6})?)?(Z|[+-]\d\d(?::\d\d)?)?", re.ASCII)
 PLAIN_MOMENTS: dict[Kind, Callable[[Any], Any]] = {
-    Kind.DATE: _plain_date, Kind.TIMESTAMP: partial(_plain_moment, has_zone=False),
-    Kind.TIMESTAMPTZ: partial(_plain_moment, has_zone=True)}
+    Kind.DATE: _plain_date,
+    Kind.TIMESTAMP: partial(_plain_moment, has_zone=False),
+    Kind.TIMESTAMPTZ: partial(_plain_moment, has_zone=True),
+}

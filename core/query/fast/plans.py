@@ -7,6 +7,7 @@
 The values of a query are parameters and constants, with conversions that depend on no setting. Queries of tables whose
 rows expire need the general path.
 """
+
 from __future__ import annotations
 
 from collections.abc import Iterable
@@ -23,13 +24,20 @@ if TYPE_CHECKING:
     from phantomdb.core.query.fast.statements import FastStatement
 
 
-def prepare(statement: plan.Statement, prepared: PreparedQueries, catalog: Catalog, tag: str, used: Iterable[int], *,
-            is_typed: bool = False) -> FastStatement | None:
+def prepare(
+    statement: plan.Statement,
+    prepared: PreparedQueries,
+    catalog: Catalog,
+    tag: str,
+    used: Iterable[int],
+    *,
+    is_typed: bool = False,
+) -> FastStatement | None:
     """The fast statement, or None. `catalog`: the one with which the statement was bound; `used`: the relations that it
     names. `is_typed`: its parameters are variables, whose values always have the declared types."""
     try:
         fast = prepared.fast(statement, catalog, lambda ready, cache: _prepared(ready, cache, catalog, tag))
-    except QueryError:                                       # the general path reports what the role may not do
+    except QueryError:  # the general path reports what the role may not do
         return None
     if fast is not None:
         fast.add_relations(used)
@@ -50,13 +58,16 @@ def _prepared(statement: plan.Statement, prepared: PreparedQueries, catalog: Cat
         return None
 
 
-def _of_tables(statement: plan.Query | plan.Change, prepared: PreparedQueries, catalog: Catalog, tag: str
-               ) -> FastStatement | None:
+def _of_tables(
+    statement: plan.Query | plan.Change, prepared: PreparedQueries, catalog: Catalog, tag: str
+) -> FastStatement | None:
     if not isinstance(statement, plan.Query):
         from phantomdb.core.query.fast import changes  # imported here since they load the modules for tables
+
         return changes.prepare(statement, prepared, catalog)
     from phantomdb.core.query.fast.parts import NotFast
     from phantomdb.core.query.fast.reads import ReadPreparer
+
     query = prepared.of(statement, catalog)
     try:
         return ReadPreparer(prepared.engine, catalog, tag).query(query.query)

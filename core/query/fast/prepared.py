@@ -9,6 +9,7 @@ Estimates choose the executor when a query is prepared, and again after many cha
 executor that reads far more rows than expected gives up. Then some of the next runs go straight to the vector executor,
 twice as many after each failure, because the parameters of one run say little about the next.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable
@@ -33,11 +34,11 @@ if TYPE_CHECKING:
 Row = tuple[Any, ...]
 T = TypeVar("T")
 U = TypeVar("U")
-PREPARED_QUERIES = 1000                  # in the cache
-PROVEN_CHANGES = 500_000                 # of a table's rows up to which a plan's limit is extended
-LEAST_STEP = 500                         # of such an extension, which grows with the table
-EXACT_COST = 5e6                         # the most that the row executor spends for digits that DuckDB lacks
-MOST_PASSED = 64                         # runs that skip the row executor after one that gave up, at most
+PREPARED_QUERIES = 1000  # in the cache
+PROVEN_CHANGES = 500_000  # of a table's rows up to which a plan's limit is extended
+LEAST_STEP = 500  # of such an extension, which grows with the table
+EXACT_COST = 5e6  # the most that the row executor spends for digits that DuckDB lacks
+MOST_PASSED = 64  # runs that skip the row executor after one that gave up, at most
 
 
 class PreparedQuery(PreparedRun):
@@ -47,18 +48,19 @@ class PreparedQuery(PreparedRun):
         self._engine, self.catalog, self.source = engine, catalog, query
         self.query = optimize(query)
         self._forced: RowPlan | None = None
-        self._needs_digits: dict[bool, bool] = {}            # by whether its rows are stored
+        self._needs_digits: dict[bool, bool] = {}  # by whether its rows are stored
         self._is_planned = False
         self._limits = ()
-        self._steps: dict[int, float] = {}                   # by which the limit of a table may be extended
+        self._steps: dict[int, float] = {}  # by which the limit of a table may be extended
 
     @property
     def is_for_vector(self) -> bool:
         """Whether the estimates have chosen the vector executor."""
         return self._is_planned and self._plan is None
 
-    def row_plan(self, core: TransactionCore | None = None, *, is_forced: bool = False, is_own: bool = False
-                 ) -> RowPlan | None:
+    def row_plan(
+        self, core: TransactionCore | None = None, *, is_forced: bool = False, is_own: bool = False
+    ) -> RowPlan | None:
         """The plan for the row executor; None: the vector executor is better, or with `is_forced`, the only one that
         can run the query. `is_own`: a new plan that nobody else uses, for its counters. `core`: the transaction
         that will run it."""
@@ -74,8 +76,12 @@ class PreparedQuery(PreparedRun):
             # New estimates take milliseconds, so a plan that reads as few rows as expected is kept until each row of a
             # table could have changed.
             self._changed = self._engine.figures.changed if known else {}
-            self._limits = tuple([(table, figures.changed_limit, figures.changed_limit + figures.row_count)
-                                  for table, figures in known.items()])
+            self._limits = tuple(
+                [
+                    (table, figures.changed_limit, figures.changed_limit + figures.row_count)
+                    for table, figures in known.items()
+                ]
+            )
             self._steps = {table: figures.row_count + LEAST_STEP for table, figures in known.items()}
             self._is_planned, self._forced = True, None
             self._passed = self._to_pass = 0
@@ -87,6 +93,7 @@ class PreparedQuery(PreparedRun):
         to a table."""
         if is_stored not in self._needs_digits:
             from phantomdb.core.query.planning.digits import needs_own_digits
+
             self._needs_digits[is_stored] = needs_own_digits(self.query, is_stored=is_stored)
         row_plan = self.row_plan(is_forced=True, is_own=is_own) if self._needs_digits[is_stored] else None
         return None if row_plan is None or row_plan.cost > EXACT_COST else row_plan
@@ -138,9 +145,13 @@ class PreparedQueries:
         cached: tuple[Catalog, ChangeProgram] | None = self._cached(statement, kind)
         if cached is None or (cached[0] is not catalog and cached[0].version != catalog.version):
             from phantomdb.core.query.changes.compile import compile_change
+
             program = compile_change(statement, self.engine, catalog, reads_records=not is_for_vector)
-            if program.query is not None and facts(program.query.plan).traits & RECORD and (
-                    self.of(program.query, catalog).row_plan() is None):
+            if (
+                program.query is not None
+                and facts(program.query.plan).traits & RECORD
+                and (self.of(program.query, catalog).row_plan() is None)
+            ):
                 program = compile_change(statement, self.engine, catalog, reads_records=False)
             cached = catalog, program
             self._store(statement, kind, cached)
@@ -155,8 +166,12 @@ class PreparedQueries:
         value: U = cached
         return value
 
-    def fast(self, statement: plan.Statement, catalog: Catalog,
-             make: Callable[[plan.Statement, PreparedQueries], FastStatement | None]) -> FastStatement | None:
+    def fast(
+        self,
+        statement: plan.Statement,
+        catalog: Catalog,
+        make: Callable[[plan.Statement, PreparedQueries], FastStatement | None],
+    ) -> FastStatement | None:
         """The fast statement that `make` gives. core/access/executor.py guards the statement before."""
         return make(statement, self)
 

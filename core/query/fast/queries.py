@@ -4,6 +4,7 @@ Such a query has no effects. It needs no Transaction, only the snapshot of its r
 depends on the time, a setting or a user's function. Each run asks prepared.py which executor is better; if that is the
 vector executor, the query takes the general path.
 """
+
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, cast
@@ -31,7 +32,7 @@ def prepare(prepared: PreparedQuery, tag: str) -> FastStatement | None:
     if needs_session(root, tries_functions=True) or (fits := fitting(root)) is None:
         return None
     if traits & (ROUTINE | VOLATILE) and any(isinstance(part, plan.Scan | plan.With) for part in walk(root)):
-        return None                                          # it would not give up, however many rows it reads
+        return None  # it would not give up, however many rows it reads
     return (ContextQuery if traits & CONTEXT else FastQuery)(prepared, tag, fits)
 
 
@@ -54,7 +55,7 @@ class ContextQuery(FastQuery):
 
     def run(self, session: SessionState, parameters: Parameters) -> Result | None:
         if session.depth or (session.configuration is not None and session.configuration.chance is not None):
-            return None                                      # after setseed() a second run would draw other numbers
+            return None  # after setseed() a second run would draw other numbers
         token = context.enter(cast("context.StatementContext", QueryAttempt(session, self.catalog)))
         try:
             return super().run(session, parameters)

@@ -1,10 +1,11 @@
 """Recognizes queries that are one call of the row reader (statements.py).
 
-    SELECT columns FROM t WHERE key = ?                       get
-    SELECT ... FROM a JOIN b ON b.key = a.x WHERE a.key = ?   pair
-    SELECT columns FROM t WHERE indexed = ? AND next > ?      range or through,
-        ORDER BY the index, either way, LIMIT ?                   if the range covers all conditions
+SELECT columns FROM t WHERE key = ?                       get
+SELECT ... FROM a JOIN b ON b.key = a.x WHERE a.key = ?   pair
+SELECT columns FROM t WHERE indexed = ? AND next > ?      range or through,
+    ORDER BY the index, either way, LIMIT ?                   if the range covers all conditions
 """
+
 from __future__ import annotations
 
 from functools import partial
@@ -21,7 +22,7 @@ from phantomdb.core.query.fast.statements import FastRead, FastStatement, are_ex
 from phantomdb.core.query.planning.access import Access, choose
 from phantomdb.core.values import BIGINT, INT, TEXT, Kind, Type
 
-_CLASSES: dict[Type, type] = {TEXT: str, INT: int, BIGINT: int, Type(Kind.UUID): UUID}   # where == is SQL's =
+_CLASSES: dict[Type, type] = {TEXT: str, INT: int, BIGINT: int, Type(Kind.UUID): UUID}  # where == is SQL's =
 
 
 class ReadPreparer(Preparer):
@@ -39,22 +40,33 @@ class ReadPreparer(Preparer):
             return FastRead(self.catalog, self.tag, are_exact(equal), query, read_by_key(reader.get, equal))
         keys = layout.keys if access.index is None else layout.index(access.index.id).keys
         low, high = (None if bound is None else operand_of(bound.expression) for bound in (access.low, access.high))
-        read = RangeQuery(reader, keys, access.index is not None, values_of(equal), low, high,
-                          access.low is None or access.low.is_inclusive,
-                          access.high is None or access.high.is_inclusive,
-                          simple.limit, _is_reverse(layout.table, access, simple))
+        read = RangeQuery(
+            reader,
+            keys,
+            access.index is not None,
+            values_of(equal),
+            low,
+            high,
+            access.low is None or access.low.is_inclusive,
+            access.high is None or access.high.is_inclusive,
+            simple.limit,
+            _is_reverse(layout.table, access, simple),
+        )
         used = [operand for operand in (*equal, low, high, simple.limit) if operand is not None]
         return FastRead(self.catalog, self.tag, are_exact(used), query, read)
 
     def compared(self, query: plan.Query, simple: SimpleScan) -> FastStatement | None:
         """A read by key under a policy such as `owner = claim`."""
-        if simple.limit is not None or not any(isinstance(part, plan.Limit) and part.is_barrier
-                                               for part in walk(query.plan)):
+        if simple.limit is not None or not any(
+            isinstance(part, plan.Limit) and part.is_barrier for part in walk(query.plan)
+        ):
             return None
         match choose(self.catalog.table(simple.scan.table), simple.scan, simple.conditions):
-            case Access(is_unique=True, index=None, rest=[plan.Call(name="=", arguments=(
-                    plan.Column() as column, plan.Parameter() as value)) as test]) if (
-                    column.type == value.type and column.type in _CLASSES):
+            case Access(
+                is_unique=True,
+                index=None,
+                rest=[plan.Call(name="=", arguments=(plan.Column() as column, plan.Parameter() as value)) as test],
+            ) if column.type == value.type and column.type in _CLASSES:
                 key = self.key(simple.scan, [condition for condition in simple.conditions if condition != test])
             case _:
                 return None
@@ -62,10 +74,17 @@ class ReadPreparer(Preparer):
         if len(indexes) != len(key):
             return None
         stored = next(item.stored for item in simple.scan.columns if item.column.id == column.id)
-        reader = self.layout(simple.scan.table).reader(self.engine, [
-            self.source(number) for number in (*(simple.sources[column.id] for column in query.columns), stored)])
-        return FastRead(self.catalog, self.tag, True, query,
-                        ComparedRead(reader.get, tuple(indexes), value.index, _CLASSES[column.type]).read)
+        reader = self.layout(simple.scan.table).reader(
+            self.engine,
+            [self.source(number) for number in (*(simple.sources[column.id] for column in query.columns), stored)],
+        )
+        return FastRead(
+            self.catalog,
+            self.tag,
+            True,
+            query,
+            ComparedRead(reader.get, tuple(indexes), value.index, _CLASSES[column.type]).read,
+        )
 
     @staticmethod
     def source(number: int) -> int:
@@ -78,14 +97,21 @@ class ReadPreparer(Preparer):
             raise NotFast
         for first, second in ((join.left, join.right), (join.right, join.left)):
             try:
-                return self.joined(query, project, simple_scan_of(first), simple_scan_of(second),
-                                   conjuncts(join.condition))
+                return self.joined(
+                    query, project, simple_scan_of(first), simple_scan_of(second), conjuncts(join.condition)
+                )
             except NotFast:
                 continue
         raise NotFast
 
-    def joined(self, query: plan.Query, project: plan.Project, first: SimpleScan, second: SimpleScan,
-               conditions: list[plan.Expression]) -> FastStatement:
+    def joined(
+        self,
+        query: plan.Query,
+        project: plan.Project,
+        first: SimpleScan,
+        second: SimpleScan,
+        conditions: list[plan.Expression],
+    ) -> FastStatement:
         key = self.key_operands(first)
         linked = self.key(second.scan, conditions + second.conditions)
         items = {item.column.id: item.expression for item in project.items}
@@ -97,12 +123,16 @@ class ReadPreparer(Preparer):
         if len(ours) + len(theirs) != len(wanted) or not all(number in first.sources for number in links):
             raise NotFast
         reader = self.layout(first.scan.table).reader(
-            self.engine, [self.source(first.sources[number]) for number in (*ours, *links)])
+            self.engine, [self.source(first.sources[number]) for number in (*ours, *links)]
+        )
         other = self.layout(second.scan.table).reader(
-            self.engine, [self.source(second.sources[number]) for number in theirs])
+            self.engine, [self.source(second.sources[number]) for number in theirs]
+        )
         width = len(ours) + len(links)
-        positions = [ours.index(column.id) if column.id in first.sources else width + theirs.index(column.id)
-                     for column in wanted]
+        positions = [
+            ours.index(column.id) if column.id in first.sources else width + theirs.index(column.id)
+            for column in wanted
+        ]
         read = partial(reader.pair, other, tuple(range(len(ours), width)), tuple(positions))
         return FastRead(self.catalog, self.tag, are_exact(key), query, read_by_key(read, key))
 
@@ -118,13 +148,13 @@ def _is_reverse(table: Table, access: Access, simple: SimpleScan) -> bool:
     # entries with equal values are in the order of the primary key; a hidden key is not a column
     parts += [(number, False) for number in table.primary_key]
     order = []
-    for number, is_descending in parts[len(access.equal):]:
+    for number, is_descending in parts[len(access.equal) :]:
         if number <= 0 or (table.column_by_id(number).is_nullable and number not in table.primary_key):
             break
         order.append((number, is_descending))
     wanted = simple.order
-    if order[:len(wanted)] == wanted:
+    if order[: len(wanted)] == wanted:
         return False
-    if [(number, not is_descending) for number, is_descending in order[:len(wanted)]] == wanted:
+    if [(number, not is_descending) for number, is_descending in order[: len(wanted)]] == wanted:
         return True
     raise NotFast

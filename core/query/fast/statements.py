@@ -14,6 +14,7 @@ that it took. So only the general path raises errors, and this module can give u
 A statement outside of a transaction needs no Transaction: a read has the snapshot of its one call, a write a
 TransactionCore. The `run` of both is compiled (_ext/rows/statement_runs.pyx).
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
@@ -54,12 +55,12 @@ class FastStatement(StatementRun):
     __slots__ = ()
 
     def __init__(self, catalog: Catalog, tag: str, is_exact: bool) -> None:
-        self.language, self.text = "sql", ""                 # the frontend sets them
+        self.language, self.text = "sql", ""  # the frontend sets them
         self.is_sampled = isinstance(self, ReadRun | QueryRun)
         self.tag, self.catalog, self.is_exact = tag, catalog, is_exact
         self.used = frozenset()
-        self.fits = None                                     # its test of the parameters, if it has one
-        self.fences = ()                                     # the internal keys of their definitions
+        self.fits = None  # its test of the parameters, if it has one
+        self.fences = ()  # the internal keys of their definitions
         self.version_row = catalog.stored_version.to_bytes(VERSION_BYTES, "big")
 
     def add_relations(self, relations: Iterable[int]) -> None:
@@ -77,6 +78,7 @@ class FastStatement(StatementRun):
 
 
 # -------------------------------------------------------------------- operands
+
 
 class Operand(Struct, frozen=True):
     """A value of a statement: parameter `index`, or the constant `value`, converted by `convert` if there is one."""
@@ -104,26 +106,34 @@ def values_of(operands: Sequence[Operand]) -> Callable[[Parameters], Row]:
     indexes = [operand.index for operand in operands if operand.index is not None and operand.convert is None]
     if len(indexes) == len(operands):
         from phantomdb.core.tables.index_layout import picker
+
         return picker(indexes)
     return lambda parameters: tuple([operand.of(parameters) for operand in operands])
 
 
 # -------------------------------------------------------------------- queries
 
+
 class FastRead(ReadRun, FastStatement):
     """`read`: (transaction or None, parameters, version row or None) -> rows; STALE; or None to give up."""
 
     __slots__ = ()
 
-    def __init__(self, catalog: Catalog, tag: str, is_exact: bool, query: plan.Query,
-                 read: Callable[[TransactionCore | None, Parameters, bytes | None], Any]) -> None:
+    def __init__(
+        self,
+        catalog: Catalog,
+        tag: str,
+        is_exact: bool,
+        query: plan.Query,
+        read: Callable[[TransactionCore | None, Parameters, bytes | None], Any],
+    ) -> None:
         FastStatement.__init__(self, catalog, tag, is_exact)
         self.names, self.types = tuple(query.names), tuple([column.type for column in query.columns])
         self.read = read
 
     def run_in(self, attempt: Attempt, parameters: Parameters) -> Result | None:
         attempt.use(self.used, self.fences)
-        read = getattr(self.read, "few", self.read)          # of a RangeQuery
+        read = getattr(self.read, "few", self.read)  # of a RangeQuery
         rows = read(attempt.core, parameters, None)
         return None if rows is None else Result(self.names, self.types, rows, None, self.tag, len(rows))
 
@@ -148,15 +158,23 @@ class FastChange(ChangeRun, FastStatement):
 
     __slots__ = ("has_many_rows",)
 
-    def __init__(self, catalog: Catalog, tag: str, is_exact: bool, table: int, apply: Change,
-                 apply_many: Change | None = None, names: tuple[str, ...] | None = None, types: tuple[Type, ...] = ()
-                 ) -> None:
+    def __init__(
+        self,
+        catalog: Catalog,
+        tag: str,
+        is_exact: bool,
+        table: int,
+        apply: Change,
+        apply_many: Change | None = None,
+        names: tuple[str, ...] | None = None,
+        types: tuple[Type, ...] = (),
+    ) -> None:
         FastStatement.__init__(self, catalog, tag, is_exact)
         self.table, self.apply, self.apply_many = table, apply, apply_many
         self.names, self.types = names, types
         self.has_many_rows: Callable[[], bool] = bool
-        self.takes_numbers = False                           # from sequences, which currval() must know
-        self.needs_attempt = False                           # for its triggers, or functions such as now()
+        self.takes_numbers = False  # from sequences, which currval() must know
+        self.needs_attempt = False  # for its triggers, or functions such as now()
         self.add_relations((table,))
 
     def run_many(self, session: SessionState, rows: Sequence[Parameters]) -> int | None:
@@ -168,8 +186,13 @@ class FastChange(ChangeRun, FastStatement):
             session.engine.figures.note(self.table, count)
         return count
 
-    def _one_by_one(self, core: TransactionCore, many: Sequence[Parameters], rows: RowTransaction | None = None,
-                    attempt: Attempt | None = None) -> int | None:
+    def _one_by_one(
+        self,
+        core: TransactionCore,
+        many: Sequence[Parameters],
+        rows: RowTransaction | None = None,
+        attempt: Attempt | None = None,
+    ) -> int | None:
         total = 0
         for parameters in many:
             count = self.apply(core, parameters, rows, attempt)

@@ -1,4 +1,5 @@
 """Functions by which a session reaches others (core/notifications/, core/activity/)."""
+
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
@@ -30,6 +31,7 @@ def _notify(channel: str | None, payload: str | None) -> str:
 
 def _viewer() -> Viewer:
     from phantomdb.core.activity.views import Viewer
+
     session, rows = _caller()
     return Viewer(session, rows.catalog)
 
@@ -39,15 +41,54 @@ def _reset() -> str:
     return ""
 
 
-scalar("pg_notify", (TEXT, TEXT), VOID, _notify, None, "sends a notification when the transaction commits",
-       volatility=Volatility.VOLATILE, is_strict=False)
-scalar("pg_cancel_backend", (INT,), BOOL, lambda pid: _viewer().signal(pid, ends=False), None,
-       "cancels the statement of a session", volatility=Volatility.VOLATILE)
-scalar("pg_terminate_backend", (INT, BIGINT), BOOL,
-       lambda pid, timeout_ms=0: _viewer().signal(pid, ends=True, timeout_ms=timeout_ms), None,
-       "ends the statement, the transaction and the locks of a session", volatility=Volatility.VOLATILE, optional=1)
-scalar("pg_blocking_pids", (INT,), array(INT), lambda pid: _viewer().blocking(pid), None,
-       "the sessions for whose lock a session waits", volatility=Volatility.VOLATILE)
+scalar(
+    "pg_notify",
+    (TEXT, TEXT),
+    VOID,
+    _notify,
+    None,
+    "sends a notification when the transaction commits",
+    volatility=Volatility.VOLATILE,
+    is_strict=False,
+)
+scalar(
+    "pg_cancel_backend",
+    (INT,),
+    BOOL,
+    lambda pid: _viewer().signal(pid, ends=False),
+    None,
+    "cancels the statement of a session",
+    volatility=Volatility.VOLATILE,
+)
+scalar(
+    "pg_terminate_backend",
+    (INT, BIGINT),
+    BOOL,
+    lambda pid, timeout_ms=0: _viewer().signal(pid, ends=True, timeout_ms=timeout_ms),
+    None,
+    "ends the statement, the transaction and the locks of a session",
+    volatility=Volatility.VOLATILE,
+    optional=1,
+)
+scalar(
+    "pg_blocking_pids",
+    (INT,),
+    array(INT),
+    lambda pid: _viewer().blocking(pid),
+    None,
+    "the sessions for whose lock a session waits",
+    volatility=Volatility.VOLATILE,
+)
 scalar("pg_stat_statements_reset", (), VOID, _reset, None, "empties pg_stat_statements", volatility=Volatility.VOLATILE)
-register(Overload("pg_listening_channels", FunctionKind.TABLE, (), TEXT, lambda: sorted(_caller()[0].channels), None,
-                  summary="the channels of the session's LISTEN", volatility=Volatility.VOLATILE))
+register(
+    Overload(
+        "pg_listening_channels",
+        FunctionKind.TABLE,
+        (),
+        TEXT,
+        lambda: sorted(_caller()[0].channels),
+        None,
+        summary="the channels of the session's LISTEN",
+        volatility=Volatility.VOLATILE,
+    )
+)

@@ -4,6 +4,7 @@
 
 They read the catalog of the statement (context.py).
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
@@ -31,6 +32,7 @@ from phantomdb.core.values import OID as _OID
 
 # -------------------------------------------------------------------- definitions as text
 
+
 def _table(number: int) -> Table | None:
     return lookup.directory().tables.get(oids.id_of(number))
 
@@ -50,20 +52,27 @@ def _index_definition(number: int, column: int = 0, is_pretty: bool = False) -> 
     if column == 0:
         return definitions.index_definition(_catalog(), entry.table, entry.index, is_pretty=is_pretty)
     parts = (*entry.index.columns, *map(IndexColumn, entry.index.included))
-    return definitions.index_part(_catalog(), entry.table, parts[column - 1], is_pretty=is_pretty) if (
-        0 < column <= len(parts)) else ""
+    return (
+        definitions.index_part(_catalog(), entry.table, parts[column - 1], is_pretty=is_pretty)
+        if (0 < column <= len(parts))
+        else ""
+    )
 
 
 def _constraint_definition(number: int, is_pretty: bool = False) -> str | None:
     constraint = lookup.directory().constraints.get(number)
-    return None if constraint is None else definitions.constraint_definition(
-        _catalog(), constraint, is_pretty=is_pretty)
+    return (
+        None if constraint is None else definitions.constraint_definition(_catalog(), constraint, is_pretty=is_pretty)
+    )
 
 
 def _trigger_definition(number: int, is_pretty: bool = False) -> str | None:
     entry = lookup.directory().triggers.get(number)
-    return None if entry is None else definitions.trigger_definition(
-        _catalog(), entry.table, entry.trigger, is_pretty=is_pretty)
+    return (
+        None
+        if entry is None
+        else definitions.trigger_definition(_catalog(), entry.table, entry.trigger, is_pretty=is_pretty)
+    )
 
 
 def _view_definition(view: int | str, _form: bool | int = False) -> str | None:
@@ -96,12 +105,21 @@ def _serial_sequence(table_name: str, column_name: str) -> str | None:
     column = table and table.column(column_name)
     if table is None or column is None:
         raise UndefinedColumn(f'column "{column_name}" of relation "{table_name}" does not exist')
-    return next((lookup.with_schema(catalog, sequence.schema, sequence.name)
-                 for sequence in catalog.owned_sequences(table.id) if sequence.owner == (table.id, column.id)), None)
+    return next(
+        (
+            lookup.with_schema(catalog, sequence.schema, sequence.name)
+            for sequence in catalog.owned_sequences(table.id)
+            if sequence.owner == (table.id, column.id)
+        ),
+        None,
+    )
 
 
-def _of_function(text_of: Callable[[Catalog, Function], str | None],
-                 built_in: Callable[[routines.BuiltIn], list[int]] | None, number: int) -> str | None:
+def _of_function(
+    text_of: Callable[[Catalog, Function], str | None],
+    built_in: Callable[[routines.BuiltIn], list[int]] | None,
+    number: int,
+) -> str | None:
     """`built_in`: the types that describe a built-in function."""
     if (function := lookup.function(number)) is not None:
         return text_of(_catalog(), function)
@@ -110,12 +128,20 @@ def _of_function(text_of: Callable[[Catalog, Function], str | None],
 
 
 _define("pg_get_expr", (TEXT, _OID, BOOL), TEXT, _expression, "an expression as text", optional=1)
-_define("pg_get_indexdef", (_OID, INT, BOOL), TEXT, _index_definition,
-        "the CREATE INDEX statement, or one of its columns", optional=2)
-for _name, _python, _what in (("constraint", _constraint_definition, "the definition of a constraint in SQL"),
-                              ("trigger", _trigger_definition, "the CREATE TRIGGER statement"),
-                              ("rule", _rule_definition, "the query of a view as a rule"),
-                              ("view", _view_definition, "the query of a view")):
+_define(
+    "pg_get_indexdef",
+    (_OID, INT, BOOL),
+    TEXT,
+    _index_definition,
+    "the CREATE INDEX statement, or one of its columns",
+    optional=2,
+)
+for _name, _python, _what in (
+    ("constraint", _constraint_definition, "the definition of a constraint in SQL"),
+    ("trigger", _trigger_definition, "the CREATE TRIGGER statement"),
+    ("rule", _rule_definition, "the query of a view as a rule"),
+    ("view", _view_definition, "the query of a view"),
+):
     _define(f"pg_get_{_name}def", (_OID, BOOL), TEXT, _python, _what, optional=1)
 _define("pg_get_viewdef", (TEXT, BOOL), TEXT, _view_definition, "the query of a view", optional=1)
 _define("pg_get_viewdef", (_OID, INT), TEXT, _view_definition, "the query of a view")
@@ -123,12 +149,19 @@ _define("pg_get_partkeydef", (_OID,), TEXT, _partition_key, "what follows PARTIT
 _define("pg_get_partition_constraintdef", (_OID,), TEXT, _partition_condition, "the condition for a partition's rows")
 _define("pg_get_serial_sequence", (TEXT, TEXT), TEXT, _serial_sequence, "the sequence that a column owns")
 for _name, _of, _what in (
-        ("def", partial(_of_function, routines.definition, None), "the CREATE FUNCTION statement"),
-        ("_arguments", partial(_of_function, routines.arguments_text, lambda item: item.arguments),
-         "the parameters of a function"),
-        ("_identity_arguments", partial(_of_function, partial(routines.arguments_text, has_defaults=False),
-                                        lambda item: item.arguments), "the parameters without their defaults"),
-        ("_result", partial(_of_function, routines.result_text, lambda item: [item.result]), "what follows RETURNS")):
+    ("def", partial(_of_function, routines.definition, None), "the CREATE FUNCTION statement"),
+    (
+        "_arguments",
+        partial(_of_function, routines.arguments_text, lambda item: item.arguments),
+        "the parameters of a function",
+    ),
+    (
+        "_identity_arguments",
+        partial(_of_function, partial(routines.arguments_text, has_defaults=False), lambda item: item.arguments),
+        "the parameters without their defaults",
+    ),
+    ("_result", partial(_of_function, routines.result_text, lambda item: [item.result]), "what follows RETURNS"),
+):
     _define(f"pg_get_function{_name}", (_OID,), TEXT, _of, _what)
 _define("pg_get_function_sqlbody", (_OID,), TEXT, lambda _number: None, "NULL: the body of a function is a text")
 for _name in ("pg_get_statisticsobjdef", "pg_get_statisticsobjdef_columns"):
@@ -138,25 +171,39 @@ _define("pg_tablespace_location", (_OID,), TEXT, lambda _number: "", "empty, as 
 
 # -------------------------------------------------------------------- comments
 
+
 def _comment(number: int, system_table: str = "", column: int = 0) -> str | None:
     from phantomdb.core.catalog.system.pg.dependencies import comments
+
     known = comments(lookup.directory())
     tables = [oids.SYSTEM_TABLES.get(system_table, 0)] if system_table else oids.SYSTEM_TABLES.values()
     return next(filter(None, (known.get((table, number, column)) for table in tables)), None)
 
 
 def _database_comment(number: int, system_table: str) -> str | None:
-    return next((item.comment or None for item in _catalog().databases()
-                 if oids.oid(item.id) == number and system_table == "pg_database"), None)
+    return next(
+        (
+            item.comment or None
+            for item in _catalog().databases()
+            if oids.oid(item.id) == number and system_table == "pg_database"
+        ),
+        None,
+    )
 
 
 _define("obj_description", (_OID, TEXT), TEXT, _comment, "the comment on an object", optional=1)
-_define("col_description", (_OID, INT), TEXT, lambda number, column: _comment(number, "pg_class", column),
-        "the comment on a column")
+_define(
+    "col_description",
+    (_OID, INT),
+    TEXT,
+    lambda number, column: _comment(number, "pg_class", column),
+    "the comment on a column",
+)
 _define("shobj_description", (_OID, TEXT), TEXT, _database_comment, "the comment on a database")
 
 
 # -------------------------------------------------------------------- what else drivers and dumps call
+
 
 def _rows(name: str, arguments: tuple[Type | Like, ...], python: Callable[..., Any], summary: str, **more: Any) -> None:
     register(Overload(name, FunctionKind.TABLE, arguments, TEXT, python, summary=summary, **more))
@@ -180,34 +227,70 @@ def _description(system_table: int, number: int, column: int) -> str | None:
         return f"rule _RETURN on {describe(item)}"
     if kind == "pg_language":
         return next((f"language {name}" for name, other in oids.LANGUAGES.items() if other == number), None)
-    return {"pg_class": f"index {lookup.relation_name(number)}", "pg_type": f"type {lookup.type_name(catalog, number)}",
-            "pg_namespace": f"schema {lookup.schema_name(number)}"}.get(kind)
+    return {
+        "pg_class": f"index {lookup.relation_name(number)}",
+        "pg_type": f"type {lookup.type_name(catalog, number)}",
+        "pg_namespace": f"schema {lookup.schema_name(number)}",
+    }.get(kind)
 
 
 def _keywords() -> Iterator[tuple[str, str, str]]:
-    meanings = {"C": "unreserved (cannot be function or type name)", "T": "reserved (can be function or type name)",
-                "R": "reserved"}
+    meanings = {
+        "C": "unreserved (cannot be function or type name)",
+        "T": "reserved (can be function or type name)",
+        "R": "reserved",
+    }
     return ((word, kind, meanings[kind]) for word, kind in sorted(KEYWORDS.items()))
 
 
-_rows("pg_get_keywords", (), _keywords, "the words that need quotes as names",
-      columns=(("word", TEXT), ("catcode", Type(TEXT.kind, alias="char")), ("catdesc", TEXT)))
-_rows("pg_options_to_table", (array(TEXT),), lambda options: [option.partition("=")[::2] for option in options],
-      "a row for each name=value", columns=(("option_name", TEXT), ("option_value", TEXT)))
-_rows("_pg_expandarray", (Like.ARRAY,), lambda items: [(item, place) for place, item in enumerate(items, 1)],
-      "a row for each element, with its position; in information_schema",
-      columns_of=lambda types: (("x", types[0].element), ("n", INT)))
-_define("pg_relation_is_publishable", (_OID,), BOOL, lambda number: _table(number) is not None,
-        "whether the relation is a table")
+_rows(
+    "pg_get_keywords",
+    (),
+    _keywords,
+    "the words that need quotes as names",
+    columns=(("word", TEXT), ("catcode", Type(TEXT.kind, alias="char")), ("catdesc", TEXT)),
+)
+_rows(
+    "pg_options_to_table",
+    (array(TEXT),),
+    lambda options: [option.partition("=")[::2] for option in options],
+    "a row for each name=value",
+    columns=(("option_name", TEXT), ("option_value", TEXT)),
+)
+_rows(
+    "_pg_expandarray",
+    (Like.ARRAY,),
+    lambda items: [(item, place) for place, item in enumerate(items, 1)],
+    "a row for each element, with its position; in information_schema",
+    columns_of=lambda types: (("x", types[0].element), ("n", INT)),
+)
+_define(
+    "pg_relation_is_publishable",
+    (_OID,),
+    BOOL,
+    lambda number: _table(number) is not None,
+    "whether the relation is a table",
+)
 _define("pg_describe_object", (_OID, _OID, INT), TEXT, _description, "the kind and the name of an object")
-_define("pg_my_temp_schema", (), _OID, lambda: lookup.find_schema("pg_temp") or 0,
-        "the schema of the session's temporary objects, or 0")
+_define(
+    "pg_my_temp_schema",
+    (),
+    _OID,
+    lambda: lookup.find_schema("pg_temp") or 0,
+    "the schema of the session's temporary objects, or 0",
+)
 _define("pg_encoding_to_char", (INT,), NAME, lambda number: "UTF8" if number == 6 else "", "the name of an encoding")
-_define("pg_char_to_encoding", (TEXT,), INT, lambda name: 6 if name.upper() in ("UTF8", "UTF-8") else -1,
-        "the number of an encoding")
+_define(
+    "pg_char_to_encoding",
+    (TEXT,),
+    INT,
+    lambda name: 6 if name.upper() in ("UTF8", "UTF-8") else -1,
+    "the number of an encoding",
+)
 
 
 # -------------------------------------------------------------------- sequences by id
+
 
 def _sequence_name(oid: int) -> str:
     sequence = _relation(oid)
@@ -222,12 +305,32 @@ def _by_name(function: str, sequence: int | str, *more: Any) -> int:
     return number
 
 
-scalar("nextval", (_OID,), BIGINT, partial(_by_name, "next_value"), None, "the next number of a sequence",
-       volatility=Volatility.VOLATILE)
-scalar("currval", (_OID,), BIGINT, partial(_by_name, "current_value"), None,
-       "the last number that this session got from a sequence", volatility=Volatility.VOLATILE)
+scalar(
+    "nextval",
+    (_OID,),
+    BIGINT,
+    partial(_by_name, "next_value"),
+    None,
+    "the next number of a sequence",
+    volatility=Volatility.VOLATILE,
+)
+scalar(
+    "currval",
+    (_OID,),
+    BIGINT,
+    partial(_by_name, "current_value"),
+    None,
+    "the last number that this session got from a sequence",
+    volatility=Volatility.VOLATILE,
+)
 # ANY: with (BIGINT, BIGINT) a name in quotes beside a number would be read as a number
-scalar("setval", (Like.ANY, BIGINT, BOOL), BIGINT,
-       lambda oid, value, is_called=True: _by_name("set_value", oid, value, is_called), None,
-       "sets the current number of a sequence",
-       optional=1, volatility=Volatility.VOLATILE)
+scalar(
+    "setval",
+    (Like.ANY, BIGINT, BOOL),
+    BIGINT,
+    lambda oid, value, is_called=True: _by_name("set_value", oid, value, is_called),
+    None,
+    "sets the current number of a sequence",
+    optional=1,
+    volatility=Volatility.VOLATILE,
+)

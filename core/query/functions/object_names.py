@@ -2,6 +2,7 @@
 
 A cast to regclass calls the function of that name twice: from the text to the oid, and from the oid to the name.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -18,13 +19,15 @@ from phantomdb.core.functions.text.quoting import parse_ident, quote_ident
 from phantomdb.core.values import BOOL, INT, OID, TEXT, Kind, Type
 
 
-def define(name: str, arguments: tuple[Pattern, ...], result: Type, python: Callable[..., Any], summary: str,
-           **more: Any) -> None:
+def define(
+    name: str, arguments: tuple[Pattern, ...], result: Type, python: Callable[..., Any], summary: str, **more: Any
+) -> None:
     """A function that reads the catalog."""
     scalar(name, arguments, result, python, None, summary, volatility=Volatility.STABLE, **more)
 
 
 # -------------------------------------------------------------------- functions
+
 
 @cache
 def _names_alone() -> dict[int, str]:
@@ -36,13 +39,21 @@ def _functions(text: str) -> list[int]:
     written, has_types, rest = text.partition("(")
     *schemas, name = parse_ident(written.strip())
     catalog = lookup.catalog()
-    found = [(oids.oid(item.id), routines.argument_oids(item)) for schema in lookup.path(catalog, schemas)
-             for item in catalog.functions(schema, name)]
+    found = [
+        (oids.oid(item.id), routines.argument_oids(item))
+        for schema in lookup.path(catalog, schemas)
+        for item in catalog.functions(schema, name)
+    ]
     if schemas in ([], ["pg_catalog"]):
         if oids.hashed_oid(name) in _names_alone():
             return [oids.hashed_oid(name)]
-        found += [] if found else [(number, item.arguments) for number, item in routines.built_in().items()
-                                   if item.overload.name == name]
+        found += (
+            []
+            if found
+            else [
+                (number, item.arguments) for number, item in routines.built_in().items() if item.overload.name == name
+            ]
+        )
     types = [lookup.oid_of_type(part) for part in rest.strip().removesuffix(")").split(",") if part.strip()]
     return [number for number, arguments in found if not has_types or arguments == types]
 
@@ -78,11 +89,14 @@ def _function_name(number: int, *, has_types: bool) -> str:
 
 # -------------------------------------------------------------------- roles
 
+
 def _roles() -> dict[str, int]:
     from phantomdb.core import context
     from phantomdb.core.catalog import system
-    rows = system.all_tables()["pg_catalog.pg_roles"].make(system.VirtualContext(lookup.catalog(),
-                                                                                 context.current().database))
+
+    rows = system.all_tables()["pg_catalog.pg_roles"].make(
+        system.VirtualContext(lookup.catalog(), context.current().database)
+    )
     return {row["rolname"]: row.get("oid", oids.OWNER) for row in rows}
 
 
@@ -105,13 +119,13 @@ def _format_type(number: int | None, modifier: int | None = None) -> str | None:
 
 
 for _form, _what, _to_oid, _to_name, _find in (
-        ("regclass", "relation", lookup.relation_oid, lookup.relation_name, lookup.find_relation),
-        ("regtype", "type", lookup.oid_of_type, _format_type, lookup.find_type),
-        ("regnamespace", "schema", lookup.schema_oid, lookup.schema_name, lookup.find_schema),
-        ("regrole", "role", _role_oid, _role_name, _find_role),
-        ("regproc", "function", function_oid, partial(_function_name, has_types=False), _find_function),
-        ("regprocedure", "function with its types", function_oid, partial(_function_name, has_types=True),
-         _find_function)):
+    ("regclass", "relation", lookup.relation_oid, lookup.relation_name, lookup.find_relation),
+    ("regtype", "type", lookup.oid_of_type, _format_type, lookup.find_type),
+    ("regnamespace", "schema", lookup.schema_oid, lookup.schema_name, lookup.find_schema),
+    ("regrole", "role", _role_oid, _role_name, _find_role),
+    ("regproc", "function", function_oid, partial(_function_name, has_types=False), _find_function),
+    ("regprocedure", "function with its types", function_oid, partial(_function_name, has_types=True), _find_function),
+):
     define(_form, (TEXT,), OID, _to_oid, f"the oid of a {_what}")
     define(_form, (OID,), Type(Kind.TEXT, form=_form), _to_name, f"the name of a {_what}")
     define(f"to_{_form}", (TEXT,), OID, _find, f"a {_what} by its name, NULL if it does not exist")
@@ -119,6 +133,7 @@ define("format_type", (OID, INT), TEXT, _format_type, "the name of a type as SQL
 
 
 # -------------------------------------------------------------------- visible
+
 
 def _is_visible_relation(number: int) -> bool | None:
     catalog = lookup.catalog()
@@ -141,6 +156,16 @@ def _is_visible_function(number: int) -> bool:
 define("pg_table_is_visible", (OID,), BOOL, _is_visible_relation, "whether its name alone finds a relation")
 define("pg_type_is_visible", (OID,), BOOL, _is_visible_type, "whether its name alone finds a type")
 define("pg_function_is_visible", (OID,), BOOL, _is_visible_function, "whether its name alone finds a function")
-for _name in ("collation", "conversion", "opclass", "operator", "opfamily", "statistics_obj", "ts_config", "ts_dict",
-              "ts_parser", "ts_template"):
+for _name in (
+    "collation",
+    "conversion",
+    "opclass",
+    "operator",
+    "opfamily",
+    "statistics_obj",
+    "ts_config",
+    "ts_dict",
+    "ts_parser",
+    "ts_template",
+):
     define(f"pg_{_name}_is_visible", (OID,), BOOL, lambda _number: True, "true: all of this kind are in pg_catalog")

@@ -1,4 +1,5 @@
 """Functions for partitioned tables: their trees, and the hash by which PostgreSQL assigns a row to a partition."""
+
 from __future__ import annotations
 
 import datetime
@@ -26,11 +27,17 @@ def _folded(number: int) -> bytes:
 
 
 _BYTES: dict[Kind, Callable[[Any], bytes]] = {
-    Kind.INT: _folded, Kind.BOOL: _folded, Kind.TEXT: str.encode, Kind.BYTES: bytes,
+    Kind.INT: _folded,
+    Kind.BOOL: _folded,
+    Kind.TEXT: str.encode,
+    Kind.BYTES: bytes,
     Kind.UUID: lambda value: value.bytes,
     Kind.DATE: lambda day: _folded(day.toordinal() - _EPOCH.toordinal()),
-    **dict.fromkeys((Kind.TIMESTAMP, Kind.TIMESTAMPTZ),
-                    lambda moment: _folded((moment.replace(tzinfo=None) - _EPOCH) // _MICROSECOND))}
+    **dict.fromkeys(
+        (Kind.TIMESTAMP, Kind.TIMESTAMPTZ),
+        lambda moment: _folded((moment.replace(tzinfo=None) - _EPOCH) // _MICROSECOND),
+    ),
+}
 
 
 def _remainder_of(types: Sequence[Type]) -> Callable[..., int]:
@@ -45,14 +52,18 @@ def _remainder_of(types: Sequence[Type]) -> Callable[..., int]:
                 own = seeded_hash(_BYTES[type_.kind](value.rstrip(" ") if type_.is_padded else value), _SEED)
                 combined ^= own + _COMBINER + (combined << 54) + (combined >> 7) & _MASK
         return combined % modulus
+
     return remainder
 
 
 def _above(relation: int | str) -> list[int]:
     """The relation and those above it; none if it is neither partitioned nor a partition."""
     catalog, number = lookup.catalog(), id_of(lookup.relation_oid(str(relation)))
-    return tree.ancestors(catalog, number) if tree.partition_of(catalog, number) or tree.partitioning_of(
-        catalog, number) else []
+    return (
+        tree.ancestors(catalog, number)
+        if tree.partition_of(catalog, number) or tree.partitioning_of(catalog, number)
+        else []
+    )
 
 
 def _name(number: int) -> str:
@@ -63,19 +74,54 @@ def _tree(relation: int | str) -> Iterator[tuple[str, str | None, bool, int]]:
     catalog, top = lookup.catalog(), _above(relation)
     paths = [tree.ancestors(catalog, number) for number in top[:1] + (tree.descendants(catalog, top[0]) if top else [])]
     for path in sorted(paths, key=len):
-        yield (_name(path[0]), _name(path[1]) if path[1:] else None, tree.partitioning_of(catalog, path[0]) is None,
-               len(path) - len(top))
+        yield (
+            _name(path[0]),
+            _name(path[1]) if path[1:] else None,
+            tree.partitioning_of(catalog, path[0]) is None,
+            len(path) - len(top),
+        )
 
 
-scalar("partition remainder", (BIGINT, Like.ANY), BIGINT, _remainder_of, None,
-       "the remainder of the hash of a partition key", is_variadic=True, is_strict=False, is_made_for_types=True)
+scalar(
+    "partition remainder",
+    (BIGINT, Like.ANY),
+    BIGINT,
+    _remainder_of,
+    None,
+    "the remainder of the hash of a partition key",
+    is_variadic=True,
+    is_strict=False,
+    is_made_for_types=True,
+)
 for _type in (OID, TEXT):
-    define("pg_partition_root", (_type,), REGCLASS, lambda relation: next(map(_name, _above(relation)[-1:]), None),
-           "the table at the top of a partition's tree")
-    register(Overload("pg_partition_ancestors", FunctionKind.TABLE, (_type,), REGCLASS,
-                      lambda relation: [(_name(number),) for number in _above(relation)],
-                      columns=(("relid", REGCLASS),),
-                      volatility=Volatility.STABLE, summary="a partition and the tables above it"))
-    register(Overload("pg_partition_tree", FunctionKind.TABLE, (_type,), REGCLASS, _tree, volatility=Volatility.STABLE,
-                      columns=(("relid", REGCLASS), ("parentrelid", REGCLASS), ("isleaf", BOOL), ("level", INT)),
-                      summary="a partitioned table and all its partitions"))
+    define(
+        "pg_partition_root",
+        (_type,),
+        REGCLASS,
+        lambda relation: next(map(_name, _above(relation)[-1:]), None),
+        "the table at the top of a partition's tree",
+    )
+    register(
+        Overload(
+            "pg_partition_ancestors",
+            FunctionKind.TABLE,
+            (_type,),
+            REGCLASS,
+            lambda relation: [(_name(number),) for number in _above(relation)],
+            columns=(("relid", REGCLASS),),
+            volatility=Volatility.STABLE,
+            summary="a partition and the tables above it",
+        )
+    )
+    register(
+        Overload(
+            "pg_partition_tree",
+            FunctionKind.TABLE,
+            (_type,),
+            REGCLASS,
+            _tree,
+            volatility=Volatility.STABLE,
+            columns=(("relid", REGCLASS), ("parentrelid", REGCLASS), ("isleaf", BOOL), ("level", INT)),
+            summary="a partitioned table and all its partitions",
+        )
+    )

@@ -3,6 +3,7 @@
 Without a role they are about that of the running statement. For the oid of an object that does not exist they give
 NULL; for such a name they raise an error.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
@@ -27,11 +28,19 @@ _WITH_OPTION = (" with grant option", " with admin option")
 _NAMES = {letter: name.upper() for letters in PRIVILEGES.values() for name, letter in letters.items()}
 # Of everybody, and of the owner. These are PostgreSQL's, although a function is not everybody's here: pg_dump writes
 # only what differs from them, and would leave out the REVOKE that keeps a function from everybody there.
-_DEFAULT_RIGHTS = {"r": ("", "arwdDxt"), "s": ("", "rwU"), "d": ("c", "CTc"), "f": ("X", "X"), "n": ("", "UC"),
-                   "T": ("U", "U"), "l": ("U", "U")}
+_DEFAULT_RIGHTS = {
+    "r": ("", "arwdDxt"),
+    "s": ("", "rwU"),
+    "d": ("c", "CTc"),
+    "f": ("X", "X"),
+    "n": ("", "UC"),
+    "T": ("U", "U"),
+    "l": ("U", "U"),
+}
 
 
 # -------------------------------------------------------------------- roles
+
 
 def _role_name(number: int) -> str:
     user = context.current().user
@@ -68,12 +77,15 @@ def _has_role(rights: Rights, role: int | str, text: str) -> bool:
     if name == context.current().user and name not in role_oids(lookup.catalog()):
         name = str(context.current().role)
     require_role(lookup.catalog(), name)
-    return any(rights.role is Role.ADMIN or name in memberships(
-        lookup.catalog(), str(rights.role), only_inherited=asked == "usage")
-        for asked in _asked(rights, text, ("member", "usage")))
+    return any(
+        rights.role is Role.ADMIN
+        or name in memberships(lookup.catalog(), str(rights.role), only_inherited=asked == "usage")
+        for asked in _asked(rights, text, ("member", "usage"))
+    )
 
 
 # -------------------------------------------------------------------- objects
+
 
 def _database_oid(name: str) -> int:
     if (database := lookup.catalog().database(parse_ident(name)[-1])) is None:
@@ -81,15 +93,21 @@ def _database_oid(name: str) -> int:
     return oids.oid(database.id)
 
 
-def _has(kind: str, find: Callable[[str], int], may: Callable[[Rights, str, Any], bool], rights: Rights,
-         named: int | str, text: str) -> bool | None:
+def _has(
+    kind: str,
+    find: Callable[[str], int],
+    may: Callable[[Rights, str, Any], bool],
+    rights: Rights,
+    named: int | str,
+    text: str,
+) -> bool | None:
     number = find(named) if isinstance(named, str) else named
     asked, item = _asked(rights, text, PRIVILEGES[kind]), lookup.catalog().get(oids.id_of(number))
     if isinstance(item, Securable):
         return any(may(rights, privilege, item) for privilege in asked)
     if oids.id_of(number) or not number:
         return None
-    return rights.role is Role.ADMIN or not {"select", "usage", "execute"}.isdisjoint(asked)     # one of the system's
+    return rights.role is Role.ADMIN or not {"select", "usage", "execute"}.isdisjoint(asked)  # one of the system's
 
 
 def _may_any(rights: Rights, privilege: str, item: Securable) -> bool:
@@ -105,8 +123,14 @@ def _has_column(rights: Rights, relation: int | str, column: int | str, text: st
         column = column_ids(item)[names.index(column)] if isinstance(column, str) else column
         if column not in column_ids(item):
             return None
-    return _has("column", lookup.relation_oid, partial(Rights.may, column=column if isinstance(column, int) else None),
-                rights, relation, text)
+    return _has(
+        "column",
+        lookup.relation_oid,
+        partial(Rights.may, column=column if isinstance(column, int) else None),
+        rights,
+        relation,
+        text,
+    )
 
 
 def _called(has: Callable[..., bool | None], has_user: bool, *arguments: Any) -> bool | None:
@@ -116,12 +140,22 @@ def _called(has: Callable[..., bool | None], has_user: bool, *arguments: Any) ->
 def _define(name: str, has: Callable[..., bool | None], *columns: Type) -> None:
     for user in ((), (TEXT,), (OID,)):
         for named in (TEXT, OID):
-            define(name, (*user, named, *columns, TEXT), BOOL, partial(_called, has, bool(user)),
-                   "whether the role has one of the rights")
+            define(
+                name,
+                (*user, named, *columns, TEXT),
+                BOOL,
+                partial(_called, has, bool(user)),
+                "whether the role has one of the rights",
+            )
 
 
-for _kind, _find in (("table", lookup.relation_oid), ("sequence", lookup.relation_oid), ("function", function_oid),
-                     ("schema", lookup.schema_oid), ("database", _database_oid)):
+for _kind, _find in (
+    ("table", lookup.relation_oid),
+    ("sequence", lookup.relation_oid),
+    ("function", function_oid),
+    ("schema", lookup.schema_oid),
+    ("database", _database_oid),
+):
     _define(f"has_{_kind}_privilege", partial(_has, _kind, _find, Rights.may))
 _define("has_any_column_privilege", partial(_has, "column", lookup.relation_oid, _may_any))
 for _column in (TEXT, SMALLINT):
@@ -143,10 +177,14 @@ define("pg_get_userbyid", (OID,), NAME, _role_name, "the name of a role")
 
 # -------------------------------------------------------------------- lists of rights
 
+
 def _default_rights(kind: str, _owner: int) -> list[str]:
     owner = oids.OWNER_NAME
-    return [f"{role}={rights}/{owner}" for role, rights in zip(("", owner), _DEFAULT_RIGHTS.get(kind, ("", "")),
-                                                               strict=True) if rights]
+    return [
+        f"{role}={rights}/{owner}"
+        for role, rights in zip(("", owner), _DEFAULT_RIGHTS.get(kind, ("", "")), strict=True)
+        if rights
+    ]
 
 
 def _exploded(items: list[str]) -> Iterator[tuple[int, int, str, bool]]:
@@ -160,6 +198,15 @@ def _exploded(items: list[str]) -> Iterator[tuple[int, int, str, bool]]:
 
 
 define("acldefault", (TEXT, OID), array(TEXT), _default_rights, "the rights on an object before any GRANT")
-register(Overload("aclexplode", FunctionKind.TABLE, (array(TEXT),), TEXT, _exploded, volatility=Volatility.STABLE,
-                  summary="a row for each right in a list such as relacl",
-                  columns=(("grantor", OID), ("grantee", OID), ("privilege_type", TEXT), ("is_grantable", BOOL))))
+register(
+    Overload(
+        "aclexplode",
+        FunctionKind.TABLE,
+        (array(TEXT),),
+        TEXT,
+        _exploded,
+        volatility=Volatility.STABLE,
+        summary="a row for each right in a list such as relacl",
+        columns=(("grantor", OID), ("grantee", OID), ("privilege_type", TEXT), ("is_grantable", BOOL)),
+    )
+)

@@ -2,6 +2,7 @@
 
 The bytes of a table are estimated from a sample of its rows, before compression.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -19,10 +20,16 @@ from phantomdb.core.functions.registry import Like, Volatility
 from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values import BIGINT, INT, NUMERIC, TEXT, Type
 
-ENTRY_BYTES = 24                         # about the size of an index entry
+ENTRY_BYTES = 24  # about the size of an index entry
 # (unit, limit of the sizes shown in it, base 2 logarithm of the unit in bytes)
-_UNITS = (("bytes", 10 * 1024, 0), ("kB", 20 * 1024 - 1, 10), ("MB", 20 * 1024 - 1, 20), ("GB", 20 * 1024 - 1, 30),
-          ("TB", 20 * 1024 - 1, 40), ("PB", 20 * 1024 - 1, 50))
+_UNITS = (
+    ("bytes", 10 * 1024, 0),
+    ("kB", 20 * 1024 - 1, 10),
+    ("MB", 20 * 1024 - 1, 20),
+    ("GB", 20 * 1024 - 1, 30),
+    ("TB", 20 * 1024 - 1, 40),
+    ("PB", 20 * 1024 - 1, 50),
+)
 _SIZE = pattern(r"\s*([-+]?(?:\d+\.?\d*|\.\d+)(?:[eE][-+]?\d+)?)\s*([A-Za-z]*)\s*")
 
 
@@ -43,10 +50,12 @@ def _measured(choose: Callable[[int, int], int]) -> Callable[[int], int | None]:
         if isinstance(entry, Table):
             return choose(*_bytes(entry))
         if entry is None and (index := lookup.directory().indexes.get(oid)) is not None:
-            table = lookup.catalog().get(index.table.id)     # the rows themselves are the index of the primary key
-            return choose(_bytes(table)[1] // len(table.indexes), 0) if isinstance(table,
-                                                                                   Table) and index.index.id else 0
+            table = lookup.catalog().get(index.table.id)  # the rows themselves are the index of the primary key
+            return (
+                choose(_bytes(table)[1] // len(table.indexes), 0) if isinstance(table, Table) and index.index.id else 0
+            )
         return None if entry is None else 0
+
     return python
 
 
@@ -55,25 +64,38 @@ def _of_name(python: Callable[[int], int | None]) -> Callable[[str], int | None]
 
 
 def _database(_name: Any) -> int:
-    return sum(sum(_bytes(table)) for schema in lookup.directory().schemas
-               for table in lookup.catalog().tables(schema.id))
+    return sum(
+        sum(_bytes(table)) for schema in lookup.directory().schemas for table in lookup.catalog().tables(schema.id)
+    )
 
 
 for _name, _choose, _summary in (
-        ("pg_relation_size", lambda rows, _indexes: rows, "the estimated size of a table's rows in bytes"),
-        ("pg_table_size", lambda rows, _indexes: rows, "the estimated size of a table's rows in bytes"),
-        ("pg_indexes_size", lambda _rows, indexes: indexes, "the estimated size of a table's indexes in bytes"),
-        ("pg_total_relation_size", lambda rows, indexes: rows + indexes,
-         "the estimated size of a table with its indexes in bytes")):
+    ("pg_relation_size", lambda rows, _indexes: rows, "the estimated size of a table's rows in bytes"),
+    ("pg_table_size", lambda rows, _indexes: rows, "the estimated size of a table's rows in bytes"),
+    ("pg_indexes_size", lambda _rows, indexes: indexes, "the estimated size of a table's indexes in bytes"),
+    (
+        "pg_total_relation_size",
+        lambda rows, indexes: rows + indexes,
+        "the estimated size of a table with its indexes in bytes",
+    ),
+):
     _python = _measured(_choose)
     scalar(_name, (BIGINT,), BIGINT, _python, None, _summary, volatility=Volatility.VOLATILE)
     scalar(_name, (TEXT,), BIGINT, _of_name(_python), None, _summary, volatility=Volatility.VOLATILE)
 for _type in (TEXT, BIGINT):
-    scalar("pg_database_size", (_type,), BIGINT, _database, None, "the estimated size of all tables in bytes",
-           volatility=Volatility.VOLATILE)
+    scalar(
+        "pg_database_size",
+        (_type,),
+        BIGINT,
+        _database,
+        None,
+        "the estimated size of all tables in bytes",
+        volatility=Volatility.VOLATILE,
+    )
 
 
 # -------------------------------------------------------------------- sizes as people read them
+
 
 def _half(size: int) -> int:
     """Half of `size`, rounded."""
@@ -90,7 +112,7 @@ def _pretty(size: int | Decimal) -> str:
     for index, (name, limit, bits) in enumerate(_UNITS):
         if abs(size) < limit or index == len(_UNITS) - 1:
             return f"{_half(size) if index else size} {name}"
-        step = _UNITS[index + 1][2] - bits - (index == 0)    # one bit remains for rounding
+        step = _UNITS[index + 1][2] - bits - (index == 0)  # one bit remains for rounding
         size = -(-size >> step) if size < 0 else size >> step
     raise AssertionError
 
@@ -117,5 +139,6 @@ def _column_size(types: tuple[Type, ...], value: Any) -> int:
     return max(1, types[0].bits // 8) if types[0].bits else 16
 
 
-scalar("pg_column_size", (Like.ANY,), INT, _column_size, None, "the estimated size of a value in bytes",
-       takes_types=True)
+scalar(
+    "pg_column_size", (Like.ANY,), INT, _column_size, None, "the estimated size of a value in bytes", takes_types=True
+)

@@ -1,4 +1,5 @@
 """Functions by which a statement asks about its session: user, schema, version, settings, locks, sequences."""
+
 from __future__ import annotations
 
 import datetime
@@ -22,12 +23,13 @@ from phantomdb.core.functions.registry import Like, Volatility
 from phantomdb.core.values import BIGINT, BOOL, DOUBLE, INT, NAME, TEXT, TIMESTAMPTZ, UUID_TYPE, Kind, Type, array
 from phantomdb.core.version import __version__
 
-_NOTHING = Type(Kind.TEXT, alias="void")                     # an empty text, which clients see as void
+_NOTHING = Type(Kind.TEXT, alias="void")  # an empty text, which clients see as void
 _STARTED = datetime.datetime.now(datetime.UTC)
 
 
-def _session(name: str, result: Type, python: Callable[..., Any], summary: str, arguments: tuple[Any, ...] = (),
-             **more: Any) -> None:
+def _session(
+    name: str, result: Type, python: Callable[..., Any], summary: str, arguments: tuple[Any, ...] = (), **more: Any
+) -> None:
     scalar(name, arguments, result, python, None, summary, volatility=more.pop("volatility", Volatility.STABLE), **more)
 
 
@@ -52,39 +54,64 @@ def _first_schema() -> str | None:
 
 for _name in ("current_user", "user", "current_role"):
     _session(_name, TEXT, lambda: context.current().user, "the user whose rights apply")
-_session("session_user", TEXT, lambda: context.current().session_user or context.current().user,
-         "the user who logged in")
+_session(
+    "session_user", TEXT, lambda: context.current().session_user or context.current().user, "the user who logged in"
+)
 for _name in ("current_database", "current_catalog"):
     _session(_name, NAME, lambda: context.current().database, "the database")
 _session("current_schema", NAME, _first_schema, "the schema in which new objects are created")
 _session("current_schemas", array(NAME), _schemas, "the schemas searched", (BOOL,))
 _session("version", TEXT, _version, "the version, in PostgreSQL's form")
-_session("pg_postmaster_start_time", TIMESTAMPTZ, lambda: _STARTED,
-         "the time at which this process began to run statements")
+_session(
+    "pg_postmaster_start_time", TIMESTAMPTZ, lambda: _STARTED, "the time at which this process began to run statements"
+)
 _session("pg_backend_pid", INT, lambda: context.current().process_id or os.getpid(), "the number of the session")
-for _name, _type in (("inet_client_addr", TEXT), ("inet_client_port", INT), ("inet_server_addr", TEXT),
-                     ("inet_server_port", INT)):
+for _name, _type in (
+    ("inet_client_addr", TEXT),
+    ("inet_client_port", INT),
+    ("inet_server_addr", TEXT),
+    ("inet_server_port", INT),
+):
     _session(_name, _type, lambda: None, "NULL: connections have no address, as PostgreSQL's by Unix socket")
-_session("pg_is_other_temp_schema", BOOL, lambda _schema: False,
-         "false: temporary schemas of other sessions are invisible", (BIGINT,))
+_session(
+    "pg_is_other_temp_schema",
+    BOOL,
+    lambda _schema: False,
+    "false: temporary schemas of other sessions are invisible",
+    (BIGINT,),
+)
 for _name in ("txid_current", "pg_current_xact_id"):
-    _session(_name, BIGINT, lambda: int(context.current().now.timestamp() * 1_000_000),
-             "a number for the transaction, larger than all earlier ones")
+    _session(
+        _name,
+        BIGINT,
+        lambda: int(context.current().now.timestamp() * 1_000_000),
+        "a number for the transaction, larger than all earlier ones",
+    )
 
 
 def _raise(text: str | None) -> str:
     raise RaisedException(text or "an exception")
 
 
-scalar("raise exception", (TEXT,), TEXT, _raise, None, "RAISE in a function", volatility=Volatility.VOLATILE,
-       is_strict=False)
+scalar(
+    "raise exception",
+    (TEXT,),
+    TEXT,
+    _raise,
+    None,
+    "RAISE in a function",
+    volatility=Volatility.VOLATILE,
+    is_strict=False,
+)
 
 
 # -------------------------------------------------------------------- types
 
+
 def _type_name(type_: Type) -> str:
     """The type's name without declared precision or length."""
     from phantomdb.core.catalog.system.types import ANY_OID, type_row
+
     row = type_row(type_)
     return str(type_) if row.oid == ANY_OID else row.shown
 
@@ -93,12 +120,20 @@ def _typeof(types: Sequence[Type], _value: Any) -> str:
     return _type_name(types[0])
 
 
-scalar("pg_typeof", (Like.ANY,), Type(Kind.TEXT, alias="regtype"), _typeof,
-       lambda _arguments, types, _result: f"'{_type_name(types[0])}'",
-       "the name of the argument's type", is_strict=False, takes_types=True)
+scalar(
+    "pg_typeof",
+    (Like.ANY,),
+    Type(Kind.TEXT, alias="regtype"),
+    _typeof,
+    lambda _arguments, types, _result: f"'{_type_name(types[0])}'",
+    "the name of the argument's type",
+    is_strict=False,
+    takes_types=True,
+)
 
 
 # -------------------------------------------------------------------- settings
+
 
 def _configuration() -> context.Configuration:
     configuration = context.current().configuration
@@ -119,11 +154,18 @@ def _set_setting(name: str, value: str, is_local: bool) -> str:
 
 
 _session("current_setting", TEXT, _setting, "the value of a setting", (TEXT, BOOL), optional=1)
-_session("set_config", TEXT, _set_setting, "changes a setting for the transaction or the session", (TEXT, TEXT, BOOL),
-         volatility=Volatility.VOLATILE)
+_session(
+    "set_config",
+    TEXT,
+    _set_setting,
+    "changes a setting for the transaction or the session",
+    (TEXT, TEXT, BOOL),
+    volatility=Volatility.VOLATILE,
+)
 
 
 # -------------------------------------------------------------------- advisory locks
+
 
 def _locks() -> context.Locks:
     locks = context.current().locks
@@ -146,13 +188,30 @@ def _lock_functions(mode: str) -> None:
             def attempt(*numbers: int, is_local: bool = bool(scope)) -> bool:
                 return _locks().take(numbers, is_shared=is_shared, is_local=is_local, waits=False)
 
-            _session(f"pg_advisory_{scope}lock{mode}", _NOTHING, wait,
-                     f"waits for a lock on a number and holds it {until}", arguments, volatility=Volatility.VOLATILE)
-            _session(f"pg_try_advisory_{scope}lock{mode}", BOOL, attempt,
-                     f"takes a lock on a number if it is free, {until}; false: it is not free",
-                     arguments, volatility=Volatility.VOLATILE)
-        _session(f"pg_advisory_unlock{mode}", BOOL, lambda *numbers: _locks().give_back(numbers, is_shared=is_shared),
-                 "releases a lock; false: the session does not hold it", arguments, volatility=Volatility.VOLATILE)
+            _session(
+                f"pg_advisory_{scope}lock{mode}",
+                _NOTHING,
+                wait,
+                f"waits for a lock on a number and holds it {until}",
+                arguments,
+                volatility=Volatility.VOLATILE,
+            )
+            _session(
+                f"pg_try_advisory_{scope}lock{mode}",
+                BOOL,
+                attempt,
+                f"takes a lock on a number if it is free, {until}; false: it is not free",
+                arguments,
+                volatility=Volatility.VOLATILE,
+            )
+        _session(
+            f"pg_advisory_unlock{mode}",
+            BOOL,
+            lambda *numbers: _locks().give_back(numbers, is_shared=is_shared),
+            "releases a lock; false: the session does not hold it",
+            arguments,
+            volatility=Volatility.VOLATILE,
+        )
 
 
 def _unlock_all() -> str:
@@ -162,11 +221,13 @@ def _unlock_all() -> str:
 
 _lock_functions("")
 _lock_functions("_shared")
-_session("pg_advisory_unlock_all", _NOTHING, _unlock_all, "releases all locks of the session",
-         volatility=Volatility.VOLATILE)
+_session(
+    "pg_advisory_unlock_all", _NOTHING, _unlock_all, "releases all locks of the session", volatility=Volatility.VOLATILE
+)
 
 
 # -------------------------------------------------------------------- sequences, identifiers
+
 
 def _next_value(name: str) -> int:
     return context.current().sequences.next_value(name)
@@ -186,19 +247,37 @@ def _set_sequence(name: str, value: int, is_called: bool = True) -> int:
 
 def _random_uuid() -> Any:
     from uuid import uuid4  # the module is slow to import
+
     return uuid4()
 
 
 _session("nextval", BIGINT, _next_value, "the next number of a sequence", (TEXT,), volatility=Volatility.VOLATILE)
-_session("currval", BIGINT, _current_value,
-         "the last number that this session got from a sequence", (TEXT,), volatility=Volatility.VOLATILE)
-_session("lastval", BIGINT, _last_value, "the last number that this session got from any sequence",
-         volatility=Volatility.VOLATILE)
-_session("setval", BIGINT, _set_sequence, "sets the current number of a sequence", (TEXT, BIGINT, BOOL), optional=1,
-         volatility=Volatility.VOLATILE)
+_session(
+    "currval",
+    BIGINT,
+    _current_value,
+    "the last number that this session got from a sequence",
+    (TEXT,),
+    volatility=Volatility.VOLATILE,
+)
+_session(
+    "lastval",
+    BIGINT,
+    _last_value,
+    "the last number that this session got from any sequence",
+    volatility=Volatility.VOLATILE,
+)
+_session(
+    "setval",
+    BIGINT,
+    _set_sequence,
+    "sets the current number of a sequence",
+    (TEXT, BIGINT, BOOL),
+    optional=1,
+    volatility=Volatility.VOLATILE,
+)
 for _name in ("gen_random_uuid", "uuid_generate_v4"):
-    scalar(_name, (), UUID_TYPE, _random_uuid, "uuid()", "a random UUID, version 4",
-           volatility=Volatility.VOLATILE)
+    scalar(_name, (), UUID_TYPE, _random_uuid, "uuid()", "a random UUID, version 4", volatility=Volatility.VOLATILE)
 
 
 def _query() -> str:
@@ -224,8 +303,14 @@ def _sleep(seconds: float) -> str:
 
 
 _session("current_query", TEXT, _query, "the text of the current request")
-_session("setseed", _NOTHING, _seed, "restarts the series of random(), for queries of the row executor", (DOUBLE,),
-         volatility=Volatility.VOLATILE)
+_session(
+    "setseed",
+    _NOTHING,
+    _seed,
+    "restarts the series of random(), for queries of the row executor",
+    (DOUBLE,),
+    volatility=Volatility.VOLATILE,
+)
 _session("pg_is_in_recovery", BOOL, lambda: False, "false: sessions can write, or name the node that can")
 _session("getdatabaseencoding", TEXT, lambda: "UTF8", "UTF8")
 _session("pg_sleep", _NOTHING, _sleep, "waits for n seconds", (DOUBLE,), volatility=Volatility.VOLATILE)

@@ -12,6 +12,7 @@ provides asynchronous iterators.
 
 The thread runs while there are subscribers.
 """
+
 from __future__ import annotations
 
 import threading
@@ -36,9 +37,9 @@ if TYPE_CHECKING:
     from phantomdb.core.query.planning.dependencies import Dependency
     from phantomdb.core.tables.rows import TableStore
 
-QUEUED_CHANGES = 1000                    # queued for one ChangeStream; beyond this it reads from the feed itself
-CLOCK_S = 1.0                            # between the runs of a query whose result follows the clock
-MOST_AT_ONCE = 500                       # changes processed while the lock is held
+QUEUED_CHANGES = 1000  # queued for one ChangeStream; beyond this it reads from the feed itself
+CLOCK_S = 1.0  # between the runs of a query whose result follows the clock
+MOST_AT_ONCE = 500  # changes processed while the lock is held
 
 
 class Watcher(Protocol):
@@ -63,27 +64,28 @@ class ChangeHub:
         # Guards the fields below. It is reentrant because garbage collection can run at any point and close a generator
         # that holds a subscription.
         self._mutex = threading.RLock()
-        self._notified = threading.Condition(self._mutex)    # notified when _notified_ts advances
-        self._notified_ts = 0                                # subscribers know of all commits up to this timestamp
+        self._notified = threading.Condition(self._mutex)  # notified when _notified_ts advances
+        self._notified_ts = 0  # subscribers know of all commits up to this timestamp
         self._streams: set[ChangeStream] = set()
         self._watchers: dict[QueryWatcher, Collection[Dependency]] = {}
-        self._by_clock: set[QueryWatcher] = set()            # those whose results follow the clock
-        self._due_at = 0.0                                   # when these run next
-        self._watched_version: bytes | None = None           # the catalog's version that all watchers know
+        self._by_clock: set[QueryWatcher] = set()  # those whose results follow the clock
+        self._due_at = 0.0  # when these run next
+        self._watched_version: bytes | None = None  # the catalog's version that all watchers know
         self._watched: dict[int, _WatchedTable] = {}
-        self._wanted: frozenset[int] | None = frozenset()    # tables with subscribers; None: all
-        self._position_ts = 0                                # later subscribers get only newer batches
-        self._fetched_ts = 0                                 # the feed has only the tables wanted before, up to here
+        self._wanted: frozenset[int] | None = frozenset()  # tables with subscribers; None: all
+        self._position_ts = 0  # later subscribers get only newer batches
+        self._fetched_ts = 0  # the feed has only the tables wanted before, up to here
         self._catalog_keys = KeySpace(tables.store.engine, CATALOG_PREFIX)
-        self._version: bytes | None = None                   # the catalog's version that streams with definitions know
-        self._runner: threading.Thread | None = None         # the thread that reads for the current subscribers
-        self._hurry: Callable[[], object] = lambda: None     # ends that thread's wait
+        self._version: bytes | None = None  # the catalog's version that streams with definitions know
+        self._runner: threading.Thread | None = None  # the thread that reads for the current subscribers
+        self._hurry: Callable[[], object] = lambda: None  # ends that thread's wait
         self._is_closed = False
 
     # ---------------------------------------------------------------- subscribers
 
-    def watch(self, watcher: QueryWatcher, dependencies: Collection[Dependency], *, follows_clock: bool = False
-              ) -> None:
+    def watch(
+        self, watcher: QueryWatcher, dependencies: Collection[Dependency], *, follows_clock: bool = False
+    ) -> None:
         """Replaces the dependencies of `watcher`."""
         dependencies = dict.fromkeys(dependencies)
         with self._mutex:
@@ -181,21 +183,21 @@ class ChangeHub:
                     self._note_notified(now_ts if batch is None else batch.timestamp)
                     if batch is None:
                         reader.wait()
-                except (SnapshotTooOld, FeedLost):           # behind the retention window, or a huge commit
+                except (SnapshotTooOld, FeedLost):  # behind the retention window, or a huge commit
                     reader.close()
                     reader = _Reader(self.tables, self._wanted_until)
                     self._start_anew(reader.position_ts)
                 except GroupUnavailable as error:
                     self._fail_spread(error, reader.reached_ts if batch is None else batch.timestamp - 1)
-                    if batch is not None:                    # its old rows could not be read, so nobody has got it
+                    if batch is not None:  # its old rows could not be read, so nobody has got it
                         self._start_anew(batch.timestamp)
         except DatabaseClosed:
             self._fail(DatabaseClosed())
-        except PhantomError as error:                        # every subscriber must learn of it
+        except PhantomError as error:  # every subscriber must learn of it
             self._fail(error)
         finally:
             with self._notified:
-                if self._runner is threading.current_thread():   # else a new one has started already
+                if self._runner is threading.current_thread():  # else a new one has started already
                     self._runner = None
                 self._notified.notify_all()
             reader.close()
@@ -209,11 +211,11 @@ class ChangeHub:
         with self._mutex:
             if (self._streams or self._watchers) and not self._is_closed:
                 return True
-            self._runner = None                              # the next subscriber starts another
+            self._runner = None  # the next subscriber starts another
             return False
 
     def _publish(self, reader: _Reader, batch: Batch) -> None:
-        with self._mutex:                                    # subscribers that arrive later do not wait for this batch
+        with self._mutex:  # subscribers that arrive later do not wait for this batch
             self._position_ts = batch.timestamp
             wanted, streams = self._wanted, list(self._streams)
         changes = reader.decode(batch, wanted)
@@ -221,9 +223,9 @@ class ChangeHub:
             return
         row_batch = RowBatch(batch.timestamp, changes)
         outdated: set[Watcher] = set()
-        for start in range(0, len(changes), MOST_AT_ONCE):   # releases the lock between portions
+        for start in range(0, len(changes), MOST_AT_ONCE):  # releases the lock between portions
             with self._mutex:
-                for change in changes[start:start + MOST_AT_ONCE]:
+                for change in changes[start : start + MOST_AT_ONCE]:
                     if (watched := self._watched.get(change.table.id)) is not None:
                         watched.collect(change, outdated)
         for stream in streams:
@@ -268,8 +270,11 @@ class ChangeHub:
         assert routing is not None
         with self._mutex:
             streams = [stream for stream in self._streams if routing.rules.any_spread(stream._wanted, since)]
-            watchers = [watcher for watcher, dependencies in self._watchers.items()
-                        if routing.rules.any_spread({dependency.table for dependency in dependencies}, since)]
+            watchers = [
+                watcher
+                for watcher, dependencies in self._watchers.items()
+                if routing.rules.any_spread({dependency.table for dependency in dependencies}, since)
+            ]
             self._streams.difference_update(streams)
             for watcher in watchers:
                 self._remove(watcher)
@@ -370,7 +375,7 @@ class _WatchedTable:
         for columns, by_values in self._by_values.items():
             if all(column in positions for column in columns):
                 self._pickers.append((picker([positions[column] for column in columns]), by_values))
-            else:                                            # dropped column: watchers see it on reading again
+            else:  # dropped column: watchers see it on reading again
                 everyone = [dependency for some in by_values.values() for dependency in some]
                 self._pickers.append((lambda row: (), {(): everyone}))
 
@@ -382,7 +387,7 @@ class _WatchedTable:
             positions = {column.id: position for position, column in enumerate(self._table.columns)}
             try:
                 test = compile_expression(dependency.condition, positions, EvaluationContext())
-            except KeyError:                                 # as above
+            except KeyError:  # as above
                 test = _always
             self._tests[dependency] = test
         return test
@@ -395,7 +400,7 @@ def _always(row: object) -> bool:
 def _may_hold(test: Evaluator | None, row: Row) -> bool:
     try:
         return test is None or test(row) is True
-    except QueryError:                                       # 1 / 0, for example: the query will raise it, too
+    except QueryError:  # 1 / 0, for example: the query will raise it, too
         return True
 
 
@@ -410,18 +415,25 @@ class ChangeStream(Subscription[RowBatch]):
     memory is bounded, and the stream ends only when the feed no longer has the changes: FeedLost. `has_definitions`:
     the stream also receives batches without changes, which say that the definitions of tables may have changed."""
 
-    def __init__(self, hub: ChangeHub, wanted: Collection[int] | None = None, since: int | None = None,
-                 timeout_s: float | None = None, *, has_definitions: bool = False) -> None:
+    def __init__(
+        self,
+        hub: ChangeHub,
+        wanted: Collection[int] | None = None,
+        since: int | None = None,
+        timeout_s: float | None = None,
+        *,
+        has_definitions: bool = False,
+    ) -> None:
         super().__init__(hub.catch_up, timeout_s)
         self._hub = hub
         self._has_definitions = has_definitions
         self._wanted = None if wanted is None else frozenset(wanted)
-        self._mutex = threading.Lock()                       # guards the queue
+        self._mutex = threading.Lock()  # guards the queue
         self._queue: deque[RowBatch] = deque()
         self._queued_changes = 0
         self._queued_after_ts = 0
-        self._read: deque[RowBatch] = deque()                # from the feed
-        self._token = 0                                      # to resume from: the last batch taken, or the start
+        self._read: deque[RowBatch] = deque()  # from the feed
+        self._token = 0  # to resume from: the last batch taken, or the start
         self._begins = False
         queued_after_ts = hub.add_stream(self)
         with self._mutex:
@@ -429,10 +441,10 @@ class ChangeStream(Subscription[RowBatch]):
         newest_ts = hub.tables.store.now()
         self._token = newest_ts if since is None else since
         try:
-            if self._token > newest_ts:                      # from a commit lost in a crash, or from another database
+            if self._token > newest_ts:  # from a commit lost in a crash, or from another database
                 raise FeedLost
             if self._token < self._queued_after_ts:
-                self._read_missed()                          # so that FeedLost is raised now, not later
+                self._read_missed()  # so that FeedLost is raised now, not later
         except BaseException:
             self.close()
             raise
@@ -475,7 +487,7 @@ class ChangeStream(Subscription[RowBatch]):
         self._check()
         if self._begins:
             self._begins = False
-            self._wake()                                     # there may be more
+            self._wake()  # there may be more
             return RowBatch(self._token, ())
         while not self.is_closed:
             if self._read:
@@ -491,7 +503,7 @@ class ChangeStream(Subscription[RowBatch]):
                 if is_behind:
                     self._read_missed()
                     continue
-            if batch.timestamp > self._token:                # otherwise it was already read from the feed
+            if batch.timestamp > self._token:  # otherwise it was already read from the feed
                 self._token = batch.timestamp
                 if self._read or self._queue or self._token < self._queued_after_ts:
                     self._wake()
@@ -509,12 +521,12 @@ class ChangeStream(Subscription[RowBatch]):
                 if batch.timestamp >= until_ts or count >= QUEUED_CHANGES:
                     return
             if not self._read:
-                self._token = until_ts                       # nothing was missed
+                self._token = until_ts  # nothing was missed
         except FeedLost:
             self.close()
             raise
         finally:
-            feed.close()                                     # type: ignore[attr-defined]
+            feed.close()  # type: ignore[attr-defined]
 
     def close(self) -> None:
         self._hub.remove_stream(self)

@@ -17,6 +17,7 @@ and one comparison and message for all subscribers with the same rows. A slow su
 
 Two result rows have the same identity if they come from the same table rows, or are the same group.
 """
+
 from __future__ import annotations
 
 import threading
@@ -45,16 +46,16 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 Row = tuple[Any, ...]
-Rows = dict[Any, Row]                    # in result order, by identity
+Rows = dict[Any, Row]  # in result order, by identity
 _OF_ANY_KIND = frozenset({Kind.JSON, Kind.ANY, Kind.ARRAY, Kind.ROW})
-_mutex = threading.RLock()               # guards the subscriptions; reentrant, like the hub's lock
+_mutex = threading.RLock()  # guards the subscriptions; reentrant, like the hub's lock
 
 
 class RowStep(NamedTuple):
     """One step from the previous result to the next. `place`: the row's position, from 0, in the result as the earlier
     steps have left it. `was`: its previous position; None if it is new. `row`: its values; None if it is removed."""
 
-    kind: Literal["added", "changed", "moved", "removed"]        # a moved row may have changed as well
+    kind: Literal["added", "changed", "moved", "removed"]  # a moved row may have changed as well
     place: int
     was: int | None
     row: Row | None
@@ -87,11 +88,17 @@ class LiveQuery(Subscription[LiveUpdate]):
     had another type, which `mismatches` counts. Nothing else may use the session. Without `has_steps`, every update is
     a whole result."""
 
-    def __init__(self, session: Session, bind: Callable[[], BoundQuery],
-                 mismatches: Counter[tuple[str, ...]] | None = None, *, has_steps: bool = True) -> None:
+    def __init__(
+        self,
+        session: Session,
+        bind: Callable[[], BoundQuery],
+        mismatches: Counter[tuple[str, ...]] | None = None,
+        *,
+        has_steps: bool = True,
+    ) -> None:
         super().__init__(session.engine.live.catch_up)
-        self._rows: Rows | None = None                       # the rows that it received last
-        result = LiveResult(session, bind, mismatches, has_steps)            # raises the query's errors at once
+        self._rows: Rows | None = None  # the rows that it received last
+        result = LiveResult(session, bind, mismatches, has_steps)  # raises the query's errors at once
         with _mutex:
             self._result = session.engine.shared(LiveResults).setdefault(result.equality, result)
             self._result.subscribers.add(self)
@@ -126,33 +133,38 @@ class LiveQuery(Subscription[LiveUpdate]):
 class LiveResult:
     """The newest result of a query, shared by its subscribers."""
 
-    def __init__(self, session: Session, bind: Callable[[], BoundQuery], mismatches: Counter[tuple[str, ...]] | None,
-                 has_steps: bool) -> None:
+    def __init__(
+        self,
+        session: Session,
+        bind: Callable[[], BoundQuery],
+        mismatches: Counter[tuple[str, ...]] | None,
+        has_steps: bool,
+    ) -> None:
         self.session = session
         self.subscribers: set[LiveQuery] = set()
         self.names: tuple[str, ...] = ()
         self.types: tuple[Type, ...] = ()
         self._bind, self._mismatches, self._has_steps = bind, mismatches, has_steps
-        self._running = threading.Lock()                     # guards what follows, except _outdated_ts
-        self._has_keys = False                               # in columns after the query's own
+        self._running = threading.Lock()  # guards what follows, except _outdated_ts
+        self._has_keys = False  # in columns after the query's own
         self._watched: frozenset[Dependency] = frozenset()
         self._dependencies: Dependencies
-        self._watched_inside: frozenset[int] = frozenset()   # relations that its functions have read
-        self._is_registered = False                          # the hub has `_watched`; it must before a run
+        self._watched_inside: frozenset[int] = frozenset()  # relations that its functions have read
+        self._is_registered = False  # the hub has `_watched`; it must before a run
         self._rows: Rows | None = None
-        self._updates: dict[int, tuple[Rows | None, Any]] = {}               # by id of the previous rows
+        self._updates: dict[int, tuple[Rows | None, Any]] = {}  # by id of the previous rows
         self._outdated_ts = self._seen_ts = 0
-        self._is_due = False                                 # by the clock or the catalog, whatever the timestamps say
+        self._is_due = False  # by the clock or the catalog, whatever the timestamps say
         self._follows_clock = False
-        self._guarded: Guarded[plan.Query] | None = None     # None: no rule concerns the session
-        self._parameters: Sequence[Any] = ()                 # with those of the policies
+        self._guarded: Guarded[plan.Query] | None = None  # None: no rule concerns the session
+        self._parameters: Sequence[Any] = ()  # with those of the policies
         self._bound: BoundQuery | None = None
         bound = bind()
         self._plan(bound)
-        self._source = bound.query                           # kept, so that its id is not reused
+        self._source = bound.query  # kept, so that its id is not reused
         try:
             parameters: Any = document.encode(list(bound.parameters))
-        except (TypeError, PhantomError):                    # parameters that cannot be compared: not shared
+        except (TypeError, PhantomError):  # parameters that cannot be compared: not shared
             parameters = self
         self.equality: Hashable = id(bound.query), parameters, has_steps, session.visibility
 
@@ -198,9 +210,13 @@ class LiveResult:
     def since(self, before: Rows | None) -> tuple[Rows, Any]:
         """(the current rows, the update for a subscriber that has `before`). The update is None if nothing changed."""
         with self._running:
-            if self._rows is None or self._is_due or self._outdated_ts > self._seen_ts or (
-                    before is None and self._seen_ts < self.session.engine.store.now()):
-                try:                                         # a first result has all that is committed
+            if (
+                self._rows is None
+                or self._is_due
+                or self._outdated_ts > self._seen_ts
+                or (before is None and self._seen_ts < self.session.engine.store.now())
+            ):
+                try:  # a first result has all that is committed
                     self._renew()
                 except PhantomError as error:
                     self._fail(error)
@@ -212,7 +228,7 @@ class LiveResult:
         self._is_due = False
         rows = self._by_identity(self._run())
         if self._rows is not None and self._is_equal(self._rows, rows):
-            self._updates.pop(id(None), None)                # the next first result has a newer timestamp
+            self._updates.pop(id(None), None)  # the next first result has a newer timestamp
         else:
             self._rows = rows
             self._updates.clear()
@@ -243,11 +259,11 @@ class LiveResult:
         while True:
             bound = self._bound or self._plan(self._bind())
             if self._guarded is not None and self._follows_clock:
-                self._watch(bound)                           # the values before its parameters may be of the time
+                self._watch(bound)  # the values before its parameters may be of the time
             if not self._is_registered:
                 self._register()
-            self._seen_ts = session.engine.store.now()                       # a commit after it may be in the result
-            try:                                                             # already: then a run finds nothing new
+            self._seen_ts = session.engine.store.now()  # a commit after it may be in the result
+            try:  # already: then a run finds nothing new
                 if self._dependencies.has_links:
                     self._follow_links(bound)
                 rows = self._execute(bound)
@@ -273,6 +289,7 @@ class LiveResult:
 
     def _read(self, bound: BoundQuery, use: Callable[[Read], T]) -> T:
         """Calls `use` with the function that runs queries in one snapshot, and adds no policies to them."""
+
         def work(rows: RowTransaction) -> T:
             if rows.catalog.version != bound.version:
                 raise StalePlan
@@ -282,8 +299,10 @@ class LiveResult:
 
     def _follow_links(self, bound: BoundQuery) -> None:
         """Watches the rows that the links lead to now. A commit may have changed one of these before the hub knew."""
-        watched, self._watched = self._watched, frozenset((*self._read(bound, self._dependencies.current),
-                                                           *self._inside))
+        watched, self._watched = (
+            self._watched,
+            frozenset((*self._read(bound, self._dependencies.current), *self._inside)),
+        )
         if self._watched != watched:
             self._register()
             if not self._watched <= watched and self.session.engine.store.now() > self._seen_ts:
@@ -293,20 +312,22 @@ class LiveResult:
         hub = self.session.engine.live
         hub.watch(self, self._watched, follows_clock=self._follows_clock)
         self._is_registered = True
-        if not self.subscribers:                             # the last has left meanwhile
+        if not self.subscribers:  # the last has left meanwhile
             hub.forget(self)
 
     def _watch(self, bound: BoundQuery) -> None:
         """Finds the rows that the result depends on. Of the tables that its functions have read, that is all rows."""
         from phantomdb.core.query.planning.dependencies import Dependencies, Dependency, follows_clock
+
         catalog, guarded = self.session.catalog, self._guarded
         self._parameters = bound.parameters if guarded is None else guarded.parameters(self.session, bound.parameters)
         tables = {table for relation in self._watched_inside for table in catalog.tables_below(relation)}
         self._dependencies = Dependencies(bound.query, self._parameters, catalog)
         self._inside = [Dependency(table, (), (), None) for table in tables]
         self._watched, self._is_registered = frozenset((*self._dependencies.current(), *self._inside)), False
-        self._follows_clock = follows_clock((bound.query, *(() if guarded is None else guarded.lifted)), catalog,
-                                            tables | self._dependencies.tables)
+        self._follows_clock = follows_clock(
+            (bound.query, *(() if guarded is None else guarded.lifted)), catalog, tables | self._dependencies.tables
+        )
 
     def _plan(self, bound: BoundQuery) -> BoundQuery:
         """The query as it runs: with the policies, whose tables are dependencies, too, and then the keys of its
@@ -334,7 +355,7 @@ class LiveResult:
             count = len(self.names)
             return {row[count:]: row[:count] for row in rows}
         identified_rows: Rows = {}
-        times: dict[str, int] = {}                           # equal rows are told apart by their number
+        times: dict[str, int] = {}  # equal rows are told apart by their number
         for row in rows:
             text = repr(row)
             times[text] = times.get(text, 0) + 1
@@ -343,8 +364,9 @@ class LiveResult:
 
     def _is_same(self, before: Row, after: Row) -> bool:
         """Compares two rows. JSON distinguishes 1 from true, which are equal in Python."""
-        return before == after and (not any(type_.kind in _OF_ANY_KIND for type_ in self.types)
-                                    or repr(before) == repr(after))
+        return before == after and (
+            not any(type_.kind in _OF_ANY_KIND for type_ in self.types) or repr(before) == repr(after)
+        )
 
     def _is_equal(self, before: Rows, after: Rows) -> bool:
         return list(before) == list(after) and all(map(self._is_same, before.values(), after.values()))
@@ -355,6 +377,7 @@ class LiveResults(dict[Hashable, LiveResult]):
 
 
 # -------------------------------------------------------------------- identity
+
 
 def identified(query: plan.Query) -> tuple[plan.Query, bool]:
     """(the query with extra columns that identify its rows and survive updates, True); or (the unchanged query, False)
@@ -398,6 +421,7 @@ def _hashable(columns: tuple[plan.Column, ...]) -> tuple[plan.Column, ...] | Non
 
 # -------------------------------------------------------------------- differences
 
+
 def difference(before: Rows, after: Rows, is_same: Callable[[Row, Row], bool]) -> tuple[RowStep, ...]:
     """The steps that turn `before` into `after`, two dictionaries in row order. It moves as few rows as possible."""
     steps: list[RowStep] = []
@@ -408,7 +432,7 @@ def difference(before: Rows, after: Rows, is_same: Callable[[Row, Row], bool]) -
                 steps.append(RowStep("removed", index, index, None))
                 del order[index]
     staying = _staying(order, after)
-    position = 0                                             # after the last row that is in its final position
+    position = 0  # after the last row that is in its final position
     for key, row in after.items():
         if key not in before:
             steps.append(RowStep("added", position, None, row))
@@ -430,8 +454,8 @@ def difference(before: Rows, after: Rows, is_same: Callable[[Row, Row], bool]) -
 def _staying(order: list[Any], after: dict[Any, Row]) -> set[Any]:
     """The largest set of keys that have the same order in `order` and `after`: the longest increasing subsequence."""
     ranks = {key: rank for rank, key in enumerate(after)}
-    ends: list[int] = []                                     # smallest last rank of a sequence of each length
-    keys: list[Any] = []                                     # ... and its key
+    ends: list[int] = []  # smallest last rank of a sequence of each length
+    keys: list[Any] = []  # ... and its key
     previous: dict[Any, Any] = {}
     for key in order:
         length = bisect_left(ends, ranks[key])

@@ -12,6 +12,7 @@ so the two can be compared.
 
 A term that is not `exact` finds all rows that meet its condition and perhaps others, so the condition is tested again.
 """
+
 from __future__ import annotations
 
 import json
@@ -55,17 +56,26 @@ class Term(Struct, frozen=True):
     value: plan.Expression
     path: tuple[str | int, ...] = ()
     is_element: bool = False
-    may_be_array: bool = False           # the value at the path; a multi-key index has its elements
+    may_be_array: bool = False  # the value at the path; a multi-key index has its elements
     exact: bool = True
 
     def is_about(self, part: IndexColumn, is_multi_key: bool, table: Table) -> bool:
         """Whether an index that has this part can answer the term."""
         if part.path:
-            return self.path == part.path and isinstance(self.side, plan.Column) and self.side.id == part.column and (
-                not self.may_be_array if is_multi_key else not self.is_element)
+            return (
+                self.path == part.path
+                and isinstance(self.side, plan.Column)
+                and self.side.id == part.column
+                and (not self.may_be_array if is_multi_key else not self.is_element)
+            )
         if self.path or self.is_element:
-            return self.is_element and is_multi_key and not self.path and part.column is not None and (
-                isinstance(self.side, plan.Column) and self.side.id == part.column)
+            return (
+                self.is_element
+                and is_multi_key
+                and not self.path
+                and part.column is not None
+                and (isinstance(self.side, plan.Column) and self.side.id == part.column)
+            )
         if part.expression is not None:
             bound = part.expression.bound
             return not is_multi_key and self.side == bound and keeps_order(bound.type, self.side.type)
@@ -112,8 +122,13 @@ def _null(condition: plan.Expression, column: plan.Expression, *, sources: Sourc
         yield _column_term(condition, column, "null", plan.TRUE, sources)
 
 
-def _like(condition: plan.Expression, side: plan.Expression, pattern: plan.Expression, *escape: plan.Expression,
-          sources: Sources) -> Iterator[Term]:
+def _like(
+    condition: plan.Expression,
+    side: plan.Expression,
+    pattern: plan.Expression,
+    *escape: plan.Expression,
+    sources: Sources,
+) -> Iterator[Term]:
     """The range of texts that begin like the pattern. A LIKE with ESCAPE gives no term."""
     if escape or not is_fixed(pattern, sources):
         return
@@ -141,8 +156,9 @@ def _is_read(column: plan.Column, sources: Sources) -> bool:
     return isinstance(source, plan.FieldSource) or source > 0
 
 
-def _column_term(condition: plan.Expression, column: plan.Column, operator: str, value: plan.Expression,
-                 sources: Sources) -> Term:
+def _column_term(
+    condition: plan.Expression, column: plan.Column, operator: str, value: plan.Expression, sources: Sources
+) -> Term:
     """The term of a column that is compared without conversion. An index holds a field's values of all types, so the
     term of a field is not exact."""
     source = sources[column.id]
@@ -155,14 +171,18 @@ def _field(side: plan.Expression, sources: Sources) -> plan.Column | None:
     """The field that `side` is, or converts to another type of number: an index has all types of numbers in one
     order."""
     inner = side.argument if isinstance(side, plan.Cast) else side
-    if isinstance(inner, plan.Column) and isinstance(sources.get(inner.id), plan.FieldSource) and (
-            inner.type == side.type or (inner.type.is_number and side.type.is_number)):
+    if (
+        isinstance(inner, plan.Column)
+        and isinstance(sources.get(inner.id), plan.FieldSource)
+        and (inner.type == side.type or (inner.type.is_number and side.type.is_number))
+    ):
         return inner
     return None
 
 
-def _comparison(condition: plan.Expression, side: plan.Expression, operator: str, value: plan.Expression,
-                sources: Sources) -> Iterator[Term]:
+def _comparison(
+    condition: plan.Expression, side: plan.Expression, operator: str, value: plan.Expression, sources: Sources
+) -> Iterator[Term]:
     if sources.keys().isdisjoint(facts(side).columns) or not _is_stored(side, sources):
         return
     field = _field(side, sources)
@@ -187,24 +207,35 @@ def _comparison(condition: plan.Expression, side: plan.Expression, operator: str
         values = [_sample_value(item) for item in items]
         if side.type.kind is Kind.TEXT:
             may_be_array = any(not isinstance(item, str) or item.lstrip()[:1] == "[" for item in values)
-        elif any(item is None or item is JSON_NULL for item in values):       # an index cannot find null
+        elif any(item is None or item is JSON_NULL for item in values):  # an index cannot find null
             return
         else:
             may_be_array = any(isinstance(item, list) for item in values)
-        yield Term(condition, document, "=", Choice(side.type, items, is_document=True), path,
-                   may_be_array=may_be_array, exact=False)
+        yield Term(
+            condition,
+            document,
+            "=",
+            Choice(side.type, items, is_document=True),
+            path,
+            may_be_array=may_be_array,
+            exact=False,
+        )
 
 
-def _span(condition: plan.Expression, side: plan.Expression, operator: str, value: plan.Expression, sources: Sources
-          ) -> Iterator[Term]:
+def _span(
+    condition: plan.Expression, side: plan.Expression, operator: str, value: plan.Expression, sources: Sources
+) -> Iterator[Term]:
     """The terms of an interval. Equal intervals, such as 24 hours and 1 day, have different keys side by side, so
     equality needs a range."""
     column = _column(side)
     if column is None or isinstance(value, Choice) or isinstance(sources[column.id], plan.FieldSource):
         return
     stored, is_exact = stored_form(column, sources), operator != "="
-    for bound, name in ((">=", "interval start"), ("<=", "interval end")) if operator == "=" else (
-            (operator, "interval start" if operator in ("<", ">=") else "interval end"),):
+    for bound, name in (
+        ((">=", "interval start"), ("<=", "interval end"))
+        if operator == "="
+        else ((operator, "interval start" if operator in ("<", ">=") else "interval end"),)
+    ):
         yield Term(condition, stored, bound, plan.Call(INTERVAL, name, (value,)), exact=is_exact)
 
 
@@ -217,32 +248,49 @@ def _sample_value(item: plan.Expression) -> Any:
     return None if item.type.kind in _UNORDERED or item.type.kind is Kind.NULL else True
 
 
-def _any(condition: plan.Expression, side: plan.Expression, items: plan.Expression, *, sources: Sources
-         ) -> Iterator[Term]:
+def _any(
+    condition: plan.Expression, side: plan.Expression, items: plan.Expression, *, sources: Sources
+) -> Iterator[Term]:
     """x = ANY (array), where either the array or x is fixed and the other is the table's."""
     if is_fixed(items, sources) and items.type.element is not None and items.type.element.kind is side.type.kind:
         yield from _comparison(condition, side, "=", Choice(side.type, (items,), is_array=True), sources)
-    elif isinstance(items, plan.Column) and is_fixed(side, sources) and _is_stored(items, sources) and (
-            items.type.element is not None and keeps_order(items.type.element, side.type)):
+    elif (
+        isinstance(items, plan.Column)
+        and is_fixed(side, sources)
+        and _is_stored(items, sources)
+        and (items.type.element is not None and keeps_order(items.type.element, side.type))
+    ):
         yield Term(condition, stored_form(items, sources), "=", side, is_element=True, exact=False)
 
 
-def _contains(condition: plan.Expression, side: plan.Expression, items: plan.Expression, *, sources: Sources
-              ) -> Iterator[Term]:
+def _contains(
+    condition: plan.Expression, side: plan.Expression, items: plan.Expression, *, sources: Sources
+) -> Iterator[Term]:
     """array @> array, array && array and jsonb @> jsonb: a term for one element, or for any of them."""
-    if not isinstance(condition, plan.Call) or sources.keys().isdisjoint(facts(side).columns) or not (
-            is_fixed(items, sources)):
+    if (
+        not isinstance(condition, plan.Call)
+        or sources.keys().isdisjoint(facts(side).columns)
+        or not (is_fixed(items, sources))
+    ):
         return
     if side.type.kind is Kind.JSON:
-        if condition.name == "@>" and isinstance(items, plan.Literal) and items.value is not None and (
-                (field_path := json_path(side, sources, may_be_column=True)) is not None):
+        if (
+            condition.name == "@>"
+            and isinstance(items, plan.Literal)
+            and items.value is not None
+            and ((field_path := json_path(side, sources, may_be_column=True)) is not None)
+        ):
             column, path = field_path
             for more, value, is_element in _members(items.value, path):
                 choice = Choice(JSON, (plan.Literal(JSON, value),), is_document=True)
                 yield Term(condition, column, "=", choice, more, is_element, exact=False)
         return
-    if not isinstance(side, plan.Column) or side.type.element is None or items.type.element is None or not (
-            keeps_order(side.type.element, items.type.element)):
+    if (
+        not isinstance(side, plan.Column)
+        or side.type.element is None
+        or items.type.element is None
+        or not (keeps_order(side.type.element, items.type.element))
+    ):
         return
     stored = stored_form(side, sources)
     if condition.name == "&&":
@@ -256,12 +304,17 @@ def _contains(condition: plan.Expression, side: plan.Expression, items: plan.Exp
         yield Term(condition, stored, "=", plan.Literal(side.type.element, first), is_element=True, exact=False)
 
 
-def _has_elements(condition: plan.Expression, side: plan.Expression, items: plan.Expression, *, sources: Sources
-                  ) -> Iterator[Term]:
+def _has_elements(
+    condition: plan.Expression, side: plan.Expression, items: plan.Expression, *, sources: Sources
+) -> Iterator[Term]:
     """A list in a document: a term for one element, or for any element of a list without null, which an index does not
     hold."""
-    if not isinstance(side, plan.Column) or not isinstance(source := sources.get(side.id), plan.FieldSource) or not (
-            is_fixed(items, sources)) or items.type.element is None:
+    if (
+        not isinstance(side, plan.Column)
+        or not isinstance(source := sources.get(side.id), plan.FieldSource)
+        or not (is_fixed(items, sources))
+        or items.type.element is None
+    ):
         return
     value: plan.Expression
     if isinstance(items, plan.Call) and items.name == "array" and len(items.arguments) == 1:
@@ -289,12 +342,22 @@ def _members(value: Any, path: tuple[str | int, ...]) -> Iterator[tuple[tuple[st
 
 
 _TERMS: dict[str, Callable[..., Iterator[Term]]] = {
-    "not": _negated, "is not null": _not_null, "is null": _null, "~~": _like, "like": _like, "in": _in, "= any": _any,
-    "@>": _contains, "&&": _contains, "has all elements": _has_elements, "has any element": _has_elements,
+    "not": _negated,
+    "is not null": _not_null,
+    "is null": _null,
+    "~~": _like,
+    "like": _like,
+    "in": _in,
+    "= any": _any,
+    "@>": _contains,
+    "&&": _contains,
+    "has all elements": _has_elements,
+    "has any element": _has_elements,
 }
 
 
 # -------------------------------------------------------------------- parts of conditions
+
 
 def stored_form(expression: plan.Expression, sources: Sources) -> plan.Expression:
     """`expression` with the ids of stored columns instead of the scan's column numbers."""
@@ -309,6 +372,7 @@ def stored_form(expression: plan.Expression, sources: Sources) -> plan.Expressio
             return plan.Column(part.type, source)
         field = plan.Field(ANY, plan.Column(JSON, source.stored), source.path)
         return field if part.type == ANY else plan.Cast(part.type, field, True)
+
     return substitute(expression, stored)
 
 
@@ -324,7 +388,8 @@ def _is_stored(side: plan.Expression, sources: Sources) -> bool:
     """Whether the expression reads stored columns only, and contains no subquery."""
     side_facts = facts(side)
     return not side_facts.traits & (SUBQUERY | VOLATILE) and all(
-        sources.get(number) not in (None, plan.ROW_KEY) for number in side_facts.columns)
+        sources.get(number) not in (None, plan.ROW_KEY) for number in side_facts.columns
+    )
 
 
 def _column(side: plan.Expression) -> plan.Column | None:
@@ -357,8 +422,10 @@ def keeps_order(column: Type, compared: Type) -> bool:
 
 # -------------------------------------------------------------------- documents
 
-def json_path(side: plan.Expression, sources: Sources, *, may_be_column: bool = False
-              ) -> tuple[plan.Column, tuple[str | int, ...]] | None:
+
+def json_path(
+    side: plan.Expression, sources: Sources, *, may_be_column: bool = False
+) -> tuple[plan.Column, tuple[str | int, ...]] | None:
     """(stored column, path) of column -> 'a' -> 'b', whose last step may be ->>."""
     path: list[str | int] = []
     is_last = True
@@ -407,15 +474,17 @@ def _has_key(value: Any) -> bool:
 
 # -------------------------------------------------------------------- partial indexes
 
-def implied(index: Index, conditions: Sequence[plan.Expression], sources: Sources
-            ) -> list[plan.Expression] | None:
+
+def implied(index: Index, conditions: Sequence[plan.Expression], sources: Sources) -> list[plan.Expression] | None:
     """The conditions that the predicate of a partial index already guarantees; None: the conditions do not imply the
     predicate, so the index may lack matching rows."""
     if index.predicate is None:
         return []
     from phantomdb.core.plans.conditions import conjuncts
-    stored = [(condition, stored_form(condition, sources)) for condition in conditions
-              if _is_stored(condition, sources)]
+
+    stored = [
+        (condition, stored_form(condition, sources)) for condition in conditions if _is_stored(condition, sources)
+    ]
     same: list[plan.Expression] = []
     for part in conjuncts(index.predicate.bound):
         equal = next((condition for condition, form in stored if form == part), None)
@@ -433,8 +502,13 @@ def _implies(premise: plan.Expression, conclusion: plan.Expression) -> bool:
     if not isinstance(premise, plan.Call) or not isinstance(conclusion, plan.Call):
         return False
     if conclusion.name == "is not null":
-        compared = premise.arguments if premise.name in MIRRORED or premise.name == "<>" else premise.arguments[:1] \
-            if premise.name in ("in", "= any") else ()
+        compared = (
+            premise.arguments
+            if premise.name in MIRRORED or premise.name == "<>"
+            else premise.arguments[:1]
+            if premise.name in ("in", "= any")
+            else ()
+        )
         return any(_column(side) == conclusion.arguments[0] or side == conclusion.arguments[0] for side in compared)
     have, want = _constant_comparison(premise), _constant_comparison(conclusion)
     if have is None or want is None or have[0] != want[0]:
@@ -443,8 +517,13 @@ def _implies(premise: plan.Expression, conclusion: plan.Expression) -> bool:
     _, needed, bound = want
     if type(value) is not type(bound) or value != value or bound != bound:
         return False
-    tests: dict[str, tuple[str, ...]] = {"<": ("<", "<=", "="), "<=": ("<", "<=", "="), ">": (">", ">=", "="),
-                                         ">=": (">", ">=", "="), "=": ("=",)}
+    tests: dict[str, tuple[str, ...]] = {
+        "<": ("<", "<=", "="),
+        "<=": ("<", "<=", "="),
+        ">": (">", ">=", "="),
+        ">=": (">", ">=", "="),
+        "=": ("=",),
+    }
     if operator not in tests.get(needed, ()):
         return needed == "<>" and operator == "=" and bool(value != bound)
     if needed == "=":
@@ -460,12 +539,13 @@ def _constant_comparison(condition: plan.Call) -> tuple[plan.Expression, str, An
     if len(condition.arguments) != 2 or condition.name not in (*MIRRORED, "<>"):
         return None
     left, right = condition.arguments
-    for side, other, operator in ((left, right, condition.name),
-                                  (right, left, MIRRORED.get(condition.name, "<>"))):
-        if isinstance(other, plan.Literal) and other.value is not None and other.type.kind in (
-                Kind.INT, Kind.DECIMAL, Kind.TEXT, Kind.BOOL, Kind.DATE, Kind.TIMESTAMP, Kind.TIMESTAMPTZ) and not (
-                other.type.is_padded):
+    for side, other, operator in ((left, right, condition.name), (right, left, MIRRORED.get(condition.name, "<>"))):
+        if (
+            isinstance(other, plan.Literal)
+            and other.value is not None
+            and other.type.kind
+            in (Kind.INT, Kind.DECIMAL, Kind.TEXT, Kind.BOOL, Kind.DATE, Kind.TIMESTAMP, Kind.TIMESTAMPTZ)
+            and not (other.type.is_padded)
+        ):
             return _column(side) or side, operator, other.value
     return None
-
-

@@ -7,6 +7,7 @@
 
 A barrier is a Limit that limits nothing, so whatever does not know of barriers moves no condition through it.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -16,8 +17,24 @@ from phantomdb.core.plans.facts import facts
 from phantomdb.core.values import BIGINT, Kind
 
 _CONNECTIVES = frozenset({"and", "or", "not"})
-_COMPARISONS = frozenset({"=", "<>", "<", "<=", ">", ">=", "in", "between", "is null", "is not null", "= any", "<> all",
-                          "is distinct from", "is not distinct from"})
+_COMPARISONS = frozenset(
+    {
+        "=",
+        "<>",
+        "<",
+        "<=",
+        ">",
+        ">=",
+        "in",
+        "between",
+        "is null",
+        "is not null",
+        "= any",
+        "<> all",
+        "is distinct from",
+        "is not distinct from",
+    }
+)
 _ZERO = plan.Literal(BIGINT, 0)
 
 
@@ -40,8 +57,10 @@ def compares_only(condition: plan.Expression, is_allowed: Callable[[plan.Express
             waiting += part.arguments
             continue
         operands = part.arguments if isinstance(part, plan.Call) and part.name in _COMPARISONS else (part,)
-        if not all(is_allowed(operand) and (operand.type.element or operand.type).kind is not Kind.DECIMAL
-                   for operand in operands):
+        if not all(
+            is_allowed(operand) and (operand.type.element or operand.type).kind is not Kind.DECIMAL
+            for operand in operands
+        ):
             return False
     return True
 
@@ -51,8 +70,9 @@ def is_safe_operand(operand: plan.Expression) -> bool:
     while isinstance(operand, plan.Cast):
         source, target = operand.argument.type, operand.type
         if source.kind is not target.kind or not (
-                (source.kind is Kind.INT and source.bits <= target.bits) or (source.kind is Kind.TEXT and (
-                    target.length is None and target.enumeration is None and not target.form))):
+            (source.kind is Kind.INT and source.bits <= target.bits)
+            or (source.kind is Kind.TEXT and (target.length is None and target.enumeration is None and not target.form))
+        ):
             return False
         operand = operand.argument
     if isinstance(operand, plan.Field):
@@ -78,6 +98,9 @@ def _stored(node: plan.Node) -> set[int]:
             return _stored(node.left) | _stored(node.right)
         case plan.Project():
             below = _stored(node.input)
-            return {item.column.id for item in node.items
-                    if is_safe_operand(item.expression) and facts(item.expression).columns <= below}
+            return {
+                item.column.id
+                for item in node.items
+                if is_safe_operand(item.expression) and facts(item.expression).columns <= below
+            }
     return set()

@@ -3,6 +3,7 @@
 A count is kept until too many rows have changed. Planning uses its own estimates (figures.py), which are cheaper and
 may be far off.
 """
+
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
@@ -13,9 +14,9 @@ if TYPE_CHECKING:
     from phantomdb.core.catalog.objects import Table
     from phantomdb.core.query.engine import QueryEngine
 
-FEW_ROWS = 10_000                        # smaller tables are counted each time
-CHANGED_FRACTION = 0.05                  # of the rows of a larger table; more changes make it count again
-_MOST_KEYS = 8192                        # kept for a table
+FEW_ROWS = 10_000  # smaller tables are counted each time
+CHANGED_FRACTION = 0.05  # of the rows of a larger table; more changes make it count again
+_MOST_KEYS = 8192  # kept for a table
 
 
 class RowCount(NamedTuple):
@@ -23,7 +24,7 @@ class RowCount(NamedTuple):
 
     table: Table
     row_count: int
-    changed: int                         # changes noted before the count
+    changed: int  # changes noted before the count
     keys: list[bytes]
     distance: int
 
@@ -35,8 +36,12 @@ class _Counts(dict[int, RowCount]):
 def counted(engine: QueryEngine, table: Table) -> RowCount:
     known = engine.shared(_Counts)
     changed, latest = engine.figures.changed.get(table.id, 0), known.get(table.id)
-    if latest is None or latest.table is not table or latest.row_count <= FEW_ROWS or (
-            changed - latest.changed > latest.row_count * CHANGED_FRACTION):
+    if (
+        latest is None
+        or latest.table is not table
+        or latest.row_count <= FEW_ROWS
+        or (changed - latest.changed > latest.row_count * CHANGED_FRACTION)
+    ):
         layout = engine.tables.layouts.of(table)
         count, keys, distance = spaced_keys(layout.reader(engine.store.engine, []), *layout.range(), _MOST_KEYS)
         latest = known[table.id] = RowCount(table, count, changed, keys, distance)

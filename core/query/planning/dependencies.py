@@ -9,6 +9,7 @@
 A dependency may include rows that do not matter, but never misses one that does. A condition that needs more than one
 row to be judged is dropped, so that more rows count, unless links.py can follow it. live/hub.py uses this.
 """
+
 from __future__ import annotations
 
 import re
@@ -42,8 +43,19 @@ from phantomdb.core.query.planning.optimizer import optimize
 from phantomdb.core.query.planning.optimizer.pruning import prune_columns
 from phantomdb.core.values import Type, Value
 
-_OF_THE_TIME = frozenset({"now", "current_timestamp", "current_date", "current_time", "localtimestamp", "localtime",
-                          "transaction_timestamp", "statement_timestamp", "clock_timestamp"})
+_OF_THE_TIME = frozenset(
+    {
+        "now",
+        "current_timestamp",
+        "current_date",
+        "current_time",
+        "localtimestamp",
+        "localtime",
+        "transaction_timestamp",
+        "statement_timestamp",
+        "clock_timestamp",
+    }
+)
 
 
 class Dependency(NamedTuple):
@@ -68,14 +80,20 @@ class Dependencies:
     def __init__(self, query: plan.Query, parameters: Sequence[Value] = (), catalog: Catalog | None = None) -> None:
         self._catalog = catalog
         names = _aliases(query)
-        scans = [_Restricted(scan, [_renamed(condition, names) for condition in conditions])
-                 for scan, conditions in _scans(optimize(query, before=prune_columns).plan, [])]
+        scans = [
+            _Restricted(scan, [_renamed(condition, names) for condition in conditions])
+            for scan, conditions in _scans(optimize(query, before=prune_columns).plan, [])
+        ]
         self._constants, self._context = _constants(scans), EvaluationContext(parameters)
         self._scans = [one for one in scans if one.scan.as_of is None]
         self._plain = [_dependency(*one, self._constants, parameters) for one in self._scans]
-        self._stored = {item.column.id: Stored(number, item.stored, item.column.type)
-                        for number, one in enumerate(self._scans) for item in one.scan.columns if item.stored > 0}
-        self._crowded: set[int] = set()                      # scans with too many rows for a link to lead to them
+        self._stored = {
+            item.column.id: Stored(number, item.stored, item.column.type)
+            for number, one in enumerate(self._scans)
+            for item in one.scan.columns
+            if item.stored > 0
+        }
+        self._crowded: set[int] = set()  # scans with too many rows for a link to lead to them
         self._narrow()
 
     @property
@@ -104,8 +122,11 @@ class Dependencies:
         plain, terms = self._plain[number], self._terms.get(number)
         if plain.columns or terms is None or any(term.source and term.source not in known for term in terms):
             return [plain]
-        return [Dependency(plain.table, ((term.linked or term.columns[0]).column,), (value,), plain.condition)
-                for term in terms for value in (term.values if term.source is None else known[term.source])]
+        return [
+            Dependency(plain.table, ((term.linked or term.columns[0]).column,), (value,), plain.condition)
+            for term in terms
+            for value in (term.values if term.source is None else known[term.source])
+        ]
 
     def _narrow(self) -> None:
         """Finds the terms of as many scans as possible, each after the scans that its links lead to."""
@@ -117,21 +138,27 @@ class Dependencies:
         while count < len(self._terms):
             count = len(self._terms)
             for number, plain in enumerate(self._plain):
-                if number not in self._terms and (terms := [Term(tuple([
-                        by_place[number, column] for column in plain.columns]), plain.values)] if plain.columns
-                        else finder.of_all(number, self._scans[number].conditions)):
+                if number not in self._terms and (
+                    terms := [Term(tuple([by_place[number, column] for column in plain.columns]), plain.values)]
+                    if plain.columns
+                    else finder.of_all(number, self._scans[number].conditions)
+                ):
                     self._terms[number] = terms
-                    if number not in self._crowded and self._catalog is not None and all(
-                            is_indexed(self._catalog.get(plain.table), term) for term in terms):
+                    if (
+                        number not in self._crowded
+                        and self._catalog is not None
+                        and all(is_indexed(self._catalog.get(plain.table), term) for term in terms)
+                    ):
                         sources[number] = terms
         wanted = dict.fromkeys([term.source for terms in self._terms.values() for term in terms if term.source])
-        self._wanted = {number: tuple([item for item in wanted if item.scan == number])
-                        for number in {item.scan for item in wanted}}
+        self._wanted = {
+            number: tuple([item for item in wanted if item.scan == number]) for number in {item.scan for item in wanted}
+        }
 
     def _constant(self, number: int, condition: plan.Expression) -> tuple[Stored, Value] | None:
         own = {item.column.id for item in self._scans[number].scan.columns} & self._stored.keys()
         if (equal := _equality(condition, own, self._constants)) is not None:
-            with suppress(QueryError):                       # the query itself will report it
+            with suppress(QueryError):  # the query itself will report it
                 return self._stored[equal[0]], compile_expression(equal[1], {}, self._context)(())
         return None
 
@@ -158,6 +185,7 @@ def _constants(scans: Sequence[_Restricted]) -> dict[int, plan.Expression]:
 def follows_clock(tree: object, catalog: Catalog, tables: Iterable[int]) -> bool:
     """Whether time alone can change a result: rows of `tables` expire, or the plan or a function of it names the
     time."""
+
     def names_time(function: int, seen: set[int]) -> bool:
         called = catalog.get(function)
         if not isinstance(called, Function) or function in seen:
@@ -166,12 +194,19 @@ def follows_clock(tree: object, catalog: Catalog, tables: Iterable[int]) -> bool
         words = set(re.findall(r"\w+", f"{called.text} {called.block}".lower()))
         return not _OF_THE_TIME.isdisjoint(words) or any(
             isinstance(item, Function) and item.name.lower() in words and names_time(item.id, seen)
-            for item in catalog.objects.values())
+            for item in catalog.objects.values()
+        )
 
-    return any(index.ttl_s is not None for number in tables if isinstance(table := catalog.get(number), Table)
-               for index in table.indexes) or any(
+    return any(
+        index.ttl_s is not None
+        for number in tables
+        if isinstance(table := catalog.get(number), Table)
+        for index in table.indexes
+    ) or any(
         (isinstance(part, plan.Call) and part.name in _OF_THE_TIME)
-        or ((function := plan.called_routine(part)) is not None and names_time(function, set())) for part in walk(tree))
+        or ((function := plan.called_routine(part)) is not None and names_time(function, set()))
+        for part in walk(tree)
+    )
 
 
 def _scans(tree: Any, conditions: list[plan.Expression]) -> Iterator[_Restricted]:
@@ -221,8 +256,13 @@ def _aliases(query: plan.Query) -> dict[int, plan.Column]:
     aliases: dict[int, plan.Column] = {}
     for node in walk(query.plan):
         if isinstance(node, plan.Project):
-            aliases.update({item.column.id: item.expression for item in node.items
-                            if isinstance(item.expression, plan.Column) and item.expression.id != item.column.id})
+            aliases.update(
+                {
+                    item.column.id: item.expression
+                    for item in node.items
+                    if isinstance(item.expression, plan.Column) and item.expression.id != item.column.id
+                }
+            )
     return aliases
 
 
@@ -243,23 +283,31 @@ def _is_computable(expression: plan.Expression) -> bool:
             return False
         if isinstance(part, plan.Cast) and not is_immutable_cast(part.argument.type, part.type):
             return False
-        if isinstance(part, plan.Call) and registry.overloads(part.name) and registry.resolve(
-                part.name, [argument.type for argument in part.arguments]
-                ).overload.volatility is not registry.Volatility.IMMUTABLE:
+        if (
+            isinstance(part, plan.Call)
+            and registry.overloads(part.name)
+            and registry.resolve(part.name, [argument.type for argument in part.arguments]).overload.volatility
+            is not registry.Volatility.IMMUTABLE
+        ):
             return False
     return True
 
 
-def _equality(condition: plan.Expression, own: set[int], constants: dict[int, plan.Expression]
-              ) -> tuple[int, plan.Expression] | None:
+def _equality(
+    condition: plan.Expression, own: set[int], constants: dict[int, plan.Expression]
+) -> tuple[int, plan.Expression] | None:
     """(column, constant) if the condition sets one of the scan's `own` columns equal to a constant, or to a column
     known to be constant."""
     if not isinstance(condition, plan.Call) or condition.name != "=" or not _is_computable(condition):
         return None
     for side, other in (condition.arguments, condition.arguments[::-1]):
         column = bare(side)
-        if not isinstance(column, plan.Column) or column.id not in own or not is_hashed(column.type) or (
-                other.type.is_padded):
+        if (
+            not isinstance(column, plan.Column)
+            or column.id not in own
+            or not is_hashed(column.type)
+            or (other.type.is_padded)
+        ):
             continue
         value = bare(other)
         if isinstance(value, plan.Column) and value.id in constants:
@@ -269,8 +317,12 @@ def _equality(condition: plan.Expression, own: set[int], constants: dict[int, pl
     return None
 
 
-def _dependency(scan: plan.Scan, conditions: list[plan.Expression], constants: dict[int, plan.Expression],
-                parameters: Sequence[Value]) -> Dependency:
+def _dependency(
+    scan: plan.Scan,
+    conditions: list[plan.Expression],
+    constants: dict[int, plan.Expression],
+    parameters: Sequence[Value],
+) -> Dependency:
     stored = {item.column.id: item.stored for item in scan.columns if item.stored > 0}
     context = EvaluationContext(parameters)
     values: dict[int, Value] = {}
@@ -278,11 +330,15 @@ def _dependency(scan: plan.Scan, conditions: list[plan.Expression], constants: d
         if number in constants:
             try:
                 values[column] = compile_expression(constants[number], {}, context)(())
-            except QueryError:                               # the query itself will report it
+            except QueryError:  # the query itself will report it
                 continue
-    tests = [condition for condition in conditions
-             if columns_of(condition) <= stored.keys() and _is_computable(condition)
-             and _equality(condition, set(stored), constants) is None]
+    tests = [
+        condition
+        for condition in conditions
+        if columns_of(condition) <= stored.keys()
+        and _is_computable(condition)
+        and _equality(condition, set(stored), constants) is None
+    ]
 
     def as_stored(part: Any, _: bool) -> plan.Expression | None:
         if isinstance(part, plan.Column):
@@ -290,5 +346,6 @@ def _dependency(scan: plan.Scan, conditions: list[plan.Expression], constants: d
         return plan.Literal(part.type, parameters[part.index]) if isinstance(part, plan.Parameter) else None
 
     columns = tuple(sorted(values))
-    return Dependency(scan.table, columns, tuple([values[number] for number in columns]),
-                      substitute(conjunction(tests), as_stored))
+    return Dependency(
+        scan.table, columns, tuple([values[number] for number in columns]), substitute(conjunction(tests), as_stored)
+    )

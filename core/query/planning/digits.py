@@ -7,6 +7,7 @@ column, and rounds quotients to 16 digits. A report can bear that. These cannot:
     n::text, scale(n)               each row's zeros at the end become visible
     WHERE n <> m / 3                a stored quotient is compared with a shorter one
 """
+
 from __future__ import annotations
 
 from collections.abc import Mapping
@@ -17,11 +18,11 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.values import Kind, Type
 
-STORED = 1                           # the value has the digits of a table's row
-ROUNDED = 2                          # it is a quotient, a root or the like, of a table's row
-OF_ROWS = 4                          # it depends on a table's row, and not just on groups of them
+STORED = 1  # the value has the digits of a table's row
+ROUNDED = 2  # it is a quotient, a root or the like, of a table's row
+OF_ROWS = 4  # it depends on a table's row, and not just on groups of them
 _COMPARING = frozenset({"=", "<>", "<", "<=", ">", ">=", "is distinct from", "is not distinct from", "nullif"})
-SHOWING = (Kind.TEXT, Kind.JSON, Kind.ANY)       # kinds in which a numeric shows its digits
+SHOWING = (Kind.TEXT, Kind.JSON, Kind.ANY)  # kinds in which a numeric shows its digits
 
 
 def column_definitions(tree: plan.Node) -> dict[int, plan.Expression]:
@@ -33,15 +34,18 @@ def column_definitions(tree: plan.Node) -> dict[int, plan.Expression]:
                 for item in getattr(node, name, ()):
                     if isinstance(item, plan.Item) and item.expression != item.column:
                         definitions[item.column.id] = item.expression
-    except RecursionError:               # a chain of thousands of terms: the remaining columns stay unknown
+    except RecursionError:  # a chain of thousands of terms: the remaining columns stay unknown
         pass
     return definitions
 
 
 def is_free(type_: Type) -> bool:
     """A numeric without declared digits, or an array of them."""
-    return is_free(type_.element) if type_.element is not None else type_.kind is Kind.DECIMAL and (
-        type_.precision is None)
+    return (
+        is_free(type_.element)
+        if type_.element is not None
+        else type_.kind is Kind.DECIMAL and (type_.precision is None)
+    )
 
 
 def needs_own_digits(query: plan.Query, *, is_stored: bool) -> bool:
@@ -60,8 +64,11 @@ def _is_exact(value: plan.Expression, definitions: dict[int, plan.Expression]) -
     """Whether both executors give it the same digits."""
     while isinstance(value, plan.Column) and value.id in definitions:
         value = definitions[value.id]
-    return not is_free(value.type) or rounded_digits(value, definitions) is not None or (
-        isinstance(value, plan.AggregateCall) and value.name == "sum" and value.arguments[0].type.kind is Kind.INT)
+    return (
+        not is_free(value.type)
+        or rounded_digits(value, definitions) is not None
+        or (isinstance(value, plan.AggregateCall) and value.name == "sum" and value.arguments[0].type.kind is Kind.INT)
+    )
 
 
 def rounded_digits(value: plan.Expression, definitions: Mapping[int, plan.Expression]) -> int | None:
@@ -72,7 +79,8 @@ def rounded_digits(value: plan.Expression, definitions: Mapping[int, plan.Expres
         case plan.AggregateCall(name="sum" | "min" | "max"):
             return rounded_digits(value.arguments[0], definitions)
         case plan.Call(name="round" | "trunc", arguments=(_, plan.Literal(value=int(digits)))) if (
-                is_free(value.type) and digits <= FREE_SCALE):
+            is_free(value.type) and digits <= FREE_SCALE
+        ):
             return max(digits, 0)
     return None
 
@@ -82,7 +90,7 @@ class _Origins:
 
     def __init__(self, definitions: dict[int, plan.Expression]) -> None:
         self._definitions = definitions
-        self._known: dict[int, int] = {}                     # by the id of the expression
+        self._known: dict[int, int] = {}  # by the id of the expression
 
     def shows_digits(self, part: plan.Call | plan.Cast) -> bool:
         arguments = part.arguments if isinstance(part, plan.Call) else (part.argument,)
@@ -91,7 +99,8 @@ class _Origins:
         if name in _COMPARING:
             return any(one & STORED for one in flags) and any(one & ROUNDED for one in flags)
         return (name == "scale" or (result.kind in SHOWING and name != "to_char")) and any(
-            one & (STORED | ROUNDED) for one in flags)
+            one & (STORED | ROUNDED) for one in flags
+        )
 
     def _of(self, value: plan.Expression) -> int:
         if id(value) not in self._known:

@@ -7,6 +7,7 @@
 So no statement waits for statistics, a new table has some at once, and plans are renewed after many changes. Statements
 of this process report the rows that they change (`note`); slightly outdated figures are good enough.
 """
+
 from __future__ import annotations
 
 import datetime
@@ -33,25 +34,38 @@ from phantomdb.core.values.field_values import field_reader
 if TYPE_CHECKING:
     from phantomdb.core.query.planning.foreign_changes import ForeignChanges
 
-COUNTED_ROWS = 20_000                    # counted one by one, in some milliseconds; the rest is estimated
+COUNTED_ROWS = 20_000  # counted one by one, in some milliseconds; the rest is estimated
 MOST_FACTOR = 50.0  # limits the estimate, as a multiple of the counted rows, if keys are not numbers
 SAMPLED_ROWS = 1000
 SAMPLED_PIECES = 20
-MOST_COMMON = 20                         # values kept, if they are more frequent than the average
-SLICES = 50                              # in a histogram
+MOST_COMMON = 20  # values kept, if they are more frequent than the average
+SLICES = 50  # in a histogram
 CHANGED_FRACTION = 0.1  # of the rows; figures are stale when more than this and CHANGED_ROWS have changed
 CHANGED_ROWS = 500
-KEPT_COUNTS = 7                          # of stale figures in a row that pass on their count, after updates alone
-LONGEST_CHARACTERS = 200                 # of a value in the statistics
+KEPT_COUNTS = 7  # of stale figures in a row that pass on their count, after updates alone
+LONGEST_CHARACTERS = 200  # of a value in the statistics
 INTERPOLATED_BYTES = 12
-NULL_BYTES = 0.125                       # the overhead of any value in a record
+NULL_BYTES = 0.125  # the overhead of any value in a record
 
 # Kinds whose values are compared and kept. For others only the fraction of NULLs is known.
-COMPARED = frozenset({Kind.BOOL, Kind.INT, Kind.FLOAT, Kind.DECIMAL, Kind.TEXT, Kind.BYTES, Kind.DATE, Kind.TIME,
-                      Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.UUID})
+COMPARED = frozenset(
+    {
+        Kind.BOOL,
+        Kind.INT,
+        Kind.FLOAT,
+        Kind.DECIMAL,
+        Kind.TEXT,
+        Kind.BYTES,
+        Kind.DATE,
+        Kind.TIME,
+        Kind.TIMESTAMP,
+        Kind.TIMESTAMPTZ,
+        Kind.UUID,
+    }
+)
 
 Sample = Sequence[Sequence[Any]]
-_FIELD_CLASSES = {type(None), bool, int, float, Decimal, str, datetime.datetime}     # of the fields that are compared
+_FIELD_CLASSES = {type(None), bool, int, float, Decimal, str, datetime.datetime}  # of the fields that are compared
 
 
 class TableFigures:
@@ -59,12 +73,20 @@ class TableFigures:
     which is a `fraction` of the rows. `documents` returns a column of some rows, for statistics of its fields.
     `sample` may be a function, which is called when a column is first asked for."""
 
-    moved_limit = -1.0                   # the inserts and deletes up to which `row_count` holds
-    kept_count = 0                       # how many figures before these had the same count
+    moved_limit = -1.0  # the inserts and deletes up to which `row_count` holds
+    kept_count = 0  # how many figures before these had the same count
 
-    def __init__(self, row_count: float, changed_limit: float, columns: Mapping[int, ColumnStatistics],
-                 documents: Callable[[int], Sequence[Any]], table: Table | None = None, numbers: Sequence[int] = (),
-                 sample: Sample | Callable[[], Sample] = (), fraction: float = CHANGED_FRACTION) -> None:
+    def __init__(
+        self,
+        row_count: float,
+        changed_limit: float,
+        columns: Mapping[int, ColumnStatistics],
+        documents: Callable[[int], Sequence[Any]],
+        table: Table | None = None,
+        numbers: Sequence[int] = (),
+        sample: Sample | Callable[[], Sample] = (),
+        fraction: float = CHANGED_FRACTION,
+    ) -> None:
         self.row_count, self.changed_limit, self.fraction = row_count, changed_limit, fraction
         self._columns: dict[int, ColumnStatistics | None] = dict(columns)
         self._fields: dict[tuple[int, tuple[str | int, ...]], ColumnStatistics | None] = {}
@@ -91,7 +113,7 @@ class TableFigures:
             return None
         try:
             return column_statistics(values, True, False, self.row_count)
-        except TypeError:                # the values have no common order
+        except TypeError:  # the values have no common order
             return None
 
     def _of_column(self, number: int) -> ColumnStatistics | None:
@@ -120,28 +142,41 @@ def column_statistics(values: Sequence[Any], is_compared: bool, is_unique: bool,
     count = round(row_count * (1 - null_fraction))
     if not is_compared:
         return ColumnStatistics(null_fraction, float(count), average_bytes=average_bytes)
-    ordered = list(compress(there, map(eq, there, there)))   # Python cannot order NaN
+    ordered = list(compress(there, map(eq, there, there)))  # Python cannot order NaN
     counts = Counter(ordered)
     distinct = float(count)
     if not is_unique:
         distinct = distinct_estimate(list(counts.values()), len(there), count)
     average = len(there) / max(1, len(counts))
-    common = [(value, times) for value, times in counts.most_common(MOST_COMMON)
-              if (times > 1 and times > average) or len(counts) <= MOST_COMMON]
+    common = [
+        (value, times)
+        for value, times in counts.most_common(MOST_COMMON)
+        if (times > 1 and times > average) or len(counts) <= MOST_COMMON
+    ]
     known = {value for value, _ in common}
     rest = sorted(filterfalse(known.__contains__, ordered))
     slices = min(SLICES, len(rest) - 1)
     bounds = [rest[len(rest) * at // slices if at < slices else -1] for at in range(slices + 1)] if slices > 0 else []
     return ColumnStatistics(
-        null_fraction, distinct, tuple((value, times / len(values)) for value, times in common if _is_short(value)),
-        tuple(bounds) if all(map(_is_short, bounds)) else (), average_bytes)
+        null_fraction,
+        distinct,
+        tuple((value, times / len(values)) for value, times in common if _is_short(value)),
+        tuple(bounds) if all(map(_is_short, bounds)) else (),
+        average_bytes,
+    )
 
 
 def _total_bytes(values: Sequence[Any]) -> int:
     """The approximate size of values."""
     classes = list(map(type, values))
-    return sum([sum(map(len, compress(values, map(is_, classes, repeat(cls))))) if issubclass(cls, (str, bytes)) else
-                classes.count(cls) * (8 if issubclass(cls, (int, float)) else 16) for cls in set(classes)])
+    return sum(
+        [
+            sum(map(len, compress(values, map(is_, classes, repeat(cls)))))
+            if issubclass(cls, (str, bytes))
+            else classes.count(cls) * (8 if issubclass(cls, (int, float)) else 16)
+            for cls in set(classes)
+        ]
+    )
 
 
 def _is_short(value: Any) -> bool:
@@ -162,8 +197,13 @@ def distinct_estimate(times: Sequence[int], seen: int, row_count: int) -> float:
 
 def _is_unique(table: Table, number: int) -> bool:
     return table.primary_key == (number,) or any(
-        index.is_unique and len(index.columns) == 1 and index.columns[0].column == number and not index.columns[0].path
-        and index.predicate is None for index in table.indexes)
+        index.is_unique
+        and len(index.columns) == 1
+        and index.columns[0].column == number
+        and not index.columns[0].path
+        and index.predicate is None
+        for index in table.indexes
+    )
 
 
 class FiguresCache:
@@ -172,12 +212,12 @@ class FiguresCache:
 
     def __init__(self, tables: TableStore) -> None:
         self._tables = tables
-        self.changed: defaultdict[int, int] = defaultdict(int)           # changed rows, by table
-        self._updated: defaultdict[int, int] = defaultdict(int)          # ... of which these are known to be updates
-        self._analyzed: dict[int, int] = {}                  # ... at the time of the last ANALYZE
+        self.changed: defaultdict[int, int] = defaultdict(int)  # changed rows, by table
+        self._updated: defaultdict[int, int] = defaultdict(int)  # ... of which these are known to be updates
+        self._analyzed: dict[int, int] = {}  # ... at the time of the last ANALYZE
         self._seen: dict[int, int] = {}
         self._known: dict[int, tuple[Table, TableFigures]] = {}
-        self.foreign: ForeignChanges | None = None           # on a node of a cluster
+        self.foreign: ForeignChanges | None = None  # on a node of a cluster
 
     def note(self, table: int, count: int, *, is_update: bool = False) -> None:
         """Notes that `count` rows of the table have changed, or are about to."""
@@ -188,8 +228,11 @@ class FiguresCache:
     def seen(self, table: int, row_count: int) -> None:
         """Notes the number of rows that a scan has found. On a follower no statement reports what changes."""
         cached = self._known.get(table)
-        if cached is not None and row_count > 2 * cached[1].row_count + CHANGED_ROWS and (
-                self._seen.get(table, 0) * 2 < row_count):   # a sample that guesses too few would do so again
+        if (
+            cached is not None
+            and row_count > 2 * cached[1].row_count + CHANGED_ROWS
+            and (self._seen.get(table, 0) * 2 < row_count)
+        ):  # a sample that guesses too few would do so again
             self._seen[table] = row_count
             self.note(table, row_count)
 
@@ -209,10 +252,10 @@ class FiguresCache:
             return cached[1]
         before = None if cached is None or cached[0] is not table else cached[1]
         core = core if core is not None and core.write_count else None
-        tracks = core is not None and core.track_reads(False)        # no answer depends on the sample
+        tracks = core is not None and core.track_reads(False)  # no answer depends on the sample
         try:
             figures = self._computed(table, before, core)
-        except GroupUnavailable:                             # the statement may not need that group; these are stale
+        except GroupUnavailable:  # the statement may not need that group; these are stale
             return before or TableFigures(COUNTED_ROWS, -1, {}, lambda _number: ())
         finally:
             if core is not None:
@@ -220,6 +263,7 @@ class FiguresCache:
         self._known[table.id] = table, figures
         if self._tables.store.engine.routing is not None:
             from phantomdb.core.query.planning.foreign_changes import ForeignChanges
+
             self.foreign = self.foreign or ForeignChanges(self._tables.store, self, CHANGED_ROWS + 1)
             self.foreign.follow(table.id, figures.row_count, figures.changed_limit - self.changed.get(table.id, 0))
         return figures
@@ -248,22 +292,27 @@ class FiguresCache:
         numbers = [column.id for column in table.columns if column.type.kind in COMPARED]
         moved = changed - self._updated.get(table.id, 0)
         kept = before if before and moved <= before.moved_limit and before.kept_count < KEPT_COUNTS else None
-        rows, sample = sample_of(self._tables, table, numbers, core) if kept is None else (
-            kept.row_count, partial(sampled, numbers))
+        rows, sample = (
+            sample_of(self._tables, table, numbers, core)
+            if kept is None
+            else (kept.row_count, partial(sampled, numbers))
+        )
         fraction = CHANGED_FRACTION
         if before is not None and abs(before.row_count - rows) <= rows * CHANGED_FRACTION:
-            fraction = min(2 * before.fraction, 1.0)         # rows change, but their number does not
-        figures = TableFigures(rows, changed + rows * fraction + CHANGED_ROWS, {}, documents, table, numbers, sample,
-                               fraction)
+            fraction = min(2 * before.fraction, 1.0)  # rows change, but their number does not
+        figures = TableFigures(
+            rows, changed + rows * fraction + CHANGED_ROWS, {}, documents, table, numbers, sample, fraction
+        )
         if kept is not None:
             figures.moved_limit, figures.kept_count = kept.moved_limit, kept.kept_count + 1
-        elif core is None:                                   # a transaction's own rows may be rolled back
+        elif core is None:  # a transaction's own rows may be rolled back
             figures.moved_limit = moved + rows * CHANGED_FRACTION
         return figures
 
 
-def sample_of(tables: TableStore, table: Table, numbers: Sequence[int], core: TransactionCore | None = None
-              ) -> tuple[float, list[tuple[Any, ...]]]:
+def sample_of(
+    tables: TableStore, table: Table, numbers: Sequence[int], core: TransactionCore | None = None
+) -> tuple[float, list[tuple[Any, ...]]]:
     """(approximate number of rows, a sample of them with the stored columns `numbers`), as of now or as `core` sees
     them, in some milliseconds. The same rows give the same sample. A table of up to SAMPLED_ROWS rows is returned
     whole, in the order of its keys."""
@@ -273,25 +322,31 @@ def sample_of(tables: TableStore, table: Table, numbers: Sequence[int], core: Tr
     count, _, reached, sample = sample_rows(reader, core, start, stop, COUNTED_ROWS, SAMPLED_ROWS)
     if count < COUNTED_ROWS:
         return float(count), sample
-    between = _Interpolation(KeySpace(tables.store.engine, ROWS_PREFIX) if core is None else
-                             TransactionKeySpace(core, ROWS_PREFIX), layout, reached, count)
+    between = _Interpolation(
+        KeySpace(tables.store.engine, ROWS_PREFIX) if core is None else TransactionKeySpace(core, ROWS_PREFIX),
+        layout,
+        reached,
+        count,
+    )
     size = SAMPLED_ROWS // SAMPLED_PIECES
     reader = layout.reader(tables.store.engine, [*numbers, ROW_KEY])
     rows, more = 0.0, []
-    for piece in range(1, SAMPLED_PIECES):                   # of the rows that were not counted
+    for piece in range(1, SAMPLED_PIECES):  # of the rows that were not counted
         begin, end = (piece - 1) / (SAMPLED_PIECES - 1), piece / (SAMPLED_PIECES - 1)
-        chunk = reader.range(core, max(between.key_at(begin), reached + b"\0"),
-                             between.key_at(end) if end < 1 else stop, size)
+        chunk = reader.range(
+            core, max(between.key_at(begin), reached + b"\0"), between.key_at(end) if end < 1 else stop, size
+        )
         more += [row[:-1] for row in chunk]
         # the rest of the piece is assumed to be as dense as its beginning
         rows += len(chunk) if len(chunk) < size else between.rows(size, chunk[0][-1], chunk[-1][-1], end)
     if not between.is_number:  # the bytes of near keys do not tell the density elsewhere
         rows = count * (min(between.length, MOST_FACTOR) - 1)
     # the counted rows get a share of the sample in proportion to their share of the table
-    return count + rows, sample[::max(1, round((count + rows) / count))] + more
+    return count + rows, sample[:: max(1, round((count + rows) / count))] + more
 
 
 # -------------------------------------------------------------------- interpolation between keys
+
 
 class _Interpolation:
     """Estimates keys and numbers of rows between the key `reached`, before which there are `count` rows, and the last
@@ -301,25 +356,26 @@ class _Interpolation:
     def __init__(self, keys: KeySpace | TransactionKeySpace, layout: TableLayout, reached: bytes, count: int) -> None:
         start, stop = layout.range()
         self._keys = layout.keys
-        first, last = (next((key for key, _ in keys.scan(start, stop, is_reverse, 1)), start)
-                       for is_reverse in (False, True))
+        first, last = (
+            next((key for key, _ in keys.scan(start, stop, is_reverse, 1)), start) for is_reverse in (False, True)
+        )
         values = [self._keys.decode(key) if key != start else () for key in (first, last)]
         same = next((at for at, (one, other) in enumerate(zip(*values, strict=True)) if one != other), 0)
         self._same = values[0][:same]
         self.is_number = all(type(value[same]) is int for value in values if value)
         most = min(len(first), len(last))
         self._skipped = next((at for at in range(most) if first[at] != last[at]), most)
-        self._start = first[:self._skipped]
+        self._start = first[: self._skipped]
         self._low, self._high = self._number(reached), self._number(last)
         seen = max(1, self._low - self._number(first) + 1)
         self._density = count / seen
-        self.length = 1 + (self._high - self._low) / seen    # of the whole table, in units of the part before `reached`
+        self.length = 1 + (self._high - self._low) / seen  # of the whole table, in units of the part before `reached`
 
     def _number(self, key: bytes) -> int:
         if self.is_number:
             value: Any = self._keys.decode(key)[len(self._same)]
             return int(value)
-        part = key[self._skipped:self._skipped + INTERPOLATED_BYTES]
+        part = key[self._skipped : self._skipped + INTERPOLATED_BYTES]
         return int.from_bytes(part.ljust(INTERPOLATED_BYTES, b"\0"), "big")
 
     def _number_at(self, fraction: float) -> int:
@@ -334,5 +390,5 @@ class _Interpolation:
     def rows(self, seen: int, first: bytes, last: bytes, fraction: float) -> float:
         """The approximate number of rows from the row key `first` to `fraction`. `seen` of them reach up to `last`."""
         begin, end = self._number(self._keys.prefix + first), self._number(self._keys.prefix + last)
-        density = seen / (end - begin + 1) if end > begin else self._density      # many keys may share one number
+        density = seen / (end - begin + 1) if end > begin else self._density  # many keys may share one number
         return max(float(seen), (self._number_at(fraction) - begin) * density)

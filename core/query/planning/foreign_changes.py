@@ -3,6 +3,7 @@
 Every few seconds a thread asks which of the tables with figures have changed at all, and counts a share of their rows
 as changed. So a small table is sampled again at once, and a large one that keeps changing about once a minute.
 """
+
 from __future__ import annotations
 
 import threading
@@ -18,7 +19,7 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.store import LocalStore
 
 PAUSE_S = 5.0
-CHANGED_SHARE = 0.01                     # of a table's rows, each time that it has changed
+CHANGED_SHARE = 0.01  # of a table's rows, each time that it has changed
 
 
 class Counter(Protocol):
@@ -30,9 +31,10 @@ class ForeignChanges:
 
     def __init__(self, store: LocalStore, counter: Counter, least_rows: int) -> None:
         self._store, self._counter, self._least_rows = store, weakref.proxy(counter), least_rows
-        self._tables: dict[int, tuple[int, float, float]] = {}           # (known up to, rows, changes until stale)
-        threading.Thread(target=_look_now_and_then, args=(weakref.ref(self),), name="phantomdb-figures",
-                         daemon=True).start()
+        self._tables: dict[int, tuple[int, float, float]] = {}  # (known up to, rows, changes until stale)
+        threading.Thread(
+            target=_look_now_and_then, args=(weakref.ref(self),), name="phantomdb-figures", daemon=True
+        ).start()
 
     def follow(self, table: int, row_count: float, stale_after: float) -> None:
         """The table has new figures, which are stale after so many changes."""
@@ -44,9 +46,12 @@ class ForeignChanges:
         for table, entry in list(self._tables.items()):
             since, row_count, left = entry
             try:
-                count = self._least_rows + round(row_count * CHANGED_SHARE) if (
-                    since < now and rows.changed_since(since, *id_range(table))) else 0
-            except PhantomError:                             # a group does not answer
+                count = (
+                    self._least_rows + round(row_count * CHANGED_SHARE)
+                    if (since < now and rows.changed_since(since, *id_range(table)))
+                    else 0
+                )
+            except PhantomError:  # a group does not answer
                 continue
             if self._tables.get(table) is entry:
                 self._tables[table] = now, row_count, left - count

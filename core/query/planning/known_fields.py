@@ -13,6 +13,7 @@ The answer has a `version`, which is equal for equal fields in every process. Th
 GraphQL schema or a bound statement, are rebuilt when it changes. A small collection is sampled again after every
 change, a large one after a tenth of its rows have changed.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
@@ -51,13 +52,13 @@ if TYPE_CHECKING:
     from phantomdb.core.query.planning.figures import FiguresCache
     from phantomdb.core.tables.rows import RowTransaction, TableStore
 
-MAX_DEPTH = 5                            # levels of nested objects whose fields are listed
-MAX_FIELDS = 200                         # of one object; an object with more is a map, and its names are keys
-MAX_NAMES = 10_000                       # names counted in documents; the MAX_FIELDS most frequent are listed
-MAX_ELEMENTS = 20                        # elements inspected in an array
-DOCUMENT_COLUMN = "_doc"                 # the SQL column of a collection that holds the whole document
-SMALL_ROWS = 200                         # a collection of at most this size is sampled after every change
-OWN_ROWS = 100                           # uncommitted rows of the transaction that are inspected
+MAX_DEPTH = 5  # levels of nested objects whose fields are listed
+MAX_FIELDS = 200  # of one object; an object with more is a map, and its names are keys
+MAX_NAMES = 10_000  # names counted in documents; the MAX_FIELDS most frequent are listed
+MAX_ELEMENTS = 20  # elements inspected in an array
+DOCUMENT_COLUMN = "_doc"  # the SQL column of a collection that holds the whole document
+SMALL_ROWS = 200  # a collection of at most this size is sampled after every change
+OWN_ROWS = 100  # uncommitted rows of the transaction that are inspected
 
 
 class Field(IgnoresLastField, Struct, frozen=True):
@@ -98,19 +99,32 @@ class KnownFields(Struct, frozen=True):
 
 def known_fields(fields: Iterable[Field]) -> KnownFields:
     from hashlib import blake2b  # imports OpenSSL
+
     listed = tuple(fields)
     text = repr([_summary(field) for field in listed])
     return KnownFields(listed, int.from_bytes(blake2b(text.encode("utf-8", "surrogatepass"), digest_size=8).digest()))
 
 
 def _summary(field: Field) -> tuple[object, ...]:
-    return (field.name, _type_summary(field.type), field.is_required, field.is_declared,
-            [_summary(inner) for inner in field.fields])
+    return (
+        field.name,
+        _type_summary(field.type),
+        field.is_required,
+        field.is_declared,
+        [_summary(inner) for inner in field.fields],
+    )
 
 
 def _type_summary(type_: Type) -> tuple[object, ...]:
-    return (int(type_.kind), type_.bits, type_.precision, type_.scale, type_.length, type_.is_padded,
-            type_.element and _type_summary(type_.element))
+    return (
+        int(type_.kind),
+        type_.bits,
+        type_.precision,
+        type_.scale,
+        type_.length,
+        type_.is_padded,
+        type_.element and _type_summary(type_.element),
+    )
 
 
 def column_type(type_: Type) -> Type:
@@ -122,10 +136,13 @@ def column_type(type_: Type) -> Type:
 
 # -------------------------------------------------------------------- from definitions and documents
 
+
 def columns_of_table(table: Table) -> tuple[Field, ...]:
     """The fields of a strict table."""
-    return tuple(Field(column.name, column.type, not column.is_nullable or column.id in table.primary_key, True)
-                 for column in table.columns)
+    return tuple(
+        Field(column.name, column.type, not column.is_nullable or column.id in table.primary_key, True)
+        for column in table.columns
+    )
 
 
 def fields_of_collection(validator: str, documents: Iterable[tuple[Any, Mapping[str, Any]]]) -> tuple[Field, ...]:
@@ -134,6 +151,7 @@ def fields_of_collection(validator: str, documents: Iterable[tuple[Any, Mapping[
     root = _PathSummary()
     if validator:
         from phantomdb.core.tables.collections import validator_document
+
         root.declare(validator_document(validator).get("$jsonSchema", {}))
     key = root.members.pop(FLEXIBLE_KEY, None) or _PathSummary()
     for identity, document in documents:
@@ -147,12 +165,30 @@ def fields_of_collection(validator: str, documents: Iterable[tuple[Any, Mapping[
 
 # Type names in a schema: those of `bsonType`, and those of JSON Schema's `type`.
 _SCHEMA_TYPES = {
-    "double": DOUBLE, "string": TEXT, "object": JSON, "binData": BYTES, "objectId": Type(Kind.OBJECT_ID), "bool": BOOL,
-    "date": TIMESTAMPTZ, "regex": Type(Kind.REGEX), "javascript": Type(Kind.CODE), "int": BIGINT,
-    "timestamp": Type(Kind.BSON_TIMESTAMP), "long": BIGINT, "decimal": NUMERIC, "minKey": Type(Kind.MIN_KEY),
-    "maxKey": Type(Kind.MAX_KEY), "number": DOUBLE, "boolean": BOOL, "integer": BIGINT}
-_NUMBERS = {frozenset((Kind.INT, Kind.FLOAT)): DOUBLE, frozenset((Kind.INT, Kind.DECIMAL)): NUMERIC,
-            frozenset((Kind.FLOAT, Kind.DECIMAL)): NUMERIC}
+    "double": DOUBLE,
+    "string": TEXT,
+    "object": JSON,
+    "binData": BYTES,
+    "objectId": Type(Kind.OBJECT_ID),
+    "bool": BOOL,
+    "date": TIMESTAMPTZ,
+    "regex": Type(Kind.REGEX),
+    "javascript": Type(Kind.CODE),
+    "int": BIGINT,
+    "timestamp": Type(Kind.BSON_TIMESTAMP),
+    "long": BIGINT,
+    "decimal": NUMERIC,
+    "minKey": Type(Kind.MIN_KEY),
+    "maxKey": Type(Kind.MAX_KEY),
+    "number": DOUBLE,
+    "boolean": BOOL,
+    "integer": BIGINT,
+}
+_NUMBERS = {
+    frozenset((Kind.INT, Kind.FLOAT)): DOUBLE,
+    frozenset((Kind.INT, Kind.DECIMAL)): NUMERIC,
+    frozenset((Kind.FLOAT, Kind.DECIMAL)): NUMERIC,
+}
 
 
 def _common(types: Iterable[Type]) -> Type | None:
@@ -173,11 +209,11 @@ class _PathSummary:
     __slots__ = ("elements", "is_declared", "is_required", "members", "objects", "present", "types")
 
     def __init__(self) -> None:
-        self.types: dict[Type, None] = {}                    # of values other than null and arrays; an ordered set
-        self.elements: _PathSummary | None = None            # summary of the elements of arrays
-        self.members: dict[str, _PathSummary] = {}           # summaries of the fields of objects
-        self.objects = 0                                     # number of objects
-        self.present = 0                                     # number of values other than null
+        self.types: dict[Type, None] = {}  # of values other than null and arrays; an ordered set
+        self.elements: _PathSummary | None = None  # summary of the elements of arrays
+        self.members: dict[str, _PathSummary] = {}  # summaries of the fields of objects
+        self.objects = 0  # number of objects
+        self.present = 0  # number of values other than null
         self.is_declared = self.is_required = False
 
     # ---- declared by the validator
@@ -226,8 +262,9 @@ class _PathSummary:
         """Keeps the most frequent names, so that one unusual document with many fields does not hide those of the
         others."""
         if len(self.members) > MAX_FIELDS:
-            common = sorted(self.members, key=lambda name: (
-                not self.members[name].is_declared, -self.members[name].present))[:MAX_FIELDS]
+            common = sorted(
+                self.members, key=lambda name: (not self.members[name].is_declared, -self.members[name].present)
+            )[:MAX_FIELDS]
             kept = frozenset(common)
             self.members = {name: member for name, member in self.members.items() if name in kept}
 
@@ -245,9 +282,17 @@ class _PathSummary:
             return () if self.types else self.elements.fields()
         if len(self.members) > MAX_FIELDS or self.type() not in (JSON, None):
             return ()
-        return tuple(Field(name, member.type() or ANY, member.is_required and member.present == self.objects,
-                           member.is_declared, member.fields(), member.present)
-                     for name, member in self.members.items())
+        return tuple(
+            Field(
+                name,
+                member.type() or ANY,
+                member.is_required and member.present == self.objects,
+                member.is_declared,
+                member.fields(),
+                member.present,
+            )
+            for name, member in self.members.items()
+        )
 
 
 def _type_names(schema: Mapping[str, Any]) -> list[str]:
@@ -262,11 +307,12 @@ def _takes_null(schema: Any) -> bool:
 
 # -------------------------------------------------------------------- kept
 
+
 class _Entry(Struct):
     table: Table
     known: KnownFields
-    as_of: int                           # no row has changed up to this timestamp
-    changed_limit: float | None          # a large collection is sampled again when it has more changes than this
+    as_of: int  # no row has changed up to this timestamp
+    changed_limit: float | None  # a large collection is sampled again when it has more changes than this
 
 
 class FieldsCache:
@@ -291,7 +337,7 @@ class FieldsCache:
         own: list[Any] = [layout.decode(*row) for row in rows.space.own_writes(*layout.range(), OWN_ROWS)]
         if not own:
             return known
-        if self._figures().of(table).row_count == 0:           # without documents the type of _id would be "any"
+        if self._figures().of(table).row_count == 0:  # without documents the type of _id would be "any"
             return known_fields(fields_of_collection(table.validator, own))
         return known_fields(_joined(known.fields, fields_of_collection("", own)))
 
@@ -304,22 +350,34 @@ class FieldsCache:
         if not table.is_flexible:
             return table.columns
         known, role = self.of(table, rows), context.current().role
-        if role is not Role.ADMIN and rows is not None:      # the executors ask with all rows
+        if role is not Role.ADMIN and rows is not None:  # the executors ask with all rows
             from phantomdb.core.access.rights import rights_of
+
             known = known if rights_of(rows.catalog, role).sees_all(table) else self.declared(table)
         fields = [field for field in known if field.name not in (FLEXIBLE_FIELDS, DOCUMENT_COLUMN)]
-        return (*(Column(number, field.name, column_type(field.type), not field.is_required)
-                  for number, field in enumerate(fields, 1)), Column(len(fields) + 1, DOCUMENT_COLUMN, JSON, False))
+        return (
+            *(
+                Column(number, field.name, column_type(field.type), not field.is_required)
+                for number, field in enumerate(fields, 1)
+            ),
+            Column(len(fields) + 1, DOCUMENT_COLUMN, JSON, False),
+        )
 
     def version(self, catalog: Catalog) -> Hashable:
         """Stays equal until the catalog, or the known fields of one of its collections, change."""
-        return (catalog.version, *(self.of(table).version for table in catalog.objects.values()
-                                   if isinstance(table, Table) and table.is_flexible))
+        return (
+            catalog.version,
+            *(
+                self.of(table).version
+                for table in catalog.objects.values()
+                if isinstance(table, Table) and table.is_flexible
+            ),
+        )
 
     def _committed(self, table: Table) -> KnownFields:
         try:
             return self._current(table)
-        except GroupUnavailable:                             # a schema covers all collections, and others must go on
+        except GroupUnavailable:  # a schema covers all collections, and others must go on
             entry = self._entries.get(table.id)
             return self.declared(table) if entry is None else entry.known
 
@@ -329,6 +387,7 @@ class FieldsCache:
             return entry.known
         if table.is_flexible:
             from phantomdb.core.query.planning.figures import CHANGED_FRACTION, sample_of
+
             as_of, changed = self._tables.store.now(), self._figures().changed.get(table.id, 0)
             count, sample = sample_of(self._tables, table, [column.id for column in table.columns])
             known = known_fields(fields_of_collection(table.validator, sample))
@@ -347,7 +406,7 @@ class FieldsCache:
         if now != entry.as_of:
             if KeySpace(engine, ROWS_PREFIX).changed_since(entry.as_of, *id_range(entry.table.id)):
                 return False
-            entry.as_of = now                                # the next comparison then covers a shorter range
+            entry.as_of = now  # the next comparison then covers a shorter range
         return True
 
 
@@ -361,6 +420,11 @@ def _joined(fields: Sequence[Field], others: Sequence[Field]) -> tuple[Field, ..
     joined = {field.name: field for field in fields}
     for other in others:
         field = joined.get(other.name)
-        joined[other.name] = other if field is None else replace(
-            field, type=_common((field.type, other.type)) or ANY, fields=_joined(field.fields, other.fields))
+        joined[other.name] = (
+            other
+            if field is None
+            else replace(
+                field, type=_common((field.type, other.type)) or ANY, fields=_joined(field.fields, other.fields)
+            )
+        )
     return tuple(joined.values())

@@ -11,6 +11,7 @@ The values of a link are read before each run of the query. They change only wit
 which is watched as well, so the query then runs again. Links form no circle: each leads to a scan that was narrowed
 before. dependencies.py finds the scans and their conditions.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
@@ -23,10 +24,11 @@ from phantomdb.core.plans.conditions import conjunction, conjuncts
 from phantomdb.core.plans.rewrite import chain
 from phantomdb.core.values import BOOL, INT, Kind, Type, Value, array
 
-MOST_ROWS = 1000                         # behind a link: reading more for each run would cost more than it saves
+MOST_ROWS = 1000  # behind a link: reading more for each run would cost more than it saves
 # Kinds whose equal values are also equal, and have the same hash, in Python.
-_HASHED = frozenset({Kind.BOOL, Kind.INT, Kind.TEXT, Kind.UUID, Kind.BYTES, Kind.DATE, Kind.TIMESTAMP,
-                     Kind.TIMESTAMPTZ})
+_HASHED = frozenset(
+    {Kind.BOOL, Kind.INT, Kind.TEXT, Kind.UUID, Kind.BYTES, Kind.DATE, Kind.TIMESTAMP, Kind.TIMESTAMPTZ}
+)
 
 Row = tuple[Any, ...]
 Read = Callable[[plan.Query, Sequence[Any]], list[Row]]
@@ -64,8 +66,12 @@ class TermFinder:
     """`stored`: what the columns of the plan are, by their ids. `constant` gives (column, value) if a condition sets a
     column of a scan equal to a constant. `terms`: those of the scans that are narrowed so far."""
 
-    def __init__(self, stored: Mapping[int, Stored], terms: Mapping[int, Sequence[Term]],
-                 constant: Callable[[int, plan.Expression], tuple[Stored, Value] | None]) -> None:
+    def __init__(
+        self,
+        stored: Mapping[int, Stored],
+        terms: Mapping[int, Sequence[Term]],
+        constant: Callable[[int, plan.Expression], tuple[Stored, Value] | None],
+    ) -> None:
         self._stored, self._terms, self._constant = stored, terms, constant
 
     def of_all(self, scan: int, conditions: Sequence[plan.Expression]) -> list[Term] | None:
@@ -86,17 +92,27 @@ class TermFinder:
             case plan.Call(name="=", arguments=(one, other)):
                 return self._link(scan, one, other) or self._link(scan, other, one)
             case plan.Subquery(kind=plan.SubqueryKind.ANY, operator="="):
-                return next(filter(None, (self._link(scan, *pair) for pair in zip(condition.left, condition.outputs,
-                                                                                  strict=True))), None)
+                return next(
+                    filter(
+                        None, (self._link(scan, *pair) for pair in zip(condition.left, condition.outputs, strict=True))
+                    ),
+                    None,
+                )
             case plan.Subquery(kind=plan.SubqueryKind.EXISTS):
                 return self.of_all(scan, list(_met(condition.plan)))
         return None
 
     def _link(self, scan: int, one: plan.Expression, other: plan.Expression) -> list[Term] | None:
-        own, source = (self._stored.get(part.id) if isinstance(part, plan.Column) else None
-                       for part in (bare(one), bare(other)))
-        if own is None or source is None or own.scan != scan or source.scan not in self._terms or not (
-                is_hashed(own.type) and is_hashed(source.type) and own.type.kind is source.type.kind):
+        own, source = (
+            self._stored.get(part.id) if isinstance(part, plan.Column) else None for part in (bare(one), bare(other))
+        )
+        if (
+            own is None
+            or source is None
+            or own.scan != scan
+            or source.scan not in self._terms
+            or not (is_hashed(own.type) and is_hashed(source.type) and own.type.kind is source.type.kind)
+        ):
             return None
         return [Term((), (), own, source)]
 
@@ -113,13 +129,21 @@ def _met(node: plan.Node) -> Iterator[plan.Expression]:
 
 def is_indexed(table: object, term: Term) -> bool:
     """Whether the rows of a term can be found without reading the table, which the query itself may never do."""
-    return isinstance(table, Table) and not {item.column for item in (*term.columns, term.linked) if item}.isdisjoint((
-        table.primary_key[0], *(index.columns[0].column for index in table.indexes if index.state is IndexState.PUBLIC
-                                and index.predicate is None and not index.columns[0].path)))
+    return isinstance(table, Table) and not {item.column for item in (*term.columns, term.linked) if item}.isdisjoint(
+        (
+            table.primary_key[0],
+            *(
+                index.columns[0].column
+                for index in table.indexes
+                if index.state is IndexState.PUBLIC and index.predicate is None and not index.columns[0].path
+            ),
+        )
+    )
 
 
-def linked_values(table: int, terms: Sequence[Term], wanted: tuple[Stored, ...],
-                  known: Mapping[Stored, Collection[Value]], read: Read) -> dict[Stored, set[Value]] | None:
+def linked_values(
+    table: int, terms: Sequence[Term], wanted: tuple[Stored, ...], known: Mapping[Stored, Collection[Value]], read: Read
+) -> dict[Stored, set[Value]] | None:
     """The values of the `wanted` columns in the rows of a scan's terms. `known`: those of earlier scans. None: there
     are too many rows."""
     rows: list[Row] = []
@@ -137,8 +161,9 @@ def _query(table: int, fixed: tuple[Stored, ...], linked: Stored | None, wanted:
     """The same object for all subscribers, so that they share its prepared plan."""
     named = (*wanted, *fixed, *([linked] if linked else ()))
     columns = {item: plan.Column(item.type, item.column) for item in named}
-    tests: list[plan.Expression] = [plan.Call(BOOL, "=", (columns[item], plan.Parameter(item.type, index)))
-                                    for index, item in enumerate(fixed)]
+    tests: list[plan.Expression] = [
+        plan.Call(BOOL, "=", (columns[item], plan.Parameter(item.type, index))) for index, item in enumerate(fixed)
+    ]
     if linked is not None:
         tests.append(plan.Call(BOOL, "= any", (columns[linked], plan.Parameter(array(linked.type), len(tests)))))
     scan = plan.Scan(table, tuple([plan.ScanColumn(column, item.column) for item, column in columns.items()]))

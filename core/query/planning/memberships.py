@@ -5,6 +5,7 @@
 
 On their own these are semi-joins. This is for a branch of an OR, which is what two policies of a table make.
 """
+
 from __future__ import annotations
 
 from collections.abc import Set
@@ -17,7 +18,7 @@ from phantomdb.core.plans.facts import VOLATILE, facts
 from phantomdb.core.values import BOOL, Kind, array
 
 _KINDS = frozenset({Kind.INT, Kind.TEXT, Kind.UUID, Kind.BYTES, Kind.DATE})
-_Parts = tuple[plan.Expression, plan.Node, plan.Column]      # what is looked up, in which rows, in which column
+_Parts = tuple[plan.Expression, plan.Node, plan.Column]  # what is looked up, in which rows, in which column
 
 
 def as_array(condition: plan.Expression, own: Set[int]) -> plan.Call | None:
@@ -31,8 +32,12 @@ def as_array(condition: plan.Expression, own: Set[int]) -> plan.Call | None:
     if parts is None or facts(condition).traits & VOLATILE:
         return None
     left, node, output = parts
-    if not isinstance(left, plan.Column) or left.id not in own or not own.isdisjoint(facts(node).columns) or (
-            left.type != output.type or left.type.kind not in _KINDS or left.type.is_padded):
+    if (
+        not isinstance(left, plan.Column)
+        or left.id not in own
+        or not own.isdisjoint(facts(node).columns)
+        or (left.type != output.type or left.type.kind not in _KINDS or left.type.is_padded)
+    ):
         return None
     return plan.Call(BOOL, "= any", (left, plan.Subquery(array(left.type), plan.SubqueryKind.ARRAY, node, (output,))))
 
@@ -44,8 +49,12 @@ def _without_equality(node: plan.Node, own: Set[int]) -> _Parts | None:
         for condition in conditions:
             if isinstance(condition, plan.Call) and condition.name == "=":
                 for one, other in (condition.arguments, condition.arguments[::-1]):
-                    if isinstance(one, plan.Column) and isinstance(other, plan.Column) and one.id in own and (
-                            other.id in inner):
+                    if (
+                        isinstance(one, plan.Column)
+                        and isinstance(other, plan.Column)
+                        and one.id in own
+                        and (other.id in inner)
+                    ):
                         return one, filtered(node.input, [item for item in conditions if item is not condition]), other
     if isinstance(node, plan.Filter) or (isinstance(node, plan.Limit) and node.is_barrier):
         parts = _without_equality(node.input, own)

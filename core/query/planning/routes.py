@@ -2,6 +2,7 @@
 
 The answer is a hint: a statement that also touches other rows only takes longer.
 """
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -11,7 +12,7 @@ from phantomdb.core.catalog.objects import Table
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.rewrite import walk
 
-Route = list[tuple[int, int]]        # for each column of PARTITION BY HASH: the index of its parameter, and its Kind
+Route = list[tuple[int, int]]  # for each column of PARTITION BY HASH: the index of its parameter, and its Kind
 
 
 def route_of(statement: plan.Statement, catalog: Catalog) -> Route | None:
@@ -34,20 +35,37 @@ def _given(statement: plan.Statement) -> Iterator[tuple[int, dict[int, int]]]:
     if isinstance(statement, plan.Insert):
         source = statement.source
         values: dict[plan.Expression, plan.Expression] = (
-            dict(zip(source.columns, source.rows[0], strict=True)) if isinstance(source, plan.Values) else {})
-        yield statement.table, {
-            assignment.target: parameter.index for assignment in statement.assignments
-            if isinstance(parameter := _bare(values.get(_bare(assignment.expression), assignment.expression)),
-                          plan.Parameter)}
+            dict(zip(source.columns, source.rows[0], strict=True)) if isinstance(source, plan.Values) else {}
+        )
+        yield (
+            statement.table,
+            {
+                assignment.target: parameter.index
+                for assignment in statement.assignments
+                if isinstance(
+                    parameter := _bare(values.get(_bare(assignment.expression), assignment.expression)), plan.Parameter
+                )
+            },
+        )
         return
     parts = list(walk(statement))
-    equal = {column.id: parameter.index for part in parts if isinstance(part, plan.Call) and part.name == "="
-             for column, parameter in (map(_bare, part.arguments), map(_bare, reversed(part.arguments)))
-             if isinstance(column, plan.Column) and isinstance(parameter, plan.Parameter)}
+    equal = {
+        column.id: parameter.index
+        for part in parts
+        if isinstance(part, plan.Call) and part.name == "="
+        for column, parameter in (map(_bare, part.arguments), map(_bare, reversed(part.arguments)))
+        if isinstance(column, plan.Column) and isinstance(parameter, plan.Parameter)
+    }
     for scan in parts:
         if isinstance(scan, plan.Scan):
-            yield scan.table, {scanned.source: equal[scanned.column.id] for scanned in scan.columns
-                               if isinstance(scanned.source, int) and scanned.column.id in equal}
+            yield (
+                scan.table,
+                {
+                    scanned.source: equal[scanned.column.id]
+                    for scanned in scan.columns
+                    if isinstance(scanned.source, int) and scanned.column.id in equal
+                },
+            )
 
 
 def _bare(expression: plan.Expression) -> plan.Expression:

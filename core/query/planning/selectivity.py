@@ -6,6 +6,7 @@
 
 Estimates decide how a result is computed, never what it is.
 """
+
 from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
@@ -20,10 +21,10 @@ from phantomdb.core.values.ordering import sort_key
 # (column, path) -> the statistics of a stored column, or of a field of the documents in it.
 ColumnFigures = Callable[[int, tuple[str | int, ...]], ColumnStatistics | None]
 
-DISTINCT_VALUES = 50.0                   # assumed for an expression, or a column without statistics
-BOUND_FRACTION = 0.2                     # for each bound with an unknown value
-CONDITION_FRACTION = 0.3                 # for each condition of any other form
-ARRAY_ITEMS = 8                          # assumed for an array with an unknown value
+DISTINCT_VALUES = 50.0  # assumed for an expression, or a column without statistics
+BOUND_FRACTION = 0.2  # for each bound with an unknown value
+CONDITION_FRACTION = 0.3  # for each condition of any other form
+ARRAY_ITEMS = 8  # assumed for an array with an unknown value
 
 
 def fraction_of(term: Term, columns: ColumnFigures) -> float:
@@ -41,11 +42,12 @@ def fraction_of(term: Term, columns: ColumnFigures) -> float:
     if isinstance(term.value, Choice):
         if term.value.is_array:
             items = term.value.items[0]
-            count = len(items.value) if isinstance(items, plan.Literal) and isinstance(items.value, list) else \
-                ARRAY_ITEMS
+            count = (
+                len(items.value) if isinstance(items, plan.Literal) and isinstance(items.value, list) else ARRAY_ITEMS
+            )
             return min(1.0, count * _equal(None, known))
         choices = term.value.items
-        some = choices[:ARRAY_ITEMS]       # the first items stand for a long list
+        some = choices[:ARRAY_ITEMS]  # the first items stand for a long list
         return min(1.0, sum([_equal(item, known) for item in some]) * len(choices) / max(1, len(some)))
     return _equal(term.value, known)
 
@@ -73,15 +75,16 @@ def _below(term: Term, known: ColumnStatistics | None) -> float:
         key = sort_key(term.side.type)
         at = key(term.value.value)
         is_below = term.operator in ("<", "<=")
-        common = sum(fraction for value, fraction in known.most_common
-                     if (key(value) < at if is_below else key(value) > at))
+        common = sum(
+            fraction for value, fraction in known.most_common if (key(value) < at if is_below else key(value) > at)
+        )
         bounds = [key(value) for value in known.histogram]
         rest = max(0.0, 1 - known.null_fraction - sum(fraction for _, fraction in known.most_common))
         if len(bounds) < 2:
             return min(1.0, common + (0.0 if known.most_common else rest * BOUND_FRACTION))
         below = min(1.0, max(0.0, _slices_below(known.histogram, bounds, term.value.value, at) / (len(bounds) - 1)))
         return min(1.0, common + rest * (below if is_below else 1 - below))
-    except TypeError:                    # the value's class differs from that of the statistics
+    except TypeError:  # the value's class differs from that of the statistics
         return BOUND_FRACTION
 
 

@@ -4,6 +4,7 @@
 
 A range is an ordinary condition, so rights, keys and column copies apply to it as to any other. A bound is a row key.
 """
+
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, cast
@@ -21,7 +22,7 @@ if TYPE_CHECKING:
     from phantomdb.core.tables.layout import TableLayout
     from phantomdb.core.tables.rows import TableStore
 
-_ORDERED = COMPARED - {Kind.FLOAT}       # a NaN would be a bound that not every executor compares alike
+_ORDERED = COMPARED - {Kind.FLOAT}  # a NaN would be a bound that not every executor compares alike
 
 
 def sliced_table(query: plan.Query, catalog: Catalog) -> Table | None:
@@ -61,10 +62,16 @@ def slice_of(query: plan.Query, layout: TableLayout, start: bytes | None, stop: 
         if column is None:
             column = plan.extra_column(first.type, first.name)
             more.append(plan.ScanColumn(column, first.id))
-        node = replace(node, columns=(*node.columns, *more))     # a new one: a scan's range is cached by its identity
-        condition = builder.both(*[
-            builder.compare(operator, column, plan.Literal(first.type, cast(Value, layout.keys.codec.decode(key)[0])))
-            for operator, key in ((">=", start), ("<", stop)) if key is not None])
+        node = replace(node, columns=(*node.columns, *more))  # a new one: a scan's range is cached by its identity
+        condition = builder.both(
+            *[
+                builder.compare(
+                    operator, column, plan.Literal(first.type, cast(Value, layout.keys.codec.decode(key)[0]))
+                )
+                for operator, key in ((">=", start), ("<", stop))
+                if key is not None
+            ]
+        )
         return node if condition is None else plan.Filter(node, condition)
 
     return replace(query, plan=narrowed(query.plan))

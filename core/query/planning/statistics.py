@@ -3,6 +3,7 @@
 It counts all rows and reads tens of thousands at equal distances. planning/figures.py uses the stored statistics until
 too many rows have changed.
 """
+
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
@@ -26,7 +27,7 @@ def analyze(session: Session, table: int) -> TableStatistics:
     UndefinedTable."""
     if session.in_transaction:
         return session.run(lambda rows: _saved(session, rows, table))
-    session.begin("snapshot")                                # lets others write to the table meanwhile
+    session.begin("snapshot")  # lets others write to the table meanwhile
     try:
         statistics = session.run(lambda rows: _saved(session, rows, table))
         session.commit()
@@ -40,7 +41,7 @@ def analyze(session: Session, table: int) -> TableStatistics:
 def _saved(session: Session, rows: RowTransaction, table: int) -> TableStatistics:
     if isinstance(session.role, str):
         session.require(Role.WRITER, "ANALYZE")
-    rows.fence(table)                                        # nothing is saved if the table is dropped meanwhile
+    rows.fence(table)  # nothing is saved if the table is dropped meanwhile
     statistics = _gathered(session, rows, rows.catalog.table(table))
     save_statistics(rows.catalog_space, statistics)
     return statistics
@@ -53,6 +54,12 @@ def _gathered(session: Session, rows: RowTransaction, table: Table) -> TableStat
     count, size, _, sample = sample_rows(reader, rows.transaction.core, *layout.range(), MOST_ROWS, SAMPLE_ROWS)
     if not count:
         return TableStatistics(table.id, 0, 0)
-    return TableStatistics(table.id, count, size, {
-        number: column_statistics([row[position] for row in sample], *compared(table, number), float(count))
-        for position, number in enumerate(numbers)})
+    return TableStatistics(
+        table.id,
+        count,
+        size,
+        {
+            number: column_statistics([row[position] for row in sample], *compared(table, number), float(count))
+            for position, number in enumerate(numbers)
+        },
+    )

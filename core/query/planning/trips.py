@@ -1,4 +1,5 @@
 """Which groups an access to a spread table asks, and what that costs beside its rows."""
+
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
@@ -16,7 +17,7 @@ if TYPE_CHECKING:
 
 # In rows of a scan. Many keys and ranges share a trip (core/storage/spread/fetching.py); this is what remains for each.
 KEY_COST = 10.0
-RANGE_COST = 25.0                        # in each group that is asked
+RANGE_COST = 25.0  # in each group that is asked
 
 
 class Trips:

@@ -1,4 +1,5 @@
 """The result of a statement: its rows in the forms that Python users want, or the number of rows it changed."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
@@ -16,8 +17,8 @@ if TYPE_CHECKING:
 
 Row = tuple[Any, ...]
 
-PART_ROWS = 1000                     # rows converted from Arrow at a time
-TO_STORE = "STORE"                   # the tag of a query whose rows a change writes to a table
+PART_ROWS = 1000  # rows converted from Arrow at a time
+TO_STORE = "STORE"  # the tag of a query whose rows a change writes to a table
 
 
 class ArrowSource(Protocol):
@@ -46,8 +47,16 @@ class Result(ResultFields):
     __slots__ = ()
     __match_args__ = ("names", "types", "_rows", "_source", "tag", "row_count")
 
-    def __init__(self, names: tuple[str, ...] = (), types: tuple[Type, ...] = (), _rows: list[Row] | None = None,
-                 _source: ArrowSource | None = None, tag: str = "", row_count: int = -1, _at: int = 0) -> None:
+    def __init__(
+        self,
+        names: tuple[str, ...] = (),
+        types: tuple[Type, ...] = (),
+        _rows: list[Row] | None = None,
+        _source: ArrowSource | None = None,
+        tag: str = "",
+        row_count: int = -1,
+        _at: int = 0,
+    ) -> None:
         self.names, self.types, self._rows, self._source = names, types, _rows, _source
         self.tag, self.row_count, self._at, self._part = tag, row_count, _at, ()
 
@@ -87,12 +96,12 @@ class Result(ResultFields):
         if self._rows is None and self._source is not None:
             fetched: list[Row] = []
             while len(fetched) < size and (self._part_at < len(self._part) or self._next_part()):
-                some = self._part[self._part_at:self._part_at + size - len(fetched)]
+                some = self._part[self._part_at : self._part_at + size - len(fetched)]
                 self._part_at += len(some)
                 fetched += some
             self._at += len(fetched)
             return fetched
-        rows = self._all()[self._at:self._at + size]
+        rows = self._all()[self._at : self._at + size]
         self._at += len(rows)
         return rows
 
@@ -128,7 +137,7 @@ class Result(ResultFields):
 
     def __len__(self) -> int:
         if self._rows is None and self._source is not None and self.row_count >= 0:
-            return self.row_count                            # without converting or fetching the rows
+            return self.row_count  # without converting or fetching the rows
         return len(self._all())
 
     # ---------------------------------------------------------------- Arrow and data frames
@@ -138,6 +147,7 @@ class Result(ResultFields):
         if self._source is not None:
             return self._source.arrow()
         from phantomdb.core.query.vector.arrow.rows import table_of
+
         return table_of(self.names, self.types, self._all(), is_for_users=True)
 
     def __arrow_c_stream__(self, requested_schema: object = None) -> object:
@@ -150,6 +160,7 @@ class Result(ResultFields):
     def polars(self) -> polars.DataFrame:
         """All rows as a polars data frame."""
         import polars
+
         frame = polars.from_arrow(self.arrow())
         assert isinstance(frame, polars.DataFrame)
         return frame
@@ -157,15 +168,17 @@ class Result(ResultFields):
     def _first(self) -> tuple[tuple[str, ...], tuple[Type, ...], list[Row], int]:
         """(names, types, first rows, row count) for display. The rows do not count as fetched."""
         from phantomdb.core.query.result.html import SHOWN_ROWS
+
         rows = next(self.parts(SHOWN_ROWS), [])[:SHOWN_ROWS]
         return self.names, self.types, rows, self.row_count
 
     def __repr__(self) -> str:
         if self.has_rows and self.names:
             from phantomdb.core.query.result.text import table
+
             try:
                 return table(*self._first())
-            except PhantomError:                             # the database is closed, or the rows are gone
+            except PhantomError:  # the database is closed, or the rows are gone
                 pass
         return f"<phantomdb.Result {self.tag or ', '.join(self.names)}>"
 
@@ -174,6 +187,7 @@ class Result(ResultFields):
         if not self.has_rows:
             return None
         from phantomdb.core.query.result.html import table
+
         return table(*self._first())
 
 

@@ -1,4 +1,5 @@
 """A result as a notebook shows it: the first rows as a table."""
+
 from __future__ import annotations
 
 from collections.abc import Sequence
@@ -9,7 +10,7 @@ from phantomdb.core.values import Kind, Type
 from phantomdb.core.values.casts import to_text
 
 SHOWN_ROWS = 20
-SHOWN_CHARACTERS = 200                   # of a value
+SHOWN_CHARACTERS = 200  # of a value
 _NUMBERS = (Kind.INT, Kind.FLOAT, Kind.DECIMAL)
 
 

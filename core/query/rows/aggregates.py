@@ -4,6 +4,7 @@ The operator itself folds count, sum, avg, min and max of plain values (core/_ex
 use their Python definition, with one add() for each row, in the order of ORDER BY. A single min or max of a column is
 the first row in its order, if an index has that order.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
@@ -30,13 +31,14 @@ from phantomdb.core.query.rows.parts import ROW_COST, SORT_COST, Assembly, Detai
 from phantomdb.core.values import BOOL, Kind, Type
 from phantomdb.core.values.ordering import compared_by, is_plain, sort_key
 
-GROUPED_FRACTION = 0.3                   # the assumed number of groups, as a fraction of the rows
+GROUPED_FRACTION = 0.3  # the assumed number of groups, as a fraction of the rows
 
 
 def aggregate(preparer: Preparer, node: plan.Aggregate) -> PhysicalNode:
     """NotForRows: an aggregate cannot be computed row by row."""
     if node.sets is not None or node.grouping:
         from phantomdb.core.query.rows.sets import grouping_sets
+
         return grouping_sets(preparer, node, _physical)
     physical = _physical(preparer, node)
     edge = _edge(node)
@@ -53,9 +55,16 @@ def _physical(preparer: Preparer, node: plan.Aggregate) -> PhysicalNode:
     def make(assembly: Assembly) -> Operator:
         operator = assembly.operator(below)
         keys = assembly.keys([item.expression for item in node.keys])
-        aggregates = [(kind, assembly.expressions([*call.arguments, *[key.expression for key in call.order_by]]),
-                       None if call.condition is None else assembly.expression(call.condition), distinct, finish)
-                      for call, kind, distinct, finish in folds]
+        aggregates = [
+            (
+                kind,
+                assembly.expressions([*call.arguments, *[key.expression for key in call.order_by]]),
+                None if call.condition is None else assembly.expression(call.condition),
+                distinct,
+                finish,
+            )
+            for call, kind, distinct, finish in folds
+        ]
         base = assembly.block(columns)
         return AggregateRows(operator, keys, aggregates, range(base, base + len(columns)))
 
@@ -74,8 +83,11 @@ def _fold(call: plan.Expression) -> tuple[plan.AggregateCall, int, Any, Any]:
     if not isinstance(call, plan.AggregateCall):
         raise NotForRows
     distinct = None
-    if call.is_distinct and call.name == "array_agg" and [key.expression for key in call.order_by] in (
-            [], list(call.arguments)):
+    if (
+        call.is_distinct
+        and call.name == "array_agg"
+        and [key.expression for key in call.order_by] in ([], list(call.arguments))
+    ):
         return call, CALL, None, _distinct_array(resolve(call.name, [call.arguments[0].type]).overload.python, call)
     if call.is_distinct:
         if any(not isinstance(argument, plan.Literal) for argument in call.arguments[1:]) or call.name in _WITH_NULLS:
@@ -106,8 +118,9 @@ _WITH_NULLS = frozenset({"array_agg", "json_agg", "jsonb_agg", "json_object_agg"
 class _OrderedAggregate:
     """An aggregate with ORDER BY: it gathers all rows, and adds them in their order."""
 
-    def __init__(self, make: Callable[[], Any], count: int,
-                 keys: Sequence[tuple[Callable[[Any], Any], bool, bool]]) -> None:
+    def __init__(
+        self, make: Callable[[], Any], count: int, keys: Sequence[tuple[Callable[[Any], Any], bool, bool]]
+    ) -> None:
         self.make, self.count, self.keys = make, count, keys
         self.rows: list[tuple[Any, ...]] = []
 
@@ -115,16 +128,17 @@ class _OrderedAggregate:
         self.rows.append(values)
 
     def result(self) -> Any:
-        for index in range(len(self.keys) - 1, -1, -1):      # from the last key to the first, since sorting is stable
+        for index in range(len(self.keys) - 1, -1, -1):  # from the last key to the first, since sorting is stable
             key, is_descending, nulls_first = self.keys[index]
             at = self.count + index
             nulls = [row for row in self.rows if row[at] is None]
-            others = sorted((row for row in self.rows if row[at] is not None), key=lambda row: key(row[at]),
-                            reverse=is_descending)
+            others = sorted(
+                (row for row in self.rows if row[at] is not None), key=lambda row: key(row[at]), reverse=is_descending
+            )
             self.rows = nulls + others if nulls_first else others + nulls
         state = self.make()
         for row in self.rows:
-            state.add(*row[:self.count])
+            state.add(*row[: self.count])
         return state.result()
 
 
@@ -136,8 +150,9 @@ def _in_order(make: Callable[[], Any], call: plan.AggregateCall) -> Callable[[],
 class _DistinctArray:
     """array_agg(DISTINCT x): each value once, in order, with a single NULL."""
 
-    def __init__(self, make: Callable[[], Any], key: Callable[[Any], Any], is_descending: bool,
-                 nulls_first: bool) -> None:
+    def __init__(
+        self, make: Callable[[], Any], key: Callable[[Any], Any], is_descending: bool, nulls_first: bool
+    ) -> None:
         self.make, self.key, self.is_descending, self.nulls_first = make, key, is_descending, nulls_first
         self.values: list[Any] = []
 
@@ -145,8 +160,9 @@ class _DistinctArray:
         self.values.append(value)
 
     def result(self) -> Any:
-        present = sorted((value for value in self.values if value is not None), key=self.key,
-                         reverse=self.is_descending)
+        present = sorted(
+            (value for value in self.values if value is not None), key=self.key, reverse=self.is_descending
+        )
         distinct = [next(equal) for _, equal in groupby(present, self.key)]
         if len(present) < len(self.values):
             distinct.insert(0 if self.nulls_first else len(distinct), None)
@@ -167,6 +183,7 @@ def _finish_sum(make: Callable[[], Any]) -> Callable[[int, int], Any]:
         state = make()
         state.count, state.total = count, Decimal(total)
         return state.result()
+
     return finish
 
 
@@ -175,6 +192,7 @@ def _finish_floats(make: Callable[[], Any]) -> Callable[[list[float]], Any]:
         state = make()
         state.values = values
         return state.result()
+
     return finish
 
 

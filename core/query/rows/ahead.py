@@ -1,4 +1,5 @@
 """Loops whose inner side reads a spread table take their outer rows in batches: core/_ext/rows/reads_ahead.pyx."""
+
 from __future__ import annotations
 
 from collections.abc import Sequence
@@ -17,7 +18,7 @@ _PLAIN = frozenset({"Project", "Filter", "Limit", "Aggregate", "Sort"})
 
 def asks_groups(inner: PhysicalNode) -> bool:
     """Whether each start of the node asks groups for rows of its own, and may be rehearsed."""
-    while len(inner.inputs) == 1 and inner.name.rpartition(": ")[2] in _PLAIN:    # after "SubPlan 1: "
+    while len(inner.inputs) == 1 and inner.name.rpartition(": ")[2] in _PLAIN:  # after "SubPlan 1: "
         inner = inner.inputs[0]
     return inner.asks_groups
 
@@ -27,10 +28,12 @@ def first_rows(wanted: Preference | None) -> int:
     return MOST_ROWS if wanted is None or wanted.row_count is None else max(LEAST_ROWS, round(wanted.row_count))
 
 
-def ahead(assembly: Assembly, outer: PhysicalNode, operator: Operator, inner: Sequence[PhysicalNode],
-          rows: int = MOST_ROWS) -> Operator:
+def ahead(
+    assembly: Assembly, outer: PhysicalNode, operator: Operator, inner: Sequence[PhysicalNode], rows: int = MOST_ROWS
+) -> Operator:
     """What stands for `operator`, that of `outer`, in a loop over the `inner` nodes, whose operators exist."""
     if not (asking := [assembly.made[node] for node in inner if node in assembly.made and asks_groups(node)]):
         return operator
     from phantomdb.core._ext.rows.reads_ahead import ReadAhead
+
     return ReadAhead(operator, assembly.unique_slots(outer.columns), asking, rows)

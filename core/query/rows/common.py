@@ -1,9 +1,10 @@
 """WITH in the row executor: tables that are read more than once, and recursive ones.
 
-    WITH x AS (...) SELECT ... FROM x          the query replaces x
-    ... FROM x AS a, x AS b                    computed once for both
-    WITH RECURSIVE                             computed once: the first rows, then repeated steps on the latest rows
+WITH x AS (...) SELECT ... FROM x          the query replaces x
+... FROM x AS a, x AS b                    computed once for both
+WITH RECURSIVE                             computed once: the first rows, then repeated steps on the latest rows
 """
+
 from __future__ import annotations
 
 from collections import Counter
@@ -16,7 +17,7 @@ from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.rows.parts import ROW_COST, Assembly, NotForRows, PhysicalNode, Preparer
 from phantomdb.core.values.ordering import compared_by
 
-GENERATIONS = 10.0                       # assumed for a recursive query
+GENERATIONS = 10.0  # assumed for a recursive query
 
 
 class CommonTables:
@@ -26,13 +27,15 @@ class CommonTables:
         self._preparer = preparer
         self._inline: dict[int, plan.CommonTable] = {}
         self._kept: dict[int, tuple[plan.CommonTable, PhysicalNode, PhysicalNode | None]] = {}
-        self._latest: set[int] = set()                       # recursive tables whose step is being prepared
+        self._latest: set[int] = set()  # recursive tables whose step is being prepared
 
     def add(self, node: plan.With) -> None:
         """NotForRows: a table depends on outer rows, or a recursive one is volatile."""
-        read = Counter(part.table for part in walk((node.input, tuple([(table.plan, table.recursive)
-                                                                       for table in node.tables])))
-                       if isinstance(part, plan.CommonScan))
+        read = Counter(
+            part.table
+            for part in walk((node.input, tuple([(table.plan, table.recursive) for table in node.tables])))
+            if isinstance(part, plan.CommonScan)
+        )
         for table in node.tables:
             is_volatile = bool(facts(table.plan).traits & VOLATILE)
             if table.recursive is None and read[table.id] <= 1 and not (read[table.id] and is_volatile):
@@ -64,9 +67,13 @@ class CommonTables:
             raise NotForRows
         table, physical, step = self._kept[node.table]
         if node.table in self._latest:
-            return PhysicalNode(f"Latest Rows of w{node.table}", lambda assembly: CommonScanRows(
-                assembly.latest[table.id], assembly.block(node.columns)), node.columns, physical.rows,
-                                ROW_COST * physical.rows)
+            return PhysicalNode(
+                f"Latest Rows of w{node.table}",
+                lambda assembly: CommonScanRows(assembly.latest[table.id], assembly.block(node.columns)),
+                node.columns,
+                physical.rows,
+                ROW_COST * physical.rows,
+            )
 
         def make(assembly: Assembly) -> Operator:
             return CommonScanRows(self._rows(assembly, table, physical, step), assembly.block(node.columns))
@@ -77,8 +84,9 @@ class CommonTables:
         return PhysicalNode(name, make, node.columns, rows, cost, [physical, *([] if step is None else [step])])
 
     @staticmethod
-    def _rows(assembly: Assembly, table: plan.CommonTable, physical: PhysicalNode,
-              step: PhysicalNode | None) -> CommonRows:
+    def _rows(
+        assembly: Assembly, table: plan.CommonTable, physical: PhysicalNode, step: PhysicalNode | None
+    ) -> CommonRows:
         cached = assembly.common.get(table.id)
         if cached is not None:
             return cached
@@ -94,5 +102,9 @@ class CommonTables:
 
 def _is_read_inside(step: plan.Node, table: int) -> bool:
     """Whether a subquery in an expression reads the table. Such a subquery would keep outdated rows."""
-    return any(isinstance(inner, plan.CommonScan) and inner.table == table
-               for part in walk(step) if isinstance(part, plan.Subquery) for inner in walk(part.plan))
+    return any(
+        isinstance(inner, plan.CommonScan) and inner.table == table
+        for part in walk(step)
+        if isinstance(part, plan.Subquery)
+        for inner in walk(part.plan)
+    )

@@ -10,6 +10,7 @@ vector executor takes over.
 
 A RowPlan is cached as long as its catalog and its estimates are valid, so repeated statements need no planning.
 """
+
 from __future__ import annotations
 
 from collections import Counter
@@ -54,10 +55,10 @@ Row = tuple[Any, ...]
 # since the vector executor reads all of them.
 MOST_COST = 4000.0
 TABLE_SHARE = 0.02
-MOST_REJECTED = 10_000                   # rows that plain comparisons drop while DuckDB would plan; they come on top
-READ_FACTOR = 4                          # a run gives up after reading this many times the rows of the limit
-OVERRUN_FACTOR = 2                       # a run that reads this many times its cost casts doubt on the estimates
-FILTER_FRACTION = 0.3                    # of the rows, assumed for a condition without statistics
+MOST_REJECTED = 10_000  # rows that plain comparisons drop while DuckDB would plan; they come on top
+READ_FACTOR = 4  # a run gives up after reading this many times the rows of the limit
+OVERRUN_FACTOR = 2  # a run that reads this many times its cost casts doubt on the estimates
+FILTER_FRACTION = 0.3  # of the rows, assumed for a condition without statistics
 
 
 class RowPlan(PlanRun):
@@ -76,8 +77,12 @@ class RowPlan(PlanRun):
         root = assembly.operator(self._root)
         self.needs_rows = self.needs_rows or assembly.needs_rows
         outputs = [assembly.slots[column.id] for column in preparer.query.columns]
-        return (RowProgram(preparer.engine.store.engine, root, assembly.width, outputs, assembly.context,
-                           assembly.subqueries), assembly.context)
+        return (
+            RowProgram(
+                preparer.engine.store.engine, root, assembly.width, outputs, assembly.context, assembly.subqueries
+            ),
+            assembly.context,
+        )
 
     @property
     def summary(self) -> NodeSummary:
@@ -85,8 +90,15 @@ class RowPlan(PlanRun):
         return self._root.summary()
 
 
-def prepare(query: plan.Query, catalog: Catalog, engine: QueryEngine, core: TransactionCore | None = None, *,
-            is_forced: bool = False, known: dict[int, TableFigures] | None = None) -> RowPlan | None:
+def prepare(
+    query: plan.Query,
+    catalog: Catalog,
+    engine: QueryEngine,
+    core: TransactionCore | None = None,
+    *,
+    is_forced: bool = False,
+    known: dict[int, TableFigures] | None = None,
+) -> RowPlan | None:
     """A plan for the optimized query, or None. `is_forced`: even if the vector executor is cheaper. Queries for stored
     records are always forced, since the vector executor cannot return them. `core`: a transaction whose own rows count
     in new estimates. `known` gets the figures on which the choice rests, by table."""
@@ -121,11 +133,11 @@ class _Preparer:
         self.is_repeated = False
         self._is_beside_writes = bool(facts(query.plan).traits & WRITES)
         self._uses: Counter[int] = Counter()
-        self._users: set[int] = set()                        # ids of the expressions counted in _uses
+        self._users: set[int] = set()  # ids of the expressions counted in _uses
         # values include the conditions, so that their ids stay unique
         self._under: dict[Any, tuple[PhysicalNode | None, Any]] = {}
-        self._subplans: dict[int, tuple[PhysicalNode, bool]] = {}     # by id of the subquery
-        self._subqueries: list[plan.Subquery] = []           # kept, so that their ids are not reused
+        self._subplans: dict[int, tuple[PhysicalNode, bool]] = {}  # by id of the subquery
+        self._subqueries: list[plan.Subquery] = []  # kept, so that their ids are not reused
         self._common = CommonTables(self)
 
     # ---------------------------------------------------------------- shared by all modules
@@ -144,13 +156,18 @@ class _Preparer:
                 self._users.add(id(part))
                 self._uses.update(facts(part).columns)
         # conditions that planning created were not counted
-        return self._uses[column.id] > sum(1 for part in answered
-                                           if column.id in facts(part).columns and id(part) in self._users)
+        return self._uses[column.id] > sum(
+            1 for part in answered if column.id in facts(part).columns and id(part) in self._users
+        )
 
     def subplans(self, expressions: Iterable[plan.Expression]) -> list[PhysicalNode]:
         """The plans of all subqueries in expressions, which run each time the expressions are computed."""
-        return [self.subplan(subquery)[0] for expression in expressions if facts(expression).traits & SUBQUERY
-                for subquery in _subqueries(expression)]
+        return [
+            self.subplan(subquery)[0]
+            for expression in expressions
+            if facts(expression).traits & SUBQUERY
+            for subquery in _subqueries(expression)
+        ]
 
     def subplan(self, subquery: plan.Subquery) -> tuple[PhysicalNode, bool]:
         """(the plan of a subquery in an expression, whether its result may differ for each outer row)"""
@@ -158,8 +175,9 @@ class _Preparer:
         if cached is None:
             is_correlated = bool(facts(subquery.plan).columns)
             before, self.is_repeated = self.is_repeated, is_correlated
-            physical = self.node(subquery.plan,
-                                 Preference((), 1.0) if subquery.kind is plan.SubqueryKind.EXISTS else None)
+            physical = self.node(
+                subquery.plan, Preference((), 1.0) if subquery.kind is plan.SubqueryKind.EXISTS else None
+            )
             self.is_repeated = before
             cached = self._subplans[id(subquery)] = physical, is_correlated
             self._subqueries.append(subquery)
@@ -168,8 +186,9 @@ class _Preparer:
 
     # ---------------------------------------------------------------- nodes
 
-    def under(self, node: plan.Node, conditions: list[plan.Expression],
-              wanted: Preference | None = None) -> PhysicalNode:
+    def under(
+        self, node: plan.Node, conditions: list[plan.Expression], wanted: Preference | None = None
+    ) -> PhysicalNode:
         """`node` with additional conditions. Results are cached, since joins repeat their requests."""
         key = (id(node), wanted, self.is_repeated, *map(id, conditions))
         if key not in self._under:
@@ -189,6 +208,7 @@ class _Preparer:
         match node:
             case plan.Scan():
                 from phantomdb.core.query.rows import scans
+
                 return scans.scan(self, node, (), wanted)
             case plan.Filter():
                 return self.filter(node, wanted)
@@ -196,6 +216,7 @@ class _Preparer:
                 return self.project(node, wanted)
             case plan.Join():
                 from phantomdb.core.query.rows import joins as row_joins
+
                 return row_joins.join(self, node, wanted)
             case plan.Sort():
                 return self.sort(node, None)
@@ -203,25 +224,31 @@ class _Preparer:
                 return self.node(node.input, wanted) if node.is_barrier else self.limit(node)
             case plan.Aggregate():
                 from phantomdb.core.query.rows import aggregates
+
                 return aggregates.aggregate(self, node)
             case plan.Window():
                 from phantomdb.core.query.rows import windows
+
                 return windows.window(self, node)
             case plan.Values():
                 return self.values(node)
             case plan.TableFunction():
                 from phantomdb.core.query.rows import functions
+
                 return functions.table_function(self, node)
             case plan.VirtualTable():
                 from phantomdb.core.query.rows import functions
+
                 return functions.virtual_table(self, node)
             case plan.RowsByKey():
                 from phantomdb.core.query.rows import scans
+
                 return scans.by_key(self, node)
             case plan.Distinct():
                 return self.distinct(node)
             case plan.SetOperation():
                 from phantomdb.core.query.rows import sets
+
                 return sets.set_operation(self, node)
             case plan.With():
                 return self.common(node)
@@ -240,8 +267,17 @@ class _Preparer:
         def make(assembly: Assembly) -> Operator:
             return SortRows(assembly.operator(below), [], assembly.unique_slots(below.columns))
 
-        return PhysicalNode("Materialize", make, below.columns, below.rows, below.cost + below.rows * ROW_COST, [below],
-                            None, below.order, below.fixed)
+        return PhysicalNode(
+            "Materialize",
+            make,
+            below.columns,
+            below.rows,
+            below.cost + below.rows * ROW_COST,
+            [below],
+            None,
+            below.order,
+            below.fixed,
+        )
 
     def values(self, node: plan.Values) -> PhysicalNode:
         def make(assembly: Assembly) -> Operator:
@@ -249,12 +285,18 @@ class _Preparer:
             return ValuesRows(rows, assembly.block(node.columns))
 
         subplans = self.subplans(chain.from_iterable(node.rows))
-        return PhysicalNode("Values" if node.columns else "Result", make, node.columns, float(len(node.rows)),
-                            ROW_COST * len(node.rows) + _cost(subplans), subplans)
+        return PhysicalNode(
+            "Values" if node.columns else "Result",
+            make,
+            node.columns,
+            float(len(node.rows)),
+            ROW_COST * len(node.rows) + _cost(subplans),
+            subplans,
+        )
 
     def filter(self, node: plan.Filter, wanted: Preference | None) -> PhysicalNode:
         conditions = conjuncts(node.condition)
-        if facts(node.condition).traits & WRITES:            # these come last, and see the rows that are left
+        if facts(node.condition).traits & WRITES:  # these come last, and see the rows that are left
             last = [condition for condition in conditions if facts(condition).traits & WRITES]
             first = [condition for condition in conditions if not facts(condition).traits & WRITES]
             return self.filtered(self.node(filtered(node.input, first)), last)
@@ -263,14 +305,17 @@ class _Preparer:
             conditions, wanted = [condition for condition in conditions if not _is_semi_join(condition)], None
         if isinstance(node.input, plan.Scan):
             from phantomdb.core.query.rows import scans
+
             below = scans.scan(self, node.input, conditions, wanted)
         elif isinstance(node.input, plan.VirtualTable) and self.is_repeated:
             from phantomdb.core.query.rows import functions
+
             below = self.filtered(functions.virtual_table(self, node.input, conditions), conditions)
         else:
             below = self.filtered(self.node(node.input, wanted), conditions)
         for condition in joins:
             from phantomdb.core.query.rows import joins as row_joins
+
             is_anti = isinstance(condition, plan.Call)
             subquery: Any = condition.arguments[0] if isinstance(condition, plan.Call) else condition
             joined = row_joins.semi_join(self, below, subquery, is_anti)
@@ -288,8 +333,17 @@ class _Preparer:
         subplans = self.subplans(conditions)
         cost = below.cost + below.rows * (ROW_COST * len(conditions) + _cost(subplans))
         rows = max(min(1.0, below.rows), below.rows * FILTER_FRACTION ** len(conditions))
-        return PhysicalNode("Filter", make, below.columns, rows, cost, [below, *subplans],
-                            lambda: {"Condition": conditions}, below.order, below.fixed)
+        return PhysicalNode(
+            "Filter",
+            make,
+            below.columns,
+            rows,
+            cost,
+            [below, *subplans],
+            lambda: {"Condition": conditions},
+            below.order,
+            below.fixed,
+        )
 
     def project(self, node: plan.Project, wanted: Preference | None) -> PhysicalNode:
         below = self.node(node.input, _under(node, wanted))
@@ -313,8 +367,13 @@ class _Preparer:
                 else:
                     new_slots[item.column.id] = slot = assembly.new_slot()
                     items.append((slot, assembly.expression(item.expression)))
-            operator = ahead(assembly, below, operator, _rehearsed(subplans, [item.expression for item in computed]),
-                             first_rows(wanted))
+            operator = ahead(
+                assembly,
+                below,
+                operator,
+                _rehearsed(subplans, [item.expression for item in computed]),
+                first_rows(wanted),
+            )
             slots.update(new_slots)
             return ComputeRows(operator, items, is_volatile) if items else operator
 
@@ -325,36 +384,67 @@ class _Preparer:
             if number not in renamed:
                 break
             order.append((renamed[number], down, nulls))
-        return PhysicalNode("Project", make, tuple([item.column for item in node.items]), below.rows, cost,
-                            [below, *subplans], lambda: {"Items": [item.expression for item in node.items]},
-                            tuple(order), frozenset([renamed[number] for number in below.fixed if number in renamed]),
-                            skips=below.skips and not is_volatile)
+        return PhysicalNode(
+            "Project",
+            make,
+            tuple([item.column for item in node.items]),
+            below.rows,
+            cost,
+            [below, *subplans],
+            lambda: {"Items": [item.expression for item in node.items]},
+            tuple(order),
+            frozenset([renamed[number] for number in below.fixed if number in renamed]),
+            skips=below.skips and not is_volatile,
+        )
 
     # ---------------------------------------------------------------- order and limit
 
     def sort(self, node: plan.Sort, row_count: float | None) -> PhysicalNode:
-        keys = tuple([(key.expression.id, key.is_descending, key.nulls_first) for key in node.keys
-                      if isinstance(key.expression, plan.Column)])
+        keys = tuple(
+            [
+                (key.expression.id, key.is_descending, key.nulls_first)
+                for key in node.keys
+                if isinstance(key.expression, plan.Column)
+            ]
+        )
         wanted = Preference(keys, row_count) if len(keys) == len(node.keys) else None
         below = self.node(node.input, wanted)
         from phantomdb.core.query.planning.access import order_match
+
         if wanted is not None and order_match(below.order, wanted.order, list(below.fixed)) is False:
             return below
 
         def make(assembly: Assembly) -> Operator:
             operator = assembly.operator(below)
-            sort_keys = [(assembly.expression(key.expression), compared_by(key.expression.type), key.is_descending,
-                          key.nulls_first) for key in node.keys]
+            sort_keys = [
+                (
+                    assembly.expression(key.expression),
+                    compared_by(key.expression.type),
+                    key.is_descending,
+                    key.nulls_first,
+                )
+                for key in node.keys
+            ]
             return SortRows(operator, sort_keys, assembly.unique_slots(below.columns))
 
         subplans = self.subplans([key.expression for key in node.keys])
         cost = below.cost + below.rows * (SORT_COST + _cost(subplans))
-        return PhysicalNode("Sort", make, below.columns, below.rows, cost, [below, *subplans],
-                            lambda: {"Sort Key": node.keys}, keys if wanted is not None else (), below.fixed)
+        return PhysicalNode(
+            "Sort",
+            make,
+            below.columns,
+            below.rows,
+            cost,
+            [below, *subplans],
+            lambda: {"Sort Key": node.keys},
+            keys if wanted is not None else (),
+            below.fixed,
+        )
 
     def limit(self, node: plan.Limit) -> PhysicalNode:
         if node.with_ties:
             from phantomdb.core.query.rows import sets
+
             return sets.limit_with_ties(self, node, _number)
         known = _known_count(node.count)
         skipped = 0.0 if node.offset is None else _known_count(node.offset)
@@ -364,8 +454,10 @@ class _Preparer:
         else:
             below = self.node(node.input, Preference((), most))
         details: dict[str, Detail] = {
-            name: [expression] for name, expression in (("Count", node.count), ("Offset", node.offset))
-            if expression is not None}
+            name: [expression]
+            for name, expression in (("Count", node.count), ("Offset", node.offset))
+            if expression is not None
+        }
 
         def make(assembly: Assembly) -> Operator:
             operator = assembly.operator(below)
@@ -378,8 +470,9 @@ class _Preparer:
         cost = below.cost + _cost(subplans)
         if skipped and below.skips:
             cost -= min(skipped, below.rows) * (1 - SKIP_COST)
-        return PhysicalNode("Limit", make, below.columns, rows, cost, [below, *subplans], lambda: details, below.order,
-                            below.fixed)
+        return PhysicalNode(
+            "Limit", make, below.columns, rows, cost, [below, *subplans], lambda: details, below.order, below.fixed
+        )
 
     # ---------------------------------------------------------------- duplicates, WITH
 
@@ -392,9 +485,17 @@ class _Preparer:
         def make(assembly: Assembly) -> Operator:
             return DistinctRows(assembly.operator(below), assembly.keys(on))
 
-        return PhysicalNode("Distinct", make, columns, below.rows,
-                            below.cost + below.rows * (SORT_COST + _cost(subplans)), [below, *subplans],
-                            lambda: {} if node.on is None else {"On": on}, below.order, below.fixed)
+        return PhysicalNode(
+            "Distinct",
+            make,
+            columns,
+            below.rows,
+            below.cost + below.rows * (SORT_COST + _cost(subplans)),
+            [below, *subplans],
+            lambda: {} if node.on is None else {"On": on},
+            below.order,
+            below.fixed,
+        )
 
     def common(self, node: plan.With) -> PhysicalNode:
         self._common.add(node)
@@ -411,6 +512,7 @@ class _Preparer:
 
 
 # -------------------------------------------------------------------- parts
+
 
 def _has_unread_effects(query: plan.Query) -> bool:
     """Whether a call with effects gives a column that is not needed. DuckDB would not make that call. It drops the
@@ -477,7 +579,8 @@ def _is_semi_join(condition: plan.Expression) -> bool:
         return isinstance(inner, plan.Subquery) and inner.kind is plan.SubqueryKind.EXISTS
     return isinstance(condition, plan.Subquery) and (
         condition.kind is plan.SubqueryKind.EXISTS
-        or (condition.kind is plan.SubqueryKind.ANY and condition.operator == "="))
+        or (condition.kind is plan.SubqueryKind.ANY and condition.operator == "=")
+    )
 
 
 def _under(node: plan.Project, wanted: Preference | None) -> Preference | None:

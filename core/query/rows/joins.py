@@ -4,6 +4,7 @@ Inner joins are split into their tables and conditions. The first table is the o
 the cheapest is added, until all are joined. Its rows are found for each earlier row by key or index (NestedLoop), or in
 a hash table of all its rows (HashJoin). Outer joins keep their order. EXISTS and IN in a condition are joins, too.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
@@ -18,8 +19,8 @@ from phantomdb.core.query.rows.parts import ROW_COST, Assembly, Detail, NotForRo
 from phantomdb.core.values import BOOL
 from phantomdb.core.values.ordering import compared_by
 
-MOST_TABLES = 8                          # in a chain of inner joins
-LEAST_COST = 4.0                         # a nested loop that costs no more is not compared with a hash join
+MOST_TABLES = 8  # in a chain of inner joins
+LEAST_COST = 4.0  # a nested loop that costs no more is not compared with a hash join
 _KINDS = {INNER: "inner", LEFT: "left", SEMI: "semi", ANTI: "anti"}
 Conditions = list[plan.Expression]
 
@@ -36,8 +37,15 @@ def join(preparer: Preparer, node: plan.Join, wanted: Preference | None = None) 
     sides = (node.right, node.left) if node.kind is plan.JoinKind.RIGHT else (node.left, node.right)
     mode = INNER if node.kind in (plan.JoinKind.INNER, plan.JoinKind.CROSS) else LEFT
     left = preparer.node(sides[0], wanted)
-    return _joined(preparer, left, sides[1], conjuncts(node.condition), mode, may_hash=not node.is_lateral,
-                   batch_rows=first_rows(wanted))
+    return _joined(
+        preparer,
+        left,
+        sides[1],
+        conjuncts(node.condition),
+        mode,
+        may_hash=not node.is_lateral,
+        batch_rows=first_rows(wanted),
+    )
 
 
 def semi_join(preparer: Preparer, left: PhysicalNode, subquery: plan.Subquery, is_anti: bool) -> PhysicalNode | None:
@@ -47,8 +55,9 @@ def semi_join(preparer: Preparer, left: PhysicalNode, subquery: plan.Subquery, i
     if subquery.kind is plan.SubqueryKind.EXISTS:
         return _joined(preparer, left, subquery.plan, [], ANTI if is_anti else SEMI, may_hash=False)
     if subquery.kind is plan.SubqueryKind.ANY and subquery.operator == "=" and not is_anti:
-        conditions: Conditions = [plan.Call(BOOL, "=", (value, column))
-                                  for value, column in zip(subquery.left, subquery.outputs, strict=True)]
+        conditions: Conditions = [
+            plan.Call(BOOL, "=", (value, column)) for value, column in zip(subquery.left, subquery.outputs, strict=True)
+        ]
         return _joined(preparer, left, subquery.plan, conditions, SEMI, may_hash=True)
     return None
 
@@ -65,17 +74,25 @@ def _full(preparer: Preparer, node: plan.Join) -> PhysicalNode:
     def make(assembly: Assembly) -> Operator:
         inputs, sources = [assembly.operator(joined)], [assembly.slots_of(joined.columns)]
         inputs.append(assembly.operator(alone))
-        null = assembly.new_slot()                           # nobody writes there
+        null = assembly.new_slot()  # nobody writes there
         sources.append([assembly.slots[column.id] if column.id in theirs else null for column in joined.columns])
         base = assembly.block(joined.columns)
         return AppendRows(inputs, sources, range(base, base + len(joined.columns)))
 
     rows = joined.rows + alone.rows
-    return PhysicalNode("Full Join", make, joined.columns, rows, joined.cost + alone.cost + rows * ROW_COST,
-                        [joined, alone], lambda: {"Condition": conditions} if conditions else {})
+    return PhysicalNode(
+        "Full Join",
+        make,
+        joined.columns,
+        rows,
+        joined.cost + alone.cost + rows * ROW_COST,
+        [joined, alone],
+        lambda: {"Condition": conditions} if conditions else {},
+    )
 
 
 # -------------------------------------------------------------------- inner joins
+
 
 def _flat(node: plan.Node) -> tuple[list[plan.Node], Conditions]:
     """(the inputs of a chain of inner joins, all their conditions)"""
@@ -86,13 +103,16 @@ def _flat(node: plan.Node) -> tuple[list[plan.Node], Conditions]:
     return [node], []
 
 
-def _inner(preparer: Preparer, relations: Sequence[plan.Node], conditions: Conditions,
-           wanted: Preference | None) -> PhysicalNode:
+def _inner(
+    preparer: Preparer, relations: Sequence[plan.Node], conditions: Conditions, wanted: Preference | None
+) -> PhysicalNode:
     """Joins `relations`. Sets refer to conditions and relations by their indexes."""
     own = [facts(relation).created for relation in relations]
     # the relations that each condition reads; any other column belongs to outer rows
-    named = [frozenset([number for number, columns in enumerate(own) if not columns.isdisjoint(facts(part).columns)])
-             for part in conditions]
+    named = [
+        frozenset([number for number, columns in enumerate(own) if not columns.isdisjoint(facts(part).columns)])
+        for part in conditions
+    ]
     waiting = set(range(len(relations)))
     left_over = set(range(len(conditions)))
 
@@ -122,8 +142,15 @@ def _inner(preparer: Preparer, relations: Sequence[plan.Node], conditions: Condi
             if linked and number not in linked and (number not in starts or starts[number].rows > 1):
                 continue
             try:
-                candidate = _joined(preparer, current, relations[number], about({*joined, number}), INNER,
-                                    may_hash=True, batch_rows=first_rows(wanted))
+                candidate = _joined(
+                    preparer,
+                    current,
+                    relations[number],
+                    about({*joined, number}),
+                    INNER,
+                    may_hash=True,
+                    batch_rows=first_rows(wanted),
+                )
             except NotForRows:
                 continue
             if best is None or candidate.cost + candidate.rows < best[0]:
@@ -134,8 +161,16 @@ def _inner(preparer: Preparer, relations: Sequence[plan.Node], conditions: Condi
         joined.add(added)
 
 
-def _joined(preparer: Preparer, left: PhysicalNode, right: plan.Node, conditions: Conditions, mode: int, *,
-            may_hash: bool, batch_rows: int = MOST_ROWS) -> PhysicalNode:
+def _joined(
+    preparer: Preparer,
+    left: PhysicalNode,
+    right: plan.Node,
+    conditions: Conditions,
+    mode: int,
+    *,
+    may_hash: bool,
+    batch_rows: int = MOST_ROWS,
+) -> PhysicalNode:
     """The cheaper of a nested loop and a hash join."""
     nested = None
     try:
@@ -156,8 +191,9 @@ def _joined(preparer: Preparer, left: PhysicalNode, right: plan.Node, conditions
     return nested
 
 
-def _nested(preparer: Preparer, left: PhysicalNode, right: plan.Node, conditions: Conditions,
-            mode: int, batch_rows: int) -> PhysicalNode:
+def _nested(
+    preparer: Preparer, left: PhysicalNode, right: plan.Node, conditions: Conditions, mode: int, batch_rows: int
+) -> PhysicalNode:
     one = Preference((), 1.0) if mode in (SEMI, ANTI) else None
     before, preparer.is_repeated = preparer.is_repeated, preparer.is_repeated or one is not None
     try:
@@ -171,13 +207,15 @@ def _nested(preparer: Preparer, left: PhysicalNode, right: plan.Node, conditions
             before = ahead(assembly, left, before, [inner], batch_rows)
         return NestedLoop(before, after, mode, (), assembly.unique_slots(inner.columns) if mode == LEFT else ())
 
-    cost = left.cost + left.rows * (inner.cost if one is None else min(inner.cost, inner.cost / max(1.0, inner.rows)
-                                                                       + 2.0))
+    cost = left.cost + left.rows * (
+        inner.cost if one is None else min(inner.cost, inner.cost / max(1.0, inner.rows) + 2.0)
+    )
     return _physical(left, inner, make, mode, cost, left.rows * inner.rows, f"Nested Loop ({_KINDS[mode]})", ())
 
 
-def _hashed(preparer: Preparer, left: PhysicalNode, right: plan.Node, conditions: Conditions,
-            mode: int) -> PhysicalNode | None:
+def _hashed(
+    preparer: Preparer, left: PhysicalNode, right: plan.Node, conditions: Conditions, mode: int
+) -> PhysicalNode | None:
     theirs = facts(right).created
     ours = {column.id for column in left.columns}
     if not facts(right).columns.isdisjoint(ours):
@@ -197,37 +235,69 @@ def _hashed(preparer: Preparer, left: PhysicalNode, right: plan.Node, conditions
     def make(assembly: Assembly) -> Operator:
         before, after = assembly.operator(left), assembly.operator(inner)
         ones, others = zip(*pairs, strict=True)
-        return HashJoin(before, after, assembly.expressions(ones), assembly.expressions(others),
-                        [compared_by(one.type) for one in ones], mode, assembly.expressions(tested),
-                        assembly.unique_slots(inner.columns))
+        return HashJoin(
+            before,
+            after,
+            assembly.expressions(ones),
+            assembly.expressions(others),
+            [compared_by(one.type) for one in ones],
+            mode,
+            assembly.expressions(tested),
+            assembly.unique_slots(inner.columns),
+        )
 
     cost = left.cost + inner.cost + (left.rows + 2 * inner.rows) * ROW_COST
     rows = left.rows * inner.rows / max(1.0, left.rows, inner.rows)
     return _physical(left, inner, make, mode, cost, rows, f"Hash Join ({_KINDS[mode]})", conditions)
 
 
-def _pair(condition: plan.Expression, ours: set[int],
-          theirs: frozenset[int]) -> tuple[plan.Expression, plan.Expression] | None:
+def _pair(
+    condition: plan.Expression, ours: set[int], theirs: frozenset[int]
+) -> tuple[plan.Expression, plan.Expression] | None:
     """(left side, right side) of an equality of the same type between the two inputs."""
     if not isinstance(condition, plan.Call) or condition.name != "=" or facts(condition).traits & SUBQUERY:
         return None
     for one, other in (condition.arguments, condition.arguments[::-1]):
         mine, its = facts(one).columns, facts(other).columns
-        if mine & ours and not mine & theirs and its & theirs and not its & ours and one.type.kind is other.type.kind \
-                and one.type.is_padded == other.type.is_padded:
+        if (
+            mine & ours
+            and not mine & theirs
+            and its & theirs
+            and not its & ours
+            and one.type.kind is other.type.kind
+            and one.type.is_padded == other.type.is_padded
+        ):
             return one, other
     return None
 
 
-def _physical(left: PhysicalNode, inner: PhysicalNode, make: Callable[[Assembly], Operator], mode: int, cost: float,
-              rows: float, name: str, conditions: Sequence[plan.Expression]) -> PhysicalNode:
+def _physical(
+    left: PhysicalNode,
+    inner: PhysicalNode,
+    make: Callable[[Assembly], Operator],
+    mode: int,
+    cost: float,
+    rows: float,
+    name: str,
+    conditions: Sequence[plan.Expression],
+) -> PhysicalNode:
     def details() -> dict[str, Detail]:
         return {"Condition": conditions} if conditions else {}
 
     if mode in (SEMI, ANTI):
-        return PhysicalNode(name, make, left.columns, max(1.0, left.rows * 0.5), cost, [left, inner], details,
-                            left.order, left.fixed)
+        return PhysicalNode(
+            name, make, left.columns, max(1.0, left.rows * 0.5), cost, [left, inner], details, left.order, left.fixed
+        )
     rows = max(rows, left.rows) if mode == LEFT else rows
     fixed = left.fixed | inner.fixed if mode == INNER and left.rows <= 1 else left.fixed
-    return PhysicalNode(name, make, (*left.columns, *inner.columns), rows, cost + rows * ROW_COST, [left, inner],
-                        details, left.order, fixed)
+    return PhysicalNode(
+        name,
+        make,
+        (*left.columns, *inner.columns),
+        rows,
+        cost + rows * ROW_COST,
+        [left, inner],
+        details,
+        left.order,
+        fixed,
+    )

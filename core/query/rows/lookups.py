@@ -3,6 +3,7 @@
 Reading all rows takes too long for such a table, and DuckDB needs milliseconds for any statement. A run gives up while
 the table has no copy, so the vector executor makes one.
 """
+
 from __future__ import annotations
 
 from collections.abc import Sequence
@@ -18,18 +19,20 @@ from phantomdb.core.query.planning.access_terms import MIRRORED, Term, terms
 from phantomdb.core.query.rows.parts import Assembly, Detail, PhysicalNode, Preparer
 from phantomdb.core.values import Kind
 
-FEWEST_ROWS = 10_000                     # a smaller table is scanned, and needs no copy
+FEWEST_ROWS = 10_000  # a smaller table is scanned, and needs no copy
 MOST_ROWS = 150_000
-START_COST = 1500.0                      # in units of a row read in key order
-COMPARED_COST = 0.01                     # for each row of the table
+START_COST = 1500.0  # in units of a row read in key order
+COMPARED_COST = 0.01  # for each row of the table
 MATCH_COST = 6.0
 # Kinds that Arrow compares as we do. Others order NaN differently, or have several scales.
-_KINDS = frozenset({Kind.BOOL, Kind.INT, Kind.TEXT, Kind.BYTES, Kind.DATE, Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ,
-                    Kind.UUID})
+_KINDS = frozenset(
+    {Kind.BOOL, Kind.INT, Kind.TEXT, Kind.BYTES, Kind.DATE, Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.UUID}
+)
 
 
-def lookup(preparer: Preparer, node: plan.Scan, conditions: Sequence[plan.Expression], whole: PhysicalNode
-           ) -> PhysicalNode | None:
+def lookup(
+    preparer: Preparer, node: plan.Scan, conditions: Sequence[plan.Expression], whole: PhysicalNode
+) -> PhysicalNode | None:
     """A cheaper way to the rows of `whole`, which reads all of the table; None: there is none."""
     engine, table, figures = preparer.engine, preparer.catalog.table(node.table), preparer.figures(node.table)
     if not FEWEST_ROWS <= figures.row_count <= MOST_ROWS or not preparer.may_give_up or preparer.is_repeated:
@@ -43,36 +46,59 @@ def lookup(preparer: Preparer, node: plan.Scan, conditions: Sequence[plan.Expres
             by_column.setdefault(term.side.id, []).append(term)
     if not by_column:
         return None
-    matches, column = min((choose(table, node, [term.condition for term in some], figures).estimated_rows, number)
-                          for number, some in by_column.items())
+    matches, column = min(
+        (choose(table, node, [term.condition for term in some], figures).estimated_rows, number)
+        for number, some in by_column.items()
+    )
     cost, chosen = START_COST + figures.row_count * COMPARED_COST + matches * MATCH_COST, by_column[column]
     if cost >= whole.cost or not engine.copies.is_allowed:
         return None
 
     def make(assembly: Assembly) -> Operator:
         from phantomdb.core.query.copies.lookups import row_keys
+
         assembly.needs_rows = True
         values, context = assembly.expressions([term.value for term in chosen]), assembly.context
 
         def keys(frame: list[Any]) -> list[bytes]:
-            found = row_keys(engine.copies, context.rows, layout, column, [
-                (term.operator, value(frame), term.value.type) for term, value in zip(chosen, values, strict=True)])
+            found = row_keys(
+                engine.copies,
+                context.rows,
+                layout,
+                column,
+                [(term.operator, value(frame), term.value.type) for term, value in zip(chosen, values, strict=True)],
+            )
             if found is None:
                 raise TooManyRows
             return found
 
         base = assembly.block(whole.columns)
-        return KeyedRead(layout.reader(engine.store.engine, [item.source for item in node.columns]), RowFunction(keys),
-                         assembly.expressions(conditions), base)
+        return KeyedRead(
+            layout.reader(engine.store.engine, [item.source for item in node.columns]),
+            RowFunction(keys),
+            assembly.expressions(conditions),
+            base,
+        )
 
-    details: dict[str, Detail] = {"Access": f"rows by the values of {table.column_by_id(column).name} in memory",
-                                  "Filter": conditions}
+    details: dict[str, Detail] = {
+        "Access": f"rows by the values of {table.column_by_id(column).name} in memory",
+        "Filter": conditions,
+    }
     return PhysicalNode(whole.name, make, whole.columns, whole.rows, cost, details=lambda: details)
 
 
 def _is_plain(term: Term) -> bool:
     """Whether it compares a column with a value of the same kind that is known before the run."""
     own, other = term.side.type, term.value.type
-    return isinstance(term.condition, plan.Call) and term.condition.name in MIRRORED and not term.path and (
-        own.kind in _KINDS and other.kind is own.kind and not own.is_padded and not other.is_padded
-        and not facts(term.value).columns)
+    return (
+        isinstance(term.condition, plan.Call)
+        and term.condition.name in MIRRORED
+        and not term.path
+        and (
+            own.kind in _KINDS
+            and other.kind is own.kind
+            and not own.is_padded
+            and not other.is_padded
+            and not facts(term.value).columns
+        )
+    )

@@ -8,6 +8,7 @@ A node of a plan becomes a PhysicalNode, with its estimates, its form in EXPLAIN
 operator (core/_ext/rows/row_operators). A node may have several candidates, so an Assembly creates the operators of the
 chosen ones alone, for each program.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -30,9 +31,9 @@ if TYPE_CHECKING:
     from phantomdb.core.query.planning.figures import TableFigures
 
 # The unit of cost is one row of a table read in key order.
-SORT_COST = 0.5                          # for each row that is stored and sorted
-ROW_COST = 0.2                           # for each row that is computed, tested or joined
-SKIP_COST = 0.05                         # for each row of a scan that OFFSET skips
+SORT_COST = 0.5  # for each row that is stored and sorted
+ROW_COST = 0.2  # for each row that is computed, tested or joined
+SKIP_COST = 0.05  # for each row of a scan that OFFSET skips
 
 Detail = str | Sequence[plan.Expression | plan.SortKey]
 RowOrder = tuple[tuple[int, bool, bool | None], ...]
@@ -66,19 +67,43 @@ class PhysicalNode:
     part of the cost that arises only once if the node runs for each outer row; `skips`: it can skip rows without
     reading them; `asks_groups`: see ahead.py; `rejected`: the rows that its scans drop by plain comparisons."""
 
-    __slots__ = ("asks_groups", "columns", "cost", "details", "fixed", "inputs", "make", "name", "once", "operator",
-                 "order", "rejected", "rows", "skips")
+    __slots__ = (
+        "asks_groups",
+        "columns",
+        "cost",
+        "details",
+        "fixed",
+        "inputs",
+        "make",
+        "name",
+        "once",
+        "operator",
+        "order",
+        "rejected",
+        "rows",
+        "skips",
+    )
 
-    def __init__(self, name: str, make: Callable[[Assembly], Operator], columns: tuple[plan.Column, ...], rows: float,
-                 cost: float, inputs: Sequence[PhysicalNode] = (),
-                 details: Callable[[], Mapping[str, Detail]] | None = None, order: RowOrder = (),
-                 fixed: frozenset[int] = frozenset(), once: float = 0.0, skips: bool = False) -> None:
+    def __init__(
+        self,
+        name: str,
+        make: Callable[[Assembly], Operator],
+        columns: tuple[plan.Column, ...],
+        rows: float,
+        cost: float,
+        inputs: Sequence[PhysicalNode] = (),
+        details: Callable[[], Mapping[str, Detail]] | None = None,
+        order: RowOrder = (),
+        fixed: frozenset[int] = frozenset(),
+        once: float = 0.0,
+        skips: bool = False,
+    ) -> None:
         self.name, self.make, self.columns, self.rows, self.cost = name, make, columns, rows, cost
         self.inputs, self.details, self.order, self.fixed, self.skips = inputs, details, order, fixed, skips
         self.once: float = once + sum([physical.once for physical in inputs])
         self.rejected: float = sum([physical.rejected for physical in inputs])
         self.asks_groups = False
-        self.operator: Operator | None = None                # the operator created last
+        self.operator: Operator | None = None  # the operator created last
 
     def summary(self) -> NodeSummary:
         details = {} if self.details is None else dict(self.details())
@@ -96,8 +121,9 @@ class Preparer(Protocol):
     is_repeated: bool
 
     def node(self, node: plan.Node, wanted: Preference | None = None) -> PhysicalNode: ...
-    def under(self, node: plan.Node, conditions: list[plan.Expression],
-              wanted: Preference | None = None) -> PhysicalNode: ...
+    def under(
+        self, node: plan.Node, conditions: list[plan.Expression], wanted: Preference | None = None
+    ) -> PhysicalNode: ...
     def filtered(self, below: PhysicalNode, conditions: Sequence[plan.Expression]) -> PhysicalNode: ...
     def subplans(self, expressions: Iterable[plan.Expression]) -> list[PhysicalNode]: ...
     def figures(self, table: int) -> TableFigures: ...
@@ -114,9 +140,9 @@ class Assembly:
         self.made: dict[PhysicalNode, Operator] = {}
         self.width = 0
         self.subqueries: list[SubqueryRows] = []
-        self.needs_rows = False                              # a RowTransaction, for more than its core
-        self.common: dict[int, CommonRows] = {}              # the rows of WITH tables that are computed once
-        self.latest: dict[int, CommonRows] = {}              # ... the rows that the step of a recursive table reads
+        self.needs_rows = False  # a RowTransaction, for more than its core
+        self.common: dict[int, CommonRows] = {}  # the rows of WITH tables that are computed once
+        self.latest: dict[int, CommonRows] = {}  # ... the rows that the step of a recursive table reads
 
     def operator(self, physical: PhysicalNode) -> Operator:
         self.made[physical] = physical.operator = created = physical.make(self)
@@ -161,7 +187,8 @@ class Assembly:
         physical, is_correlated = self._subplan(subquery)
         operator = self.operator(physical)
         limit = {plan.SubqueryKind.EXISTS: 1, plan.SubqueryKind.SCALAR: 2}.get(subquery.kind, 0)
-        subquery_rows = SubqueryRows(operator, [self.slots[column.id] for column in subquery.outputs], limit,
-                                     is_correlated)
+        subquery_rows = SubqueryRows(
+            operator, [self.slots[column.id] for column in subquery.outputs], limit, is_correlated
+        )
         self.subqueries.append(subquery_rows)
         return subquery_rows

@@ -3,6 +3,7 @@
 A scan is planned with today's definition of its table. If a run finds that the table had another one at its moment, the
 vector executor takes over; so it does for rows that expire, which it judges by that moment's time.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
@@ -22,14 +23,25 @@ if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 
 
-def scan(preparer: Preparer, node: plan.Scan, conditions: Sequence[plan.Expression],
-         present: Callable[[plan.Scan, Sequence[plan.Expression]], PhysicalNode]) -> PhysicalNode:
+def scan(
+    preparer: Preparer,
+    node: plan.Scan,
+    conditions: Sequence[plan.Expression],
+    present: Callable[[plan.Scan, Sequence[plan.Expression]], PhysicalNode],
+) -> PhysicalNode:
     """`present` plans the same scan without a moment. May raise NotForRows."""
     table, moment, engine = preparer.catalog.get(node.table), node.as_of, preparer.engine
     assert moment is not None
-    if not preparer.may_give_up or not isinstance(table, Table) or not _has_columns(table, node) or (
-            engine.tables.layouts.of(table).expiry is not None or facts(moment).columns
-            or facts(moment).traits & SUBQUERY):
+    if (
+        not preparer.may_give_up
+        or not isinstance(table, Table)
+        or not _has_columns(table, node)
+        or (
+            engine.tables.layouts.of(table).expiry is not None
+            or facts(moment).columns
+            or facts(moment).traits & SUBQUERY
+        )
+    ):
         raise NotForRows
     # subqueries and functions read the present, so they must run above the past
     above = [condition for condition in conditions if facts(condition).traits & (SUBQUERY | ROUTINE)]
@@ -48,12 +60,28 @@ def scan(preparer: Preparer, node: plan.Scan, conditions: Sequence[plan.Expressi
 
         return PastRows(assembly.operator(below), begin)
 
-    return preparer.filtered(PhysicalNode("As Of", make, below.columns, below.rows, below.cost, [below],
-                                          lambda: {"Moment": [moment]}, below.order, below.fixed), above)
+    return preparer.filtered(
+        PhysicalNode(
+            "As Of",
+            make,
+            below.columns,
+            below.rows,
+            below.cost,
+            [below],
+            lambda: {"Moment": [moment]},
+            below.order,
+            below.fixed,
+        ),
+        above,
+    )
 
 
 def _has_columns(table: Table, node: plan.Scan) -> bool:
     """Whether the table still has the columns to which the scan was bound, with their types."""
     types = {column.id: column.type for column in table.columns}
-    return all(item.source.stored in types if isinstance(item.source, plan.FieldSource) else
-               item.source == plan.ROW_KEY or types.get(item.source) == item.column.type for item in node.columns)
+    return all(
+        item.source.stored in types
+        if isinstance(item.source, plan.FieldSource)
+        else item.source == plan.ROW_KEY or types.get(item.source) == item.column.type
+        for item in node.columns
+    )

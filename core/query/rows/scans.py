@@ -1,13 +1,14 @@
 """Scans of the row executor: chooses the cheapest access to a table, and creates its operator.
 
-    WHERE id = ?                PointRead                       the row reader by primary key
-    WHERE email = ?             UniqueRead                      the entry of a unique index
-    WHERE day >= ? ...          RangeRead                       a range of the primary key or an index
-    WHERE id IN (1, 2)          NestedLoop(EachValue, ...)      one of these for each value
-    WHERE a = 1 OR b = 2        DistinctRows(AppendRows)        one of these for each condition, without duplicates
-    WHERE name = ?              KeyedRead                       no index: see lookups.py
-    SELECT day, id ...          RangeRead                       the entries of an index alone, if they have all columns
+WHERE id = ?                PointRead                       the row reader by primary key
+WHERE email = ?             UniqueRead                      the entry of a unique index
+WHERE day >= ? ...          RangeRead                       a range of the primary key or an index
+WHERE id IN (1, 2)          NestedLoop(EachValue, ...)      one of these for each value
+WHERE a = 1 OR b = 2        DistinctRows(AppendRows)        one of these for each condition, without duplicates
+WHERE name = ?              KeyedRead                       no index: see lookups.py
+SELECT day, id ...          RangeRead                       the entries of an index alone, if they have all columns
 """
+
 from __future__ import annotations
 
 import math
@@ -49,23 +50,27 @@ from phantomdb.core.values.ordering import any_key, compared_by
 if TYPE_CHECKING:
     from phantomdb.core.query.planning.trips import Trips
 
-MOST_KEYS = 1000                         # that a subquery is expected to give, for a branch of an OR to read by
-KEPT_GROUPS = 10                         # the assumed number of different keys among stored rows
-FEW_ROWS = 16                            # a scan reads more rows at first unless the query needs at most this many
+MOST_KEYS = 1000  # that a subquery is expected to give, for a branch of an OR to read by
+KEPT_GROUPS = 10  # the assumed number of different keys among stored rows
+FEW_ROWS = 16  # a scan reads more rows at first unless the query needs at most this many
 # Kinds whose exact value an index entry holds; for others it may hold another value that is equal.
-_SAME_IN_KEYS = frozenset({Kind.BOOL, Kind.INT, Kind.TEXT, Kind.BYTES, Kind.DATE, Kind.TIME, Kind.TIMESTAMP,
-                           Kind.TIMESTAMPTZ, Kind.UUID})
-_OWN_KEY = plan.Column(BYTES, 0)         # the key of a row that several reads may return; other columns have ids from 1
+_SAME_IN_KEYS = frozenset(
+    {Kind.BOOL, Kind.INT, Kind.TEXT, Kind.BYTES, Kind.DATE, Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.UUID}
+)
+_OWN_KEY = plan.Column(BYTES, 0)  # the key of a row that several reads may return; other columns have ids from 1
 _Pairs = dict[plan.Expression, tuple[plan.Expression, plan.Expression]]
 
 
-def scan(preparer: Preparer, node: plan.Scan, conditions: Sequence[plan.Expression],
-         wanted: Preference | None) -> PhysicalNode:
+def scan(
+    preparer: Preparer, node: plan.Scan, conditions: Sequence[plan.Expression], wanted: Preference | None
+) -> PhysicalNode:
     """The cheapest scan. NotForRows: see past.py."""
     if node.as_of is not None:
         from phantomdb.core.query.rows import past
-        return past.scan(preparer, node, conditions,
-                         lambda present, own: _cheapest(_Scan(preparer, present, own, wanted), wanted))
+
+        return past.scan(
+            preparer, node, conditions, lambda present, own: _cheapest(_Scan(preparer, present, own, wanted), wanted)
+        )
     table_scan = _Scan(preparer, node, conditions, wanted)
     physical = _cheapest(table_scan, wanted)
     if conditions and table_scan.access.is_everything and table_scan.trips is None:
@@ -81,8 +86,9 @@ def _cheapest(table_scan: _Scan, wanted: Preference | None) -> PhysicalNode:
     return physical
 
 
-def _by_branches(whole: _Scan, either: plan.Expression, other: PhysicalNode,
-                 wanted: Preference | None) -> PhysicalNode | None:
+def _by_branches(
+    whole: _Scan, either: plan.Expression, other: PhysicalNode, wanted: Preference | None
+) -> PhysicalNode | None:
     """Finds the rows for each branch of an OR by a key or an index; None: that is not cheaper than `other`."""
     preparer, node = whole.preparer, whole.node
     others = [condition for condition in whole.conditions if condition is not either]
@@ -98,6 +104,7 @@ def _by_branches(whole: _Scan, either: plan.Expression, other: PhysicalNode,
         if condition.__class__ is not plan.Subquery:
             return condition
         from phantomdb.core.query.planning.memberships import as_array
+
         among = as_array(condition, {column.id for column in whole.columns})
         return among if among is not None and preparer.subplans([among])[0].rows <= MOST_KEYS else condition
 
@@ -138,8 +145,9 @@ def by_key(preparer: Preparer, node: plan.RowsByKey) -> PhysicalNode:
         tests = _is_alive(assembly, layout, base + len(columns))
         return KeyedRead(reader, assembly.expression(node.keys), tests, base)
 
-    return PhysicalNode(f"Scan on {layout.table.name}", make, columns, 1.0, 1.0,
-                        details=lambda: {"Access": "by row keys"})
+    return PhysicalNode(
+        f"Scan on {layout.table.name}", make, columns, 1.0, 1.0, details=lambda: {"Access": "by row keys"}
+    )
 
 
 def _is_alive(assembly: Assembly, layout: TableLayout, start: int) -> list[RowExpression]:
@@ -156,15 +164,21 @@ def _key_pair(condition: plan.Expression, own: set[int]) -> tuple[plan.Expressio
         return None
     for one, other in (condition.arguments, condition.arguments[::-1]):
         mine, its = facts(one).columns, facts(other).columns
-        if mine and mine <= own and its and not its & own and (
-                one.type.kind is other.type.kind and one.type.is_padded == other.type.is_padded):
+        if (
+            mine
+            and mine <= own
+            and its
+            and not its & own
+            and (one.type.kind is other.type.kind and one.type.is_padded == other.type.is_padded)
+        ):
             return one, other
     return None
 
 
 class _Scan:
-    def __init__(self, preparer: Preparer, node: plan.Scan, conditions: Sequence[plan.Expression],
-                 wanted: Preference | None) -> None:
+    def __init__(
+        self, preparer: Preparer, node: plan.Scan, conditions: Sequence[plan.Expression], wanted: Preference | None
+    ) -> None:
         self.preparer, self.node = preparer, node
         self.table: Table = preparer.catalog.table(node.table)
         self.layout: TableLayout = preparer.engine.tables.layouts.of(self.table)
@@ -176,16 +190,23 @@ class _Scan:
             sources = {item.column.id: item.source for item in node.columns}
             if all(number in sources for number, _, _ in wanted.order):
                 self.row_count = wanted.row_count
-                self.wanted = tuple([(key_column(sources[number]), down, first)
-                                     for number, down, first in wanted.order])
+                self.wanted = tuple(
+                    [(key_column(sources[number]), down, first) for number, down, first in wanted.order]
+                )
             elif not wanted.order:
                 self.row_count = wanted.row_count
         accesses = candidates(self.table, node, conditions, self.figures, is_ordered=bool(self.wanted))
-        accesses += [moved for access in accesses if self._direction(access) is None and (
-            moved := access.with_moved_nulls()) is not None and self._direction(moved) is not None]
+        accesses += [
+            moved
+            for access in accesses
+            if self._direction(access) is None
+            and (moved := access.with_moved_nulls()) is not None
+            and self._direction(moved) is not None
+        ]
         self.trips: Trips | None = None
         if (engine := preparer.engine.store.engine).has_rules:
             from phantomdb.core.query.planning.trips import trips_of
+
             self.trips = trips_of(engine.routing, self.layout)
         if self.trips is not None:
             for access in accesses:
@@ -194,14 +215,23 @@ class _Scan:
         if self.access.may_have_arrays and (not self.wanted or self._direction(self.access) is None):
             self.access.order = ()
         self.conditions = conditions
-        self._tested = self.access.rest                      # the conditions that the access does not guarantee
+        self._tested = self.access.rest  # the conditions that the access does not guarantee
 
     def _fixed(self, access: Access) -> list[KeyColumn]:
         """Stored columns with the same value in all rows of the access."""
-        parts = self.table.primary_key if access.index is None else [
-            part.column or 0 if not part.path and not access.index.is_multi_key else 0 for part in access.index.columns]
-        return [number for number, value in zip(parts, access.equal, strict=False)
-                if number > 0 and not isinstance(value, Choice)]
+        parts = (
+            self.table.primary_key
+            if access.index is None
+            else [
+                part.column or 0 if not part.path and not access.index.is_multi_key else 0
+                for part in access.index.columns
+            ]
+        )
+        return [
+            number
+            for number, value in zip(parts, access.equal, strict=False)
+            if number > 0 and not isinstance(value, Choice)
+        ]
 
     def _direction(self, access: Access) -> bool | None:
         """Whether reading backward gives the wanted order; None: neither direction does."""
@@ -225,8 +255,9 @@ class _Scan:
     def physical(self) -> PhysicalNode:
         access = self.access
         if self.preparer.is_repeated and not any(
-                facts(key).columns for key in (*access.equal, *(bound.expression for bound in (access.low, access.high)
-                                                                if bound is not None))):
+            facts(key).columns
+            for key in (*access.equal, *(bound.expression for bound in (access.low, access.high) if bound is not None))
+        ):
             own = {column.id for column in self.columns}
             pairs = {condition: pair for condition in access.rest if (pair := _key_pair(condition, own))}
             if pairs:
@@ -243,12 +274,27 @@ class _Scan:
 
         def make(assembly: Assembly) -> Operator:
             operator = assembly.operator(below)
-            return KeyedRows(operator, assembly.expressions(keys), assembly.expressions(wanted),
-                             [compared_by(key.type) for key in keys], assembly.unique_slots(below.columns))
+            return KeyedRows(
+                operator,
+                assembly.expressions(keys),
+                assembly.expressions(wanted),
+                [compared_by(key.type) for key in keys],
+                assembly.unique_slots(below.columns),
+            )
 
         rows = max(1.0, below.rows / max(1.0, KEPT_GROUPS))
-        kept = PhysicalNode("Keep", make, below.columns, rows, 1.0 + rows * ROW_COST, [below],
-                            lambda: {"Key": list(pairs)}, below.order, below.fixed, below.cost + below.rows * SORT_COST)
+        kept = PhysicalNode(
+            "Keep",
+            make,
+            below.columns,
+            rows,
+            1.0 + rows * ROW_COST,
+            [below],
+            lambda: {"Key": list(pairs)},
+            below.order,
+            below.fixed,
+            below.cost + below.rows * SORT_COST,
+        )
         return self.preparer.filtered(kept, late)
 
     def _read(self, more: str = "") -> PhysicalNode:
@@ -264,30 +310,54 @@ class _Scan:
             cost = min(cost, cost * self.row_count / share / max(access.read_rows, 1.0) + 2.0)
         subplans = self.preparer.subplans(self.conditions)
         cost += sum([subplan.cost for subplan in subplans]) * max(1.0, rows)
-        skips = access.is_once and self.layout.expiry is None and not (
-            access.rest or access.choices or access.is_unique or access.moves_nulls)
-        physical = PhysicalNode(f"Scan on {self.table.name}", self._make, self.columns, rows, cost, subplans,
-                                lambda: self._details(more), self._known_order(access, direction or False),
-                                self._fixed_columns(access), skips=skips)
-        if index is None and self.trips is None and self.layout.expiry is None and access.rest and all(
-                map(is_leakproof, access.rest)) and not self.table.is_flexible:
+        skips = (
+            access.is_once
+            and self.layout.expiry is None
+            and not (access.rest or access.choices or access.is_unique or access.moves_nulls)
+        )
+        physical = PhysicalNode(
+            f"Scan on {self.table.name}",
+            self._make,
+            self.columns,
+            rows,
+            cost,
+            subplans,
+            lambda: self._details(more),
+            self._known_order(access, direction or False),
+            self._fixed_columns(access),
+            skips=skips,
+        )
+        if (
+            index is None
+            and self.trips is None
+            and self.layout.expiry is None
+            and access.rest
+            and all(map(is_leakproof, access.rest))
+            and not self.table.is_flexible
+        ):
             physical.rejected = access.read_rows - rows
-        physical.asks_groups = self._may_rehearse() and any(facts(condition).columns - {
-            column.id for column in self.columns} for condition in self.conditions if condition not in access.rest)
+        physical.asks_groups = self._may_rehearse() and any(
+            facts(condition).columns - {column.id for column in self.columns}
+            for condition in self.conditions
+            if condition not in access.rest
+        )
         return physical
 
     def _may_rehearse(self) -> bool:
-        return self.trips is not None and not any(facts(condition).traits & (ROUTINE | SUBQUERY | VOLATILE)
-                                                  for condition in self._tested)
+        return self.trips is not None and not any(
+            facts(condition).traits & (ROUTINE | SUBQUERY | VOLATILE) for condition in self._tested
+        )
 
     def _sources(self) -> list[plan.Source | None]:
         """The source of each column; None for a column that only conditions answered by the index need."""
-        if self.access.index is None:                        # the columns of a key are read with it anyway
+        if self.access.index is None:  # the columns of a key are read with it anyway
             return [item.source for item in self.node.columns]
         answered = [condition for condition in self.conditions if condition not in self._tested]
         named = frozenset().union(*[facts(condition).columns for condition in answered])
-        return [item.source if item.column.id not in named or self.preparer.is_used(item.column, answered) else None
-                for item in self.node.columns]
+        return [
+            item.source if item.column.id not in named or self.preparer.is_used(item.column, answered) else None
+            for item in self.node.columns
+        ]
 
     def _fixed_columns(self, access: Access) -> frozenset[int]:
         fixed = self._fixed(access)
@@ -324,7 +394,7 @@ class _Scan:
         access, table = self.access, self.table
         sources = self._sources()
         extra: list[plan.Source] = []
-        if self.layout.expiry is not None:                   # expiry depends on all columns of a row
+        if self.layout.expiry is not None:  # expiry depends on all columns of a row
             extra += [column.id for column in table.columns]
         if not access.is_once:
             extra.append(plan.ROW_KEY)
@@ -333,8 +403,10 @@ class _Scan:
         # a range provides the row key only after its own tests
         keys = {item.column.id for item in self.node.columns if item.source == plan.ROW_KEY}
         late = [condition for condition in access.rest if facts(condition).columns & keys]
-        tests = [*_is_alive(assembly, self.layout, base + width),
-                 *assembly.expressions([condition for condition in access.rest if condition not in late])]
+        tests = [
+            *_is_alive(assembly, self.layout, base + width),
+            *assembly.expressions([condition for condition in access.rest if condition not in late]),
+        ]
         operator = self._operator(assembly, [*sources, *extra], tests, base)
         if late:
             operator = FilterRows(operator, assembly.expressions(late))
@@ -342,15 +414,18 @@ class _Scan:
             operator = DistinctRows(operator, [(ColumnValue(base + width + len(extra) - 1), None)])
         return operator
 
-    def _operator(self, assembly: Assembly, sources: Sequence[plan.Source | None], tests: list[RowExpression],
-                  base: int) -> Operator:
+    def _operator(
+        self, assembly: Assembly, sources: Sequence[plan.Source | None], tests: list[RowExpression], base: int
+    ) -> Operator:
         access, layout = self.access, self.layout
         engine = self.preparer.engine.store.engine
         index = None if access.index is None else layout.index(access.index.id)
         keys = layout.keys if index is None else index.keys
         loops: list[tuple[EachValue, int]] = []
-        equal = [_key_value(assembly, value, keys.types[position].is_padded, loops)
-                 for position, value in enumerate(access.equal)]
+        equal = [
+            _key_value(assembly, value, keys.types[position].is_padded, loops)
+            for position, value in enumerate(access.equal)
+        ]
         operator: Operator
         if index is None and access.is_unique:
             operator = PointRead(layout.reader(engine, sources), equal, tests, base)
@@ -365,18 +440,36 @@ class _Scan:
                 reader, codec = _entry_reader(engine, layout, index, positions), None
             low, high = (
                 None if bound is None else _key_value(assembly, bound.expression, keys.types[len(equal)].is_padded, [])
-                for bound in (access.low, access.high))
+                for bound in (access.low, access.high)
+            )
             marked: tuple[Any, ...] = ()
             if index is not None and access.may_have_arrays and access.order:
                 marked = index.array_mark, index.index.columns[0].path
             is_reverse = bool(self._direction(access))
-            reads = [RangeRead(reader, keys.prefix, keys.codec, codec, equal, low, high, bounds, tests, base,
-                               is_reverse, self._first_rows(access), *marked) for bounds in _ranges(access, is_reverse)]
+            reads = [
+                RangeRead(
+                    reader,
+                    keys.prefix,
+                    keys.codec,
+                    codec,
+                    equal,
+                    low,
+                    high,
+                    bounds,
+                    tests,
+                    base,
+                    is_reverse,
+                    self._first_rows(access),
+                    *marked,
+                )
+                for bounds in _ranges(access, is_reverse)
+            ]
             operator = reads[0] if len(reads) == 1 else AppendRows(reads, [(), ()], ())
         for loop, slot in loops:
             values: Operator = loop
             if self._may_rehearse():
                 from phantomdb.core._ext.rows.reads_ahead import ReadAhead
+
                 values = ReadAhead(loop, [slot], [operator])
             operator = NestedLoop(values, operator, INNER, (), ())
         return operator
@@ -384,14 +477,15 @@ class _Scan:
     def _first_rows(self, access: Access) -> int:
         """The number of rows to read at first if the query needs few; 0: it needs many, or an unknown number."""
         if self.row_count is None or self._direction(access) is None:
-            return 0 if self.trips is None else MOST_ROWS    # the rows of that many entries are one trip
+            return 0 if self.trips is None else MOST_ROWS  # the rows of that many entries are one trip
         share = max(access.estimated_rows / max(access.read_rows, 1e-9), 1e-3)
         most = FEW_ROWS if self.trips is None else MOST_ROWS
         return math.ceil(self.row_count / share) if 0 < self.row_count / share <= most else 0
 
 
-def _key_value(assembly: Assembly, value: plan.Expression, is_padded: bool, loops: list[tuple[EachValue, int]]
-               ) -> RowExpression:
+def _key_value(
+    assembly: Assembly, value: plan.Expression, is_padded: bool, loops: list[tuple[EachValue, int]]
+) -> RowExpression:
     """The value of a key. For a Choice, a loop around the read writes each value into the frame."""
     if isinstance(value, Choice):
         slot = assembly.new_slot()
@@ -399,8 +493,16 @@ def _key_value(assembly: Assembly, value: plan.Expression, is_padded: bool, loop
         if value.is_document:
             is_text = value.type.kind is Kind.TEXT
             expressions = list(items)
-            items = [RowFunction(lambda frame: [element for item in expressions if (one := item(frame)) is not None
-                                                for element in document_values(one, is_text)])]
+            items = [
+                RowFunction(
+                    lambda frame: [
+                        element
+                        for item in expressions
+                        if (one := item(frame)) is not None
+                        for element in document_values(one, is_text)
+                    ]
+                )
+            ]
         key: Callable[[Any], Any] | None = any_key if value.is_document else compared_by(value.type)
         loops.append((EachValue(items, slot, key, value.is_array or value.is_document), slot))
         compiled: RowExpression = ColumnValue(slot)
@@ -431,21 +533,30 @@ def _bounds(access: Access) -> tuple[bool, bool] | tuple[()] | None:
 
 # -------------------------------------------------------------------- reading index entries alone
 
-def _entry_positions(layout: TableLayout, index: IndexLayout,
-                  sources: Sequence[plan.Source | None]) -> list[int | None] | None:
+
+def _entry_positions(
+    layout: TableLayout, index: IndexLayout, sources: Sequence[plan.Source | None]
+) -> list[int | None] | None:
     """The positions of `sources` in the entries of an index, which have its columns, then the primary key; None: some
     are missing."""
     if index.index.is_unique or index.index.is_multi_key:
         return None
     positions: dict[plan.Source | None, int | None] = {None: None}
     for at, part in enumerate(index.index.columns):
-        if part.column is not None and not part.path and index.keys.types[at].kind in _SAME_IN_KEYS and not (
-                index.keys.types[at].is_padded):
+        if (
+            part.column is not None
+            and not part.path
+            and index.keys.types[at].kind in _SAME_IN_KEYS
+            and not (index.keys.types[at].is_padded)
+        ):
             positions.setdefault(part.column, at)
     if not layout.has_hidden_key:
         for at, number in enumerate(layout.table.primary_key):
-            if number not in positions and layout.keys.types[at].kind in _SAME_IN_KEYS and not (
-                    layout.keys.types[at].is_padded):
+            if (
+                number not in positions
+                and layout.keys.types[at].kind in _SAME_IN_KEYS
+                and not (layout.keys.types[at].is_padded)
+            ):
                 positions[number] = len(index.index.columns) + at
     return [positions[source] for source in sources] if all(source in positions for source in sources) else None
 
@@ -454,6 +565,13 @@ def _entry_reader(engine: Any, layout: TableLayout, index: IndexLayout, position
     """Reads the entries of an index as rows. An entry's key looks like that of a table whose primary key consists of
     the indexed columns and the table's own key."""
     codec = KeyCodec([*index.keys.codec.columns, *layout.keys.codec.columns])
-    return RowReader(engine, index.keys.prefix, codec, layout.record_codec,
-                     [(FROM_NOTHING, 0, None, None) if position is None else (FROM_KEY, position, None, None)
-                      for position in positions])
+    return RowReader(
+        engine,
+        index.keys.prefix,
+        codec,
+        layout.record_codec,
+        [
+            (FROM_NOTHING, 0, None, None) if position is None else (FROM_KEY, position, None, None)
+            for position in positions
+        ],
+    )

@@ -1,5 +1,6 @@
 """Nodes of the row executor that combine several inputs or need all rows at once: UNION, INTERSECT and EXCEPT, grouping
 sets, FETCH FIRST WITH TIES."""
+
 from __future__ import annotations
 
 from collections import Counter
@@ -16,7 +17,7 @@ from phantomdb.core.values import Type
 from phantomdb.core.values.ordering import compared_by
 
 Rows = list[tuple[Any, ...]]
-Numbered = list[tuple[int, tuple[Any, ...]]]                 # (row number, additional values), as WindowRows takes them
+Numbered = list[tuple[int, tuple[Any, ...]]]  # (row number, additional values), as WindowRows takes them
 
 
 def set_operation(preparer: Preparer, node: plan.SetOperation) -> PhysicalNode:
@@ -27,7 +28,7 @@ def set_operation(preparer: Preparer, node: plan.SetOperation) -> PhysicalNode:
         inputs, sources = list[Operator](), list[list[int]]()
         for physical, columns in zip(sides, (node.left_columns, node.right_columns), strict=True):
             operator, slots = assembly.operator(physical), assembly.slots_of(columns)
-            if not is_union:                                 # an additional slot marks the left side's rows
+            if not is_union:  # an additional slot marks the left side's rows
                 mark = assembly.new_slot()
                 operator = ComputeRows(operator, [(mark, Constant(physical is sides[0]))])
                 slots.append(mark)
@@ -43,8 +44,14 @@ def set_operation(preparer: Preparer, node: plan.SetOperation) -> PhysicalNode:
 
     rows, cost = sum(side.rows for side in sides), sum(side.cost for side in sides)
     name = f"{node.kind.value.capitalize()}{' All' if node.is_all else ''}"
-    return PhysicalNode(name, make, node.columns, rows if is_union else sides[0].rows,
-                        cost + rows * (ROW_COST if is_union and node.is_all else ROW_COST + SORT_COST), sides)
+    return PhysicalNode(
+        name,
+        make,
+        node.columns,
+        rows if is_union else sides[0].rows,
+        cost + rows * (ROW_COST if is_union and node.is_all else ROW_COST + SORT_COST),
+        sides,
+    )
 
 
 def _remaining(node: plan.SetOperation) -> Callable[[Rows], Numbered]:
@@ -57,7 +64,7 @@ def _remaining(node: plan.SetOperation) -> Callable[[Rows], Numbered]:
         seen = set[tuple[Any, ...]]()
         remaining: Numbered = []
         for number, row in enumerate(rows):
-            if not row[-1]:                                  # the end of the left side
+            if not row[-1]:  # the end of the left side
                 break
             this = key(row)
             is_there = others[this] > 0
@@ -69,6 +76,7 @@ def _remaining(node: plan.SetOperation) -> Callable[[Rows], Numbered]:
             if is_there is not is_except:
                 remaining.append((number, ()))
         return remaining
+
     return select
 
 
@@ -77,8 +85,13 @@ def _key(types: Sequence[Type]) -> Callable[[Sequence[Any]], tuple[Any, ...]]:
     functions = [compared_by(type_) for type_ in types]
 
     def key(row: Sequence[Any]) -> tuple[Any, ...]:
-        return tuple([value if value is None or function is None else _hashable(function(value))
-                      for value, function in zip(row, functions, strict=False)])
+        return tuple(
+            [
+                value if value is None or function is None else _hashable(function(value))
+                for value, function in zip(row, functions, strict=False)
+            ]
+        )
+
     return key
 
 
@@ -88,36 +101,46 @@ def _hashable(value: Any) -> Any:
 
 # -------------------------------------------------------------------- GROUP BY ROLLUP, CUBE, GROUPING SETS
 
-def grouping_sets(preparer: Preparer, node: plan.Aggregate,
-                  aggregate: Callable[[Preparer, plan.Aggregate], PhysicalNode]) -> PhysicalNode:
+
+def grouping_sets(
+    preparer: Preparer, node: plan.Aggregate, aggregate: Callable[[Preparer, plan.Aggregate], PhysicalNode]
+) -> PhysicalNode:
     """The groups of each set, one set after another. The input is read for each. NotForRows: it is volatile, so it
     would differ."""
     if facts(node.input).traits & VOLATILE:
         raise NotForRows
     everything = tuple(range(len(node.keys)))
     sets = [tuple([position for position in everything if position in of]) for of in node.sets or (everything,)]
-    nodes = [aggregate(preparer,
-                       plan.Aggregate(node.input, tuple([node.keys[position] for position in of]), node.aggregates))
-             for of in sets]
+    nodes = [
+        aggregate(
+            preparer, plan.Aggregate(node.input, tuple([node.keys[position] for position in of]), node.aggregates)
+        )
+        for of in sets
+    ]
     columns = (*[item.column for item in node.keys], *[item.column for item in node.aggregates])
     outputs = (*columns, *[column for column, _ in node.grouping])
 
     def make(assembly: Assembly) -> Operator:
-        null = assembly.new_slot()                           # a slot that stays NULL
+        null = assembly.new_slot()  # a slot that stays NULL
         inputs, sources = list[Operator](), list[list[int]]()
         for physical, of in zip(nodes, sets, strict=True):
             operator = assembly.operator(physical)
             there = {column.id for column in physical.columns}
             slots = [assembly.slots[column.id] if column.id in there else null for column in columns]
-            bits = [(assembly.new_slot(), Constant(_bits(positions, of)))
-                    for _, positions in node.grouping]
+            bits = [(assembly.new_slot(), Constant(_bits(positions, of))) for _, positions in node.grouping]
             inputs.append(ComputeRows(operator, bits) if bits else operator)
             sources.append([*slots, *[slot for slot, _ in bits]])
         base = assembly.block(outputs)
         return AppendRows(inputs, sources, range(base, base + len(outputs)))
 
-    return PhysicalNode("Grouping Sets", make, outputs, sum([physical.rows for physical in nodes]),
-                        sum([physical.cost for physical in nodes]), nodes)
+    return PhysicalNode(
+        "Grouping Sets",
+        make,
+        outputs,
+        sum([physical.rows for physical in nodes]),
+        sum([physical.cost for physical in nodes]),
+        nodes,
+    )
 
 
 def _bits(positions: Sequence[int], of: Sequence[int]) -> int:
@@ -130,6 +153,7 @@ def _bits(positions: Sequence[int], of: Sequence[int]) -> int:
 
 # -------------------------------------------------------------------- FETCH FIRST n ROWS WITH TIES
 
+
 def limit_with_ties(preparer: Preparer, node: plan.Limit, number: Callable[[Any, bool], int | None]) -> PhysicalNode:
     """`number`: (value, is it the count) -> the checked value of LIMIT or OFFSET, None for NULL."""
     below = preparer.node(node.input)
@@ -141,7 +165,7 @@ def limit_with_ties(preparer: Preparer, node: plan.Limit, number: Callable[[Any,
     def first(rows: Rows) -> Numbered:
         if not rows:
             return []
-        bounds = rows[0][len(keys):]
+        bounds = rows[0][len(keys) :]
         count, start = number(bounds[0], True), number(bounds[1], False) or 0 if len(bounds) > 1 else 0
         stop = len(rows) if count is None else min(len(rows), start + count)
         while start < stop < len(rows) and key(rows[stop]) == key(rows[stop - 1]):
@@ -152,5 +176,14 @@ def limit_with_ties(preparer: Preparer, node: plan.Limit, number: Callable[[Any,
         operator = assembly.operator(below)
         return WindowRows(operator, assembly.expressions(expressions), first, assembly.unique_slots(below.columns), ())
 
-    return PhysicalNode("Limit With Ties", make, below.columns, below.rows, below.cost + below.rows * ROW_COST, [below],
-                        lambda: {"Count": [node.count]} if node.count is not None else {}, below.order, below.fixed)
+    return PhysicalNode(
+        "Limit With Ties",
+        make,
+        below.columns,
+        below.rows,
+        below.cost + below.rows * ROW_COST,
+        [below],
+        lambda: {"Count": [node.count]} if node.count is not None else {},
+        below.order,
+        below.fixed,
+    )

@@ -3,6 +3,7 @@
 All input is read before the first output. Rows are sorted in the order of the window, one partition after another. Pure
 window functions come from functions/windows.py; an aggregate adds the rows of its frame by its definition.
 """
+
 from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
@@ -20,7 +21,7 @@ from phantomdb.core.values import Interval, Type
 from phantomdb.core.values.casts import caster
 from phantomdb.core.values.ordering import Key, interval_key, sort_key
 
-MOVED_COST = 0.05                        # for each row of a frame that does not only grow, at each row
+MOVED_COST = 0.05  # for each row of a frame that does not only grow, at each row
 # Aggregates that can return an intermediate result and continue.
 _AGGREGATES = frozenset({"count", "sum", "avg", "min", "max", "bool_and", "bool_or", "every"})
 
@@ -56,10 +57,18 @@ def window(preparer: Preparer, node: plan.Window) -> PhysicalNode:
 
     subplans = preparer.subplans(expressions)
     moved = sum([call.is_moved for call in calls]) * MOVED_COST * below.rows
-    cost = below.cost + below.rows * (SORT_COST * len(calls) + ROW_COST * len(expressions) + moved + sum(
-        [subplan.cost for subplan in subplans]))
-    return PhysicalNode("Window", make, (*below.columns, *columns), below.rows, cost, [below, *subplans],
-                        lambda: {"Items": [item.expression for item in node.items]})
+    cost = below.cost + below.rows * (
+        SORT_COST * len(calls) + ROW_COST * len(expressions) + moved + sum([subplan.cost for subplan in subplans])
+    )
+    return PhysicalNode(
+        "Window",
+        make,
+        (*below.columns, *columns),
+        below.rows,
+        cost,
+        [below, *subplans],
+        lambda: {"Items": [item.expression for item in node.items]},
+    )
 
 
 class _Call:
@@ -80,26 +89,37 @@ class _Call:
         self.unit = FrameUnit.RANGE if frame is None else frame.unit
         self.start = BoundKind.UNBOUNDED_PRECEDING if frame is None else frame.start
         self.stop = BoundKind.CURRENT_ROW if frame is None else frame.stop
-        offsets = [] if frame is None else [offset for offset in (frame.start_offset, frame.stop_offset)
-                                            if offset is not None]
+        offsets = (
+            []
+            if frame is None
+            else [offset for offset in (frame.start_offset, frame.stop_offset) if offset is not None]
+        )
         self.exclude = "" if frame is None else frame.exclude
         self.shift = _shift(expression.order_by, offsets[0].type) if offsets and self.unit is FrameUnit.RANGE else None
         self.count = len(call.arguments)
         self.has_condition = call.condition is not None
         keys = [*[plan.SortKey(part) for part in expression.partition_by], *expression.order_by]
         self.partition_count = len(expression.partition_by)
-        self.keys: list[tuple[Key, bool, bool]] = [(sort_key(key.expression.type), key.is_descending, key.nulls_first)
-                                                   for key in keys]
-        self.expressions = [*call.arguments, *([call.condition] if call.condition is not None else []),
-                            *[key.expression for key in keys], *offsets]
-        self.is_moved = not self.is_pure and bool(self.start is not BoundKind.UNBOUNDED_PRECEDING or self.exclude
-                                                  or not self.can_continue)
+        self.keys: list[tuple[Key, bool, bool]] = [
+            (sort_key(key.expression.type), key.is_descending, key.nulls_first) for key in keys
+        ]
+        self.expressions = [
+            *call.arguments,
+            *([call.condition] if call.condition is not None else []),
+            *[key.expression for key in keys],
+            *offsets,
+        ]
+        self.is_moved = not self.is_pure and bool(
+            self.start is not BoundKind.UNBOUNDED_PRECEDING or self.exclude or not self.can_continue
+        )
 
     def of(self, rows: Rows) -> tuple[list[int], list[Any]]:
         """(numbers of the rows in the order of the window, the value of each row by number)"""
         first = self.count + self.has_condition
-        keys: list[list[Any]] = [[None if row[position] is None else key(row[position]) for row in rows]
-                                 for position, (key, _, _) in enumerate(self.keys, first)]
+        keys: list[list[Any]] = [
+            [None if row[position] is None else key(row[position]) for row in rows]
+            for position, (key, _, _) in enumerate(self.keys, first)
+        ]
         order = list(range(len(rows)))
         for values, (_, is_descending, nulls_first) in zip(reversed(keys), reversed(self.keys), strict=True):
             present = [number for number in order if values[number] is not None]
@@ -109,41 +129,49 @@ class _Call:
             order = nulls + present if nulls_first else present + nulls
         results: list[Any] = [None] * len(rows)
         begin = 0
-        partition = keys[:self.partition_count]
+        partition = keys[: self.partition_count]
         for position in range(1, len(order) + 1):
             if position == len(order) or any(values[order[position]] != values[order[begin]] for values in partition):
-                self._partition(rows, order[begin:position], keys[self.partition_count:], results)
+                self._partition(rows, order[begin:position], keys[self.partition_count :], results)
                 begin = position
         return order, results
 
     def _partition(self, rows: Rows, order: list[int], keys: Sequence[list[Any]], results: list[Any]) -> None:
-        groups, group = [], 0                                # the number of each row's group of peers
+        groups, group = [], 0  # the number of each row's group of peers
         for position, number in enumerate(order):
             if position and any(values[number] != values[order[position - 1]] for values in keys):
                 group += 1
             groups.append(group)
         frames = self._frames(rows, order, groups, keys)
-        arguments = [rows[number][:self.count] for number in order]
+        arguments = [rows[number][: self.count] for number in order]
         if self.is_pure:
             values = self.python(arguments, groups, frames)
         else:
             is_included = [not self.has_condition or rows[number][self.count] is True for number in order]
-            values = _folded(self.python, arguments, is_included,
-                             frames) if self.can_continue and not self.exclude else \
-                _each_folded(self.python, arguments, is_included, frames)
+            values = (
+                _folded(self.python, arguments, is_included, frames)
+                if self.can_continue and not self.exclude
+                else _each_folded(self.python, arguments, is_included, frames)
+            )
         for number, value in zip(order, values, strict=True):
             results[number] = value
 
-    def _frames(self, rows: Rows, order: list[int], groups: list[int],
-                keys: Sequence[list[Any]]) -> Sequence[Sequence[int]]:
+    def _frames(
+        self, rows: Rows, order: list[int], groups: list[int], keys: Sequence[list[Any]]
+    ) -> Sequence[Sequence[int]]:
         """The positions in the frame of each row of a partition."""
-        frames = self._whole_frames(rows, order, groups) if self.shift is None else \
-            self._ranges(self.shift, rows, order, groups, keys[0])
+        frames = (
+            self._whole_frames(rows, order, groups)
+            if self.shift is None
+            else self._ranges(self.shift, rows, order, groups, keys[0])
+        )
         if not self.exclude:
             return frames
         left_out = _EXCLUDED[self.exclude]
-        return [[other for other in frame if not left_out(other == position, groups[other] == groups[position])]
-                for position, frame in enumerate(frames)]
+        return [
+            [other for other in frame if not left_out(other == position, groups[other] == groups[position])]
+            for position, frame in enumerate(frames)
+        ]
 
     def _ranges(self, shifts: _Shift, rows: Rows, order: list[int], groups: list[int], keys: list[Any]) -> list[range]:
         """Frames of RANGE with an offset, whose bounds are the row's value minus or plus the offset."""
@@ -155,20 +183,21 @@ class _Call:
         column = at + self.partition_count
         compared = [key(rows[number][column]) for number in order[first:stop]]
         if is_descending:
-            compared.reverse()                               # bisect needs ascending order
+            compared.reverse()  # bisect needs ascending order
         frames = []
         for position, number in enumerate(order):
-            offsets, bounds = list(rows[number][at + len(self.keys):]), []
+            offsets, bounds = list(rows[number][at + len(self.keys) :]), []
             for bound, is_stop in ((self.start, False), (self.stop, True)):
                 if bound in _UNBOUNDED:
                     bounds.append(size if bound is BoundKind.UNBOUNDED_FOLLOWING else 0)
                     continue
                 moved = None if bound is BoundKind.CURRENT_ROW else offsets.pop(0)
-                if moved is None or keys[number] is None:    # the frame ends with the peers
+                if moved is None or keys[number] is None:  # the frame ends with the peers
                     if bound is not BoundKind.CURRENT_ROW and moved is None:
                         _offset(None)
-                    bounds.append(bisect_right(groups, groups[position]) if is_stop else
-                                  bisect_left(groups, groups[position]))
+                    bounds.append(
+                        bisect_right(groups, groups[position]) if is_stop else bisect_left(groups, groups[position])
+                    )
                     continue
                 limit = shift(rows[number][column], moved, sign if bound is BoundKind.FOLLOWING else -sign)
                 if is_descending:
@@ -179,13 +208,13 @@ class _Call:
         return frames
 
     def _whole_frames(self, rows: Rows, order: list[int], groups: list[int]) -> list[range]:
-        size, starts = len(order), [0]                       # the first position of each group
+        size, starts = len(order), [0]  # the first position of each group
         starts += [position for position in range(1, size) if groups[position] != groups[position - 1]]
         starts.append(size)
         is_by_rows = self.unit is FrameUnit.ROWS
         frames = []
         for position, number in enumerate(order):
-            offsets = list(rows[number][self.count + self.has_condition + len(self.keys):])
+            offsets = list(rows[number][self.count + self.has_condition + len(self.keys) :])
             bounds = []
             for bound, is_stop in ((self.start, False), (self.stop, True)):
                 if bound in _UNBOUNDED:
@@ -215,12 +244,15 @@ def _shift(order_by: Sequence[plan.SortKey], offset: Type) -> _Shift:
         if (interval_key(by) if isinstance(by, Interval) else by) < 0:
             raise InvalidPrecedingOrFollowingSize("invalid preceding or following size in window function")
         return key((later if sign > 0 else earlier).overload.python(of_value(value), of_offset(by)))
+
     return lambda value: key(as_result(value)), shift
 
 
-_EXCLUDED: dict[str, Callable[[bool, bool], bool]] = {       # (is it the row itself, is it a peer) -> is it excluded
-    "current row": lambda is_same, _: is_same, "group": lambda _, is_peer: is_peer,
-    "ties": lambda is_same, is_peer: is_peer and not is_same}
+_EXCLUDED: dict[str, Callable[[bool, bool], bool]] = {  # (is it the row itself, is it a peer) -> is it excluded
+    "current row": lambda is_same, _: is_same,
+    "group": lambda _, is_peer: is_peer,
+    "ties": lambda is_same, is_peer: is_peer and not is_same,
+}
 
 
 def _offset(value: Any) -> int:
@@ -229,8 +261,9 @@ def _offset(value: Any) -> int:
     return int(value)
 
 
-def _each_folded(make: Callable[[], Any], arguments: Rows, is_included: Sequence[bool],
-                 frames: Sequence[Sequence[int]]) -> list[Any]:
+def _each_folded(
+    make: Callable[[], Any], arguments: Rows, is_included: Sequence[bool], frames: Sequence[Sequence[int]]
+) -> list[Any]:
     """An aggregate over the frame of each row, computed from scratch."""
     results = []
     for frame in frames:

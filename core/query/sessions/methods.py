@@ -1,8 +1,9 @@
 """A session as a program uses it, for example for one user of its own login.
 
-    with db.session(role="member", claims={"sub": "ada"}) as ada:
-        ada.sql("SELECT title FROM note")
+with db.session(role="member", claims={"sub": "ada"}) as ada:
+    ada.sql("SELECT title FROM note")
 """
+
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -22,14 +23,15 @@ if TYPE_CHECKING:
 class ProgramSession(Session):
     """Has the methods of Database for queries, each with the session's role. One thread at a time may use it."""
 
-    __iter__ = None                                          # else Python would iterate by __getitem__
+    __iter__ = None  # else Python would iterate by __getitem__
 
     def sql(self, text: str, parameters: Sequence[Any] | Mapping[str, Any] = ()) -> Result:
         result: Result = self.frontend("sql").execute(text, parameters)
         return result
 
-    def graphql(self, text: str, variables: Mapping[str, Any] | None = None, operation_name: str | None = None
-                ) -> GraphqlResponse:
+    def graphql(
+        self, text: str, variables: Mapping[str, Any] | None = None, operation_name: str | None = None
+    ) -> GraphqlResponse:
         result: GraphqlResponse = self.frontend("graphql").execute(text, variables, operation_name)
         return result
 

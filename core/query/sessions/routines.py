@@ -5,6 +5,7 @@ statement sees what is committed when it begins. That holds for those of a routi
 statement around it reads or writes rows, so that the snapshot must not move. Then both are settled as one, and they run
 again if the routine has taken a lock that another transaction may have held since the snapshot.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -58,7 +59,7 @@ class SessionRoutines:
 
     def _running(self) -> tuple[CallingSession, RowTransaction]:
         session, rows = self._session(), self._rows()
-        assert session is not None and rows is not None      # one of their statements is running
+        assert session is not None and rows is not None  # one of their statements is running
         return session, rows
 
     @property
@@ -73,25 +74,31 @@ class SessionRoutines:
         session.trigger_depth += 1
         try:
             returned: Row | None = session.nested(
-                rows, lambda: session.interpreter().fire(table, trigger, operation, new, old), is_enclosed=True)
+                rows, lambda: session.interpreter().fire(table, trigger, operation, new, old), is_enclosed=True
+            )
         finally:
             session.trigger_depth -= 1
         if rows.catalog is not catalog and not (trigger.is_after or trigger.for_statement):
             now = rows.catalog.get(table.id)
             if not isinstance(now, Table) or (now.columns, now.indexes) != (table.columns, table.indexes):
-                raise ObjectInUse(f'trigger "{trigger.name}" cannot alter or drop table "{table.name}" because it is '
-                                  "being used by active queries in this session", table=table.name)
+                raise ObjectInUse(
+                    f'trigger "{trigger.name}" cannot alter or drop table "{table.name}" because it is '
+                    "being used by active queries in this session",
+                    table=table.name,
+                )
         return returned
 
-    def call(self, function: int, arguments: Sequence[Any], may_write: bool, columns: Sequence[Type] | None = None
-             ) -> Any:
+    def call(
+        self, function: int, arguments: Sequence[Any], may_write: bool, columns: Sequence[Type] | None = None
+    ) -> Any:
         """See context.Routines. FeatureNotSupported: it changes rows, though it may not."""
         session, rows = self._running()
         called, was_read_only = _function(rows.catalog, function), session.is_read_only
         session.is_read_only = was_read_only or not may_write
         try:
-            return session.nested(rows, lambda: session.interpreter().call(called, arguments, columns),
-                                  is_enclosed=not may_write)
+            return session.nested(
+                rows, lambda: session.interpreter().call(called, arguments, columns), is_enclosed=not may_write
+            )
         except ReadOnlyTransaction:
             if was_read_only or may_write:
                 raise
@@ -107,13 +114,15 @@ class DetachedRoutines:
 
     trigger_depth = 0
 
-    def __init__(self, open_session: Callable[[str], CallingSession], catalog: Callable[[], Catalog],
-                 caller: object = None) -> None:
+    def __init__(
+        self, open_session: Callable[[str], CallingSession], catalog: Callable[[], Catalog], caller: object = None
+    ) -> None:
         self._open_session, self._catalog, self._caller = open_session, catalog, caller
         self._threads = local()
 
-    def call(self, function: int, arguments: Sequence[Any], may_write: bool, columns: Sequence[Type] | None = None
-             ) -> Any:
+    def call(
+        self, function: int, arguments: Sequence[Any], may_write: bool, columns: Sequence[Type] | None = None
+    ) -> Any:
         """See context.Routines."""
         sessions: dict[int, CallingSession] = vars(self._threads).setdefault("sessions", {})
         if function not in sessions:
@@ -124,8 +133,10 @@ class DetachedRoutines:
                 session.take_identity(self._caller)
             session.search_path = tuple(dict.fromkeys((schema.name, *context.current().search_path, DEFAULT_SCHEMA)))
         session = sessions[function]
-        return session.run(lambda rows: SessionRoutines(ref(session), rows.unguarded).call(
-            function, arguments, False, columns), writes=False)
+        return session.run(
+            lambda rows: SessionRoutines(ref(session), rows.unguarded).call(function, arguments, False, columns),
+            writes=False,
+        )
 
 
 class SettingsOnDemand:
@@ -139,6 +150,7 @@ class SettingsOnDemand:
 
     def _kept(self) -> context.Configuration:
         from phantomdb.core.frontends.services import service
+
         return service("settings")(self._session)
 
     def show(self, name: str) -> str | None:

@@ -1,4 +1,5 @@
 """The services that a session provides to functions: sequences and advisory locks."""
+
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
@@ -92,8 +93,14 @@ class SessionLocks:
         locks = holder.locks = self._rows.transaction.term.part(AdvisoryLocks)
         is_patient = session.settings.get("lock_timeout", "0") == "0"
         timeout_s = 0.0 if not waits else None if is_patient else session.lock_timeout_s
-        is_taken = locks.acquire(holder.number, (session.name, numbers), is_shared=is_shared, is_local=is_local,
-                                 timeout_s=timeout_s, check=context.current().check)
+        is_taken = locks.acquire(
+            holder.number,
+            (session.name, numbers),
+            is_shared=is_shared,
+            is_local=is_local,
+            timeout_s=timeout_s,
+            check=context.current().check,
+        )
         if waits and not is_taken:
             raise LockNotAvailable("canceling statement due to lock timeout")
         if not session.refresh(self._rows) and is_taken and is_local:
@@ -103,8 +110,9 @@ class SessionLocks:
     def give_back(self, numbers: tuple[int, ...], *, is_shared: bool) -> bool:
         """Releases a session lock; False: the session does not hold it."""
         holder = self._session.advisory_holder
-        return holder.locks is not None and holder.locks.release(holder.number, (self._session.name, numbers),
-                                                                 is_shared=is_shared)
+        return holder.locks is not None and holder.locks.release(
+            holder.number, (self._session.name, numbers), is_shared=is_shared
+        )
 
     def give_back_all(self) -> None:
         """Releases all session locks."""

@@ -7,6 +7,7 @@
 A session belongs to one thread at a time. Frontends pass it plans, definitions and parameters, and know nothing of
 executors.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -56,9 +57,9 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 S = TypeVar("S", bound=plan.Statement)
-MAX_DEPTH = 30                           # of nested statements in triggers and functions
-MAX_REPEATS = 8                          # of a statement whose routines take other locks each time
-RETRY_TIMEOUT_S = 10.0                   # of a statement in a transaction of its own
+MAX_DEPTH = 30  # of nested statements in triggers and functions
+MAX_REPEATS = 8  # of a statement whose routines take other locks each time
+RETRY_TIMEOUT_S = 10.0  # of a statement in a transaction of its own
 
 
 class StalePlan(Exception):
@@ -69,8 +70,8 @@ class Savepoint(Struct, frozen=True):
     """What a transaction can return to."""
 
     name: str
-    depth: int                                               # how many named ones there are, with this one
-    mark: int                                                # in the transaction's writes
+    depth: int  # how many named ones there are, with this one
+    mark: int  # in the transaction's writes
     locks: LockMark
     catalog: Catalog
     settings: tuple[SessionSettings, SessionSettings | None] | None
@@ -81,8 +82,9 @@ class Savepoint(Struct, frozen=True):
 class Session(SessionState):
     """Made by Database.session()."""
 
-    def __init__(self, database: OpenDatabase, name: str = "main", user: str = OWNER, role: AnyRole = Role.ADMIN
-                 ) -> None:
+    def __init__(
+        self, database: OpenDatabase, name: str = "main", user: str = OWNER, role: AnyRole = Role.ADMIN
+    ) -> None:
         super().__init__(database, name, user, role)
         self.executor = self._unguarded = Executor(self, self.engine.shared(PreparedQueries, self.engine))
         self._guarded: Executor | None = None
@@ -90,17 +92,18 @@ class Session(SessionState):
             self._choose_executor()
         self._owns_transaction, self._make_routines = True, partial(SessionRoutines, ref(self))
         self._savepoints = []
-        self._later = []                                     # indexes to be built after the commit
+        self._later = []  # indexes to be built after the commit
         self._frontends: dict[str, Any] = {}
         self._interpreter: Interpreter | None = None
-        self.has_row_work = False                            # the last attempt had a definition that works on rows
-        self.is_repeated = False                             # `commits` makes the call again, after a conflict
+        self.has_row_work = False  # the last attempt had a definition that works on rows
+        self.is_repeated = False  # `commits` makes the call again, after a conflict
 
     def frontend(self, name: str) -> Any:
         """The frontend `name` in this session, the same object each time. FeatureNotSupported: it is not installed."""
         language = self._frontends.get(name)
         if language is None:
             from phantomdb.core.frontends import frontend
+
             if (start := getattr(frontend(name), "session", None)) is None:
                 raise FeatureNotSupported(f'the frontend "{name}" has no interface for programs: it lacks session()')
             language = self._frontends[name] = start(self)
@@ -110,6 +113,7 @@ class Session(SessionState):
         """What runs the bodies of users' functions in this session."""
         if self._interpreter is None:
             from phantomdb.core.frontends.services import service
+
             self._interpreter = service("interpreter")(self)
         return self._interpreter
 
@@ -152,30 +156,41 @@ class Session(SessionState):
         guarded: Guarded[S] | None = None if self.role is Role.ADMIN else prepared.guarded(statement, catalog)
         return guarded
 
-    def query_unguarded(self, rows: RowTransaction, query: plan.Query, parameters: Sequence[Any]
-                        ) -> list[tuple[Any, ...]]:
+    def query_unguarded(
+        self, rows: RowTransaction, query: plan.Query, parameters: Sequence[Any]
+    ) -> list[tuple[Any, ...]]:
         """The rows of a query that has passed the guard."""
         return self._unguarded.rows_of(query, rows.unguarded, parameters)
 
-    def changes(self, tables: Iterable[int | str] | None = None, since: int | None = None,
-                timeout_s: float | None = None, *, has_definitions: bool = False) -> ChangeStream:
+    def changes(
+        self,
+        tables: Iterable[int | str] | None = None,
+        since: int | None = None,
+        timeout_s: float | None = None,
+        *,
+        has_definitions: bool = False,
+    ) -> ChangeStream:
         """Database.changes() with the rows and columns that the session's role may read. Tables are given by name or
         id. May raise InsufficientPrivilege."""
-        ids = None if tables is None else [table if isinstance(table, int) else self.engine.table_ids([table])[0]
-                                           for table in tables]
+        ids = (
+            None
+            if tables is None
+            else [table if isinstance(table, int) else self.engine.table_ids([table])[0] for table in tables]
+        )
         if self.role is Role.ADMIN:
             from phantomdb.core.query.live import hub as live
+
             return live.ChangeStream(self.engine.live, ids, since, timeout_s, has_definitions=has_definitions)
-        stream: ChangeStream = _access("changes").GuardedChanges(self.another(), ids, since, timeout_s,
-                                                                 has_definitions)
+        stream: ChangeStream = _access("changes").GuardedChanges(self.another(), ids, since, timeout_s, has_definitions)
         return stream
 
     def nested(self, rows: RowTransaction, function: Callable[[], T], *, is_enclosed: bool) -> T:
         """Calls `function`, whose statements run inside the running one, in the transaction of `rows`. They cannot end
         it, and their errors do not fail it. StatementTooComplex: routines are nested too deeply."""
         if self.depth >= MAX_DEPTH:
-            raise StatementTooComplex(f"stack depth limit exceeded: triggers and functions may be nested {MAX_DEPTH} "
-                                      "deep")
+            raise StatementTooComplex(
+                f"stack depth limit exceeded: triggers and functions may be nested {MAX_DEPTH} deep"
+            )
         rows = rows.unguarded
         before = self._transaction, self.all_rows, self._owns_transaction, self.is_enclosed, self.is_read_only
         if self._transaction is None and self.settings.get("default_transaction_read_only") == "on":
@@ -216,8 +231,12 @@ class Session(SessionState):
         transaction, _ = self._require()
         if transaction.isolation == isolation:
             return
-        if not self._owns_transaction or self._savepoints or transaction.core.write_count or (
-                not transaction.core.refresh()):
+        if (
+            not self._owns_transaction
+            or self._savepoints
+            or transaction.core.write_count
+            or (not transaction.core.refresh())
+        ):
             raise InvalidTransactionState("the isolation level must be set before the first query of the transaction")
         transaction.rollback()
         self._start(KeyTransaction(self._database.store, None, isolation))
@@ -234,7 +253,7 @@ class Session(SessionState):
         self.backend.require_alive()
         if self.all_rows is not None:
             self._check_deferred(self.all_rows)
-            if self._temporary.are_used:                     # this session ends with the transaction
+            if self._temporary.are_used:  # this session ends with the transaction
                 self._drop_temporary(self.all_rows)
 
     def leave(self) -> list[BuildIndex]:
@@ -301,12 +320,20 @@ class Session(SessionState):
         if self.is_failed:
             self.refuse()
         settings = None if self._settings_before is None else (self._state(), self._settings_after)
-        return Savepoint(name, len(self._savepoints) + bool(name), transaction.core.mark(), transaction.mark_locks(),
-                         rows.catalog, settings, dict(self.cursors), rows.constraint_modes)
+        return Savepoint(
+            name,
+            len(self._savepoints) + bool(name),
+            transaction.core.mark(),
+            transaction.mark_locks(),
+            rows.catalog,
+            settings,
+            dict(self.cursors),
+            rows.constraint_modes,
+        )
 
     def release(self, name: str) -> None:
         """Forgets a savepoint and those after it, and keeps their changes."""
-        del self._savepoints[self._find_savepoint(name):]
+        del self._savepoints[self._find_savepoint(name) :]
 
     def rollback_to(self, name: str) -> None:
         """Undoes what was done since the savepoint, which stays."""
@@ -316,7 +343,7 @@ class Session(SessionState):
         """Undoes the writes, locks, definitions, settings, cursors and savepoints since mark(). `written`: an
         earlier mark in the writes, from before this session joined."""
         transaction, rows = self._require()
-        del self._savepoints[savepoint.depth:]
+        del self._savepoints[savepoint.depth :]
         transaction.core.rollback_to(savepoint.mark if written is None else written)
         transaction.release_since(savepoint.locks)
         rows.constraint_modes = savepoint.constraint_modes
@@ -343,7 +370,7 @@ class Session(SessionState):
             self.require_writing("change rows")
         if self.role is not Role.ADMIN:
             function = partial(self._run_guarded, function)
-        if self.depth:                                       # the timeout is that of the outermost statement
+        if self.depth:  # the timeout is that of the outermost statement
             return self._run_inside(function, writes, uses_rows)
         before, self.cancellation = self.cancellation, Cancellation(self.statement_timeout_s, self.within)
         check, thread.check = thread.check, self.cancellation.check
@@ -395,14 +422,15 @@ class Session(SessionState):
             if transaction.is_open:
                 transaction.core.rollback_to(mark)
                 self._set_catalog(rows, self._renewed(rows, catalog))
-                if self.is_failed and not self._savepoints:      # no savepoint to return to: release its locks now
+                if self.is_failed and not self._savepoints:  # no savepoint to return to: release its locks now
                     transaction.rollback()
                 else:
                     transaction.leave_turn()
             raise
 
-    def _run_settled(self, function: Callable[[RowTransaction], T], transaction: KeyTransaction, rows: RowTransaction
-                     ) -> T:
+    def _run_settled(
+        self, function: Callable[[RowTransaction], T], transaction: KeyTransaction, rows: RowTransaction
+    ) -> T:
         """Runs a statement at "read committed": repeats it on a newer snapshot until nothing it read has changed."""
         mark, catalog = transaction.core.mark(), rows.catalog
         build_count, notice_count, repeats = len(self._later), len(self.notices), 0
@@ -419,7 +447,7 @@ class Session(SessionState):
                 self.is_enclosed = False
             if self._is_behind_lock and repeats < MAX_REPEATS:
                 repeats += 1
-            elif not self.may_write or transaction.settle(timeout_s=self.lock_timeout_s):    # a reader locks nothing
+            elif not self.may_write or transaction.settle(timeout_s=self.lock_timeout_s):  # a reader locks nothing
                 return result
             transaction.core.rollback_to(mark)
             self._set_catalog(rows, self._renewed(rows, catalog))
@@ -448,8 +476,11 @@ class Session(SessionState):
         holds, self.has_row_work = self.is_repeated and self.has_row_work, False
         while True:
             # A single statement that is retried after each conflict satisfies "read committed" at either level.
-            transaction = KeyTransaction(self._database.store, None, (
-                "serializable" if holds or self.default_isolation == "serializable" else "snapshot"))
+            transaction = KeyTransaction(
+                self._database.store,
+                None,
+                ("serializable" if holds or self.default_isolation == "serializable" else "snapshot"),
+            )
             rows, transaction.holder.pid = self._all_rows_of(transaction), self.backend.number
             self._later.clear()
             self._is_alone = self.is_enclosed = True
@@ -461,7 +492,8 @@ class Session(SessionState):
                     with self.context(rows):
                         result = self._run_whole(function, writes, rows)
                 is_deferred = self.commits is not None and self.commits.take(
-                    transaction, is_all=not (self._later or self._temporary.are_used))
+                    transaction, is_all=not (self._later or self._temporary.are_used)
+                )
                 if not is_deferred:
                     transaction.commit()
                 is_committed = True
@@ -498,23 +530,42 @@ class Session(SessionState):
     def _run_holding(self, function: Callable[[RowTransaction], T], rows: RowTransaction) -> T:
         """A definition reads whole tables, so under steady writes it succeeds only if the writers wait."""
         rows.transaction._begin_holding()
-        rows.transaction.holder.age = 0                      # a deadlock then ends the writer, who has less to repeat
+        rows.transaction.holder.age = 0  # a deadlock then ends the writer, who has less to repeat
         self._stored_version = rows.catalog.stored_version
         return self._run_settled(function, rows.transaction, rows)
 
     def context(self, rows: RowTransaction) -> AbstractContextManager[None]:
         """now(), current_user and the like, for the duration of a statement."""
         rows = rows.unguarded
-        return statement_context.use(statement_context.StatementContext(
-            now=rows.now, timezone=self.settings.get("timezone", "UTC"), user=self.user, database=self.name,
-            session_user=self.session_user, role=self.role,
-            search_path=self.search_path, configuration=self._configuration(), sequences=SessionSequences(self, rows),
-            locks=SessionLocks(self, rows), routines=SessionRoutines(ref(self), rows), catalog=rows.catalog,
-            cancellation=self.cancellation, measure=self.engine.figures.size_of, caller=(self, rows),
-            process_id=self.backend.number))
+        return statement_context.use(
+            statement_context.StatementContext(
+                now=rows.now,
+                timezone=self.settings.get("timezone", "UTC"),
+                user=self.user,
+                database=self.name,
+                session_user=self.session_user,
+                role=self.role,
+                search_path=self.search_path,
+                configuration=self._configuration(),
+                sequences=SessionSequences(self, rows),
+                locks=SessionLocks(self, rows),
+                routines=SessionRoutines(ref(self), rows),
+                catalog=rows.catalog,
+                cancellation=self.cancellation,
+                measure=self.engine.figures.size_of,
+                caller=(self, rows),
+                process_id=self.backend.number,
+            )
+        )
 
-    def execute(self, statement: plan.Statement, parameters: Sequence[Any] = (), tag: str = "",
-                used: Iterable[int] = (), version: int | None = None) -> Result:
+    def execute(
+        self,
+        statement: plan.Statement,
+        parameters: Sequence[Any] = (),
+        tag: str = "",
+        used: Iterable[int] = (),
+        version: int | None = None,
+    ) -> Result:
         """Runs a bound statement. `used` are the relations it names: the commit fails if the definition of one has
         changed, unless the statement only reads, in a transaction of its own. StalePlan: the catalog is not at
         `version`. FieldMismatch: a plan.Field has another type; the error's `label` is its path. After either error
@@ -526,7 +577,7 @@ class Session(SessionState):
         def work(rows: RowTransaction) -> Result:
             _require_version(rows, version)
             result = self.executor.execute(statement, rows, parameters, tag)
-            if writes or self.in_transaction:                # afterwards: FOR UPDATE must be the first to read
+            if writes or self.in_transaction:  # afterwards: FOR UPDATE must be the first to read
                 rows.fence_all(used, writes=writes)
             return result
 
@@ -535,33 +586,45 @@ class Session(SessionState):
     def _uses_rows(self, statement: plan.Statement) -> bool:
         """False for SELECT f(1) at "read committed": the function's statements may then each have a new snapshot."""
         transaction = self._transaction
-        return not (transaction is not None and transaction.settles and isinstance(statement, plan.Query)
-                    and facts(statement.plan).traits & WRITES
-                    and not any(isinstance(part, plan.Scan) for part in walk(statement.plan)))
+        return not (
+            transaction is not None
+            and transaction.settles
+            and isinstance(statement, plan.Query)
+            and facts(statement.plan).traits & WRITES
+            and not any(isinstance(part, plan.Scan) for part in walk(statement.plan))
+        )
 
     def _run_first(self, statement: plan.Statement, parameters: Sequence[Any]) -> Result | None:
         """Runs a statement for the first time by its fast path (fast/statements.py); frontends make the later runs.
         None: use the general path."""
         fast = self.executor.prepared.first(statement)
-        if fast is None or self.only_executor is not None or self.executor.profiles is not None or not (
-                fast.is_exact or not parameters):
+        if (
+            fast is None
+            or self.only_executor is not None
+            or self.executor.profiles is not None
+            or not (fast.is_exact or not parameters)
+        ):
             return None
         return fast.run(self, parameters)
 
-    def stream(self, query: plan.Query, parameters: Sequence[Any], use: Callable[[RowStream], T],
-               version: int | None = None) -> T:
+    def stream(
+        self, query: plan.Query, parameters: Sequence[Any], use: Callable[[RowStream], T], version: int | None = None
+    ) -> T:
         """Calls `use` with the rows of a bound query while its transaction is open. The rows are computed on demand, so
         they need not fit into memory. StalePlan as for execute()."""
+
         def work(rows: RowTransaction) -> T:
             _require_version(rows, version)
             return self.executor.stream(query, rows, parameters, use)
 
         return self.run(work, writes=False, uses_rows=self._uses_rows(query))
 
-    def execute_many(self, statement: plan.Change | plan.Steps, parameters: Sequence[Sequence[Any]],
-                     version: int | None = None) -> int:
+    def execute_many(
+        self, statement: plan.Change | plan.Steps, parameters: Sequence[Sequence[Any]], version: int | None = None
+    ) -> int:
         """Runs a bound change for each row of parameters, atomically, and returns the number of changed rows. StalePlan
         as for execute()."""
+
         def work(rows: RowTransaction) -> int:
             _require_version(rows, version)
             return self.executor.execute_many(statement, rows, parameters)
@@ -571,6 +634,7 @@ class Session(SessionState):
     def activity(self, name: str, catalog: Catalog) -> Iterable[Mapping[str, object]]:
         """The rows of "sessions", "locks" or "statements" that the session's role may see."""
         from phantomdb.core.activity.views import Viewer
+
         viewer = Viewer(self, catalog)
         return {"sessions": viewer.activity, "locks": viewer.locks, "statements": viewer.statements}[name]()
 
@@ -586,9 +650,9 @@ class Session(SessionState):
         """Changes the catalog in the transaction of `rows`, and does the resulting work on rows. The reads of that work
         are validated at every isolation level. InsufficientPrivilege: the session's role is below `least`, and the
         change affects more than its temporary objects."""
-        _ = self.engine.upkeep                               # upkeep starts with the first definition
+        _ = self.engine.upkeep  # upkeep starts with the first definition
         rows = rows.unguarded
-        if isinstance(self.role, str):                       # not even temporary ones
+        if isinstance(self.role, str):  # not even temporary ones
             self.require(Role.WRITER, "change definitions")
         change = apply(rows.catalog)
         self._note_private(rows.catalog, change.catalog)
@@ -605,6 +669,7 @@ class Session(SessionState):
         from phantomdb.core.catalog.work import EndAtCommit
         from phantomdb.core.tables import work as row_work
         from phantomdb.core.tables.rows import cover_validated
+
         self.has_row_work = True
         if rows.transaction.isolation != "serializable":
             for table in {item.table for item in change.work if hasattr(item, "table")}:
@@ -614,7 +679,7 @@ class Session(SessionState):
         self._set_catalog(rows, change.catalog, least)
         after = row_work.execute(rows, change.work)
         if after is not change.catalog:
-            rows.catalog = change.catalog                    # execute() has set a catalog that is not saved yet
+            rows.catalog = change.catalog  # execute() has set a catalog that is not saved yet
             self._set_catalog(rows, after)
         self._later += later
         for item in change.work:
@@ -643,18 +708,19 @@ class Session(SessionState):
     def discard_temporary(self) -> None:
         """Drops all temporary tables, views, sequences and functions."""
         if self._temporary.are_used:
-            self.run(self._drop_temporary, writes=False)     # a transaction that only reads may do it, too
+            self.run(self._drop_temporary, writes=False)  # a transaction that only reads may do it, too
 
     def _keep_temporary(self, catalog: Catalog) -> None:
         """Keeps the temporary objects of `catalog`, whose transaction has committed."""
         if self._temporary.are_used and self._temporary.keep(catalog):
-            self.note_scope()                                # names may resolve differently now
+            self.note_scope()  # names may resolve differently now
 
     def _drop_temporary(self, rows: RowTransaction) -> None:
         self._drop(rows, [item.id for item in self._temporary.inside(rows.catalog)[1:]])
 
     def _drop(self, rows: RowTransaction, ids: Sequence[int]) -> None:
         from phantomdb.core.catalog.functions import drop_temporary
+
         if ids:
             self.define(rows, lambda catalog: drop_temporary(catalog, ids))
 
@@ -662,7 +728,7 @@ class Session(SessionState):
         """Applies the ON COMMIT clauses of temporary tables."""
         rows = rows.unguarded
         for number, is_dropped in self._temporary.at_commit.items():
-            if rows.catalog.get(number) is None:             # dropped, or never committed
+            if rows.catalog.get(number) is None:  # dropped, or never committed
                 continue
             if is_dropped:
                 self._drop(rows, [number])
@@ -679,7 +745,7 @@ class Session(SessionState):
         if self._transaction is not None and self._owns_transaction:
             self.rollback()
         self.release_locks()
-        with suppress(PhantomError):                         # on failure, the next open drops them
+        with suppress(PhantomError):  # on failure, the next open drops them
             self.discard_temporary()
         self.backend.close()
 

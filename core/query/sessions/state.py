@@ -1,4 +1,5 @@
 """The state of a session that statements use: its user, its settings, its open transaction."""
+
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterator
@@ -98,6 +99,7 @@ def require(role: AnyRole, least: Role, what: str) -> None:
 
 def _rights_of(catalog: Catalog, role: AnyRole) -> Rights:
     from phantomdb.core.access.rights import rights_of  # the admin's statements never need it
+
     return rights_of(catalog, role)
 
 
@@ -108,52 +110,53 @@ def _user_named(name: str) -> tuple[str, AnyRole]:
 class SessionState(SessionFields):
     """What a statement may ask of its session, and change in it. Session (session.py) adds running statements."""
 
-    has_ended = False                                        # with the transaction that it was made for
+    has_ended = False  # with the transaction that it was made for
 
-    def __init__(self, database: OpenDatabase, name: str = "main", user: str = OWNER, role: AnyRole = Role.ADMIN
-                 ) -> None:
-        self._database = database                            # keeps it open
+    def __init__(
+        self, database: OpenDatabase, name: str = "main", user: str = OWNER, role: AnyRole = Role.ADMIN
+    ) -> None:
+        self._database = database  # keeps it open
         self.engine = database.queries
         self.name, self.login = name, (user, role)
-        self.session_user, self.user, self.role = user, user, role           # after SET ROLE and the like
+        self.session_user, self.user, self.role = user, user, role  # after SET ROLE and the like
         self.may_write = role is not Role.READER
-        self.is_in_definer = False                           # a function with SECURITY DEFINER is running
-        self.policy_values: dict[object, tuple[object, ...]] = {}            # computed from settings: core/access
-        self.configuration = None                            # the frontend sets it
+        self.is_in_definer = False  # a function with SECURITY DEFINER is running
+        self.policy_values: dict[object, tuple[object, ...]] = {}  # computed from settings: core/access
+        self.configuration = None  # the frontend sets it
         self.settings = {}
         self._temporary = TemporaryObjects(name)
-        self._private: set[int] = set()                      # see _note_private()
+        self._private: set[int] = set()  # see _note_private()
         self.search_path = ("public",)
         self.statement_timeout_s = None
         self.default_isolation = "serializable"
-        self.lock_timeout_s = LOCK_TIMEOUT_S                 # how long FOR UPDATE and LOCK TABLE wait
-        self.only_executor = None                            # None: whichever fits
+        self.lock_timeout_s = LOCK_TIMEOUT_S  # how long FOR UPDATE and LOCK TABLE wait
+        self.only_executor = None  # None: whichever fits
         self.is_read_only = False
-        self.channels: frozenset[str] = frozenset()          # of LISTEN
+        self.channels: frozenset[str] = frozenset()  # of LISTEN
         self.backend = Backend(self, self.engine.shared(Backends))
-        self.cancellation: Cancellation | None = None        # of the statement that runs
-        self.within: Cancellation | None = None              # of the request that the statements belong to
-        self.notices: list[str] = []                         # since the frontend has last cleared them
+        self.cancellation: Cancellation | None = None  # of the statement that runs
+        self.within: Cancellation | None = None  # of the request that the statements belong to
+        self.notices: list[str] = []  # since the frontend has last cleared them
         # Of routines (routines.py):
         self._make_routines = None
-        self.depth = 0                                       # how many are running, one inside another
+        self.depth = 0  # how many are running, one inside another
         self.trigger_depth: int = 0
-        self.is_enclosed = False                             # the snapshot of a running statement must not move
-        self.read_inside: set[int] | None = None             # collects the relations that they name
-        self._locks_inside: set[Hashable] = set()            # taken by enclosed ones in the tries of a statement
-        self._is_behind_lock = False                         # ... one of them after the snapshot of this try
+        self.is_enclosed = False  # the snapshot of a running statement must not move
+        self.read_inside: set[int] | None = None  # collects the relations that they name
+        self._locks_inside: set[Hashable] = set()  # taken by enclosed ones in the tries of a statement
+        self._is_behind_lock = False  # ... one of them after the snapshot of this try
         self._transaction = None
-        self.all_rows = None                                 # of the open transaction, whatever the role may see
-        self._stored_version = 0                             # of the catalog in the store that it sees
-        self._is_alone = False                               # a statement runs in a transaction of its own
-        self.is_failed = False                               # a statement failed: only a rollback is possible
+        self.all_rows = None  # of the open transaction, whatever the role may see
+        self._stored_version = 0  # of the catalog in the store that it sees
+        self._is_alone = False  # a statement runs in a transaction of its own
+        self.is_failed = False  # a statement failed: only a rollback is possible
         self.cursors = {}
-        self._settings_before = None                                     # at BEGIN; None: they are unchanged
-        self._settings_after: SessionSettings | None = None              # what a commit leaves, after SET LOCAL
-        self.sequence_values: dict[int, int] = {}            # last taken, by sequence; 0: of any
+        self._settings_before = None  # at BEGIN; None: they are unchanged
+        self._settings_after: SessionSettings | None = None  # what a commit leaves, after SET LOCAL
+        self.sequence_values: dict[int, int] = {}  # last taken, by sequence; 0: of any
         self.advisory_holder = AdvisoryHolder()
         self.commits = None
-        self.lone_changes = None                             # created on first use (fast/statements.py)
+        self.lone_changes = None  # created on first use (fast/statements.py)
 
     @property
     def search_path(self) -> tuple[str, ...]:
@@ -170,8 +173,12 @@ class SessionState(SessionFields):
         """Updates `scope`: the search path, the time zone, the role, and whether policies are to be applied or refused.
         The plan of a text depends on it and on the catalog."""
         settings = self.settings
-        self.scope = self._search_path, settings.get("timezone", "UTC"), self.role, (
-            self.role is Role.ADMIN or settings.get("row_security") != "off")
+        self.scope = (
+            self._search_path,
+            settings.get("timezone", "UTC"),
+            self.role,
+            (self.role is Role.ADMIN or settings.get("row_security") != "off"),
+        )
 
     @property
     def visibility(self) -> Hashable:
@@ -223,8 +230,10 @@ class SessionState(SessionFields):
         if name not in BUILT_IN and name != OWNER and catalog.role(name) is None:
             raise InvalidParameterValue(f'role "{name}" does not exist')
         from phantomdb.core.access.rights import memberships
-        if role is not Role.ADMIN and (setting != "role" or name not in memberships(catalog, str(role),
-                                                                                    only_inherited=False)):
+
+        if role is not Role.ADMIN and (
+            setting != "role" or name not in memberships(catalog, str(role), only_inherited=False)
+        ):
             raise InsufficientPrivilege(f'permission denied to set {setting.replace("_", " ")} "{name}"')
 
     def log_in_as(self, role: AnyRole) -> None:
@@ -263,9 +272,16 @@ class SessionState(SessionFields):
 
     def context_without_rows(self) -> StatementContext:
         """The context for what is computed from the user, the settings and the time alone."""
-        return StatementContext(now=self.engine.tables.clock() if self.all_rows is None else self.all_rows.now,
-                                timezone=self.scope[1], user=self.user, session_user=self.session_user, role=self.role,
-                                database=self.name, search_path=self.search_path, configuration=self._configuration())
+        return StatementContext(
+            now=self.engine.tables.clock() if self.all_rows is None else self.all_rows.now,
+            timezone=self.scope[1],
+            user=self.user,
+            session_user=self.session_user,
+            role=self.role,
+            database=self.name,
+            search_path=self.search_path,
+            configuration=self._configuration(),
+        )
 
     def _configuration(self) -> Configuration | None:
         return self.configuration
@@ -307,8 +323,15 @@ class SessionState(SessionFields):
         self._settings_before = self._settings_after = None
 
     def _state(self) -> SessionSettings:
-        return SessionSettings(dict(self.settings), self.search_path, self.statement_timeout_s, self.default_isolation,
-                               self.lock_timeout_s, self.only_executor, self.channels)
+        return SessionSettings(
+            dict(self.settings),
+            self.search_path,
+            self.statement_timeout_s,
+            self.default_isolation,
+            self.lock_timeout_s,
+            self.only_executor,
+            self.channels,
+        )
 
     def _set_state(self, state: SessionSettings) -> None:
         self.settings = dict(state.values)
@@ -336,9 +359,21 @@ class SessionState(SessionFields):
     def ends_at_once(self) -> bool:
         """Whether a transaction is open whose end changes nothing else in the session, and needs no other node."""
         rows = self.all_rows
-        return rows is not None and self._settings_before is None and rows._pending is None and not (
-            self.is_failed or self.cursors or self._temporary.are_used or self.commits or self.backend.listener
-            or self.backend.is_terminated or rows.transaction._changes_catalog or rows.transaction.core.routed)
+        return (
+            rows is not None
+            and self._settings_before is None
+            and rows._pending is None
+            and not (
+                self.is_failed
+                or self.cursors
+                or self._temporary.are_used
+                or self.commits
+                or self.backend.listener
+                or self.backend.is_terminated
+                or rows.transaction._changes_catalog
+                or rows.transaction.core.routed
+            )
+        )
 
     @property
     def in_transaction(self) -> bool:
@@ -376,7 +411,7 @@ class SessionState(SessionFields):
         transaction = rows.transaction
         if not transaction.settles:
             if self._is_alone and self.default_isolation == "read committed":
-                transaction.core.track_reads(True)           # the statement runs again if they have changed
+                transaction.core.track_reads(True)  # the statement runs again if they have changed
         elif key not in self._locks_inside:
             self._locks_inside.add(key)
             self._is_behind_lock |= transaction.snapshot_timestamp < self.engine.store.now()
@@ -423,7 +458,7 @@ class SessionState(SessionFields):
     def catalog(self) -> Catalog:
         """The catalog that the next statement sees."""
         if self.all_rows is not None:
-            if self.cancellation is None and self.all_rows.transaction.is_open:          # no statement is running
+            if self.cancellation is None and self.all_rows.transaction.is_open:  # no statement is running
                 self.renew(self.all_rows)
             elif self.has_ended:
                 raise TransactionClosed
@@ -448,10 +483,10 @@ class SessionState(SessionFields):
     def renew(self, rows: RowTransaction) -> None:
         """Called before a statement: at "read committed" it moves the snapshot to the newest commit."""
         if rows.transaction.settles and not self.is_enclosed:
-            if rows.transaction.is_holding and rows.transaction.core.settle():       # what was read without a statement
+            if rows.transaction.is_holding and rows.transaction.core.settle():  # what was read without a statement
                 raise RetryableConflict
             rows.transaction.core.renew()
-            rows.fenced.clear()                              # each statement validates its own definitions
+            rows.fenced.clear()  # each statement validates its own definitions
             rows.catalog = self._renewed(rows, rows.catalog)
 
     def _renewed(self, rows: RowTransaction, catalog: Catalog) -> Catalog:
@@ -468,14 +503,18 @@ class SessionState(SessionFields):
         """The part of `catalog` that must be saved; None: the store, as the transaction sees it, has it all."""
         stored, permanent = self.engine.tables.catalogs.at(rows.transaction), self._temporary.without(catalog)
         is_saved = permanent.version == stored.version or (
-            permanent is not catalog and not any(permanent.objects.differences(stored.objects)))
+            permanent is not catalog and not any(permanent.objects.differences(stored.objects))
+        )
         return None if is_saved else permanent
 
     def _note_private(self, before: Catalog, after: Catalog) -> None:
         """Notes the objects of a definition that no other session has seen: new ones, and temporary ones."""
         temporary = {item.id for item in self._temporary.inside(before)}
-        self._private.update(number for number in after.objects.differences(before.objects)
-                             if before.get(number) is None or number in temporary)
+        self._private.update(
+            number
+            for number in after.objects.differences(before.objects)
+            if before.get(number) is None or number in temporary
+        )
 
     def _forget_private(self, last: Catalog) -> None:
         """After a transaction whose last catalog was `last`: deletes the counters of the private objects that are gone

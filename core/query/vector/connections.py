@@ -9,6 +9,7 @@ Registering a table costs half a millisecond; a slot that stays registered costs
 count, by which joins are ordered. A text that comes a second time is prepared, because binding and planning are most of
 a small statement's time. A prepared statement stays valid while the slots have the same columns.
 """
+
 from __future__ import annotations
 
 import contextlib
@@ -27,10 +28,10 @@ if TYPE_CHECKING:
     import duckdb
     import pyarrow as pa
 
-BATCH_ROWS = 122_880                 # of a result; DuckDB's own row group
-STREAM_ROWS = 8_192                  # of a streamed result: several batches are in memory, and rows may be wide
-PREPARED_TEXTS = 100                 # for each connection
-SMALL_ROWS = 10_000                  # only smaller results are prepared, since those come all at once
+BATCH_ROWS = 122_880  # of a result; DuckDB's own row group
+STREAM_ROWS = 8_192  # of a streamed result: several batches are in memory, and rows may be wide
+PREPARED_TEXTS = 100  # for each connection
+SMALL_ROWS = 10_000  # only smaller results are prepared, since those come all at once
 
 
 class Stream(Struct, frozen=True):
@@ -48,7 +49,7 @@ class StoredTable(Struct, frozen=True):
     relation: str
     columns: tuple[str, ...]
     row_count: int
-    has_changed: bool                    # since the copy was filled
+    has_changed: bool  # since the copy was filled
     hidden: pa.Table | None = None
     added: pa.Table | None = None
 
@@ -76,6 +77,7 @@ class TableProvider(Protocol):
 
 # -------------------------------------------------------------------- slots
 
+
 def _slot_class() -> type[Any]:
     """A slot class that DuckDB asks for its row count. Without ArrowScanSource, joins may get a worse order."""
     try:
@@ -86,11 +88,11 @@ def _slot_class() -> type[Any]:
 
 
 class _Slot:
-    schema_is_stable = False             # for ArrowScanSource: DuckDB must not cache the schema
+    schema_is_stable = False  # for ArrowScanSource: DuckDB must not cache the schema
     one_shot = False
 
     def __init__(self) -> None:
-        self.obj = None                  # for ArrowScanSource, too
+        self.obj = None  # for ArrowScanSource, too
         self.clear()
 
     def clear(self) -> None:
@@ -109,6 +111,7 @@ class _Slot:
 
     def __arrow_c_schema__(self) -> object:
         import pyarrow as pa
+
         schema = pa.schema([("x", pa.null())]) if self._data is None else self._data.schema
         return schema.__arrow_c_schema__()
 
@@ -121,6 +124,7 @@ class _Slot:
     def __arrow_c_stream__(self, requested_schema: object = None) -> object:
         """Opened once for each time that DuckDB reads the table."""
         import pyarrow as pa
+
         data = self._data
         assert data is not None
         if not isinstance(data, Stream):
@@ -141,6 +145,7 @@ class _Slot:
 
 def _named(data: pa.Table | Stream, names: list[str]) -> pa.Table | Stream:
     import pyarrow as pa
+
     if not isinstance(data, Stream):
         return data.rename_columns(names)
     schema = pa.schema([field.with_name(name) for field, name in zip(data.schema, names, strict=True)])
@@ -150,13 +155,19 @@ def _named(data: pa.Table | Stream, names: list[str]) -> pa.Table | Stream:
 def _computed_rows(table: InputTable) -> pa.Table:
     """The rows that were computed while the text was printed."""
     import pyarrow as pa
+
     values: Iterable[Sequence[Any]] = zip(*table.rows, strict=True) if table.rows else [()] * len(table.columns)
-    return pa.Table.from_arrays([vector_values.to_arrow(column_values, column.type)
-                                 for column_values, column in zip(values, table.columns, strict=True)],
-                                [f"c{column.id}" for column in table.columns] or ["x"])
+    return pa.Table.from_arrays(
+        [
+            vector_values.to_arrow(column_values, column.type)
+            for column_values, column in zip(values, table.columns, strict=True)
+        ],
+        [f"c{column.id}" for column in table.columns] or ["x"],
+    )
 
 
 # -------------------------------------------------------------------- connections
+
 
 class DuckConnection:
     """A connection to DuckDB. Other threads use `cursor` to interrupt it."""
@@ -165,19 +176,20 @@ class DuckConnection:
         self.cursor, self.functions = cursor, functions
         self.slots: list[_Slot] = []
         self._slot_class = _slot_class()
-        self._prepared: OrderedDict[Any, str | None] = OrderedDict()      # None: seen once, with a small result
+        self._prepared: OrderedDict[Any, str | None] = OrderedDict()  # None: seen once, with a small result
         self._numbers = 0
         self.holder: Holder | None = None
-        self.stored: dict[int, StoredTable] = {}             # by position among the tables of the statement
-        self._common: list[str] = []                         # their definitions
+        self.stored: dict[int, StoredTable] = {}  # by position among the tables of the statement
+        self._common: list[str] = []  # their definitions
         self._is_in_transaction = False
         self._most_slots = 0
 
-    def bind(self, lowered: Lowered, provider: TableProvider, check: Callable[[], None], *, may_be_stored: bool = True
-             ) -> None:
+    def bind(
+        self, lowered: Lowered, provider: TableProvider, check: Callable[[], None], *, may_be_stored: bool = True
+    ) -> None:
         """Puts the tables of a statement into the slots. Raises what `provider` and `check` raise."""
         tables = lowered.tables
-        self._most_slots = 3 * len(tables)                   # a stored table may have hidden and added rows
+        self._most_slots = 3 * len(tables)  # a stored table may have hidden and added rows
         provider.begin(self if may_be_stored else None, tables)
         for position, table in enumerate(tables):
             check()
@@ -228,16 +240,16 @@ class DuckConnection:
     def freeze(self, relation: str) -> None:
         """From now until clear() the connection sees this stored table as it is now."""
         if not self._is_in_transaction:
-            self._register(self._most_slots)                 # a rollback would take back those that come later
+            self._register(self._most_slots)  # a rollback would take back those that come later
             self._is_in_transaction = True
             self.execute("BEGIN")
-        self.execute(f"SELECT 1 FROM {relation} LIMIT 0")    # a transaction begins in each database at its first use
+        self.execute(f"SELECT 1 FROM {relation} LIMIT 0")  # a transaction begins in each database at its first use
 
     def execute(self, sql: str, parameters: Sequence[Any] = ()) -> list[tuple[Any, ...]]:
         """Runs a text of our own. Errors are DuckDB's, or those of a stream."""
         try:
             return self.cursor.execute(sql, parameters or None).fetchall()
-        except Exception as error:       # noqa: BLE001 - DuckDB passes on only the text of a stream's error
+        except Exception as error:  # noqa: BLE001 - DuckDB passes on only the text of a stream's error
             raise (self.failure() or error) from None
 
     def count(self, sql: str, parameters: Sequence[Any] = ()) -> int:
@@ -275,7 +287,8 @@ class DuckConnection:
         """A prepared text is valid for tables with these columns and roughly the sizes for which it was planned.
         DuckDB plans one that reads stored tables anew by itself."""
         return sql, *(
-            (slot._data.schema, (slot.rows() or 0).bit_length() // 2) for slot in self.slots if slot._data is not None)
+            (slot._data.schema, (slot.rows() or 0).bit_length() // 2) for slot in self.slots if slot._data is not None
+        )
 
     def _submit(self, sql: str, parameters: list[Any] | None, batch_rows: int = BATCH_ROWS) -> pa.RecordBatchReader:
         """`_submit` is the private method that DuckDB's relations use. The public way through a relation binds the text
@@ -295,7 +308,7 @@ class DuckConnection:
         self.stored, self._common = {}, []
         if self._is_in_transaction:
             self._is_in_transaction = False
-            with contextlib.suppress(Exception):             # DuckDB has failed, or is closed
+            with contextlib.suppress(Exception):  # DuckDB has failed, or is closed
                 self.execute("ROLLBACK")
         holder, self.holder = self.holder, None
         if holder is not None:

@@ -1,6 +1,7 @@
 """Functions that the vector executor calls on encoded documents, to read one field without decoding the rest. Their
 results equal those of core/functions/json/.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable

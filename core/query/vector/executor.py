@@ -9,6 +9,7 @@ DuckDB sees nothing but the text we print, the Arrow data we register and the co
 extensions, finding Python variables by name and changing settings are all switched off. It is imported when the first
 statement runs.
 """
+
 from __future__ import annotations
 
 import atexit
@@ -40,10 +41,10 @@ if TYPE_CHECKING:
     import duckdb
 
 IDLE_CONNECTIONS_MAX = 8
-PRINTED_QUERIES = 200                # queries whose SQL text is cached
+PRINTED_QUERIES = 200  # queries whose SQL text is cached
 MIBIBYTE = 1 << 20
 STOP_TIMEOUT_S = 5.0
-SHORT_ROWS = 1_000_000                # DuckDB scans so many in about 10 ms, too briefly to need interrupting
+SHORT_ROWS = 1_000_000  # DuckDB scans so many in about 10 ms, too briefly to need interrupting
 
 
 class _NeedsWidth(Exception):
@@ -54,8 +55,15 @@ class VectorExecutor:
     """Thread safe; statements run side by side. `temporary_folder`: where DuckDB spills, removed by `close`.
     `copy_folder`: where else it may have files."""
 
-    def __init__(self, *, memory_limit_bytes: int, temporary_folder: str | None = None, temporary_bytes: int = 0,
-                 thread_count: int | None = None, copy_folder: str | None = None) -> None:
+    def __init__(
+        self,
+        *,
+        memory_limit_bytes: int,
+        temporary_folder: str | None = None,
+        temporary_bytes: int = 0,
+        thread_count: int | None = None,
+        copy_folder: str | None = None,
+    ) -> None:
         self._copy_folder = copy_folder
         self._memory_limit_bytes, self._thread_count = memory_limit_bytes, thread_count
         self._temporary_folder, self._temporary_bytes = temporary_folder, temporary_bytes
@@ -63,16 +71,23 @@ class VectorExecutor:
         self._database: duckdb.DuckDBPyConnection | None = None
         self._functions: VectorFunctions | None = None
         self._idle: list[DuckConnection] = []
-        self._printed: Bounded[int, tuple[Query, Lowered]] = Bounded(PRINTED_QUERIES)      # by the query's id
-        self._wide: Bounded[int, Query] = Bounded(PRINTED_QUERIES)       # those whose first attempt has failed
+        self._printed: Bounded[int, tuple[Query, Lowered]] = Bounded(PRINTED_QUERIES)  # by the query's id
+        self._wide: Bounded[int, Query] = Bounded(PRINTED_QUERIES)  # those whose first attempt has failed
         self._watchdog = Watchdog()
-        self._watches: set[Watch] = set()                    # of statements that have not ended
+        self._watches: set[Watch] = set()  # of statements that have not ended
         self._calls = Calls()
         self._is_closed = False
         _close_at_exit(self)
 
-    def run(self, query: Query, parameters: Sequence[Value], provider: TableProvider, *,
-            cancel: Cancellation | None = None, is_streamed: bool = False) -> VectorResult:
+    def run(
+        self,
+        query: Query,
+        parameters: Sequence[Value],
+        provider: TableProvider,
+        *,
+        cancel: Cancellation | None = None,
+        is_streamed: bool = False,
+    ) -> VectorResult:
         """Runs a statement to its end. If streamed, runs it up to its first rows; the others are computed on demand,
         and `provider` must give the same rows until then. A result that is not streamed must fit the memory limit.
 
@@ -83,18 +98,29 @@ class VectorExecutor:
         except StorageFailed as failure:
             self._revive()
             result = self._run(query, parameters, provider, cancel, is_streamed=is_streamed, may_be_stored=False)
-            if not is_streamed:                              # a stream may yet come to the same error
+            if not is_streamed:  # a stream may yet come to the same error
                 failure.blame_copies()
             return result
         except _NeedsWidth:
             return self.run(query, parameters, provider, cancel=cancel)
 
-    def _run(self, query: Query, parameters: Sequence[Value], provider: TableProvider, cancel: Cancellation | None, *,
-             is_streamed: bool, may_be_stored: bool) -> VectorResult:
+    def _run(
+        self,
+        query: Query,
+        parameters: Sequence[Value],
+        provider: TableProvider,
+        cancel: Cancellation | None,
+        *,
+        is_streamed: bool,
+        may_be_stored: bool,
+    ) -> VectorResult:
         with self._calls.one():
             result, lowered = self._begin(query, parameters, provider, cancel, may_be_stored=may_be_stored)
-            narrow = None if is_streamed or not result.is_worth_attempts or id(query) in self._wide else (
-                narrowed(lowered.sql))
+            narrow = (
+                None
+                if is_streamed or not result.is_worth_attempts or id(query) in self._wide
+                else (narrowed(lowered.sql))
+            )
             sql = narrow or lowered.sql
             try:
                 bytes_max = 0 if is_streamed else self._memory_limit_bytes
@@ -105,15 +131,17 @@ class VectorExecutor:
                     interruptible.call(lambda: result.start(sql, lowered.parameters, bytes_max), result.cancel)
             except BaseException as error:
                 result.close()
-                if narrow is not None and isinstance(error, NumericTooWide | NumericValueOutOfRange
-                                                     | InvalidTextRepresentation):
+                if narrow is not None and isinstance(
+                    error, NumericTooWide | NumericValueOutOfRange | InvalidTextRepresentation
+                ):
                     self._wide.put(id(query), query)
                     raise _NeedsWidth from None
                 raise
             return result
 
-    def profile(self, query: Query, parameters: Sequence[Value], provider: TableProvider, *,
-                cancel: Cancellation | None = None) -> dict[str, Any]:
+    def profile(
+        self, query: Query, parameters: Sequence[Value], provider: TableProvider, *, cancel: Cancellation | None = None
+    ) -> dict[str, Any]:
         """Runs a statement and returns, instead of its rows, DuckDB's EXPLAIN (ANALYZE, FORMAT JSON). Errors as for
         run()."""
         try:
@@ -122,8 +150,15 @@ class VectorExecutor:
             self._revive()
         return self._profile(query, parameters, provider, cancel, may_be_stored=False)
 
-    def _profile(self, query: Query, parameters: Sequence[Value], provider: TableProvider, cancel: Cancellation | None,
-                 *, may_be_stored: bool) -> dict[str, Any]:
+    def _profile(
+        self,
+        query: Query,
+        parameters: Sequence[Value],
+        provider: TableProvider,
+        cancel: Cancellation | None,
+        *,
+        may_be_stored: bool,
+    ) -> dict[str, Any]:
         with self._calls.one():
             result, lowered = self._begin(query, parameters, provider, cancel, may_be_stored=may_be_stored)
             try:
@@ -151,8 +186,15 @@ class VectorExecutor:
                     self._revive()
                 raise
 
-    def _begin(self, query: Query, parameters: Sequence[Value], provider: TableProvider, cancel: Cancellation | None,
-               *, may_be_stored: bool) -> tuple[VectorResult, Lowered]:
+    def _begin(
+        self,
+        query: Query,
+        parameters: Sequence[Value],
+        provider: TableProvider,
+        cancel: Cancellation | None,
+        *,
+        may_be_stored: bool,
+    ) -> tuple[VectorResult, Lowered]:
         """Takes a connection and binds the statement's tables to it."""
         connection = self._take_connection()
         watch = Watch(connection, cancel or Cancellation())
@@ -165,7 +207,7 @@ class VectorExecutor:
             connection.bind(lowered, provider, watch.cancellation.check, may_be_stored=may_be_stored)
             self._watchdog.add(watch)
             watch.cancellation.check()
-            if self._is_closed:                              # closed since the connection was taken
+            if self._is_closed:  # closed since the connection was taken
                 raise database_closed()
         except BaseException:
             result.close()
@@ -235,8 +277,11 @@ class VectorExecutor:
         self._watchdog.remove(watch)
         connection.clear()
         with self._lock:
-            if not self._is_closed and len(self._idle) < IDLE_CONNECTIONS_MAX and (
-                    connection.functions is self._functions):
+            if (
+                not self._is_closed
+                and len(self._idle) < IDLE_CONNECTIONS_MAX
+                and (connection.functions is self._functions)
+            ):
                 self._idle.append(connection)
                 return
         connection.close()
@@ -255,33 +300,44 @@ class VectorExecutor:
                 return
             try:
                 self._database.execute("SELECT 1").fetchall()
-            except Exception:            # noqa: BLE001 - whatever DuckDB calls it
+            except Exception:  # noqa: BLE001 - whatever DuckDB calls it
                 self._database, self._functions, self._idle = None, None, []
-                self._printed.clear()                        # the texts name functions of that instance
+                self._printed.clear()  # the texts name functions of that instance
 
     def _connect(self) -> duckdb.DuckDBPyConnection:
         import duckdb
+
         _close_at_exit(self)
         if self._is_closed:
             raise database_closed()
         config: dict[str, Any] = {
             "memory_limit": f"{max(self._memory_limit_bytes // MIBIBYTE, 1)}MiB",
-            "autoinstall_known_extensions": False, "autoload_known_extensions": False,
-            "allow_community_extensions": False, "python_enable_replacements": False,
+            "autoinstall_known_extensions": False,
+            "autoload_known_extensions": False,
+            "allow_community_extensions": False,
+            "python_enable_replacements": False,
             "temp_directory": self._temporary_folder or "",
-            "write_buffer_row_group_count": 1,               # of a new copy, that each thread keeps uncompressed
+            "write_buffer_row_group_count": 1,  # of a new copy, that each thread keeps uncompressed
         }
         if self._temporary_folder:
             config["max_temp_directory_size"] = f"{max(self._temporary_bytes // MIBIBYTE, 1)}MiB"
         if self._thread_count:
             config["threads"] = self._thread_count
         connection = duckdb.connect(":memory:", config=config)
-        folders = ", ".join("'" + os.path.join(folder, "").replace("'", "''") + "'"
-                            for folder in (self._copy_folder, self._temporary_folder)
-                            if folder and folder.isprintable())
-        for setting in ("TimeZone = 'UTC'", "max_expression_depth = 5000", "order_by_non_integer_literal = true",
-                        f"allowed_directories = [{folders}]", "checkpoint_on_detach = 'DISABLED'",
-                        "enable_external_access = false", "lock_configuration = true"):
+        folders = ", ".join(
+            "'" + os.path.join(folder, "").replace("'", "''") + "'"
+            for folder in (self._copy_folder, self._temporary_folder)
+            if folder and folder.isprintable()
+        )
+        for setting in (
+            "TimeZone = 'UTC'",
+            "max_expression_depth = 5000",
+            "order_by_non_integer_literal = true",
+            f"allowed_directories = [{folders}]",
+            "checkpoint_on_detach = 'DISABLED'",
+            "enable_external_access = false",
+            "lock_configuration = true",
+        ):
             connection.execute(f"SET GLOBAL {setting}")  # a plain SET would not apply to the connection's cursors
         return connection
 

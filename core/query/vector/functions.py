@@ -14,6 +14,7 @@ rows of its group as one list. Exceptions reach the caller unchanged.
 A function that needs the statement's context gets the statement's number as its first argument, since DuckDB calls it
 from its own threads.
 """
+
 from __future__ import annotations
 
 import inspect
@@ -59,12 +60,12 @@ if TYPE_CHECKING:
     import duckdb
 
 _DIVIDE, _VARIANCE = "numeric quotient", "variance of sums"
-_RAISED_MAX = 1000                       # the most errors kept, in case translate() never collects them
+_RAISED_MAX = 1000  # the most errors kept, in case translate() never collects them
 # Errors raised by our functions, by the number in the text DuckDB makes of them. Taken out by translate().
 _raised: Bounded[int, BaseException] = Bounded(_RAISED_MAX)
 _numbers = itertools.count(1)
-_lists: dict[int, list[Any]] = {}       # long array arguments, by the number that stands for them in the SQL text
-_CHECKED_ROWS = 64                       # rows computed between two checks for cancellation
+_lists: dict[int, list[Any]] = {}  # long array arguments, by the number that stands for them in the SQL text
+_CHECKED_ROWS = 64  # rows computed between two checks for cancellation
 
 
 class VectorFunctions:
@@ -81,8 +82,18 @@ class VectorFunctions:
         self.contexts[number] = statement_context
         return StatementFunctions(self, number)
 
-    def ensure(self, name: str, python: Callable[..., Any], arguments: Sequence[Type], result: Type, *,
-               is_strict: bool, asks_context: bool, is_volatile: bool, scale: int | None = None) -> None:
+    def ensure(
+        self,
+        name: str,
+        python: Callable[..., Any],
+        arguments: Sequence[Type],
+        result: Type,
+        *,
+        is_strict: bool,
+        asks_context: bool,
+        is_volatile: bool,
+        scale: int | None = None,
+    ) -> None:
         """Registers `python` under `name`, once. `scale`: of a numeric result."""
         with self._mutex:
             if name in self._registered:
@@ -93,9 +104,15 @@ class VectorFunctions:
             if scale is not None:
                 wide = decimal(DECIMAL_DIGITS_MAX, scale)
                 encode, arrow_result, named = exact_decimal(scale), arrow_type(wide), duckdb_type(wide)
-            create(name, _row_by_row(self, python, arguments, encode, arrow_result, is_strict, asks_context),
-                   [_parameter_type(type_) for type_ in parameter_types], named, type="arrow",
-                   null_handling="special", side_effects=is_volatile or asks_context)
+            create(
+                name,
+                _row_by_row(self, python, arguments, encode, arrow_result, is_strict, asks_context),
+                [_parameter_type(type_) for type_ in parameter_types],
+                named,
+                type="arrow",
+                null_handling="special",
+                side_effects=is_volatile or asks_context,
+            )
             self._registered.add(name)
 
     def ensure_clock(self, name: str) -> None:
@@ -109,21 +126,34 @@ class VectorFunctions:
                     return vector_zones.run(name, zones, moments)
                 except Exception as error:
                     raise _stash(error) from error
+
             takes_local_time = name in (vector_zones.MOMENT, vector_zones.MOMENT_IN)
             parameter_types = ["VARCHAR", "TIMESTAMP" if takes_local_time else "TIMESTAMPTZ"]
             create: Any = self._connection.create_function
             create(name, run, parameter_types, "BIGINT", type="arrow", null_handling="special")
             self._registered.add(name)
 
-    def ensure_aggregate(self, name: str, python: Callable[..., Any], arguments: Sequence[Type], result: Type,
-                         finish: Callable[[Any], Any] | None = None) -> None:
+    def ensure_aggregate(
+        self,
+        name: str,
+        python: Callable[..., Any],
+        arguments: Sequence[Type],
+        result: Type,
+        finish: Callable[[Any], Any] | None = None,
+    ) -> None:
         with self._mutex:
             if name in self._registered:
                 return
             fields = ", ".join(f"a{index} {_parameter_type(type_)}" for index, type_ in enumerate(arguments))
             create: Any = self._connection.create_function
-            create(name, _group_by_group(python, arguments, result, finish), [f"STRUCT({fields or 'a0 BOOLEAN'})[]"],
-                   duckdb_type(result), type="arrow", null_handling="special")
+            create(
+                name,
+                _group_by_group(python, arguments, result, finish),
+                [f"STRUCT({fields or 'a0 BOOLEAN'})[]"],
+                duckdb_type(result),
+                type="arrow",
+                null_handling="special",
+            )
             self._registered.add(name)
 
 
@@ -132,7 +162,7 @@ class StatementFunctions:
 
     def __init__(self, functions: VectorFunctions, number: int) -> None:
         self._functions, self._number = functions, number
-        self.asks_context = False                            # the printed text is valid for this statement only
+        self.asks_context = False  # the printed text is valid for this statement only
         self._lists: list[int] = []
 
     def __enter__(self) -> StatementFunctions:
@@ -156,8 +186,15 @@ class StatementFunctions:
         how = "cast" if is_explicit else "assign"
         name = f"{how} {source} to {target}"
         asks = asks_context(source, target)
-        self._functions.ensure(name, casts.caster(source, target, is_explicit), (source,), target, is_strict=True,
-                               asks_context=asks, is_volatile=False)
+        self._functions.ensure(
+            name,
+            casts.caster(source, target, is_explicit),
+            (source,),
+            target,
+            is_strict=True,
+            asks_context=asks,
+            is_volatile=False,
+        )
         if native is None:
             return self._invoke(name, [sql], (source,), asks)
         self.asks_context = self.asks_context or asks
@@ -173,8 +210,9 @@ class StatementFunctions:
         self._functions.ensure(name, order, (type_,), result, is_strict=True, asks_context=False, is_volatile=False)
         return self._invoke(name, [sql], (type_,), False)
 
-    def call(self, resolved: Resolved, arguments: Sequence[str], lists: Mapping[int, list[Any]] = MappingProxyType({})
-             ) -> str:
+    def call(
+        self, resolved: Resolved, arguments: Sequence[str], lists: Mapping[int, list[Any]] = MappingProxyType({})
+    ) -> str:
         """SQL text of a scalar function; the arguments have the types of `resolved`. `lists`: long constant arrays, by
         argument position. A definition gets them directly instead of once for each row."""
         text = self._form(resolved, arguments)
@@ -195,20 +233,43 @@ class StatementFunctions:
 
         def run(*values: Any) -> Any:
             return python(*(_lists[value] if position in positions else value for position, value in enumerate(values)))
+
         name = f"{_name_of(resolved)} lists {', '.join(map(str, lists))}"
-        self._functions.ensure(name, run, types, resolved.result, is_strict=resolved.overload.is_strict,
-                               asks_context=True, is_volatile=resolved.overload.volatility is Volatility.VOLATILE)
+        self._functions.ensure(
+            name,
+            run,
+            types,
+            resolved.result,
+            is_strict=resolved.overload.is_strict,
+            asks_context=True,
+            is_volatile=resolved.overload.volatility is Volatility.VOLATILE,
+        )
         return self._invoke(name, texts, types, asks=True)
 
     def float_arithmetic(self, steps: str, operands: Sequence[str]) -> str:
         """SQL text of numbers.float_arithmetic()."""
         types = (TEXT, array(DOUBLE))
-        self._functions.ensure("float arithmetic", numbers.float_arithmetic, types, DOUBLE, is_strict=True,
-                               asks_context=False, is_volatile=False)
+        self._functions.ensure(
+            "float arithmetic",
+            numbers.float_arithmetic,
+            types,
+            DOUBLE,
+            is_strict=True,
+            asks_context=False,
+            is_volatile=False,
+        )
         return self._invoke("float arithmetic", [f"'{steps}'", f"[{', '.join(operands)}]"], types, False)
 
-    def aggregate(self, resolved: Resolved, arguments: Sequence[str], *, is_distinct: bool = False, order_by: str = "",
-                  tail: str = "", ignore_nulls: bool = False) -> str:
+    def aggregate(
+        self,
+        resolved: Resolved,
+        arguments: Sequence[str],
+        *,
+        is_distinct: bool = False,
+        order_by: str = "",
+        tail: str = "",
+        ignore_nulls: bool = False,
+    ) -> str:
         """SQL text of an aggregate or window function. `order_by`: its own, as "ORDER BY ..." or empty; `tail`: FILTER
         and OVER."""
         text = self._form(resolved, arguments)
@@ -218,15 +279,29 @@ class StatementFunctions:
         if text is None and resolved.overload.kind is FunctionKind.WINDOW:
             raise FeatureNotSupported(f"{resolved.overload.name}() of these types")
         if text is None:
-            packed = ", ".join(f"a{index} := {self._as_parameter(argument, type_)}" for index, (argument, type_) in
-                               enumerate(zip(arguments, resolved.arguments, strict=True))) or "a0 := TRUE"
+            packed = (
+                ", ".join(
+                    f"a{index} := {self._as_parameter(argument, type_)}"
+                    for index, (argument, type_) in enumerate(zip(arguments, resolved.arguments, strict=True))
+                )
+                or "a0 := TRUE"
+            )
             name = _name_of(resolved)
-            self._functions.ensure_aggregate(name, resolved.overload.python, resolved.arguments, resolved.result,
-                                             _with_room if _is_rounding(resolved) else None)
-            return f'{_quoted(name)}(list({"DISTINCT " * is_distinct}struct_pack({packed}){ordered}){_spaced(tail)})'
-        for mark, filled in ((forms.DISTINCT, "DISTINCT " * is_distinct), (forms.ORDER, ordered),
-                             (forms.NULLS, " IGNORE NULLS" * ignore_nulls), (forms.EACH, ""),
-                             (forms.TAIL, _spaced(tail))):
+            self._functions.ensure_aggregate(
+                name,
+                resolved.overload.python,
+                resolved.arguments,
+                resolved.result,
+                _with_room if _is_rounding(resolved) else None,
+            )
+            return f"{_quoted(name)}(list({'DISTINCT ' * is_distinct}struct_pack({packed}){ordered}){_spaced(tail)})"
+        for mark, filled in (
+            (forms.DISTINCT, "DISTINCT " * is_distinct),
+            (forms.ORDER, ordered),
+            (forms.NULLS, " IGNORE NULLS" * ignore_nulls),
+            (forms.EACH, ""),
+            (forms.TAIL, _spaced(tail)),
+        ):
             text = text.replace(mark, filled)
         return self._filled(text, resolved)
 
@@ -245,12 +320,20 @@ class StatementFunctions:
             self.asks_context = self.asks_context or asks
             text = text.replace(f"{forms.PYTHON}(", f"{self._definition(resolved)}({f'{self._number}, ' * asks}")
         if forms.DIVIDE in text:
-            self._functions.ensure(_DIVIDE, _divide, (NUMERIC, NUMERIC, INT), TEXT, is_strict=True, asks_context=False,
-                                   is_volatile=False)
+            self._functions.ensure(
+                _DIVIDE, _divide, (NUMERIC, NUMERIC, INT), TEXT, is_strict=True, asks_context=False, is_volatile=False
+            )
             text = text.replace(forms.DIVIDE, _quoted(_DIVIDE))
         if forms.VARIANCE in text:
-            self._functions.ensure(_VARIANCE, _variance, (BIGINT, NUMERIC, NUMERIC, BOOL, BOOL), NUMERIC,
-                                   is_strict=True, asks_context=False, is_volatile=False)
+            self._functions.ensure(
+                _VARIANCE,
+                _variance,
+                (BIGINT, NUMERIC, NUMERIC, BOOL, BOOL),
+                NUMERIC,
+                is_strict=True,
+                asks_context=False,
+                is_volatile=False,
+            )
             text = text.replace(forms.VARIANCE, _quoted(_VARIANCE))
         return self._with_zone(text)
 
@@ -285,12 +368,20 @@ class StatementFunctions:
         is_product = overload.name == "*" and result == NUMERIC
         python = overload.python
         if _is_rounding(resolved):
+
             def python(*values: Any) -> Any:
                 return _with_room(overload.python(*values))
-        self._functions.ensure(name, of_bytes or python, arguments, result,
-                               scale=PRODUCT_SCALE if is_product else None, is_strict=overload.is_strict,
-                               asks_context=_asks(resolved),
-                               is_volatile=overload.volatility is Volatility.VOLATILE)
+
+        self._functions.ensure(
+            name,
+            of_bytes or python,
+            arguments,
+            result,
+            scale=PRODUCT_SCALE if is_product else None,
+            is_strict=overload.is_strict,
+            asks_context=_asks(resolved),
+            is_volatile=overload.volatility is Volatility.VOLATILE,
+        )
         return _quoted(name)
 
     def _invoke(self, name: str, arguments: Sequence[str], types: Sequence[Type], asks: bool) -> str:
@@ -342,7 +433,8 @@ def asks_context(source: Type, target: Type) -> bool:
     if source.kind is target.kind:
         return False
     return Kind.TIMESTAMPTZ in (source.kind, target.kind) or (
-        source.kind is Kind.TEXT and target.kind in (Kind.DATE, Kind.TIME, Kind.TIMESTAMP))
+        source.kind is Kind.TEXT and target.kind in (Kind.DATE, Kind.TIME, Kind.TIMESTAMP)
+    )
 
 
 def _is_rounding(resolved: Resolved) -> bool:
@@ -369,6 +461,7 @@ def _parameter_type(type_: Type) -> str:
 
 def _variance(*sums: Any) -> Decimal | None:
     from phantomdb.core.functions.statistics import variance_of_sums
+
     return _with_room(variance_of_sums(*sums))
 
 
@@ -378,9 +471,16 @@ def _divide(a: Any, b: Any, digits: int) -> str:
 
 # -------------------------------------------------------------------- what DuckDB calls
 
-def _row_by_row(functions: VectorFunctions, python: Callable[..., Any], arguments: Sequence[Type],
-                encode: Callable[[Any], Any] | None, arrow_result: Any, is_strict: bool, asks: bool
-                ) -> Callable[..., Any]:
+
+def _row_by_row(
+    functions: VectorFunctions,
+    python: Callable[..., Any],
+    arguments: Sequence[Type],
+    encode: Callable[[Any], Any] | None,
+    arrow_result: Any,
+    is_strict: bool,
+    asks: bool,
+) -> Callable[..., Any]:
     decoders = [decoder(type_, numerics_are_texts=True) for type_ in arguments]
     is_padded = asks or not arguments
 
@@ -393,7 +493,7 @@ def _row_by_row(functions: VectorFunctions, python: Callable[..., Any], argument
         results: list[Any] = []
         for start in range(0, len(rows), _CHECKED_ROWS):
             statement.check()
-            results += compute(rows[start:start + _CHECKED_ROWS])
+            results += compute(rows[start : start + _CHECKED_ROWS])
         return results
 
     def run(*columns: Any) -> Any:
@@ -410,20 +510,24 @@ def _row_by_row(functions: VectorFunctions, python: Callable[..., Any], argument
             return _as_array(results, encode, arrow_result)
         except Exception as error:
             raise _stash(error) from error
+
     # DuckDB counts the parameters in the signature, and does not understand *columns
     count = len(arguments) + is_padded
-    run.__signature__ = inspect.Signature(                   # type: ignore[attr-defined]
-        [inspect.Parameter(f"a{index}", inspect.Parameter.POSITIONAL_ONLY) for index in range(count)])
+    run.__signature__ = inspect.Signature(  # type: ignore[attr-defined]
+        [inspect.Parameter(f"a{index}", inspect.Parameter.POSITIONAL_ONLY) for index in range(count)]
+    )
     return run
 
 
-def _group_by_group(python: Callable[..., Any], arguments: Sequence[Type], result: Type,
-                    finish: Callable[[Any], Any] | None) -> Callable[..., Any]:
+def _group_by_group(
+    python: Callable[..., Any], arguments: Sequence[Type], result: Type, finish: Callable[[Any], Any] | None
+) -> Callable[..., Any]:
     decoders = [decoder(type_, numerics_are_texts=True) for type_ in arguments]
     encode, arrow_result = encoder(result), arrow_type(result)
 
     def run(column: Any) -> Any:
         import pyarrow as pa
+
         try:
             results = []
             for group in column:
@@ -434,19 +538,22 @@ def _group_by_group(python: Callable[..., Any], arguments: Sequence[Type], resul
                         for _ in range(len(members)):
                             state.add()
                     else:
-                        values = [decode(pa.chunked_array([members.field(index)]))
-                                  for index, decode in enumerate(decoders)]
+                        values = [
+                            decode(pa.chunked_array([members.field(index)])) for index, decode in enumerate(decoders)
+                        ]
                         for row in zip(*values, strict=True):
                             state.add(*row)
                 results.append(state.result() if finish is None else finish(state.result()))
             return _as_array(results, encode, arrow_result)
         except Exception as error:
             raise _stash(error) from error
+
     return run
 
 
 def _as_array(values: list[Any], encode: Callable[[Any], Any] | None, type_: Any) -> Any:
     import pyarrow as pa
+
     if encode is not None:
         values = [None if value is None else encode(value) for value in values]
     if (pa.types.is_timestamp(type_) or pa.types.is_date(type_)) and have_infinite(values):
@@ -456,8 +563,10 @@ def _as_array(values: list[Any], encode: Callable[[Any], Any] | None, type_: Any
     except (pa.ArrowInvalid, OverflowError):
         if not pa.types.is_decimal(type_):
             raise
-        raise NumericTooWide(f"a numeric has more than the {type_.precision - type_.scale} digits before the "
-                             "point that queries over whole tables have room for") from None
+        raise NumericTooWide(
+            f"a numeric has more than the {type_.precision - type_.scale} digits before the "
+            "point that queries over whole tables have room for"
+        ) from None
 
 
 def _stash(error: BaseException) -> RuntimeError:
@@ -468,13 +577,17 @@ def _stash(error: BaseException) -> RuntimeError:
 
 # -------------------------------------------------------------------- DuckDB's errors
 
+
 def raise_sql(code: str, message: str) -> str:
     """SQL text that raises the error with this code of core/errors/statements.py."""
     return f"error('phantomdb[{code}] " + message.replace("'", "''") + "')"
 
 
-_BY_CODE = {class_.code: class_ for class_ in vars(query_errors).values()
-            if isinstance(class_, type) and issubclass(class_, QueryError)}
+_BY_CODE = {
+    class_.code: class_
+    for class_ in vars(query_errors).values()
+    if isinstance(class_, type) and issubclass(class_, QueryError)
+}
 _WIDTHS = {"INT16": "smallint", "INT32": "integer", "INT64": "bigint", "HUGEINT": "numeric", "INT128": "numeric"}
 
 

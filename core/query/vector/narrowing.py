@@ -10,6 +10,7 @@ statement is then run as it was printed.
 A second aggregate tells an infinite sum of floats from an overflow. DuckDB drops it from the attempt, in which any
 infinite sum raises the error.
 """
+
 from __future__ import annotations
 
 import re

@@ -1,4 +1,5 @@
 """The rows of a statement that DuckDB runs: Arrow batches as they come, or Python rows made of them."""
+
 from __future__ import annotations
 
 import json
@@ -24,14 +25,16 @@ if TYPE_CHECKING:
     from phantomdb.core.query.vector.watch import Calls, Watch
 
 # A reader of Arrow passes on only the text of DuckDB's error.
-_OF_STORAGE = re.compile(r"(?i)\b(IO|Fatal|Internal|Serialization|Catalog|Binder|Data ?Corruption) ?(Error|Exception)"
-                         r"|Corrupt database file")
+_OF_STORAGE = re.compile(
+    r"(?i)\b(IO|Fatal|Internal|Serialization|Catalog|Binder|Data ?Corruption) ?(Error|Exception)"
+    r"|Corrupt database file"
+)
 
 
 class StorageFailed(PhantomError):
     """DuckDB has failed in a way that a column copy may have caused. The statement can be run from the rows."""
 
-    holder: Holder | None = None                             # of its copies
+    holder: Holder | None = None  # of its copies
 
     def blame_copies(self) -> None:
         """Call it when the statement has succeeded without them."""
@@ -48,17 +51,23 @@ class VectorResult(ArrowRows):
     """The rows of a statement, for one thread at a time. `close` ends the statement early; so does the garbage
     collector."""
 
-    def __init__(self, release: Callable[[DuckConnection, Watch], None], connection: DuckConnection, watch: Watch,
-                 query: Query, calls: Calls) -> None:
+    def __init__(
+        self,
+        release: Callable[[DuckConnection, Watch], None],
+        connection: DuckConnection,
+        watch: Watch,
+        query: Query,
+        calls: Calls,
+    ) -> None:
         super().__init__(query.names, [column.type for column in query.columns])
         self._connection, self._watch, self._calls = connection, watch, calls
         self._pending: deque[pa.RecordBatch] = deque()
-        self._all: list[pa.RecordBatch] | None = None        # of a result that is not streamed
-        self._rows: list[tuple[Any, ...]] = []               # converted, not yet fetched
+        self._all: list[pa.RecordBatch] | None = None  # of a result that is not streamed
+        self._rows: list[tuple[Any, ...]] = []  # converted, not yet fetched
         self._at = 0
-        self.is_short = False                                # too short to need interrupting by Ctrl-C
+        self.is_short = False  # too short to need interrupting by Ctrl-C
         self._end = weakref.finalize(self, release, connection, watch)
-        self._end.atexit = False                             # the executor closes them all
+        self._end.atexit = False  # the executor closes them all
 
     def start(self, sql: str, parameters: Sequence[Any], bytes_max: int) -> None:
         """Runs the text and buffers all batches; if `bytes_max` is 0, only the first. OutOfQueryMemory: they exceed
@@ -98,12 +107,13 @@ class VectorResult(ArrowRows):
 
     def profile(self, sql: str, parameters: Sequence[Any]) -> dict[str, Any]:
         """Runs the text and returns DuckDB's profile."""
+
         def run(before: str) -> list[Any]:
             text = before + self._connection.whole_text(sql)
             return list(self._call(lambda: self._connection.cursor.execute(text, list(parameters) or None).fetchall()))
 
         report: dict[str, Any] = json.loads(run("EXPLAIN (ANALYZE, FORMAT JSON) ")[0][1])
-        if "operator" not in report:                         # DuckDB has answered from the statistics of a copy
+        if "operator" not in report:  # DuckDB has answered from the statistics of a copy
             return {"operator": [{"type": "RESULT", "extra_info": {}, "intermediate_rows": len(run("")), "timing": 0}]}
         return report
 
@@ -111,7 +121,7 @@ class VectorResult(ArrowRows):
         def translated() -> Any:
             try:
                 return function()
-            except Exception as error:   # noqa: BLE001 - of DuckDB, of Arrow, of the source's stream
+            except Exception as error:  # noqa: BLE001 - of DuckDB, of Arrow, of the source's stream
                 raise self._translate(error) from None
 
         try:
@@ -124,8 +134,11 @@ class VectorResult(ArrowRows):
     def _translate(self, error: Exception) -> BaseException:
         if self._watch.is_closing:
             return database_closed()
-        known = (self._connection.failure() or (error if isinstance(error, PhantomError) else None)
-                 or self._watch.cancellation.reason())
+        known = (
+            self._connection.failure()
+            or (error if isinstance(error, PhantomError) else None)
+            or self._watch.cancellation.reason()
+        )
         if known is not None:
             return known
         translated = translate(error)
@@ -145,29 +158,34 @@ class VectorResult(ArrowRows):
             return None
 
         def read() -> pa.RecordBatch | None:
-            self._watch.cancellation.check()                 # the watchdog may be later than this reader
+            self._watch.cancellation.check()  # the watchdog may be later than this reader
             try:
                 return reader.read_next_batch()
             except StopIteration:
                 return None
+
         batch = self._call(read)
         return None if batch is None else self._converted(batch)
 
     def _result_schema(self, schema: pa.Schema) -> pa.Schema:
         import pyarrow as pa
+
         fields = []
-        actual_types = schema.types if self.types else []        # a result without columns has a dummy one
+        actual_types = schema.types if self.types else []  # a result without columns has a dummy one
         for name, type_, actual in zip(self.names, self.types, actual_types, strict=True):
             fields.append(pa.field(name, actual if values.is_open(type_) else values.arrow_type(type_)))
         return pa.schema(fields)
 
     def _converted(self, batch: pa.RecordBatch) -> pa.RecordBatch:
         import pyarrow as pa
+
         assert self._schema is not None
         if not self.types:
             return batch
-        columns = [column if column.type == field.type else column.cast(field.type)
-                   for column, field in zip(batch.columns, self._schema, strict=True)]
+        columns = [
+            column if column.type == field.type else column.cast(field.type)
+            for column, field in zip(batch.columns, self._schema, strict=True)
+        ]
         return pa.RecordBatch.from_arrays(columns, schema=self._schema)
 
     def batches(self) -> Iterator[pa.RecordBatch]:
@@ -194,14 +212,14 @@ class VectorResult(ArrowRows):
                 if batch is None:
                     break
                 self._rows, self._at = self._rows_of(batch), 0
-            part = self._rows[self._at:self._at + size - len(rows)]
+            part = self._rows[self._at : self._at + size - len(rows)]
             self._at += len(part)
             rows += part
         return rows
 
     def fetchall(self) -> list[tuple[Any, ...]]:
         """All rows not yet fetched."""
-        rows = self._rows[self._at:]
+        rows = self._rows[self._at :]
         self._rows, self._at = [], 0
         for batch in self._unfetched():
             rows += self._rows_of(batch)
@@ -223,6 +241,7 @@ class VectorResult(ArrowRows):
     def arrow(self) -> pa.Table:
         """All rows as a table; of a streamed result those not yet fetched."""
         import pyarrow as pa
+
         return pa.Table.from_batches(self._remaining(), self._user_schema())
 
     def _remaining(self) -> Iterator[pa.RecordBatch]:
@@ -231,5 +250,7 @@ class VectorResult(ArrowRows):
     def __arrow_c_stream__(self, requested_schema: object = None) -> object:
         """The same, batch by batch."""
         import pyarrow as pa
+
         return pa.RecordBatchReader.from_batches(self._user_schema(), self._remaining()).__arrow_c_stream__(
-            requested_schema)
+            requested_schema
+        )

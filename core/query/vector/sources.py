@@ -1,11 +1,12 @@
 """What the vector executor may scan: the transaction's own snapshot, its uncommitted writes included.
 
-    few rows               selected by a key or an index: the row executor fetches them
-    a column copy          if the table has one with these columns (core/query/copies)
-    other rows             as table_reading.py reads them: all, or those in a range of the primary key
-    AS OF SYSTEM TIME      the same, for an earlier moment
-    a virtual table        made from the catalog
+few rows               selected by a key or an index: the row executor fetches them
+a column copy          if the table has one with these columns (core/query/copies)
+other rows             as table_reading.py reads them: all, or those in a range of the primary key
+AS OF SYSTEM TIME      the same, for an earlier moment
+a virtual table        made from the catalog
 """
+
 from __future__ import annotations
 
 from collections.abc import Sequence
@@ -58,8 +59,9 @@ class Way(Struct, frozen=True):
 class TransactionSource:
     """What a statement of one transaction may scan."""
 
-    def __init__(self, prepared: PreparedQueries, rows: RowTransaction, database: str, parameters: Sequence[Any]
-                 ) -> None:
+    def __init__(
+        self, prepared: PreparedQueries, rows: RowTransaction, database: str, parameters: Sequence[Any]
+    ) -> None:
         self.prepared, self.engine = prepared, prepared.engine
         self.rows, self.database, self._parameters = rows, database, parameters
         self._check = (context.current().cancellation or Cancellation()).check
@@ -72,14 +74,15 @@ class TransactionSource:
         self._copies = CopyReading(copies, connection, self._check) if connection and copies.is_allowed else None
         self._tables, self.ways = tables, []
 
-    def scan(self, node: plan.Scan | plan.VirtualTable, conditions: Sequence[plan.Expression]
-             ) -> pa.Table | Stream | StoredTable:
+    def scan(
+        self, node: plan.Scan | plan.VirtualTable, conditions: Sequence[plan.Expression]
+    ) -> pa.Table | Stream | StoredTable:
         """The columns of the node in their order; see connections.TableProvider."""
         if isinstance(node, plan.VirtualTable):
             return self._virtual(node)
         rows = self.rows if node.as_of is None else self._past(node.as_of)
         if rows is not self.rows and rows.catalog.get(node.table) is None:
-            name = self.rows.catalog.table(node.table).name      # GraphQL refers to tables by today's id
+            name = self.rows.catalog.table(node.table).name  # GraphQL refers to tables by today's id
             raise UndefinedTable(f'relation "{name}" did not exist at that moment', table=name)
         layout = rows.layout(node.table)
         part = self._part(node, layout, conditions) if conditions else None
@@ -97,20 +100,34 @@ class TransactionSource:
             self.ways.append(Way(node, f"rows of {layout.table.name}{'' if key_range is None else ' in a range'}"))
         return data
 
-    def _many(self, node: plan.Scan, rows: RowTransaction, layout: TableLayout, key_range: ByteRange | None
-              ) -> pa.Table | Stream | StoredTable:
+    def _many(
+        self, node: plan.Scan, rows: RowTransaction, layout: TableLayout, key_range: ByteRange | None
+    ) -> pa.Table | Stream | StoredTable:
         copies, sources = self._copies, [item.source for item in node.columns]
         if copies is not None and (stored := copies.scan(rows, layout, sources)) is not None:
             return stored
         figures, is_present = self.engine.figures, rows is self.rows
         row_count = max(1, round(figures.of(layout.table).row_count))
-        reading = TableReading(layout, rows, projection_of(layout, node), key_range or layout.range(), self._check,
-                               row_count, partial(figures.seen, node.table) if is_present and not key_range else None)
+        reading = TableReading(
+            layout,
+            rows,
+            projection_of(layout, node),
+            key_range or layout.range(),
+            self._check,
+            row_count,
+            partial(figures.seen, node.table) if is_present and not key_range else None,
+        )
         if key_range is not None and (table := reading.table()) is not None:
-            return table                                     # a small part is no reason to copy the whole
-        if copies is not None and is_present and (row_count >= keeper.FEWEST_ROWS or self._has_large()) and (
+            return table  # a small part is no reason to copy the whole
+        if (
+            copies is not None
+            and is_present
+            and (row_count >= keeper.FEWEST_ROWS or self._has_large())
+            and (
                 copies.missed(rows, layout, self._all_sources(node.table))
-                and (stored := copies.scan(rows, layout, sources)) is not None):
+                and (stored := copies.scan(rows, layout, sources)) is not None
+            )
+        ):
             return stored
         table = reading.table() if key_range is None else None
         return reading.stream() if table is None else table
@@ -118,39 +135,57 @@ class TransactionSource:
     def _has_large(self) -> bool:
         """Whether the statement reads a large table. Its small ones then get copies, too, since DuckDB orders joins by
         statistics that only its own tables have."""
-        tables = [self.rows.catalog.table(other.node.table) for other in self._tables
-                  if isinstance(other.node, plan.Scan) and other.node.as_of is None]
+        tables = [
+            self.rows.catalog.table(other.node.table)
+            for other in self._tables
+            if isinstance(other.node, plan.Scan) and other.node.as_of is None
+        ]
         return len(tables) > 1 and any(self.engine.figures.of(table).row_count >= keeper.LARGE_ROWS for table in tables)
 
     def _all_sources(self, table: int) -> list[plan.Source]:
         """What the statement reads of a table in all its scans."""
-        return [item.source for other in self._tables if isinstance(other.node, plan.Scan)
-                and other.node.table == table and other.node.as_of is None for item in other.node.columns]
+        return [
+            item.source
+            for other in self._tables
+            if isinstance(other.node, plan.Scan) and other.node.table == table and other.node.as_of is None
+            for item in other.node.columns
+        ]
 
     def _virtual(self, node: plan.VirtualTable) -> pa.Table:
         """A table made from the catalog."""
         from phantomdb.core.catalog import system
         from phantomdb.core.query.vector.arrow.rows import table_of
+
         schema, _, name = node.name.rpartition(".")
         table = system.find(schema, name)
         assert table is not None
-        rows = list(table.rows(system.VirtualContext(
-            self.rows.catalog, self.database, columns=partial(self.engine.fields.columns, rows=self.rows))))
+        rows = list(
+            table.rows(
+                system.VirtualContext(
+                    self.rows.catalog, self.database, columns=partial(self.engine.fields.columns, rows=self.rows)
+                )
+            )
+        )
         if not node.columns:
             return table_of(["nothing"], [BYTES], [(b"",)] * len(rows))
         types = [item.column.type for item in node.columns]
-        return table_of([str(position) for position in range(len(types))], types,
-                        [tuple([row[item.stored] for item in node.columns]) for row in rows])
+        return table_of(
+            [str(position) for position in range(len(types))],
+            types,
+            [tuple([row[item.stored] for item in node.columns]) for row in rows],
+        )
 
     def _past(self, as_of: plan.Expression) -> RowTransaction:
         """The rows of an earlier moment, through a read-only transaction that ends with its last reader."""
         from phantomdb.core.query.past import begin_at, past_timestamp
         from phantomdb.core.storage.timestamps import moment_of as database_moment
+
         timestamp = past_timestamp(self._value(as_of), self.rows.now, self.engine.store)
         reader: Any = _Past(begin_at(self.engine.store, timestamp))
-        moment = min(database_moment(timestamp), self.rows.now)          # decides which rows had expired
-        return RowTransaction(reader, self.engine.tables.catalogs.as_of(timestamp), self.rows.layouts,
-                              self.rows.sequences, lambda: moment)
+        moment = min(database_moment(timestamp), self.rows.now)  # decides which rows had expired
+        return RowTransaction(
+            reader, self.engine.tables.catalogs.as_of(timestamp), self.rows.layouts, self.rows.sequences, lambda: moment
+        )
 
     def _value(self, expression: plan.Expression) -> Any:
         """Evaluates an expression that depends on no row."""
@@ -164,22 +199,28 @@ class TransactionSource:
             condition = conjunction(conditions)
             assert condition is not None
             columns = tuple(item.column for item in node.columns)
-            query = plan.Query(plan.Filter(replace(node, as_of=None), condition),
-                               tuple(column.name for column in columns), columns)
+            query = plan.Query(
+                plan.Filter(replace(node, as_of=None), condition), tuple(column.name for column in columns), columns
+            )
             return _Part(access, None if access.is_everything else query)
+
         return self.prepared.derived(node, make)
 
     def _selected(self, query: plan.Query, rows: RowTransaction) -> pa.Table | None:
         """The rows that a key or an index selects; None if there are too many."""
         from phantomdb.core.query.vector.arrow.rows import table_of
+
         prepared = self.prepared.of(query, rows.catalog)
         selected = prepared.rows(rows.transaction.core, self._parameters, rows=rows, check=self._check)
         if selected is None:
             return None
         if not query.columns:
             return table_of(["nothing"], [BYTES], [(b"",)] * len(selected))
-        return table_of([str(position) for position in range(len(query.columns))],
-                        [column.type for column in query.columns], selected)
+        return table_of(
+            [str(position) for position in range(len(query.columns))],
+            [column.type for column in query.columns],
+            selected,
+        )
 
     def _range(self, access: Access, layout: TableLayout) -> ByteRange | None:
         """The part of the primary key that has all rows of an access; None: all of it."""
@@ -189,15 +230,20 @@ class TransactionSource:
             equal = [self._value(expression) for expression in access.equal]
             low = None if access.low is None else self._value(access.low.expression)
             high = None if access.high is None else self._value(access.high.expression)
-        except QueryError:                                   # DuckDB raises it, if execution reaches it
+        except QueryError:  # DuckDB raises it, if execution reaches it
             return None
-        if high is ...:                                      # of LIKE: no bound
+        if high is ...:  # of LIKE: no bound
             return None
         if None in equal or (low is None and access.low is not None) or (high is None and access.high is not None):
             start, _ = layout.range()
-            return start, start                              # nothing is equal to NULL
-        return layout.keys.range(equal, low, high, low_inclusive=access.low is None or access.low.is_inclusive,
-                                 high_inclusive=access.high is None or access.high.is_inclusive)
+            return start, start  # nothing is equal to NULL
+        return layout.keys.range(
+            equal,
+            low,
+            high,
+            low_inclusive=access.low is None or access.low.is_inclusive,
+            high_inclusive=access.high is None or access.high.is_inclusive,
+        )
 
 
 class _Past:

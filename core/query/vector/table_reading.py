@@ -5,6 +5,7 @@
 
 core/_ext/rows/arrow/reader decodes rows without the GIL.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
@@ -29,7 +30,7 @@ if TYPE_CHECKING:
     import pyarrow as pa
 
 DECIMAL_DIGITS = 38
-EAGER_BYTES = 8 << 20                # of a table, or a part of it
+EAGER_BYTES = 8 << 20  # of a table, or a part of it
 
 Projection = Sequence[tuple[plan.Source, Type]]  # stored columns and their types
 
@@ -45,16 +46,28 @@ def expired_keys(layout: TableLayout, rows: RowTransaction) -> list[bytes]:
     """The row keys of expired rows that have not been removed yet."""
     if layout.expiry is None:
         return []
-    return [row_key for index, (start, stop) in layout.expiry.expired(rows.now)
-            for row_key in scan_index(rows, index, start, stop) if rows.get(layout, row_key) is None]
+    return [
+        row_key
+        for index, (start, stop) in layout.expiry.expired(rows.now)
+        for row_key in scan_index(rows, index, start, stop)
+        if rows.get(layout, row_key) is None
+    ]
 
 
 class TableReading:
     """Columns of a table between two keys. They can be read any number of times. `check` is called for each batch;
     `seen` with the number of rows, once they are all read."""
 
-    def __init__(self, layout: TableLayout, rows: RowTransaction, projection: Projection, range_: ByteRange,
-                 check: Callable[[], None], row_count: int, seen: Callable[[int], None] | None = None) -> None:
+    def __init__(
+        self,
+        layout: TableLayout,
+        rows: RowTransaction,
+        projection: Projection,
+        range_: ByteRange,
+        check: Callable[[], None],
+        row_count: int,
+        seen: Callable[[int], None] | None = None,
+    ) -> None:
         self.layout, self.rows, self.projection, self.range = layout, rows, projection, range_
         self._check, self._row_count, self._seen = check, row_count, seen
         # of numerics without a declared scale: DuckDB rounds to the smaller scale when it combines two
@@ -65,6 +78,7 @@ class TableReading:
         """All of it; None: it is larger than EAGER_BYTES. Of a whole table the first batch tells that, so that
         little is read twice."""
         import pyarrow as pa
+
         expected = self._row_count if self.range == self.layout.range() else 0
         while True:
             batches, size, count = [], 0, 0
@@ -80,9 +94,12 @@ class TableReading:
 
     def stream(self) -> Stream:
         """A stream that decodes one batch at a time, on demand."""
-        free = [(source, type_) for source, type_ in self.projection if _is_free(type_) or (
-            isinstance(source, plan.FieldSource) and type_.kind not in (Kind.ANY, Kind.JSON))]
-        if free:                                             # the scan cannot restart once DuckDB has begun
+        free = [
+            (source, type_)
+            for source, type_ in self.projection
+            if _is_free(type_) or (isinstance(source, plan.FieldSource) and type_.kind not in (Kind.ANY, Kind.JSON))
+        ]
+        if free:  # the scan cannot restart once DuckDB has begun
             first = TableReading(self.layout, self.rows, free, self.range, self._check, self._row_count)
             first.measure()
             self._scales, self._least_scale = first._scales, first._least_scale
@@ -100,21 +117,26 @@ class TableReading:
 
     def _schema(self) -> pa.Schema:
         import pyarrow as pa
+
         reader = self._reader(self._columns())
         reader.close()
         return pa.schema(reader)
 
     def _columns(self) -> list[ArrowColumn]:
-        return [arrow_column(self.layout, str(source), source, type_, self._scales.get(source, self._least_scale))
-                for source, type_ in self.projection]
+        return [
+            arrow_column(self.layout, str(source), source, type_, self._scales.get(source, self._least_scale))
+            for source, type_ in self.projection
+        ]
 
     def _reader(self, columns: Sequence[ArrowColumn]) -> ArrowReader:
-        return ArrowReader(self.rows.space.scan(*self.range), ID_BYTES, self.layout.keys.codec,
-                           self.layout.record_codec, columns)
+        return ArrowReader(
+            self.rows.space.scan(*self.range), ID_BYTES, self.layout.keys.codec, self.layout.record_codec, columns
+        )
 
     def _batches(self) -> Iterator[pa.RecordBatch]:
         """_OtherScale: read again."""
         import pyarrow as pa
+
         expired = expired_keys(self.layout, self.rows)
         columns = self._columns()
         row_key = [ArrowColumn("row key", FROM_ROW_KEY, 0, int(Kind.BYTES))] if expired else []
@@ -126,14 +148,19 @@ class TableReading:
                 record_batch = pa.record_batch(batch)
                 yield _without(record_batch, expired) if expired else record_batch
         except InvalidArgument:
-            needed = {source: column.needed_scale for (source, _), column in zip(self.projection, columns, strict=True)
-                      if column.needed_scale > self._scales.get(source, self._least_scale)}
-            if not needed and self._least_scale:             # a value has many digits before the point
+            needed = {
+                source: column.needed_scale
+                for (source, _), column in zip(self.projection, columns, strict=True)
+                if column.needed_scale > self._scales.get(source, self._least_scale)
+            }
+            if not needed and self._least_scale:  # a value has many digits before the point
                 self._least_scale = 0
                 raise _OtherScale from None
             if not needed or max(needed.values()) > DECIMAL_DIGITS:
-                raise NumericTooWide("a column has values that are infinite or NaN, or numerics of more than 38 "
-                                     "digits, which this query does not support") from None
+                raise NumericTooWide(
+                    "a column has values that are infinite or NaN, or numerics of more than 38 "
+                    "digits, which this query does not support"
+                ) from None
             self._scales |= needed
             raise _OtherScale from None
         if self._seen is not None:
@@ -144,6 +171,7 @@ def _without(batch: pa.RecordBatch, row_keys: Sequence[bytes]) -> pa.RecordBatch
     """The rows whose key (the last column) is not in `row_keys`, without that column."""
     import pyarrow as pa
     import pyarrow.compute
+
     *others, last = range(batch.num_columns)
     gone = pyarrow.compute.is_in(batch.column(last), value_set=pa.array(row_keys, pa.binary()))
     return batch.select(others).filter(pyarrow.compute.invert(gone))
@@ -168,8 +196,9 @@ def arrow_column(layout: TableLayout, name: str, source: plan.Source, type_: Typ
     table = layout.table
     if source in table.primary_key and not layout.has_hidden_key:
         return _typed(name, FROM_KEY, table.primary_key.index(source), type_, scale)
-    return _typed(name, FROM_RECORD, table.record_columns.index(source), type_, scale,
-                  table.column_by_id(source).missing)
+    return _typed(
+        name, FROM_RECORD, table.record_columns.index(source), type_, scale, table.column_by_id(source).missing
+    )
 
 
 def _field_column(layout: TableLayout, name: str, source: plan.FieldSource, scale: int) -> ArrowColumn:
@@ -178,9 +207,18 @@ def _field_column(layout: TableLayout, name: str, source: plan.FieldSource, scal
     position = (table.primary_key if is_key else table.record_columns).index(source.stored)
     default = field_reader(source.path, type_, source.reading)(table.column_by_id(source.stored).missing)
     element = None if type_.element is None else _typed("item", FROM_RECORD, position, type_.element, scale)
-    return ArrowColumn(name, FROM_KEY if is_key else FROM_RECORD, position, int(type_.kind),
-                       type_.bits or 64, DECIMAL_DIGITS, scale, element, default,
-                       FieldPath(source.path, type_.kind, source.path, source.reading))
+    return ArrowColumn(
+        name,
+        FROM_KEY if is_key else FROM_RECORD,
+        position,
+        int(type_.kind),
+        type_.bits or 64,
+        DECIMAL_DIGITS,
+        scale,
+        element,
+        default,
+        FieldPath(source.path, type_.kind, source.path, source.reading),
+    )
 
 
 def _typed(name: str, source: int, position: int, type_: Type, scale: int, default: Any = None) -> ArrowColumn:

@@ -6,6 +6,7 @@
 
 Users get JSON text in place of documents: user_type() and for_users().
 """
+
 from __future__ import annotations
 
 from collections.abc import Sequence
@@ -35,6 +36,7 @@ def to_arrow(values: Sequence[Any], type_: Type, *, is_for_users: bool = False) 
     """Python values of one type as a column. NumericTooWide: decimals of more than 38 digits, or infinite timestamps;
     `is_for_users` turns those into the most extreme finite ones instead."""
     import pyarrow as pa
+
     if not is_for_users and (type_.element or type_).kind in _MOMENTS and arrow_values.have_infinite(values):
         raise NumericTooWide("infinity is not supported by this query: moments must be finite")
     if type_.kind is Kind.DECIMAL and type_.precision is None:
@@ -49,6 +51,7 @@ def _decimal_type(values: Sequence[Any]) -> pa.DataType:
     """A type that holds all values without loss, with at least the usual scale where possible: DuckDB rounds to the
     smaller of two scales."""
     import pyarrow as pa
+
     sizes = [digits_of(value) for value in values]
     scale = max((scale for _, scale in sizes), default=0)
     whole = max((precision - scale for precision, scale in sizes), default=0)
@@ -69,13 +72,14 @@ def to_python(column: pa.ChunkedArray | pa.Array, type_: Type) -> list[Any]:
     for chunk in getattr(column, "chunks", (column,)):
         if len(chunk):
             numbers: Any = memoryview(chunk.buffers()[1])
-            values += numbers.cast(code)[chunk.offset:chunk.offset + len(chunk)].tolist()
+            values += numbers.cast(code)[chunk.offset : chunk.offset + len(chunk)].tolist()
     return values
 
 
 def with_few_digits(column: pa.Array) -> pa.Array:
     """Reduces numerics from DuckDB's 16 digits after the point to as few as the column needs: 9.50, 12.25."""
     import pyarrow as pa
+
     is_list = pa.types.is_list(column.type)
     current = column.type.value_type if is_list else column.type
     if not pa.types.is_decimal(current) or current.scale < FREE_SCALE:
@@ -84,7 +88,7 @@ def with_few_digits(column: pa.Array) -> pa.Array:
         reduced = pa.decimal128(DECIMAL_DIGITS_MAX, scale)
         try:
             return column.cast(pa.list_(reduced) if is_list else reduced)
-        except pa.ArrowInvalid:                              # a value needs more digits
+        except pa.ArrowInvalid:  # a value needs more digits
             continue
     return column
 
@@ -92,11 +96,18 @@ def with_few_digits(column: pa.Array) -> pa.Array:
 def _lists_of_rows(column: pa.ListArray, type_: Type) -> list[Any]:
     """Lists of structs as lists of tuples, column by column."""
     parts = column.flatten().flatten()
-    rows = list(zip(*[to_python(_as_declared(part, part_type), part_type)
-                      for part, part_type in zip(parts, type_.parts, strict=True)], strict=True))
+    rows = list(
+        zip(
+            *[
+                to_python(_as_declared(part, part_type), part_type)
+                for part, part_type in zip(parts, type_.parts, strict=True)
+            ],
+            strict=True,
+        )
+    )
     start, lists = 0, []
     for size in column.value_lengths().to_pylist():
-        lists.append(None if size is None else rows[start:start + size])
+        lists.append(None if size is None else rows[start : start + size])
         start += size or 0
     return lists
 
@@ -126,6 +137,7 @@ def is_document(type_: Type) -> bool:
 def user_type(type_: Type) -> pa.DataType:
     """The type of a column that users get."""
     import pyarrow as pa
+
     if not is_document(type_):
         return arrow_type(type_)
     return pa.string() if type_.element is None else pa.list_(user_type(type_.element))
@@ -134,10 +146,15 @@ def user_type(type_: Type) -> pa.DataType:
 def for_users(column: pa.Array, type_: Type) -> pa.Array:
     """A column with documents as JSON text."""
     import pyarrow as pa
+
     if not is_document(type_):
         return column
     if type_.element is not None:
-        return pa.ListArray.from_arrays(column.offsets, for_users(column.values, type_.element),
-                                        mask=column.is_null() if column.null_count else None)
-    return pa.array([None if data is None else write_json(read_document(data)) for data in column.to_pylist()],
-                    pa.string())
+        return pa.ListArray.from_arrays(
+            column.offsets,
+            for_users(column.values, type_.element),
+            mask=column.is_null() if column.null_count else None,
+        )
+    return pa.array(
+        [None if data is None else write_json(read_document(data)) for data in column.to_pylist()], pa.string()
+    )

@@ -5,6 +5,7 @@
 
 An interrupt that comes before DuckDB has begun is lost, so it is repeated.
 """
+
 from __future__ import annotations
 
 import heapq
@@ -32,10 +33,10 @@ class Watch:
     def __init__(self, connection: DuckConnection, cancellation: Cancellation) -> None:
         self.connection, self.cancellation = connection, cancellation
         self.is_running = True
-        self.is_closing = False                              # the database is closing
+        self.is_closing = False  # the database is closing
         self.reader: pa.RecordBatchReader | None = None
         self.functions: StatementFunctions | None = None
-        self._lock = threading.Lock()                        # interrupt() only while the statement is running
+        self._lock = threading.Lock()  # interrupt() only while the statement is running
         self._on_cancel: Callable[[], None] | None = None
 
     def on_cancel(self, callback: Callable[[], None]) -> None:
@@ -91,7 +92,7 @@ class Watchdog:
 
     def __init__(self) -> None:
         self._condition = threading.Condition()
-        self._queue: list[tuple[float, int, Watch]] = []     # (due time, tiebreaker, watch)
+        self._queue: list[tuple[float, int, Watch]] = []  # (due time, tiebreaker, watch)
         self._numbers = 0
         self._thread: threading.Thread | None = None
         self._is_closed = False

@@ -8,6 +8,7 @@ The rules are those of functions/moments/zones.py. A zone keeps one offset for m
 both ends of each day that occurs; where the two differ, of each quarter of an hour; and for the rest row by row. (No
 zone changes its offset and changes back within a day.)
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -25,8 +26,8 @@ if TYPE_CHECKING:
 
 LOCAL, MOMENT = "local clock of the session", "moment of the session"
 LOCAL_IN, MOMENT_IN = "local clock in a zone", "moment in a zone"
-_STEPS = (86_400_000_000, 900_000_000)   # a day, a quarter of an hour, in microseconds
-_Change = Callable[[int], int]           # from microseconds since 1970 to others
+_STEPS = (86_400_000_000, 900_000_000)  # a day, a quarter of an hour, in microseconds
+_Change = Callable[[int], int]  # from microseconds since 1970 to others
 
 
 def _change(name: str, zone: tzinfo) -> _Change:
@@ -35,6 +36,7 @@ def _change(name: str, zone: tzinfo) -> _Change:
 
     def to_moment(microseconds: int) -> int:
         return (zones.to_moment(EPOCH + timedelta(microseconds=microseconds), zone) - EPOCH_UTC) // MICROSECOND
+
     return to_local if name in (LOCAL, LOCAL_IN) else to_moment
 
 
@@ -43,6 +45,7 @@ def run(name: str, zone_names: pa.ChunkedArray, moments: pa.ChunkedArray) -> pa.
     import numpy as np
     import pyarrow as pa
     import pyarrow.compute as pc
+
     find = zone_named if name in (LOCAL, MOMENT) else zones.zone_of
     is_null = pc.or_(pc.is_null(zone_names), pc.is_null(moments)).to_numpy()
     values = pc.fill_null(moments.cast(pa.int64()), 0).to_numpy().copy()
@@ -50,13 +53,14 @@ def run(name: str, zone_names: pa.ChunkedArray, moments: pa.ChunkedArray) -> pa.
         if zone_name is None:
             continue
         rows = np.flatnonzero(pc.fill_null(pc.equal(zone_names, zone_name), False).to_numpy() & ~is_null)
-        if len(rows):                    # a zone that occurs only with NULLs is not looked up
+        if len(rows):  # a zone that occurs only with NULLs is not looked up
             values[rows] = _changed(values[rows], _change(name, find(zone_name)), _STEPS)
     return pa.array(values, pa.int64(), mask=is_null)
 
 
 def _changed(values: np.ndarray[Any, Any], change: _Change, steps: tuple[int, ...]) -> np.ndarray[Any, Any]:
     import numpy as np
+
     if not steps:
         try:
             return np.array([change(value) for value in values.tolist()], np.int64)

@@ -3,6 +3,7 @@
 No node has the files of all groups, so the rows are read as any scan reads them, and written as new tables. The copy is
 made in a folder inside the target, and moves up when it is whole: CURRENT last.
 """
+
 from __future__ import annotations
 
 import os
@@ -29,8 +30,9 @@ UNFINISHED = "unfinished"
 def back_up(store: LocalStore, path: str | os.PathLike[str]) -> None:
     """`path` must not exist, or be an empty folder. Commits go on meanwhile."""
     if store.engine.routing is None:
-        raise InvalidArgument("this folder is a node's, and has only a share of the spread tables: back up the running "
-                              "cluster by its URL")
+        raise InvalidArgument(
+            "this folder is a node's, and has only a share of the spread tables: back up the running cluster by its URL"
+        )
     with building(store.file_system, os.path.abspath(os.fspath(path))) as inner:
         _copy(store, inner)
 
@@ -62,8 +64,10 @@ def building(files: FileSystem, target: str) -> Iterator[str]:
 
 def _copy(store: LocalStore, folder: str) -> None:
     options = Options(partitions=store.options.partitions, file_system=store.options.file_system, block_cache_bytes=0)
-    with (KeySpace(store.engine, TABLES[0]).snapshot_at(0) as held,
-          closing(LocalStore(folder, options.with_values(store.stored.known))) as copy):
+    with (
+        KeySpace(store.engine, TABLES[0]).snapshot_at(0) as held,
+        closing(LocalStore(folder, options.with_values(store.stored.known))) as copy,
+    ):
         for prefix in sorted({*range(256)} - {*OF_THE_CLUSTER}):
             with KeySpace(store.engine, prefix).snapshot_at(held.timestamp) as snapshot:
                 copy.ingest(prefix, snapshot.scan())

@@ -1,4 +1,5 @@
 """One store's share of the change feed. It answers for any span of time, and holds nothing between two requests."""
+
 from __future__ import annotations
 
 from contextlib import closing
@@ -11,18 +12,18 @@ from phantomdb.core.errors import CorruptionError, FeedLost, StorageError
 if TYPE_CHECKING:
     from phantomdb.core.storage.store import LocalStore
 
-Write = tuple[bytes, bytes | None, bytes | None]             # as feed.Change
+Write = tuple[bytes, bytes | None, bytes | None]  # as feed.Change
 Commit = tuple[int, list[Write]]
 
-WRITE_BYTES = 300                    # what a write counts besides its key and value, as in the engine
-PAGE_BYTES = 8 << 20                 # of one answer; a commit is never divided
-BATCH_BYTES_MAX = 256 << 20          # of one commit in one group: it has to fit into a message
-PLACES = 32                          # in the log, at which readers are likely to go on
+WRITE_BYTES = 300  # what a write counts besides its key and value, as in the engine
+PAGE_BYTES = 8 << 20  # of one answer; a commit is never divided
+BATCH_BYTES_MAX = 256 << 20  # of one commit in one group: it has to fit into a message
+PLACES = 32  # in the log, at which readers are likely to go on
 _NEVER = (1 << 64) - 1
 
 
 class Page(NamedTuple):
-    reached: int                     # the commits are complete up to this timestamp
+    reached: int  # the commits are complete up to this timestamp
     commits: list[Commit]
 
 
@@ -35,7 +36,7 @@ class Changes:
 
     def __init__(self, store: LocalStore, batch_bytes_max: int = BATCH_BYTES_MAX) -> None:
         self._store, self._batch_bytes_max = store, batch_bytes_max
-        self._places: dict[int, tuple[int, int]] = {}        # by the timestamp before them; replaced as a whole
+        self._places: dict[int, tuple[int, int]] = {}  # by the timestamp before them; replaced as a whole
 
     def between(self, prefix: int, after: int, until: int, last: int) -> Page:
         """The commits in (after, until], or the first of them. The caller has seen to it that no more will come, and
@@ -46,11 +47,12 @@ class Changes:
             places = self._places
             place = places.get(max([ts for ts in places if ts <= after], default=0), (0, 0))
             try:
-                reached, commits, place = logged_changes(self._store.engine, prefix, after, until, last, place,
-                                                         PAGE_BYTES, self._batch_bytes_max)
+                reached, commits, place = logged_changes(
+                    self._store.engine, prefix, after, until, last, place, PAGE_BYTES, self._batch_bytes_max
+                )
             except OverflowError:
                 raise too_large() from None
-            except (FeedLost, StorageError, CorruptionError):                # a file has gone meanwhile
+            except (FeedLost, StorageError, CorruptionError):  # a file has gone meanwhile
                 pass
             else:
                 if self._is_logged(after, until):
@@ -61,7 +63,8 @@ class Changes:
     def _is_logged(self, after: int, until: int) -> bool:
         store = self._store
         return after >= (store.log_complete_from_ts if store.replica is None else store.replica.start) and not any(
-            after < ts <= until for ts, _, _ in store.engine.ingests)
+            after < ts <= until for ts, _, _ in store.engine.ingests
+        )
 
     def _from_versions(self, prefix: int, after: int, until: int) -> Page:
         commits: list[Commit] = []
@@ -71,7 +74,7 @@ class Changes:
             while (commit := cursor.next_batch()) is not None and commit[0] <= newest:
                 if (size := size_of(commit[1])) > self._batch_bytes_max:
                     raise too_large()
-                if commits and total + size > self._batch_bytes_max:         # each page costs a pass over the store
+                if commits and total + size > self._batch_bytes_max:  # each page costs a pass over the store
                     return Page(commits[-1][0], commits)
                 commits.append(commit)
                 total += size

@@ -1,4 +1,5 @@
 """The coordinator's side of a commit: a transaction's reads and writes, divided into one part for each group."""
+
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
@@ -28,7 +29,7 @@ from phantomdb.core.storage.spread.messages import (
 from phantomdb.core.storage.spread.router import ALL_TREES, ROOT, Router, Work
 from phantomdb.core.storage.spread.rules import AREA_BYTES, IN_ROOT, PLACED, TABLES, Rules, gate_key, id_of
 
-Shares = dict[int, tuple[bytes, int, int]]       # as divide() returns them
+Shares = dict[int, tuple[bytes, int, int]]  # as divide() returns them
 _NO_SHARE = b"", 0, 0
 
 
@@ -39,8 +40,8 @@ class Claimed:
 
     def __init__(self, router: Router, holder: int) -> None:
         self._router, self._holder = router, holder
-        self.asked: set[int] = set()                         # the groups that may have some
-        self.held: set[int] = set()                          # those that must
+        self.asked: set[int] = set()  # the groups that may have some
+        self.held: set[int] = set()  # those that must
 
     def release(self) -> None:
         if self.asked:
@@ -73,9 +74,12 @@ class Division:
     def _all_trees(self, start: bytes, stop: bytes) -> int:
         """A range delete removes the keys where they were, and the transaction's earlier writes where they go."""
         trees = self._old_trees(start, stop)
-        if start[:1] == TABLES and any(rule is not None and start < TABLES + (number + 1).to_bytes(4, "big")
-                                       and id_of(stop) >= number + (len(stop) <= AREA_BYTES)
-                                       for number, rule in self._changed.items()):
+        if start[:1] == TABLES and any(
+            rule is not None
+            and start < TABLES + (number + 1).to_bytes(4, "big")
+            and id_of(stop) >= number + (len(stop) <= AREA_BYTES)
+            for number, rule in self._changed.items()
+        ):
             trees |= ALL_TREES
         return trees | IN_ROOT
 
@@ -83,8 +87,14 @@ class Division:
 def blind_work(division: Division, snapshot: int, batch: bytes) -> Work:
     """Writes outside any transaction."""
     shares = division.writes(batch)
-    return Work(snapshot, {group: Part(snapshot, 0, trees, IS_BLIND, b"", writes).encode()
-                           for group, (writes, trees, _) in shares.items()}, tuple(sorted(shares)))
+    return Work(
+        snapshot,
+        {
+            group: Part(snapshot, 0, trees, IS_BLIND, b"", writes).encode()
+            for group, (writes, trees, _) in shares.items()
+        },
+        tuple(sorted(shares)),
+    )
 
 
 class Coordinated:
@@ -103,8 +113,13 @@ class Coordinated:
     def is_for_engine(self, work: Work) -> bool:
         """Whether the root's engine on this node can do the work by itself. After a change of rules it cannot tell
         any more which of the transaction's later writes are for groups."""
-        return (self._began_here and self._core.routed is None and work.pieces is None and work.parts.keys() <= {ROOT}
-                and not (self._changed and self.holder))
+        return (
+            self._began_here
+            and self._core.routed is None
+            and work.pieces is None
+            and work.parts.keys() <= {ROOT}
+            and not (self._changed and self.holder)
+        )
 
     def statement(self) -> Iterator[Work]:
         """What the end of a statement at "read committed" claims."""
@@ -150,17 +165,22 @@ class Coordinated:
             batch, others = select(batch, TABLES + PLACED)
             rest.append(others)
             if sum(map(len, rest)) > 32 * self._piece_bytes:
-                raise LimitExceeded(f"on a cluster, a transaction may write at most {32 * self._piece_bytes} bytes "
-                                    "outside of tables and collections; commit in smaller parts")
+                raise LimitExceeded(
+                    f"on a cluster, a transaction may write at most {32 * self._piece_bytes} bytes "
+                    "outside of tables and collections; commit in smaller parts"
+                )
             shares = self._division.writes(batch)
             for start, stop in spans(shares.get(ROOT, _NO_SHARE)[0]):
-                gates.update(gate_key(TABLES + number.to_bytes(4, "big")) for number in range(
-                    id_of(start), id_of(stop) + (len(stop) > AREA_BYTES)) if start[:1] == TABLES)
+                gates.update(
+                    gate_key(TABLES + number.to_bytes(4, "big"))
+                    for number in range(id_of(start), id_of(stop) + (len(stop) > AREA_BYTES))
+                    if start[:1] == TABLES
+                )
             if piece := dict(self._work(reads, shares, flags=flags).parts):
                 staged.update(piece)
                 yield piece
             reads, batch, flags = {}, writes.take(self._piece_bytes, True), BY_RANGES
-        token = self._snapshot.to_bytes(8, "big")            # tells this gate from a later one
+        token = self._snapshot.to_bytes(8, "big")  # tells this gate from a later one
         decided = encode([(key, token) for key in sorted(gates)]) + b"".join(rest)
         parts.update(self._work({ROOT: (root_reads, 0, 0)}, {ROOT: (decided, 0, 0)}, staged | self._held).parts)
 
@@ -171,6 +191,12 @@ class Coordinated:
         parts = {}
         for group in sorted({*reads, *writes, *others}):
             (read, read_trees, _), (written, trees, _) = reads.get(group, _NO_SHARE), writes.get(group, _NO_SHARE)
-            parts[group] = Part(self._snapshot, self.holder, read_trees | trees,
-                                self._flags | flags | HAS_CLAIMS * (group in self._held), read, written).encode()
+            parts[group] = Part(
+                self._snapshot,
+                self.holder,
+                read_trees | trees,
+                self._flags | flags | HAS_CLAIMS * (group in self._held),
+                read,
+                written,
+            ).encode()
         return Work(self._snapshot, parts, tuple(sorted(writes)), self.holder)

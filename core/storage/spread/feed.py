@@ -9,6 +9,7 @@ A read at T leaves no commit at or below T to come, so the order is final. Until
 cursor does all the work. The groups are not asked for a reader that wants only tables of the root, so it goes on while
 one of them is down.
 """
+
 from __future__ import annotations
 
 import heapq
@@ -38,7 +39,7 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.spread.routing import Routing
     from phantomdb.core.storage.store import LocalStore
 
-ROUND_S = 0.005                      # from a round with commits to the next: under load each then serves many
+ROUND_S = 0.005  # from a round with commits to the next: under load each then serves many
 _EVERYTHING = TABLES, bytes((TABLES[0] + 1,))
 _decode_page = msgspec.msgpack.Decoder(Page).decode
 
@@ -54,27 +55,33 @@ class _Source:
 class SpreadFeed:
     """Implements feed.Feed. `open_own` opens the root's cursor at `from_ts`."""
 
-    def __init__(self, store: LocalStore, from_ts: int | None, batch_bytes_max: int, open_own: Callable[[], FeedCursor],
-                 wanted: Callable[[int], Collection[int] | None]) -> None:
+    def __init__(
+        self,
+        store: LocalStore,
+        from_ts: int | None,
+        batch_bytes_max: int,
+        open_own: Callable[[], FeedCursor],
+        wanted: Callable[[int], Collection[int] | None],
+    ) -> None:
         self._store, self._engine, self._batch_bytes_max = store, store.engine, batch_bytes_max
         self._wanted = wanted
         self._rows = KeySpace(store.engine, TABLES[0])
         self._root = Changes(store, batch_bytes_max)
         self._sources: dict[int, _Source] = {}
-        self._kept: Snapshot | None = None                   # keeps the versions that the next round may need
+        self._kept: Snapshot | None = None  # keeps the versions that the next round may need
         self._changed, self._is_watching = threading.Event(), False
         self._next_round_s = 0.0
         self._is_closed = False
-        self.fetch_count = 0                                 # upcoming() only shrinks while this stays the same
+        self.fetch_count = 0  # upcoming() only shrinks while this stays the same
         with self._rows.snapshot_at(0) as snapshot:
             self.position_ts = self._until = snapshot.timestamp if from_ts is None else min(from_ts, snapshot.timestamp)
             self._own = None if self._routing() else open_own()
             if self._own is None:
-                with suppress(SnapshotTooOld):               # the logs may still have what follows
+                with suppress(SnapshotTooOld):  # the logs may still have what follows
                     self._kept = self._rows.snapshot_at(self.position_ts)
             elif from_ts is None:
                 self.position_ts = self._until = self._own.position_ts
-        if self._own is None and from_ts is not None:        # so that FeedLost is raised now
+        if self._own is None and from_ts is not None:  # so that FeedLost is raised now
             self._begin_round()
 
     def _routing(self) -> Routing | None:
@@ -106,7 +113,7 @@ class SpreadFeed:
     def next_batch(self) -> Commit | None:
         if (own := self._own) is not None:
             commit = own.next_batch()
-            if self._routing() is None:                      # asked afterwards: a rule comes before what it spreads
+            if self._routing() is None:  # asked afterwards: a rule comes before what it spreads
                 self.position_ts = self._until = own.position_ts
                 return commit
             own.close()
@@ -149,8 +156,13 @@ class SpreadFeed:
             if not sources or any(not source.commits and source.reached < self._until for source in sources):
                 self._fetch()
             elif timestamp := min([source.commits[0][0] for source in sources if source.commits], default=0):
-                writes = _merged([source.commits.popleft()[1] for source in sources
-                                  if source.commits and source.commits[0][0] == timestamp])
+                writes = _merged(
+                    [
+                        source.commits.popleft()[1]
+                        for source in sources
+                        if source.commits and source.commits[0][0] == timestamp
+                    ]
+                )
                 if size_of(writes) > self._batch_bytes_max:
                     raise too_large()
                 self.position_ts = timestamp
@@ -164,19 +176,32 @@ class SpreadFeed:
         routing, until = self._engine.routing, self._until
         assert routing is not None
         self.fetch_count += 1
-        routing.rules.trees_of(*_EVERYTHING, until)          # waits for large transactions to arrive in the root
+        routing.rules.trees_of(*_EVERYTHING, until)  # waits for large transactions to arrive in the root
         wanted = self._wanted(until)
         owners = routing.router.owners() if routing.rules.any_spread(wanted, self.position_ts) else b""
         trees = {ROOT: 0} | (groups_of(ALL_TREES, owners) if owners else {})
         if trees != {group: source.trees for group, source in self._sources.items()}:
             self._sources = {group: _Source(own, self.position_ts) for group, own in trees.items()}
-        due = {group: source for group, source in self._sources.items()
-               if not source.commits and source.reached < until}
+        due = {
+            group: source for group, source in self._sources.items() if not source.commits and source.reached < until
+        }
         groups = [group for group in due if group != ROOT]
         try:
-            answers = routing.router.read([
-                (group, encode_request(Read.CHANGES, due[group].trees, until, due[group].reached,
-                                       encode_range(*_EVERYTHING))) for group in groups]) if groups else []
+            answers = (
+                routing.router.read(
+                    [
+                        (
+                            group,
+                            encode_request(
+                                Read.CHANGES, due[group].trees, until, due[group].reached, encode_range(*_EVERYTHING)
+                            ),
+                        )
+                        for group in groups
+                    ]
+                )
+                if groups
+                else []
+            )
         except TreesMoved:
             return
         pages = dict(zip(groups, map(_decode_page, answers), strict=True))

@@ -6,6 +6,7 @@
 
 What a thread has fetched stays until it reads at another snapshot. At one snapshot nothing can change.
 """
+
 from __future__ import annotations
 
 import threading
@@ -30,15 +31,15 @@ from phantomdb.core.storage.spread.router import ALL_TREES, NOT_HERE, ROOT, SLOT
 from phantomdb.core.storage.spread.rules import AREA_BYTES, IN_ROOT, TABLES, Rules, id_of
 
 T = TypeVar("T")
-Range = tuple[bytes, bytes, bool]    # start, stop, is it read backwards
+Range = tuple[bytes, bytes, bool]  # start, stop, is it read backwards
 Fetchers = list[Callable[[], bytes]]
 KEPT_BYTES = 16 << 20
-ROW_BYTES = 150                      # beside a row's key and value
-FIRST_ROWS = 64                      # of a range that is fetched ahead, from each group
-ROUNDS = 2                           # of a rehearsal: entries of an index, then their rows
-SINGLE_TRIPS = 16                    # to one table before it may be fetched whole; then four times as many
-ROWS_PER_TRIP = 250                  # that cost as much
-LARGE_FOR_S = 10.0                   # how long a table that had too many rows is not tried again
+ROW_BYTES = 150  # beside a row's key and value
+FIRST_ROWS = 64  # of a range that is fetched ahead, from each group
+ROUNDS = 2  # of a rehearsal: entries of an index, then their rows
+SINGLE_TRIPS = 16  # to one table before it may be fetched whole; then four times as many
+ROWS_PER_TRIP = 250  # that cost as much
+LARGE_FOR_S = 10.0  # how long a table that had too many rows is not tried again
 
 
 class Missed(BaseException):
@@ -61,14 +62,14 @@ class Fetching(threading.local):
 
     def __init__(self, router: Router, rules: Rules, placer: Placer, large: dict[bytes, tuple[int, float]]) -> None:
         self._router, self._rules, self._placer = router, rules, placer
-        self._large = large                                  # of all threads: table -> (more rows than this, until)
-        self._wanted: tuple[list[bytes], list[Range]] | None = None          # in a rehearsal
+        self._large = large  # of all threads: table -> (more rows than this, until)
+        self._wanted: tuple[list[bytes], list[Range]] | None = None  # in a rehearsal
         self._forget(0)
 
     def _forget(self, snapshot: int) -> None:
         self._snapshot, self._bytes = snapshot, 0
         self._rows: dict[bytes, bytes | None] = {}
-        self._pages: dict[Range, dict[int, bytes]] = {}      # the first of each group, by its trees
+        self._pages: dict[Range, dict[int, bytes]] = {}  # the first of each group, by its trees
         self._tables: dict[bytes, _Table] = {}
 
     def _use(self, snapshot: int) -> None:
@@ -104,8 +105,9 @@ class Fetching(threading.local):
         """Whether read() needs no trip."""
         return self._snapshot == snapshot and (key in self._rows or self._is_whole(key))
 
-    def scan(self, start: bytes, stop: bytes, is_reverse: bool, limit: int | None, snapshot: int
-             ) -> tuple[Fetchers | None, bool]:
+    def scan(
+        self, start: bytes, stop: bytes, is_reverse: bool, limit: int | None, snapshot: int
+    ) -> tuple[Fetchers | None, bool]:
         """(for each group that may have rows of the range, what fetches them, or None; whether the root may have
         some)"""
         trees = self.trees_of(start, stop, snapshot)
@@ -113,14 +115,23 @@ class Fetching(threading.local):
             return None, True
         self._use(snapshot)
         if not trees & IN_ROOT and (table := self._tables.get(start[:AREA_BYTES])) and table.keys is not None:
-            keys = table.keys[bisect_left(table.keys, start):bisect_left(table.keys, stop)]
+            keys = table.keys[bisect_left(table.keys, start) : bisect_left(table.keys, stop)]
             page = encode([(key, self._rows[key]) for key in (keys[::-1] if is_reverse else keys)[:limit]], 0)
             return [partial(next, iter([page]), b"")], False
         first = self._pages.get((start, stop, is_reverse))
         if first is None:
             self._miss([], [(start, stop, is_reverse)])
-        pages = Pages(self._router, trees & ALL_TREES, start, stop, is_reverse, limit, snapshot, first or {},
-                      partial(self._miss, [], []))
+        pages = Pages(
+            self._router,
+            trees & ALL_TREES,
+            start,
+            stop,
+            is_reverse,
+            limit,
+            snapshot,
+            first or {},
+            partial(self._miss, [], []),
+        )
         if first is None and not trees & IN_ROOT:
             self._note_trip(start, pages.groups)
         return pages.fetchers(), trees & IN_ROOT != 0
@@ -158,7 +169,7 @@ class Fetching(threading.local):
             read(item)
         except Missed:
             return True
-        except (PhantomError, ArithmeticError, TypeError, ValueError):       # the real read raises it, if it gets there
+        except (PhantomError, ArithmeticError, TypeError, ValueError):  # the real read raises it, if it gets there
             pass
         return False
 
@@ -171,20 +182,33 @@ class Fetching(threading.local):
     def _fetch(self, keys: list[bytes], ranges: list[Range]) -> Iterable[int]:
         """Returns the groups that it has asked."""
         snapshot, owners = self._snapshot, self._router.owners()
-        shares = divide(encode([(key, None) for key in keys]), owners, partial(self._rules.of, snapshot=snapshot),
-                        partial(self.trees_of, snapshot=snapshot))
+        shares = divide(
+            encode([(key, None) for key in keys]),
+            owners,
+            partial(self._rules.of, snapshot=snapshot),
+            partial(self.trees_of, snapshot=snapshot),
+        )
         rows: dict[bytes, bytes | None] = dict.fromkeys(keys)
         for key, _, _ in decode(shares.pop(ROOT)[0]) if ROOT in shares else ():
             del rows[key]
         asked: dict[int, list[tuple[tuple[Range, int] | None, bytes]]] = {
             group: [(None, encode_request(Read.KEYS, trees, snapshot, 0, batch))]
-            for group, (batch, trees, _) in shares.items()}
+            for group, (batch, trees, _) in shares.items()
+        }
         for bounds in ranges:
             trees = self.trees_of(bounds[0], bounds[1], snapshot) & ALL_TREES if bounds[0] < bounds[1] else 0
             for group, own in groups_of(trees, owners).items():
                 asked.setdefault(group, []).append(((bounds, own), page_request(*bounds, own, snapshot, FIRST_ROWS)))
-        answers = self._router.read([(group, encode_many([request for _, request in its]) if ranges else its[0][1])
-                                     for group, its in asked.items()]) if asked else []
+        answers = (
+            self._router.read(
+                [
+                    (group, encode_many([request for _, request in its]) if ranges else its[0][1])
+                    for group, its in asked.items()
+                ]
+            )
+            if asked
+            else []
+        )
         for its, answer in zip(asked.values(), answers, strict=True):
             self._bytes += len(answer)
             for (wanted, _), one in zip(its, decode_many(answer) if ranges else [answer], strict=False):
@@ -209,8 +233,11 @@ class Fetching(threading.local):
             table = self._tables[area] = _Table()
         table.trips += 1
         table.groups.update(groups)
-        if table.trips >= table.next_try and area[:1] == TABLES and all(
-                map(self._router.led, set(self._router.owners()) - table.groups)):
+        if (
+            table.trips >= table.next_try
+            and area[:1] == TABLES
+            and all(map(self._router.led, set(self._router.owners()) - table.groups))
+        ):
             table.next_try, most = 4 * table.trips, ROWS_PER_TRIP * table.trips
             more_than, until = self._large.get(area, (0, 0.0))
             if more_than < most or until < time.monotonic():

@@ -1,4 +1,5 @@
 """The bytes between a coordinator and a participant; docs/formats-spread.md has their layout."""
+
 from __future__ import annotations
 
 import struct
@@ -12,11 +13,11 @@ _PART = struct.Struct("<QQIIB")
 _REQUEST = struct.Struct("<BIQQ")
 _SIZE = struct.Struct("<I")
 
-VALIDATES_WRITES: Final = 1          # flags of a part: first committer wins
-LOCKS_READS: Final = 2               # it claims all that it reads
-HAS_CLAIMS: Final = 4                # it has taken claims in this group before
-BY_RANGES: Final = 8                 # its writes are in key order, and are claimed from the first to the last
-IS_BLIND: Final = 16                 # it is no transaction, and ignores claims where it may
+VALIDATES_WRITES: Final = 1  # flags of a part: first committer wins
+LOCKS_READS: Final = 2  # it claims all that it reads
+HAS_CLAIMS: Final = 4  # it has taken claims in this group before
+BY_RANGES: Final = 8  # its writes are in key order, and are claimed from the first to the last
+IS_BLIND: Final = 16  # it is no transaction, and ignores claims where it may
 
 
 class Part(NamedTuple):
@@ -24,14 +25,15 @@ class Part(NamedTuple):
 
     since: int
     holder: int
-    trees: int                       # a bit for each
+    trees: int  # a bit for each
     flags: int
     reads: bytes
     writes: bytes
 
     def encode(self) -> bytes:
-        return b"".join((_PART.pack(self.since, self.holder, self.trees, len(self.reads), self.flags), self.reads,
-                         self.writes))
+        return b"".join(
+            (_PART.pack(self.since, self.holder, self.trees, len(self.reads), self.flags), self.reads, self.writes)
+        )
 
 
 def decode_part(data: bytes) -> Part:
@@ -41,19 +43,19 @@ def decode_part(data: bytes) -> Part:
     middle = _PART.size + size
     if middle > len(data):
         raise InvalidArgument("malformed part of a transaction")
-    return Part(since, holder, trees, flags, data[_PART.size:middle], data[middle:])
+    return Part(since, holder, trees, flags, data[_PART.size : middle], data[middle:])
 
 
 class Read(IntEnum):
     """The kinds of request, with the meaning of their number and batch."""
 
-    KEYS = 0                         # -, keys -> a batch of the rows that are there
-    PAGE = 1                         # most rows, a range -> a page
+    KEYS = 0  # -, keys -> a batch of the rows that are there
+    PAGE = 1  # most rows, a range -> a page
     PAGE_BACKWARDS = 2
-    CHANGED = 3                      # a timestamp, a range -> one byte if it has newer versions, else none
-    HOLDER = 4                       # the asking transaction, a key -> the number of its holder, 8 bytes
-    CHANGES = 5                      # a timestamp, a keyspace -> changes.py
-    MANY = 6                         # -, requests -> the answers to the first of them, as many as fit
+    CHANGED = 3  # a timestamp, a range -> one byte if it has newer versions, else none
+    HOLDER = 4  # the asking transaction, a key -> the number of its holder, 8 bytes
+    CHANGES = 5  # a timestamp, a keyspace -> changes.py
+    MANY = 6  # -, requests -> the answers to the first of them, as many as fit
 
 
 def encode_request(kind: Read, trees: int, snapshot: int, number: int, batch: bytes) -> bytes:
@@ -64,7 +66,7 @@ def decode_request(data: bytes) -> tuple[int, int, int, int, bytes]:
     if len(data) < _REQUEST.size:
         raise InvalidArgument("malformed request for rows")
     kind, trees, snapshot, number = _REQUEST.unpack_from(data)
-    return kind, trees, snapshot, number, data[_REQUEST.size:]
+    return kind, trees, snapshot, number, data[_REQUEST.size :]
 
 
 def join(messages: Iterable[bytes]) -> bytes:
@@ -91,5 +93,5 @@ def encode_page(rows: bytes, last_key: bytes | None) -> bytes:
 
 
 def decode_page(data: bytes) -> tuple[bytes, bytes | None]:
-    middle = _SIZE.size + int.from_bytes(data[:_SIZE.size], "little")
-    return data[middle:], data[_SIZE.size:middle] or None
+    middle = _SIZE.size + int.from_bytes(data[: _SIZE.size], "little")
+    return data[middle:], data[_SIZE.size : middle] or None

@@ -1,4 +1,5 @@
 """A scan of a spread table: each group's rows come page by page, and the engine merges them."""
+
 from __future__ import annotations
 
 from collections import deque
@@ -9,8 +10,8 @@ from phantomdb.core._ext.spread.batches import decode, encode, encode_range
 from phantomdb.core.storage.spread.messages import Read, decode_page, encode_page, encode_request
 from phantomdb.core.storage.spread.router import TREE_COUNT, Router, again
 
-FIRST_ROWS = 256                     # of each group's first page, unless the scan has a limit
-MOST_ROWS = 65_536                   # a page of that many usually ends at its limit of bytes
+FIRST_ROWS = 256  # of each group's first page, unless the scan has a limit
+MOST_ROWS = 65_536  # a page of that many usually ends at its limit of bytes
 GROWTH = 4
 
 
@@ -26,8 +27,9 @@ def groups_of(trees: int, owners: bytes) -> dict[int, int]:
 
 
 def page_request(start: bytes, stop: bytes, is_reverse: bool, trees: int, snapshot: int, rows: int) -> bytes:
-    return encode_request(Read.PAGE_BACKWARDS if is_reverse else Read.PAGE, trees, snapshot, rows,
-                          encode_range(start, stop))
+    return encode_request(
+        Read.PAGE_BACKWARDS if is_reverse else Read.PAGE, trees, snapshot, rows, encode_range(start, stop)
+    )
 
 
 class _Source:
@@ -35,7 +37,7 @@ class _Source:
 
     def __init__(self, group: int, trees: int, edge: bytes) -> None:
         self.group, self.trees = group, trees
-        self.edge: bytes | None = edge                       # the bound that has moved; None: all rows have come
+        self.edge: bytes | None = edge  # the bound that has moved; None: all rows have come
         self.pages: deque[bytes] = deque()
 
 
@@ -44,21 +46,31 @@ class Pages:
     run out everywhere at about the same time, so one trip serves all. `first`: the answers that some groups have
     given already, by their trees. `before_trip` may raise."""
 
-    def __init__(self, router: Router, trees: int, start: bytes, stop: bytes, is_reverse: bool, limit: int | None,
-                 snapshot: int, first: Mapping[int, bytes] | None = None,
-                 before_trip: Callable[[], None] = lambda: None) -> None:
+    def __init__(
+        self,
+        router: Router,
+        trees: int,
+        start: bytes,
+        stop: bytes,
+        is_reverse: bool,
+        limit: int | None,
+        snapshot: int,
+        first: Mapping[int, bytes] | None = None,
+        before_trip: Callable[[], None] = lambda: None,
+    ) -> None:
         self._router, self._snapshot, self._before_trip = router, snapshot, before_trip
         self._start, self._stop, self._is_reverse = start, stop, is_reverse
         self._owners = router.owners()
-        self._sources = [_Source(group, own, stop if is_reverse else start)
-                         for group, own in groups_of(trees, self._owners).items()]
+        self._sources = [
+            _Source(group, own, stop if is_reverse else start) for group, own in groups_of(trees, self._owners).items()
+        ]
         self.groups = [source.group for source in self._sources]
         for source in self._sources:
             if first and source.trees in first:
                 self._take(source, first[source.trees])
         self._rows = FIRST_ROWS
-        if limit is not None:                                # a group's share, and as much again for chance
-            limit += is_reverse                              # a reader that goes backwards looks one row ahead
+        if limit is not None:  # a group's share, and as much again for chance
+            limit += is_reverse  # a reader that goes backwards looks one row ahead
             self._rows = max(1, min(limit, 2 * limit // len(self._sources) + 16, MOST_ROWS))
 
     def fetchers(self) -> list[Callable[[], bytes]]:
@@ -80,11 +92,19 @@ class Pages:
     def _ask(self, sources: list[_Source]) -> list[bytes]:
         """A source whose group was split since the scan began has its rows in several."""
         owners = self._router.owners()
-        shares = [{source.group: source.trees} if owners == self._owners else groups_of(source.trees, owners)
-                  for source in sources]
-        answers = iter(self._router.read([(group, self._request(source, trees))
-                                          for source, its in zip(sources, shares, strict=True)
-                                          for group, trees in its.items()]))
+        shares = [
+            {source.group: source.trees} if owners == self._owners else groups_of(source.trees, owners)
+            for source in sources
+        ]
+        answers = iter(
+            self._router.read(
+                [
+                    (group, self._request(source, trees))
+                    for source, its in zip(sources, shares, strict=True)
+                    for group, trees in its.items()
+                ]
+            )
+        )
         return [self._merged([next(answers) for _ in its]) for its in shares]
 
     def _merged(self, answers: list[bytes]) -> bytes:
@@ -93,8 +113,15 @@ class Pages:
             return answers[0]
         pages, is_reverse = [*map(decode_page, answers)], self._is_reverse
         last = (max if is_reverse else min)([key for _, key in pages if key is not None], default=None)
-        rows = sorted([(key, value) for page, _ in pages for key, value, _ in decode(page)
-                       if last is None or (key >= last if is_reverse else key <= last)], reverse=is_reverse)
+        rows = sorted(
+            [
+                (key, value)
+                for page, _ in pages
+                for key, value, _ in decode(page)
+                if last is None or (key >= last if is_reverse else key <= last)
+            ],
+            reverse=is_reverse,
+        )
         return encode_page(encode(rows, 0), last)
 
     def _take(self, source: _Source, answer: bytes) -> None:

@@ -7,6 +7,7 @@ It keeps these rows, in its first tree:
     x | transaction              its commit timestamp: this group is its anchor, and has committed it
     m | trees                    its last split (splits.py)
 """
+
 from __future__ import annotations
 
 import struct
@@ -44,13 +45,13 @@ if TYPE_CHECKING:
 
 PREPARED: Final = b"p"
 OUTCOMES: Final = b"x"
-LATE_SLOT: Final = 1                 # core/_ext/storage/late.pxd
+LATE_SLOT: Final = 1  # core/_ext/storage/late.pxd
 PAGE_BYTES = 1 << 20
-FAST_ROWS = 256                      # a page of more, or a request of more bytes than the next, needs `may_block`
+FAST_ROWS = 256  # a page of more, or a request of more bytes than the next, needs `may_block`
 FAST_BYTES = 32 << 10
 FAST_REQUESTS = 16
 MANY_BYTES = 2 << 20
-_HEADER = struct.Struct("<Qb")       # of a prepared transaction: stamp, anchor; then the gates that it has closed
+_HEADER = struct.Struct("<Qb")  # of a prepared transaction: stamp, anchor; then the gates that it has closed
 _END_OF_LATE = encode_range(b"\xff", b"", LATE_SLOT)
 
 
@@ -61,7 +62,7 @@ class Prepared:
 
     def __init__(self, anchor: int, holding: Holding, stamp: int = 0) -> None:
         self.anchor, self.holding, self.stamp = anchor, holding, stamp
-        self.pieces: list[int] = []                          # the numbers of those that are not finished
+        self.pieces: list[int] = []  # the numbers of those that are not finished
         self.is_busy = False
 
 
@@ -77,12 +78,12 @@ class Participant:
 
     def __init__(self, store: LocalStore, group: int, tick: int, trees: int = ALL_TREES) -> None:
         self.engine, self.group = store.engine, group
-        self.trees = trees                                   # a bit for each tree that the group has
-        self.is_draining = False                             # transactions that hold nothing here yet have to wait
-        self.prepared: dict[bytes, Prepared] = {}            # by transaction
+        self.trees = trees  # a bit for each tree that the group has
+        self.is_draining = False  # transactions that hold nothing here yet have to wait
+        self.prepared: dict[bytes, Prepared] = {}  # by transaction
         self._leading = leading = LeadingEngine(store.engine, group)
         self._slot = -1 if group == ROOT else group * SLOTS_PER_TREE | 1
-        self._holdings: dict[int, Holding] = {}              # of transactions at "read committed"
+        self._holdings: dict[int, Holding] = {}  # of transactions at "read committed"
         self._changes, self._term = Changes(store), store.term
         self._split = None if group == ROOT else splits.last_split(store, group)
         self.tree_count = min(trees.bit_count(), self._split.trees) if self._split else trees.bit_count()
@@ -116,7 +117,7 @@ class Participant:
         kind, trees, snapshot, number, batch = decode_request(request)
         self._require_trees(trees)
         answer = self._read(kind, trees, snapshot, number, batch, may_block)
-        if may_block:                                        # a split may have dropped the trees meanwhile
+        if may_block:  # a split may have dropped the trees meanwhile
             self._require_trees(trees)
             self._term.require()
         return answer
@@ -147,7 +148,7 @@ class Participant:
     def row(self, key: bytes, slot: int, snapshot: int) -> bytes | None:
         """read() of one key, for a thread of this node. It may block."""
         value = self._leading.row(key, slot, snapshot)
-        if not self.trees >> slot // SLOTS_PER_TREE & 1:     # only now: a split may drop the tree meanwhile
+        if not self.trees >> slot // SLOTS_PER_TREE & 1:  # only now: a split may drop the tree meanwhile
             raise TreesMoved
         self._term.require()
         return value
@@ -169,7 +170,7 @@ class Participant:
             raise WouldBlock
         page = self._changes.between(prefix, after, until, last)
         if last > after:
-            self._leading.close_past(b"", until)             # the term has lasted, so the log was not cut
+            self._leading.close_past(b"", until)  # the term has lasted, so the log was not cut
         return msgspec.msgpack.encode(page)
 
     def _has_changed(self, batch: bytes, start: bytes, stop: bytes, snapshot: int, since: int) -> bool:
@@ -258,8 +259,14 @@ class Participant:
 
     # ---------------------------------------------------------------- commit
 
-    def commit(self, data: bytes, above: int = 0, transaction: bytes | None = None,
-               root: tuple[Engine, bytes] | None = None, may_block: bool = False) -> int:
+    def commit(
+        self,
+        data: bytes,
+        above: int = 0,
+        transaction: bytes | None = None,
+        root: tuple[Engine, bytes] | None = None,
+        may_block: bool = False,
+    ) -> int:
         """Validates a part and commits it, with a stamp above `above` and its snapshot. RetryableConflict.
 
         transaction   it is prepared elsewhere, and this is its anchor: the outcome is written, unless resolve() came
@@ -281,9 +288,17 @@ class Participant:
             fence = Checks(part.since, fenced, b"", False)
         if root is not None and (reads := decode_part(root[1]).reads):
             root_engine, root_checks = root[0], Checks(part.since, reads, b"", False)
-        stamp = self._leading.append(entry, max(above, part.since), may_block, checks, fence=fence,
-                                     is_stamped=transaction is not None, root=root_engine, root_checks=root_checks,
-                                     holding=None if staged is None else staged.holding)
+        stamp = self._leading.append(
+            entry,
+            max(above, part.since),
+            may_block,
+            checks,
+            fence=fence,
+            is_stamped=transaction is not None,
+            root=root_engine,
+            root_checks=root_checks,
+            holding=None if staged is None else staged.holding,
+        )
         self._holdings.pop(part.holder, None)
         return stamp
 
@@ -291,8 +306,9 @@ class Participant:
         """commit() of a transaction of this node that is prepared nowhere. It does not block, and does not wake
         consensus: its loop is the caller."""
         self._require_trees(commit.trees)
-        return self._leading.append(commit.writes, commit.snapshot, False, commit.checks, root=root,
-                                    root_checks=commit.root_checks, wakes=False)
+        return self._leading.append(
+            commit.writes, commit.snapshot, False, commit.checks, root=root, root_checks=commit.root_checks, wakes=False
+        )
 
     def resolve(self, transaction: bytes, above: int, may_block: bool = False) -> tuple[int, int]:
         """At the anchor: (the commit timestamp, or 0; the stamp to wait for before anybody is told). After 0 no commit
@@ -305,7 +321,7 @@ class Participant:
             entry = encode([(key, None)], self._slot)
             try:
                 return 0, self._leading.append(entry, above, may_block, fence=Checks(last, entry, b"", False))
-            except RetryableConflict:                        # the commit came in between
+            except RetryableConflict:  # the commit came in between
                 continue
 
     def outcomes(self) -> list[tuple[bytes, int]]:
@@ -341,13 +357,26 @@ class Participant:
         if part.flags & HAS_CLAIMS and not prepared.pieces:
             kept = part._replace(reads=self._leading.claimed_reads(part.holder))
         key, number = _prepared_key(transaction), len(prepared.pieces)
-        entry = encode([(key, _HEADER.pack(0, anchor)),
-                        (key + number.to_bytes(4, "big"), data if kept is part else kept.encode())], self._slot)
+        entry = encode(
+            [
+                (key, _HEADER.pack(0, anchor)),
+                (key + number.to_bytes(4, "big"), data if kept is part else kept.encode()),
+            ],
+            self._slot,
+        )
         prepared.is_busy = True
         try:
-            stamp = self._leading.append(entry, part.since, may_block, _checks(part), is_stamped=prepares,
-                                         holding=prepared.holding, claimed=_claimed(kept), prepares=prepares,
-                                         ends_claims=prepares)
+            stamp = self._leading.append(
+                entry,
+                part.since,
+                may_block,
+                _checks(part),
+                is_stamped=prepares,
+                holding=prepared.holding,
+                claimed=_claimed(kept),
+                prepares=prepares,
+                ends_claims=prepares,
+            )
             prepared.pieces.append(number)
             if prepares:
                 prepared.stamp = stamp
@@ -373,8 +402,13 @@ class Participant:
             late = self._late_versions(keys[0], commit_ts, may_block) if commit_ts else b""
             if is_last := count == len(prepared.pieces):
                 keys += [key, *(self._gates(key, may_block) if commit_ts and self.group == ROOT else ())]
-            stamp = self._leading.append(late + encode([(key, None) for key in keys], self._slot), commit_ts, may_block,
-                                         holding=prepared.holding, finishes=is_last)
+            stamp = self._leading.append(
+                late + encode([(key, None) for key in keys], self._slot),
+                commit_ts,
+                may_block,
+                holding=prepared.holding,
+                finishes=is_last,
+            )
             del prepared.pieces[:count]
             if is_last:
                 del self.prepared[transaction]
@@ -392,19 +426,20 @@ class Participant:
         return encode_range(b"\xff", commit_ts.to_bytes(8, "big") + first_key, LATE_SLOT) + part.writes + _END_OF_LATE
 
     def _gates(self, key: bytes, may_block: bool) -> list[bytes]:
-        return [gate for gate, _, _ in decode((self.get(key, may_block) or b"")[_HEADER.size:])]
+        return [gate for gate, _, _ in decode((self.get(key, may_block) or b"")[_HEADER.size :])]
 
     def _find_prepared(self) -> None:
         stamp = anchor = 0
         for key, value in self.rows(PREPARED):
-            transaction, number = key[2:2 + key[1]], key[2 + key[1]:]
+            transaction, number = key[2 : 2 + key[1]], key[2 + key[1] :]
             if not number:
                 stamp, anchor = _HEADER.unpack_from(value)
                 continue
             part = decode_part(value)
             if (prepared := self.prepared.get(transaction)) is None:
                 prepared = self.prepared[transaction] = Prepared(
-                    anchor, Holding(self.engine, 0, True, not part.holder), stamp)
+                    anchor, Holding(self.engine, 0, True, not part.holder), stamp
+                )
             prepared.pieces.append(int.from_bytes(number, "big"))
             self._leading.hold(prepared.holding, _claimed(part), stamp)
 
@@ -419,7 +454,7 @@ def _prepared_key(transaction: bytes) -> bytes:
 
 
 def _checks(part: Part) -> Checks:
-    if part.holder and not part.flags & HAS_CLAIMS:          # all that it writes was claimed elsewhere, by another rule
+    if part.holder and not part.flags & HAS_CLAIMS:  # all that it writes was claimed elsewhere, by another rule
         return Checks(part.since, part.reads, part.writes, True, 0, part.trees)
     return Checks(part.since, part.reads, part.writes, part.flags & VALIDATES_WRITES != 0, part.holder, part.trees)
 

@@ -1,4 +1,5 @@
 """What the storage needs of a cluster to spread tables: cluster/transactions/ provides it, and phantomdb/testing/."""
+
 from __future__ import annotations
 
 import threading
@@ -12,11 +13,11 @@ from phantomdb.core._ext.storage.status import register_exception
 from phantomdb.core.errors import DatabaseClosed, NotLeader, RetryableConflict
 
 T = TypeVar("T")
-ROOT: Final = -1                     # beside the groups, each of which has the number of its first tree
+ROOT: Final = -1  # beside the groups, each of which has the number of its first tree
 TREE_COUNT: Final = 32
 SLOTS_PER_TREE: Final = 2048
 ALL_TREES: Final = (1 << TREE_COUNT) - 1
-MOVES = 8                            # how often work is divided again because trees have moved
+MOVES = 8  # how often work is divided again because trees have moved
 
 
 class Work(Struct, frozen=True):
@@ -30,9 +31,9 @@ class Work(Struct, frozen=True):
     group that got a piece must be finished, ROOT too."""
 
     snapshot: int
-    parts: Mapping[int, bytes]       # by group, or ROOT
-    written: tuple[int, ...]         # the groups whose parts have writes, ascending: one of them is the anchor
-    holder: int = 0                  # its number at "read committed"
+    parts: Mapping[int, bytes]  # by group, or ROOT
+    written: tuple[int, ...]  # the groups whose parts have writes, ascending: one of them is the anchor
+    holder: int = 0  # its number at "read committed"
     pieces: Iterator[Mapping[int, bytes]] | None = None
 
 
@@ -101,7 +102,7 @@ class ClaimsLost(NotNow):
     """The transaction's claims have ended with their leader's term."""
 
 
-NOT_HERE: Final = NotNow, NotLeader, DatabaseClosed          # after these, a read of Router.led() is sent to the leader
+NOT_HERE: Final = NotNow, NotLeader, DatabaseClosed  # after these, a read of Router.led() is sent to the leader
 
 
 def again(work: Callable[[], T]) -> T:
@@ -114,6 +115,10 @@ def again(work: Callable[[], T]) -> T:
     raise RetryableConflict("the groups of the cluster are being split; try again")
 
 
-for _name, _class in {"busy": WouldBlock, "must wait": MustWait, "needs tick": NeedsTick,
-                      "claims lost": ClaimsLost}.items():
+for _name, _class in {
+    "busy": WouldBlock,
+    "must wait": MustWait,
+    "needs tick": NeedsTick,
+    "claims lost": ClaimsLost,
+}.items():
     register_exception(STATUSES[_name], _class)

@@ -3,6 +3,7 @@
 The engine tests first, in C, whether that is possible at all (core/_ext/storage/routed.pxd). So who spreads nothing and
 writes at the leader never comes here.
 """
+
 from __future__ import annotations
 
 import weakref
@@ -27,7 +28,7 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.store import LocalStore
 
 BLIND_TIMEOUT_S = 30.0
-PIECES = 32                          # in what a transaction may keep in memory
+PIECES = 32  # in what a transaction may keep in memory
 
 
 def attach(store: LocalStore, router: Router) -> Routing:
@@ -67,25 +68,33 @@ class Routing:
         """Fetches these rows in one trip, for reads by this thread that follow."""
         self.fetching.prefetch(keys, snapshot & ~1)
 
-    def scan(self, start: bytes, stop: bytes, is_reverse: bool, limit: int | None, snapshot: int
-             ) -> tuple[int, Fetchers | None, bool]:
+    def scan(
+        self, start: bytes, stop: bytes, is_reverse: bool, limit: int | None, snapshot: int
+    ) -> tuple[int, Fetchers | None, bool]:
         """The snapshot, and what Fetching.scan() returns."""
         snapshot = snapshot or self.present()
         return snapshot, *self.fetching.scan(start, stop, is_reverse, limit, snapshot & ~1)
 
     def changed_since(self, timestamp: int, start: bytes, stop: bytes) -> bool:
         """Whether the range has changed outside the root, or may yet change for a snapshot that this node has."""
+
         def ask() -> bool:
             groups = groups_of(self.fetching.trees_of(start, stop, newest) & ALL_TREES, self.router.owners())
-            return bool(groups) and any(self.router.read([
-                (group, encode_request(Read.CHANGED, trees, newest, timestamp, encode_range(start, stop)))
-                for group, trees in groups.items()]))
+            return bool(groups) and any(
+                self.router.read(
+                    [
+                        (group, encode_request(Read.CHANGED, trees, newest, timestamp, encode_range(start, stop)))
+                        for group, trees in groups.items()
+                    ]
+                )
+            )
 
         newest = self.rules.newest()
         return self.rules.changed_since(timestamp, start, stop) or again(ask)
 
     def holder(self, key: bytes, other_than: int) -> int | None:
         """As Engine.holder(); None: the engine knows."""
+
         def ask() -> int | None:
             ((group, (batch, trees, _)),) = self._division(self.rules.newest()).reads(encode([(key, None)])).items()
             if group == ROOT and leads(self._engine):
@@ -143,7 +152,7 @@ class Routing:
             try:
                 return self.router.commit(work)
             except TreesMoved:
-                if work.holder:                              # its prepares have ended its claims
+                if work.holder:  # its prepares have ended its claims
                     raise
                 return again(lambda: self.router.commit(self.work_of(core)))
         except TreesMoved:
@@ -162,5 +171,5 @@ class Routing:
                 return 0
             try:
                 return self.router.commit(work)
-            except (RetryableConflict, TreesMoved) as error:         # a prepared transaction has one of the keys
+            except (RetryableConflict, TreesMoved) as error:  # a prepared transaction has one of the keys
                 tries.wait(error if isinstance(error, RetryableConflict) else RetryableConflict())

@@ -6,6 +6,7 @@
 
 A transaction reads by the rules of its snapshot, and writes by those that it leaves behind.
 """
+
 from __future__ import annotations
 
 import time
@@ -20,19 +21,19 @@ from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.storage.spread.router import ALL_TREES, TREE_COUNT
 
-PREFIX: Final = 0x68                 # b"h"
-HAS_GROUPS: Final = b""              # the key of that row
+PREFIX: Final = 0x68  # b"h"
+HAS_GROUPS: Final = b""  # the key of that row
 GATE: Final = b"g"
-TABLES: Final = b"t"                 # the keyspace whose keys begin with an id
-PLACED: Final = b"s"                 # the keyspace whose keys end with their tree
+TABLES: Final = b"t"  # the keyspace whose keys begin with an id
+PLACED: Final = b"s"  # the keyspace whose keys end with their tree
 ID_BYTES: Final = 4
-AREA_BYTES: Final = 5                # keyspace and id
-IN_ROOT: Final = 1 << TREE_COUNT     # beside the bits of trees
-IDS_MAX = 64                         # a range over more ids is taken to lie everywhere
+AREA_BYTES: Final = 5  # keyspace and id
+IN_ROOT: Final = 1 << TREE_COUNT  # beside the bits of trees
+IDS_MAX = 64  # a range over more ids is taken to lie everywhere
 GATE_WAIT_S = 600.0
 GATE_PAUSE_S = 0.01
 
-_Found = tuple[Rule | None, bytes | None]        # the rule, and the transaction at the gate
+_Found = tuple[Rule | None, bytes | None]  # the rule, and the transaction at the gate
 
 
 def find_rules(engine: Engine, *, forgets_others: bool = False) -> None:
@@ -60,7 +61,7 @@ class Rules:
 
     def __init__(self, engine: Engine) -> None:
         self._engine, self._rows = engine, KeySpace(engine, PREFIX)
-        self._newest: tuple[int, dict[int, _Found]] = -1, {}         # with the engine's count of changes
+        self._newest: tuple[int, dict[int, _Found]] = -1, {}  # with the engine's count of changes
 
     def of(self, number: int, snapshot: int) -> Rule | None:
         """The rule of an id; None: its keys lie in the root, with all their versions up to the snapshot."""
@@ -80,8 +81,9 @@ class Rules:
         # The rules are asked first: one that is removed in between is then found as a change.
         keys = [number.to_bytes(ID_BYTES, "big") for number in numbers]
         return any(self.is_spread(int.from_bytes(key, "big")) for key in keys) or (
-            rules_state(self._engine)[0] > since and any(
-                self._rows.changed_since(since, key, key + b"\0") for key in keys))
+            rules_state(self._engine)[0] > since
+            and any(self._rows.changed_since(since, key, key + b"\0") for key in keys)
+        )
 
     def _find(self, number: int, snapshot: int) -> _Found:
         changed_ts, changes = rules_state(self._engine)
@@ -99,7 +101,7 @@ class Rules:
                 self._newest = changes, (known := {})
             known[number] = found
             if data is None and gate is None:
-                find_rules(self._engine, forgets_others=True)        # its gate is gone: it may take the short way again
+                find_rules(self._engine, forgets_others=True)  # its gate is gone: it may take the short way again
         return found
 
     def _wait_at_gate(self, number: int, transaction: bytes) -> None:
@@ -111,9 +113,11 @@ class Rules:
 
     def written_by(self, core: TransactionCore) -> dict[int, Rule | None]:
         """The rules that a transaction has changed."""
-        return {int.from_bytes(key, "big"): Rule(data) if data else None
-                for key, data in TransactionKeySpace(core, PREFIX).own_writes(None, None, 1 << 30)
-                if len(key) == ID_BYTES}
+        return {
+            int.from_bytes(key, "big"): Rule(data) if data else None
+            for key, data in TransactionKeySpace(core, PREFIX).own_writes(None, None, 1 << 30)
+            if len(key) == ID_BYTES
+        }
 
     def trees_of(self, start: bytes, stop: bytes, snapshot: int) -> int:
         """A bit for each tree that may have keys of [start, stop) at the snapshot, and IN_ROOT."""
@@ -127,16 +131,25 @@ class Rules:
             if (rule := self.of(first, snapshot)) is None:
                 return IN_ROOT
             return ALL_TREES if (tree := rule.tree_of_range(start, stop)) < 0 else 1 << tree
-        numbers = list(range(first, last + 1)) if last - first < IDS_MAX else [
-            number for key, _ in self._rows.scan() if key and first <= (number := id_of(TABLES + key)) <= last]
+        numbers = (
+            list(range(first, last + 1))
+            if last - first < IDS_MAX
+            else [number for key, _ in self._rows.scan() if key and first <= (number := id_of(TABLES + key)) <= last]
+        )
         rules = [self.of(number, snapshot) for number in numbers]
         return IN_ROOT | (ALL_TREES if any(rules) else 0)
 
     def changed_since(self, timestamp: int, start: bytes, stop: bytes) -> bool:
         """Whether keys of [start, stop) have moved, or had a gate."""
-        return start[:1] == TABLES and rules_state(self._engine)[0] > timestamp and self._rows.changed_since(
-            timestamp, start[1:AREA_BYTES],
-            None if stop[:1] != TABLES else stop[1:] if len(stop) <= AREA_BYTES else stop[1:AREA_BYTES] + b"\xff")
+        return (
+            start[:1] == TABLES
+            and rules_state(self._engine)[0] > timestamp
+            and self._rows.changed_since(
+                timestamp,
+                start[1:AREA_BYTES],
+                None if stop[:1] != TABLES else stop[1:] if len(stop) <= AREA_BYTES else stop[1:AREA_BYTES] + b"\xff",
+            )
+        )
 
     def newest(self) -> int:
         """No snapshot on this node is newer."""

@@ -7,6 +7,7 @@ After S nothing is written to the upper trees, so each replica can copy them whe
 That ends with the next range delete, which every tree stores, or when the replica drops them. Both leave a tree with a
 position in the log that is after S, and so does a checkpoint of such a replica.
 """
+
 from __future__ import annotations
 
 import struct
@@ -33,9 +34,9 @@ _ROW = struct.Struct("<QB?")
 class Split(NamedTuple):
     """A group's last split: its row KEY."""
 
-    stamp: int                       # of the entry S
-    trees: int                       # that the group has kept; as many went to the new one
-    is_handing_over: bool            # the new group may lack its majority yet
+    stamp: int  # of the entry S
+    trees: int  # that the group has kept; as many went to the new one
+    is_handing_over: bool  # the new group may lack its majority yet
 
     def encode(self) -> bytes:
         return _ROW.pack(*self)
@@ -83,15 +84,25 @@ def _part(trees: range, stamp: int, whole: Tree) -> Tree:
     if not is_unchanged(whole, trees, stamp):
         raise TreesChanged
     part = replace(
-        whole, last_ts=stamp, gc_floor_ts=min(whole.gc_floor_ts, stamp), log_start=LogStart(stamp), node_state=b"",
-        partitions=tuple(levels if number in trees else ((),) * len(levels)
-                         for number, levels in enumerate(whole.partitions)),
-        flushed_ts=tuple(ts if number in trees else 0 for number, ts in enumerate(whole.flushed_ts)))
+        whole,
+        last_ts=stamp,
+        gc_floor_ts=min(whole.gc_floor_ts, stamp),
+        log_start=LogStart(stamp),
+        node_state=b"",
+        partitions=tuple(
+            levels if number in trees else ((),) * len(levels) for number, levels in enumerate(whole.partitions)
+        ),
+        flushed_ts=tuple(ts if number in trees else 0 for number, ts in enumerate(whole.flushed_ts)),
+    )
     used: Counter[int] = Counter()
     for table in part.tables():
         used.update(dict(table.value_files))
-    return replace(part, value_files=tuple(replace(file, garbage_bytes=file.total_bytes - used[file.number])
-                                           for file in whole.value_files))
+    return replace(
+        part,
+        value_files=tuple(
+            replace(file, garbage_bytes=file.total_bytes - used[file.number]) for file in whole.value_files
+        ),
+    )
 
 
 def drop_trees(store: LocalStore, group: int) -> None:
@@ -100,7 +111,9 @@ def drop_trees(store: LocalStore, group: int) -> None:
     split = committed_split(store, group)
     if split is not None and not split.is_handing_over:
         tree, gone = store.tree, range(group + split.trees, TREE_COUNT)
-        if (any(table.entry_count for table in tree.tables() if table.partition in gone)
-                or tree.flushed_ts[gone[0]] <= split.stamp):
+        if (
+            any(table.entry_count for table in tree.tables() if table.partition in gone)
+            or tree.flushed_ts[gone[0]] <= split.stamp
+        ):
             with store.use():
                 store.background.drop(gone)

@@ -7,6 +7,7 @@
 
 A server with keys gets the one in the variable PHANTOMDB_KEY.
 """
+
 from __future__ import annotations
 
 import os
@@ -21,7 +22,7 @@ def connect(url: str) -> dbapi.Connection:
     options = {"adbc.flight.sql.rpc.call_header.phantomdb-partitions": "4"}
     if key := os.environ.get("PHANTOMDB_KEY"):
         options["adbc.flight.sql.authorization_header"] = f"Bearer {key}"
-    return dbapi.connect(url, options, autocommit=True)      # a transaction would give one partition
+    return dbapi.connect(url, options, autocommit=True)  # a transaction would give one partition
 
 
 def partitions_of(url: str, query: str) -> tuple[list[bytes], pa.Schema]:

@@ -1,4 +1,5 @@
 """Polars reads a query; ADBC fetches its partitions side by side. `python with_polars.py URL`; see partitions.py."""
+
 import sys
 
 import polars

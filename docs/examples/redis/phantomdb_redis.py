@@ -8,6 +8,7 @@ see, too.
 
 Each write gives a row a new `version`. WATCH remembers them, and EXEC compares them in its own transaction.
 """
+
 from __future__ import annotations
 
 import fnmatch
@@ -45,8 +46,8 @@ class Redis:
     def __init__(self, session: Session) -> None:
         self._session = session
         self._sql = session.frontend("sql").execute
-        self._queue: list[Callable[[], Any]] | None = None   # between MULTI and EXEC
-        self._is_refused = False                             # the queue had a wrong command
+        self._queue: list[Callable[[], Any]] | None = None  # between MULTI and EXEC
+        self._is_refused = False  # the queue had a wrong command
         self._watched: dict[bytes, int | None] = {}
 
     def execute(self, *words: str | bytes) -> Any:
@@ -56,8 +57,11 @@ class Redis:
         command = getattr(self, f"do_{name}", None)
         if command is None or not _takes(command, arguments):
             self._is_refused = self._queue is not None
-            raise RedisError(f"ERR unknown command '{name}'" if command is None
-                             else f"ERR wrong number of arguments for '{name}' command")
+            raise RedisError(
+                f"ERR unknown command '{name}'"
+                if command is None
+                else f"ERR wrong number of arguments for '{name}' command"
+            )
         if name in ("multi", "exec", "discard", "watch"):
             return command(*arguments)
         if self._queue is not None:
@@ -67,7 +71,7 @@ class Redis:
 
     def _atomically(self, work: Callable[[], Any]) -> Any:
         """Run `work` in a transaction, and retry on conflicts."""
-        if self._session.in_transaction:                     # the program's own transaction
+        if self._session.in_transaction:  # the program's own transaction
             self._create()
             return work()
         deadline = time.monotonic() + RETRY_TIMEOUT_S
@@ -82,7 +86,7 @@ class Redis:
                 if time.monotonic() > deadline:
                     raise
             finally:
-                self._session.rollback()                     # does nothing after a commit
+                self._session.rollback()  # does nothing after a commit
 
     def _create(self) -> None:
         """Create the table if it does not exist."""
@@ -154,8 +158,10 @@ class Redis:
             raise RedisError("ERR syntax error")
         count, pattern = max(_integer(settings.get(b"COUNT", b"10")), 1), settings.get(b"MATCH", b"*")
         rows = self._sql(WALK, (_integer(cursor), count)).fetchall()
-        return [b"%d" % (rows[-1][1] if len(rows) == count else 0),
-                [key for key, _ in rows if fnmatch.fnmatchcase(key, pattern)]]
+        return [
+            b"%d" % (rows[-1][1] if len(rows) == count else 0),
+            [key for key, _ in rows if fnmatch.fnmatchcase(key, pattern)],
+        ]
 
     def do_ping(self, message: bytes | None = None) -> bytes | str:
         return "PONG" if message is None else message
@@ -189,8 +195,13 @@ class Redis:
         self.do_discard()
         if self._is_refused:
             raise RedisError("EXECABORT Transaction discarded because of previous errors.")
-        return self._atomically(lambda: None if any(self._find(key)[2] != version for key, version in watched.items())
-                                else [_tried(command) for command in queue])
+        return self._atomically(
+            lambda: (
+                None
+                if any(self._find(key)[2] != version for key, version in watched.items())
+                else [_tried(command) for command in queue]
+            )
+        )
 
     def do_watch(self, key: bytes, *keys: bytes) -> str:
         if self._queue is not None:
@@ -261,13 +272,13 @@ class Connection:
             at = start + length + 2
             if len(self._unread) < at:
                 raise EOFError
-            words.append(bytes(self._unread[start:at - 2]))
+            words.append(bytes(self._unread[start : at - 2]))
         del self._unread[:at]
         return words
 
     def _number(self, mark: bytes, at: int) -> tuple[int, int]:
         """The number in the line at `at`, and where the next line begins."""
-        line, end, _ = bytes(self._unread[at:at + 16]).partition(b"\r\n")
+        line, end, _ = bytes(self._unread[at : at + 16]).partition(b"\r\n")
         digits = line[1:].rstrip(b"\r") or b"0"
         if line[:1] not in (mark, b"") or not digits.isdigit() or int(digits) > REQUEST_BYTES_MAX:
             raise ValueError(f"expected {mark.decode()} and a number up to {REQUEST_BYTES_MAX}")
@@ -277,7 +288,7 @@ class Connection:
 
     def _answer(self, words: list[bytes]) -> Any:
         try:
-            if words and words[0].upper() == b"AUTH":        # with a key of the server
+            if words and words[0].upper() == b"AUTH":  # with a key of the server
                 self._client = Redis(self._login(words[-1].decode()))
                 return "OK"
             self._client = self._client or Redis(self._login(None))

@@ -4,6 +4,7 @@ Outside a transaction the call is one of its own, or several if it writes too mu
 write that fails is undone alone: with `ordered` the writes before it stay, without it all others do, and BulkWriteError
 says what happened. Inside a transaction a failed call is undone as a whole, like any other call.
 """
+
 from __future__ import annotations
 
 from collections.abc import Sequence
@@ -33,23 +34,62 @@ class Requests:
     def add_insert(self, document: Any) -> None:
         self.operations.append(Insert(document, self._validates))
 
-    def add_update(self, selector: Any, update: Any, multi: bool, upsert: bool | None, collation: Any = None,
-                   array_filters: Any = None, hint: Any = None, sort: Any = None) -> None:
-        self.operations.append(Update(selector, update, is_many=multi, upsert=bool(upsert), collation=collation,
-                                      array_filters=array_filters, hint=hint, sort=sort, let=self._let,
-                                      validates=self._validates))
+    def add_update(
+        self,
+        selector: Any,
+        update: Any,
+        multi: bool,
+        upsert: bool | None,
+        collation: Any = None,
+        array_filters: Any = None,
+        hint: Any = None,
+        sort: Any = None,
+    ) -> None:
+        self.operations.append(
+            Update(
+                selector,
+                update,
+                is_many=multi,
+                upsert=bool(upsert),
+                collation=collation,
+                array_filters=array_filters,
+                hint=hint,
+                sort=sort,
+                let=self._let,
+                validates=self._validates,
+            )
+        )
 
-    def add_replace(self, selector: Any, replacement: Any, upsert: bool | None, collation: Any = None, hint: Any = None,
-                    sort: Any = None) -> None:
-        self.operations.append(Update(selector, replacement, is_replacement=True, upsert=bool(upsert), hint=hint,
-                                      collation=collation, sort=sort, let=self._let, validates=self._validates))
+    def add_replace(
+        self,
+        selector: Any,
+        replacement: Any,
+        upsert: bool | None,
+        collation: Any = None,
+        hint: Any = None,
+        sort: Any = None,
+    ) -> None:
+        self.operations.append(
+            Update(
+                selector,
+                replacement,
+                is_replacement=True,
+                upsert=bool(upsert),
+                hint=hint,
+                collation=collation,
+                sort=sort,
+                let=self._let,
+                validates=self._validates,
+            )
+        )
 
     def add_delete(self, selector: Any, limit: int, collation: Any = None, hint: Any = None) -> None:
         self.operations.append(Delete(selector, is_many=limit == 0, collation=collation, hint=hint, let=self._let))
 
 
-def run(runner: CollectionRunner, operations: Sequence[Operation], ordered: bool, session: Transaction | None
-        ) -> dict[str, Any]:
+def run(
+    runner: CollectionRunner, operations: Sequence[Operation], ordered: bool, session: Transaction | None
+) -> dict[str, Any]:
     """PyMongo's raw result. BulkWriteError."""
     try:
         result = _run(runner, operations, ordered, session)
@@ -62,8 +102,9 @@ def run(runner: CollectionRunner, operations: Sequence[Operation], ordered: bool
     return result
 
 
-def _run(runner: CollectionRunner, operations: Sequence[Operation], ordered: bool, session: Transaction | None
-         ) -> dict[str, Any]:
+def _run(
+    runner: CollectionRunner, operations: Sequence[Operation], ordered: bool, session: Transaction | None
+) -> dict[str, Any]:
     """Runs the operations in one transaction. May raise LimitExceeded."""
     is_alone = runner.session(session).rows is None
 
@@ -80,9 +121,15 @@ def _run(runner: CollectionRunner, operations: Sequence[Operation], ordered: boo
                 if not isinstance(error, DocumentError):
                     raise
                 details = error.details or {}
-                result["writeErrors"].append({
-                    "index": index, "code": error.code, "errmsg": details.get("errmsg"), "op": operation.shown(),
-                    **{name: details[name] for name in ("keyPattern", "keyValue", "errInfo") if name in details}})
+                result["writeErrors"].append(
+                    {
+                        "index": index,
+                        "code": error.code,
+                        "errmsg": details.get("errmsg"),
+                        "op": operation.shown(),
+                        **{name: details[name] for name in ("keyPattern", "keyValue", "errInfo") if name in details},
+                    }
+                )
                 if not is_alone:
                     raise BulkWriteError(result) from error
                 documents.rollback_to(mark)
@@ -111,8 +158,11 @@ def _in_parts(runner: CollectionRunner, operations: Sequence[Operation], ordered
         if ordered and result["writeErrors"]:
             return
         for name, value in _run(runner, part, ordered, None).items():
-            result[name] += value if isinstance(value, int) else [
-                {**item, "index": item["index"] + count} if "index" in item else item for item in value]
+            result[name] += (
+                value
+                if isinstance(value, int)
+                else [{**item, "index": item["index"] + count} if "index" in item else item for item in value]
+            )
         count += len(part)
 
     for part in parts.parts_of(runner.session(None), operations, parts.size_of_operation):
@@ -121,5 +171,13 @@ def _in_parts(runner: CollectionRunner, operations: Sequence[Operation], ordered
 
 
 def _empty() -> dict[str, Any]:
-    return {"writeErrors": [], "writeConcernErrors": [], "nInserted": 0, "nUpserted": 0, "nMatched": 0, "nModified": 0,
-            "nRemoved": 0, "upserted": []}
+    return {
+        "writeErrors": [],
+        "writeConcernErrors": [],
+        "nInserted": 0,
+        "nUpserted": 0,
+        "nMatched": 0,
+        "nModified": 0,
+        "nRemoved": 0,
+        "upserted": [],
+    }

@@ -1,5 +1,6 @@
 """The different values of a field, by an index: it jumps from each value to the next, however many documents have
 it."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -18,8 +19,12 @@ def one_of_each(documents: Documents, path: str) -> list[Document] | None:
     if not isinstance(documents, PlainDocuments) or documents.table.layout.expiry is not None:
         return None
     for index in documents.table.layout.indexes:
-        if index.index.state is IndexState.PUBLIC and index.index.predicate is None and index.index.is_multi_key and (
-                documents.table.index_keys(index.index)[0][0] == path):
+        if (
+            index.index.state is IndexState.PUBLIC
+            and index.index.predicate is None
+            and index.index.is_multi_key
+            and (documents.table.index_keys(index.index)[0][0] == path)
+        ):
             try:
                 return list(_each(documents, index, tuple(path.split("."))))
             except _Alike:
@@ -39,4 +44,4 @@ def _each(documents: PlainDocuments, index: IndexLayout, path: tuple[str, ...]) 
         while batch := scan.fetch(1, ROWS):
             yield batch[0][2]
             if not (value is None or value is JSON_NULL) or None in path_values(batch[0][2], path):
-                break                                  # null and a missing field share a key: read on until one is null
+                break  # null and a missing field share a key: read on until one is null

@@ -3,6 +3,7 @@
 It is valid for one version of the catalog, like the fast statements of SQL (core/query/fast/statements.py), which run
 the calls. A call that it cannot run takes the general path.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
@@ -27,8 +28,8 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 _ADMIN = Role.ADMIN
-FEW = 100                                # documents that one call reads
-EXACT = 1 << 53                          # from here on numbers in an index may be rounded
+FEW = 100  # documents that one call reads
+EXACT = 1 << 53  # from here on numbers in an index may be rounded
 
 
 class FastCollection(FastChange):
@@ -47,8 +48,12 @@ class FastCollection(FastChange):
         if documents.layout.expiry is None:
             for number, layout in enumerate(documents.layout.indexes):
                 index = layout.index
-                if len(index.columns) == 1 and index.is_multi_key and index.predicate is None and (
-                        index.state is IndexState.PUBLIC):
+                if (
+                    len(index.columns) == 1
+                    and index.is_multi_key
+                    and index.predicate is None
+                    and (index.state is IndexState.PUBLIC)
+                ):
                     self._indexes[documents.index_keys(index)[0][0]] = number
 
     @classmethod
@@ -88,8 +93,13 @@ class FastCollection(FastChange):
         """The document for {"_id": value}, or None. STALE: take the general path, for example for another filter."""
         identity = filter_.get(ID)
         rows = session.all_rows
-        if type(identity) not in PLAIN or len(filter_) > 1 or session.is_failed or not self._is_open_to(session) or (
-                self.documents.layout.expiry is not None or (rows is not None and not self.is_for(rows.catalog))):
+        if (
+            type(identity) not in PLAIN
+            or len(filter_) > 1
+            or session.is_failed
+            or not self._is_open_to(session)
+            or (self.documents.layout.expiry is not None or (rows is not None and not self.is_for(rows.catalog)))
+        ):
             return STALE
         if rows is not None:
             rows.fence(self.table)
@@ -99,14 +109,19 @@ class FastCollection(FastChange):
             self._finds.note(session, began_s, 0)
         return found
 
-    def change_by_id(self, session: Session, filter_: Mapping[str, Any], change: Callable[[Document], Document] | None
-                   ) -> tuple[int, int] | None:
+    def change_by_id(
+        self, session: Session, filter_: Mapping[str, Any], change: Callable[[Document], Document] | None
+    ) -> tuple[int, int] | None:
         """Changes the document for {"_id": value}, or deletes it: (matched, changed). None: as for write()."""
-        if type(filter_) is not dict or not self._is_open_to(session):       # the general path refuses other types
+        if type(filter_) is not dict or not self._is_open_to(session):  # the general path refuses other types
             return None
         identity = filter_.get(ID)
-        if len(filter_) != 1 or type(identity) not in PLAIN or self.documents.validator is not None or (
-                self.documents.layout.expiry is not None):
+        if (
+            len(filter_) != 1
+            or type(identity) not in PLAIN
+            or self.documents.validator is not None
+            or (self.documents.layout.expiry is not None)
+        ):
             return None
         plain, writer = self._plain, self._writer
 
@@ -133,7 +148,7 @@ class FastCollection(FastChange):
         path."""
         if len(filter_) != 1 or session.all_rows is not None or not self._is_open_to(session):
             return STALE
-        (path, value), = filter_.items()
+        ((path, value),) = filter_.items()
         number = self._indexes.get(path)
         if number is None or type(value) not in PLAIN or (isinstance(value, int) and not -EXACT < value < EXACT):
             return STALE

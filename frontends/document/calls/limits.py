@@ -1,4 +1,5 @@
 """Time limits of a call: max_time_ms, the session's timeout, and the cancellation of what the session works for."""
+
 from __future__ import annotations
 
 import time

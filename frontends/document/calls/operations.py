@@ -1,5 +1,6 @@
 """Single writes, for the methods of a collection and for bulk writes. Each is checked once, and runs in any
 transaction."""
+
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
@@ -32,7 +33,7 @@ class Outcome(Struct):
     modified: int = 0
     removed: int = 0
     upserted: Any = MISSING
-    document: Document | None = None     # the result of find_one_and_...()
+    document: Document | None = None  # the result of find_one_and_...()
 
 
 class Operation(Protocol):
@@ -50,15 +51,17 @@ class Insert:
 
     def __init__(self, document: Mapping[str, Any], validates: bool = True) -> None:
         if not isinstance(document, Mapping):
-            raise TypeError("document must be an instance of dict, bson.son.SON, bson.raw_bson.RawBSONDocument, or a "
-                            "type that inherits from collections.MutableMapping")
+            raise TypeError(
+                "document must be an instance of dict, bson.son.SON, bson.raw_bson.RawBSONDocument, or a "
+                "type that inherits from collections.MutableMapping"
+            )
         self.document, self.validates = document, validates
         self.identity: Any = None
 
     def run(self, documents: Documents) -> Outcome:
         document = self.document
         if ID not in document and documents.table.table.is_flexible and not isinstance(document, RawBSONDocument):
-            document[ID] = ObjectId()                       # type: ignore[index]
+            document[ID] = ObjectId()  # type: ignore[index]
         self.identity = documents.insert(document, validates=self.validates)
         return Outcome(inserted=1)
 
@@ -71,11 +74,23 @@ class Update:
 
     name = "update"
 
-    def __init__(self, filter_: FilterArgument, update: Any, *, is_many: bool = False, is_replacement: bool = False,
-                 upsert: bool = False, array_filters: Sequence[Mapping[str, Any]] | None = None,
-                 let: Mapping[str, Any] | None = None, sort: SortArgument | None = None, hint: Any = None,
-                 collation: Any = None, validates: bool = True, projection: Projection = None,
-                 gives_new: bool | None = None) -> None:
+    def __init__(
+        self,
+        filter_: FilterArgument,
+        update: Any,
+        *,
+        is_many: bool = False,
+        is_replacement: bool = False,
+        upsert: bool = False,
+        array_filters: Sequence[Mapping[str, Any]] | None = None,
+        let: Mapping[str, Any] | None = None,
+        sort: SortArgument | None = None,
+        hint: Any = None,
+        collation: Any = None,
+        validates: bool = True,
+        projection: Projection = None,
+        gives_new: bool | None = None,
+    ) -> None:
         self.collation = collation_of(collation)
         if self.collation is not None:
             self.collation.check_update(update, array_filters)
@@ -84,10 +99,11 @@ class Update:
         self.filter = compile_filter(filter_, dict(let or {}))
         self.update: CompiledUpdate = compile_update(update, array_filters, let)
         if self.update.is_replacement() != is_replacement or (is_replacement and not isinstance(update, Mapping)):
-            raise ValueError("replacement can not include $ operators" if is_replacement
-                             else "update only works with $ operators")
+            raise ValueError(
+                "replacement can not include $ operators" if is_replacement else "update only works with $ operators"
+            )
         self.sort, self.hint = [] if sort is None else sort_pairs(sort), hint
-        self.validates, self.gives_new = validates, gives_new        # None: it returns no document
+        self.validates, self.gives_new = validates, gives_new  # None: it returns no document
         self.projection = compile_projection(projection)
 
     def run(self, documents: Documents, among: AccessPath | None = None) -> Outcome:
@@ -95,8 +111,11 @@ class Update:
         outcome = Outcome()
         limit = 0 if self.is_many else 1
         documents.aim("update", self.source[1])
-        for match in documents.read(among, self.filter) if among is not None else find_matches(
-                documents, self.source[0], self.filter, self.collation, self.sort, limit, self.hint):
+        for match in (
+            documents.read(among, self.filter)
+            if among is not None
+            else find_matches(documents, self.source[0], self.filter, self.collation, self.sort, limit, self.hint)
+        ):
             changed = self.update.apply(match.document, match.position)
             if self.update.gives_all:
                 changed = documents.table.with_key_of(match.document, changed)
@@ -129,9 +148,17 @@ class Delete:
 
     name, creates = "delete", False
 
-    def __init__(self, filter_: FilterArgument, *, is_many: bool = False, let: Mapping[str, Any] | None = None,
-                 sort: SortArgument | None = None, hint: Any = None, collation: Any = None,
-                 projection: Projection = None) -> None:
+    def __init__(
+        self,
+        filter_: FilterArgument,
+        *,
+        is_many: bool = False,
+        let: Mapping[str, Any] | None = None,
+        sort: SortArgument | None = None,
+        hint: Any = None,
+        collation: Any = None,
+        projection: Projection = None,
+    ) -> None:
         self.collation = collation_of(collation)
         self.source, self.is_many = filter_, is_many
         self.filter = compile_filter(filter_, dict(let or {}))
@@ -143,8 +170,11 @@ class Delete:
         outcome = Outcome()
         limit = 0 if self.is_many else 1
         documents.aim("delete")
-        for match in documents.read(among, self.filter) if among is not None else find_matches(
-                documents, self.source, self.filter, self.collation, self.sort, limit, self.hint):
+        for match in (
+            documents.read(among, self.filter)
+            if among is not None
+            else find_matches(documents, self.source, self.filter, self.collation, self.sort, limit, self.hint)
+        ):
             if not documents.remove(match):
                 if self.is_many:
                     continue
@@ -152,8 +182,9 @@ class Delete:
             outcome.removed += 1
             if not self.is_many:
                 document = match.document
-                outcome.document = document if self.projection is None else self.projection.apply(
-                    document, match.position)
+                outcome.document = (
+                    document if self.projection is None else self.projection.apply(document, match.position)
+                )
                 break
         return outcome
 

@@ -6,6 +6,7 @@ one transaction in MongoDB either: after a failure the finished parts stay.
     $out                        writes a new collection, which replaces the old one when it is complete
     $merge                      some documents at a time
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -25,8 +26,8 @@ if TYPE_CHECKING:
     from phantomdb.plugin.sessions import Session
 
 T = TypeVar("T")
-FRACTION = 8                             # of a transaction's limit: indexes and old values need space, too
-OPERATION_BYTES = 500                    # estimate for an update or delete
+FRACTION = 8  # of a transaction's limit: indexes and old values need space, too
+OPERATION_BYTES = 500  # estimate for an update or delete
 
 
 def parts_of(session: Session, items: Iterable[T], size_of: Callable[[T], int]) -> Iterator[list[T]]:
@@ -49,8 +50,8 @@ def run_part(part: list[T], run: Callable[[list[T]], None]) -> None:
     except LimitExceeded:
         if len(part) == 1:
             raise
-        run_part(part[:len(part) // 2], run)
-        run_part(part[len(part) // 2:], run)
+        run_part(part[: len(part) // 2], run)
+        run_part(part[len(part) // 2 :], run)
 
 
 def size_of_operation(operation: Any) -> int:
@@ -79,8 +80,14 @@ def change_many(runner: CollectionRunner, operation: Update | Delete) -> Outcome
     return total
 
 
-def aggregate(runner: CollectionRunner, pipeline: Pipeline, let: Mapping[str, Any] | None, hint: Any,
-              max_time_ms: int | None, replace: Callable[[str, Sequence[Document]], None]) -> None:
+def aggregate(
+    runner: CollectionRunner,
+    pipeline: Pipeline,
+    let: Mapping[str, Any] | None,
+    hint: Any,
+    max_time_ms: int | None,
+    replace: Callable[[str, Sequence[Document]], None],
+) -> None:
     """A pipeline that ends with $out or $merge. `replace`: writes the result of $out to the collection of a name.
     `max_time_ms` limits computing the result; once parts of it are written, the rest follows."""
     session, (verb, argument) = runner.session(None), next(iter(pipeline[-1].items()))
@@ -90,8 +97,10 @@ def aggregate(runner: CollectionRunner, pipeline: Pipeline, let: Mapping[str, An
         name = argument if isinstance(argument, str) else argument["coll"]
         table = find(session, session.catalog, name)
         if table is not None and (table.has_row_security or table.grants):
-            raise LimitExceeded("the result of $out is too large for one transaction, and a new collection would lack "
-                                f"the grants and policies of {name}; use $merge")
+            raise LimitExceeded(
+                "the result of $out is too large for one transaction, and a new collection would lack "
+                f"the grants and policies of {name}; use $merge"
+            )
         replace(name, documents)
         return
 

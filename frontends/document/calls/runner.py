@@ -1,9 +1,10 @@
 """Runs the calls of a collection: in the transaction of the calling thread, in a given one, or in one of their own.
 
-    with runner.read(session) as documents: ...              the documents at one snapshot
-    runner.write(session, lambda documents: ...)             changes documents, and runs again after a conflict
-    runner.define(session, lambda core, rows, table: ...)    changes the collection itself
+with runner.read(session) as documents: ...              the documents at one snapshot
+runner.write(session, lambda documents: ...)             changes documents, and runs again after a conflict
+runner.define(session, lambda core, rows, table: ...)    changes the collection itself
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
@@ -62,8 +63,8 @@ class CollectionRunner:
     def __init__(self, name: str, session: Callable[[Transaction | None], Session]) -> None:
         """`session`: returns the session in which a call runs, given the call's transaction or None."""
         self.name, self.session = name, session
-        self.fast: FastCollection | None = None              # for the catalog that a call saw last
-        self._obstacle: Reason = "document_first_call"       # why there is none
+        self.fast: FastCollection | None = None  # for the catalog that a call saw last
+        self._obstacle: Reason = "document_first_call"  # why there is none
 
     # ---------------------------------------------------------------- reading
 
@@ -118,8 +119,9 @@ class CollectionRunner:
 
     # ---------------------------------------------------------------- writing
 
-    def write(self, transaction: Transaction | None, work: Callable[[Documents], T], *, creates: bool = False
-              ) -> T | None:
+    def write(
+        self, transaction: Transaction | None, work: Callable[[Documents], T], *, creates: bool = False
+    ) -> T | None:
         """Runs `work` and returns its result. None: the collection does not exist, and `creates` is false."""
         core = self.session(transaction)
         fast = self.fast
@@ -143,8 +145,13 @@ class CollectionRunner:
 
         return core.backend.run(core, "documents", f"{self.name}.write", core.run, run)
 
-    def define(self, transaction: Transaction | None, work: Callable[[Session, RowTransaction, Table], T], *,
-               creates: bool = False) -> T | None:
+    def define(
+        self,
+        transaction: Transaction | None,
+        work: Callable[[Session, RowTransaction, Table], T],
+        *,
+        creates: bool = False,
+    ) -> T | None:
         """Runs `work` with the table behind the collection and returns its result. None: as for write()."""
         core = self.session(transaction)
 
@@ -162,8 +169,13 @@ class CollectionRunner:
         """Creates the collection before the first of many documents, so that they can take the fast path."""
         if find(core, core.catalog, self.name) is None:
             with without_receipt(core):
-                core.backend.run(core, "documents", f"{self.name}.define", core.run, lambda rows: table_in(
-                    core, rows, self.name) or create(core, rows, self.name, least=Role.WRITER))
+                core.backend.run(
+                    core,
+                    "documents",
+                    f"{self.name}.define",
+                    core.run,
+                    lambda rows: table_in(core, rows, self.name) or create(core, rows, self.name, least=Role.WRITER),
+                )
         with self.read():
             pass
 

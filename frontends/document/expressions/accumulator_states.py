@@ -2,6 +2,7 @@
 
 Each state holds as little as it can: sums and extremes one number, $push all values.
 """
+
 from __future__ import annotations
 
 import heapq
@@ -31,7 +32,7 @@ class Sum:
     def __init__(self) -> None:
         self.whole, self.has_long, self.count = 0, False, 0
         self.real: float | None = None
-        self.error = 0.0                                     # what rounding has taken from `real` (Neumaier)
+        self.error = 0.0  # what rounding has taken from `real` (Neumaier)
         self.decimal: Decimal | None = None
 
     def add(self, value: Any) -> None:
@@ -244,14 +245,26 @@ def percentile_shares(name: str, argument: Mapping[str, Any]) -> list[float]:
     if argument.get("method") != "approximate":
         raise fail(2, f"{name}: 'method' must be 'approximate'")
     wanted = [0.5] if name == "$median" else argument["p"]
-    if not isinstance(wanted, list) or not wanted or not all(
-            isinstance(share, int | float) and 0 <= share <= 1 for share in wanted):
+    if (
+        not isinstance(wanted, list)
+        or not wanted
+        or not all(isinstance(share, int | float) and 0 <= share <= 1 for share in wanted)
+    ):
         raise fail(7750301, f"{name}: 'p' must be a non-empty array of numbers from 0 to 1")
     return wanted
 
 
 # The accumulators that take no parameters.
 SIMPLE: dict[str, Callable[[], State]] = {
-    "$sum": Sum, "$avg": Average, "$min": lambda: Extreme(-1), "$max": lambda: Extreme(1), "$first": First,
-    "$last": Last, "$push": Push, "$addToSet": AddToSet, "$mergeObjects": MergeObjects,
-    "$stdDevPop": lambda: Deviation(False), "$stdDevSamp": lambda: Deviation(True)}
+    "$sum": Sum,
+    "$avg": Average,
+    "$min": lambda: Extreme(-1),
+    "$max": lambda: Extreme(1),
+    "$first": First,
+    "$last": Last,
+    "$push": Push,
+    "$addToSet": AddToSet,
+    "$mergeObjects": MergeObjects,
+    "$stdDevPop": lambda: Deviation(False),
+    "$stdDevSamp": lambda: Deviation(True),
+}

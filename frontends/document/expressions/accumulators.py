@@ -1,4 +1,5 @@
 """Expressions: $sum, $avg, $min, $max and the deviations of an array's elements or of several arguments."""
+
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
@@ -34,15 +35,18 @@ def _share(name: str) -> Callable[[Any, Compile], Evaluate]:
     def compile_share(argument: Any, compile_: Compile) -> Evaluate:
         if not isinstance(argument, Mapping):
             raise fail(7436201, f"{name} requires an object as its argument")
-        compile_named(name, argument, ("input", "method") if name == "$median" else ("input", "method", "p"), (),
-                      compile_)
+        compile_named(
+            name, argument, ("input", "method") if name == "$median" else ("input", "method", "p"), (), compile_
+        )
         shares, source = percentile_shares(name, argument), compile_(argument["input"])
 
         def evaluate(document: Any, variables: Any) -> Any:
             items = in_time(source(document, variables), variables)
             results = percentiles(items if isinstance(items, list) else [items], shares)
             return results[0] if name == "$median" else results
+
         return evaluate
+
     return compile_share
 
 

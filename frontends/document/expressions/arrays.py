@@ -1,4 +1,5 @@
 """Expressions: arrays and sets. A set is an array in which order and repetition do not count."""
+
 from __future__ import annotations
 
 import itertools
@@ -96,14 +97,15 @@ def in_(argument: Any, compile_: Compile) -> Evaluate:
     arguments = arguments_of("$in", argument, 2, 2)
     value, array = map(compile_, arguments)
     if isinstance(arguments[1], list | tuple) and not any(
-            isinstance(item, Mapping | list | tuple) or (isinstance(item, str) and item[:1] == "$")
-            for item in arguments[1]):
-        keys = frozenset(map(order_key, array({}, {})))      # the same for all documents
+        isinstance(item, Mapping | list | tuple) or (isinstance(item, str) and item[:1] == "$") for item in arguments[1]
+    ):
+        keys = frozenset(map(order_key, array({}, {})))  # the same for all documents
         return lambda document, variables: order_key(value(document, variables)) in keys
 
     def evaluate(document: Any, variables: Any) -> bool:
         wanted, items = order_key(value(document, variables)), need_list(array(document, variables), "$in", 40081)
         return any(order_key(item) == wanted for item in in_time(items, variables))
+
     return evaluate
 
 
@@ -117,8 +119,10 @@ def index_of_array(array: Any, value: Any, start: Any = 0, end: Any = MISSING) -
     if low < 0 or high < 0:
         raise fail(40097, "$indexOfArray requires non-negative positions")
     wanted = order_key(value)
-    return next((index for index, item in itertools.islice(enumerate(items), low, max(low, high))
-                 if order_key(item) == wanted), -1)
+    return next(
+        (index for index, item in itertools.islice(enumerate(items), low, max(low, high)) if order_key(item) == wanted),
+        -1,
+    )
 
 
 @plain("$range", 2, 3)
@@ -126,7 +130,7 @@ def range_(start: Any, end: Any, step: Any = 1) -> list[int]:
     numbers = [need_whole(value, "$range", 34443) for value in (start, end, step)]
     if numbers[2] == 0:
         raise fail(34449, "$range requires a non-zero step value")
-    length = -((numbers[0] - numbers[1]) // numbers[2])      # len() of a range fails over 64 bits
+    length = -((numbers[0] - numbers[1]) // numbers[2])  # len() of a range fails over 64 bits
     need_room("$range", ITEM_BYTES * length)
     return list(range(*numbers))
 
@@ -146,7 +150,7 @@ def slice_(array: Any, a: Any, b: Any = MISSING) -> Any:
     if count <= 0:
         raise fail(28729, f"Third argument to $slice must be positive: {count}")
     start = max(len(items) + start, 0) if start < 0 else start
-    return items[start:start + count]
+    return items[start : start + count]
 
 
 @special("$zip")
@@ -169,9 +173,12 @@ def zip_(argument: Any, compile_: Compile) -> Evaluate:
         if len(defaults) != len(arrays):
             raise fail(34467, "defaults and inputs must have the same length")
         length = (max if longest else min)(map(len, arrays), default=0)
-        filled = [itertools.chain(array, itertools.repeat(default, max(length - len(array), 0)))
-                  for array, default in zip(arrays, defaults, strict=True)]
+        filled = [
+            itertools.chain(array, itertools.repeat(default, max(length - len(array), 0)))
+            for array, default in zip(arrays, defaults, strict=True)
+        ]
         return within_room("$zip", map(list, zip(*filled, strict=False)))
+
     return evaluate
 
 
@@ -184,8 +191,14 @@ def map_(argument: Any, compile_: Compile) -> Evaluate:
         items = source(document, variables)
         if is_null(items):
             return None
-        return within_room("$map", (null_if_missing(inner(document, {**variables, name: item}))
-                                    for item in each(need_list(items, "input to $map", 16883), variables)))
+        return within_room(
+            "$map",
+            (
+                null_if_missing(inner(document, {**variables, name: item}))
+                for item in each(need_list(items, "input to $map", 16883), variables)
+            ),
+        )
+
     return evaluate
 
 
@@ -211,11 +224,13 @@ def filter_(argument: Any, compile_: Compile) -> Evaluate:
                 if len(kept) == most:
                     break
         return kept
+
     return evaluate
 
 
-def _loop(operator: str, argument: Any, required: tuple[str, ...], optional: tuple[str, ...], compile_: Compile
-          ) -> tuple[str, Evaluate]:
+def _loop(
+    operator: str, argument: Any, required: tuple[str, ...], optional: tuple[str, ...], compile_: Compile
+) -> tuple[str, Evaluate]:
     """The variable, and the array."""
     if not isinstance(argument, Mapping):
         raise fail(16878, f"{operator} only supports an object as its argument")
@@ -246,12 +261,14 @@ def reduce(argument: Any, compile_: Compile) -> Evaluate:
         for item in each(need_list(items, "input to $reduce", 40080), variables):
             value = inner(document, {**variables, "this": item, "value": value})
         return value
+
     return evaluate
 
 
 @special("$sortArray")
 def sort_array(argument: Any, compile_: Compile) -> Evaluate:
     from phantomdb.frontends.document.sorting import compile_element_sort, direction
+
     if not isinstance(argument, Mapping) or set(argument) != {"input", "sortBy"}:
         raise fail(2942500, "$sortArray requires an object with 'input' and 'sortBy'")
     source, by = compile_(argument["input"]), argument["sortBy"]
@@ -270,10 +287,12 @@ def sort_array(argument: Any, compile_: Compile) -> Evaluate:
             return sort(array)
         keys = [order_key(item) for item in each(array, variables)]
         return [array[index] for index in sorted(range(len(array)), key=keys.__getitem__, reverse=is_down)]
+
     return evaluate
 
 
 # -------------------------------------------------------------------- sets
+
 
 def distinct(items: Iterable[Any]) -> dict[Any, Any]:
     """The first item of each value, by its key."""
@@ -332,6 +351,7 @@ def any_element_true(value: Any) -> bool:
 
 
 # -------------------------------------------------------------------- numbers of an array
+
 
 def percentiles(numbers: list[Any], wanted: list[float]) -> list[float | None]:
     """The value at or below which the share lies: the discrete percentile, as MongoDB's approximation has it for few

@@ -7,6 +7,7 @@
 
 A missing argument is evaluated as MISSING. A compiled expression is a function of document and variables.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -20,11 +21,11 @@ from phantomdb.frontends.document.errors import ExceededMemoryLimit, ExpressionE
 from phantomdb.frontends.document.values import MISSING, Document
 from phantomdb.plugin.errors import LimitExceeded
 
-MADE_BYTES = 100_000_000                 # of a list or text that an expression creates, as in MongoDB
-ITEM_BYTES = 16                          # estimate for each item of a list
-CHECK = " check"                         # not a valid name of a variable: the function that checks the time
-_CHECKED_ITEMS = 64                      # of a loop, between two checks of the time
-_LONG_LIST = 5000                        # items; a function takes some milliseconds for so many
+MADE_BYTES = 100_000_000  # of a list or text that an expression creates, as in MongoDB
+ITEM_BYTES = 16  # estimate for each item of a list
+CHECK = " check"  # not a valid name of a variable: the function that checks the time
+_CHECKED_ITEMS = 64  # of a loop, between two checks of the time
+_LONG_LIST = 5000  # items; a function takes some milliseconds for so many
 
 Variables = dict[str, Any]
 Evaluate = Callable[[Document, Variables], Any]
@@ -44,7 +45,7 @@ Special = Callable[[Any, Compile], Evaluate]
 
 class Operator(Struct, frozen=True):
     name: str
-    family: str                          # the module that has it
+    family: str  # the module that has it
     compile: Special
 
 
@@ -94,6 +95,7 @@ def special(*names: str) -> Callable[[Special], Special]:
         for name in names:
             _register(name, function, function)
         return function
+
     return decorate
 
 
@@ -101,15 +103,22 @@ def arguments_of(name: str, argument: Any, least: int, most: int | None) -> list
     """The arguments of a call: a list of them, or one alone."""
     arguments = list(argument) if isinstance(argument, list | tuple) else [argument]
     if len(arguments) < least or (most is not None and len(arguments) > most):
-        wanted = f"exactly {least} arguments" if least == most else (
-            f"at least {least} arguments, and at most {most}" if most is not None else f"at least {least} arguments")
-        raise fail(16020 if least == most else 28667,
-                   f"Expression {name} takes {wanted}. {len(arguments)} were passed in.")
+        wanted = (
+            f"exactly {least} arguments"
+            if least == most
+            else (
+                f"at least {least} arguments, and at most {most}" if most is not None else f"at least {least} arguments"
+            )
+        )
+        raise fail(
+            16020 if least == most else 28667, f"Expression {name} takes {wanted}. {len(arguments)} were passed in."
+        )
     return arguments
 
 
-def plain(name: str, least: int, most: int | None = -1, *, loops: bool = False
-          ) -> Callable[[Callable[..., Any]], Callable[..., Any]]:
+def plain(
+    name: str, least: int, most: int | None = -1, *, loops: bool = False
+) -> Callable[[Callable[..., Any]], Callable[..., Any]]:
     """`most` None: any number of arguments; by default exactly `least`. `loops`: the function loops over lists in
     Python, so that long lists must check the time."""
     upper = least if most == -1 else most
@@ -126,14 +135,18 @@ def plain(name: str, least: int, most: int | None = -1, *, loops: bool = False
                 first, second = parts
                 return lambda document, variables: function(first(document, variables), second(document, variables))
             return lambda document, variables: function(*[part(document, variables) for part in parts])
+
         _register(name, function, compile_)
         return function
+
     return decorate
 
 
-def nullable(name: str, least: int, most: int | None = -1, *, loops: bool = False, in_order: bool = False
-             ) -> Callable[[Callable[..., Any]], Callable[..., Any]]:
+def nullable(
+    name: str, least: int, most: int | None = -1, *, loops: bool = False, in_order: bool = False
+) -> Callable[[Callable[..., Any]], Callable[..., Any]]:
     """`in_order`: the arguments before the first null must have the right type all the same."""
+
     def decorate(function: Callable[..., Any]) -> Callable[..., Any]:
         def guarded(*arguments: Any) -> Any:
             for argument in arguments:
@@ -142,14 +155,17 @@ def nullable(name: str, least: int, most: int | None = -1, *, loops: bool = Fals
                         function(*takewhile(lambda item: not is_null(item), arguments))
                     return None
             return function(*arguments)
+
         guarded.__module__ = function.__module__
         plain(name, least, most, loops=loops)(guarded)
         return function
+
     return decorate
 
 
-def compile_named(name: str, argument: Any, required: tuple[str, ...], optional: tuple[str, ...],
-                  compile_expression: Compile) -> dict[str, Evaluate]:
+def compile_named(
+    name: str, argument: Any, required: tuple[str, ...], optional: tuple[str, ...], compile_expression: Compile
+) -> dict[str, Evaluate]:
     """The named arguments that were given."""
     if not isinstance(argument, Mapping):
         raise fail(40425, f"{name} only supports an object as its argument")
@@ -162,21 +178,24 @@ def compile_named(name: str, argument: Any, required: tuple[str, ...], optional:
     return {key: compile_expression(item) for key, item in argument.items()}
 
 
-def named(name: str, *required: str, optional: tuple[str, ...] = (), loops: bool = False
-          ) -> Callable[[Callable[[dict[str, Any]], Any]], Callable[[dict[str, Any]], Any]]:
+def named(
+    name: str, *required: str, optional: tuple[str, ...] = (), loops: bool = False
+) -> Callable[[Callable[[dict[str, Any]], Any]], Callable[[dict[str, Any]], Any]]:
     def decorate(function: Callable[[dict[str, Any]], Any]) -> Callable[[dict[str, Any]], Any]:
         def compile_(argument: Any, compile_expression: Compile) -> Evaluate:
             parts = compile_named(name, argument, required, optional, compile_expression)
             if loops:
                 parts = {key: _timed(part) for key, part in parts.items()}
-            return lambda document, variables: function({key: part(document, variables)
-                                                         for key, part in parts.items()})
+            return lambda document, variables: function({key: part(document, variables) for key, part in parts.items()})
+
         _register(name, function, compile_)
         return function
+
     return decorate
 
 
 # -------------------------------------------------------------------- values
+
 
 def is_true(value: Any) -> bool:
     """All but false, null, missing and zero."""
@@ -204,7 +223,7 @@ class _Timed(list[Any]):
     def __iter__(self) -> Iterator[Any]:
         for start in range(0, len(self), _LONG_LIST):
             self.check()
-            yield from self[start:start + _LONG_LIST]
+            yield from self[start : start + _LONG_LIST]
 
 
 def in_time(value: Any, variables: Variables) -> Any:

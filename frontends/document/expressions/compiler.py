@@ -4,7 +4,8 @@
 
 A field path goes through arrays and gives a list of the values in their objects. A missing value is MISSING, which
 disappears from objects and becomes null in lists. The modules beside this one define the operators. OPERATORS lists
-them, and the table in docs/documents.md comes from it; UNSUPPORTED has MongoDB's other ones. """
+them, and the table in docs/documents.md comes from it; UNSUPPORTED has MongoDB's other ones."""
+
 from __future__ import annotations
 
 import datetime
@@ -28,8 +29,18 @@ from phantomdb.frontends.document.values import MISSING, Document, stored
 __all__ = ["FAMILIES", "OPERATORS", "UNSUPPORTED", "compile_evaluate", "compile_expression", "get_path"]
 
 FAMILIES = (logic, numbers, strings, arrays, objects, dates, types, accumulators)
-UNSUPPORTED = ("$accumulator", "$function", "$meta", "$toHashedIndexKey", "$encStrContains", "$encStrEndsWith",
-               "$encStrNormalizedEq", "$encStrStartsWith", "$createObjectId", "$sigmoid")
+UNSUPPORTED = (
+    "$accumulator",
+    "$function",
+    "$meta",
+    "$toHashedIndexKey",
+    "$encStrContains",
+    "$encStrEndsWith",
+    "$encStrNormalizedEq",
+    "$encStrStartsWith",
+    "$createObjectId",
+    "$sigmoid",
+)
 _SYSTEM = ("ROOT", "CURRENT", "NOW", "REMOVE")
 _SYSTEM_UNSUPPORTED = ("CLUSTER_TIME", "DESCEND_", "SEARCH_META", "USER_ROLES")
 
@@ -43,6 +54,7 @@ def compile_expression(expression: Any, variables: Mapping[str, Any] | None = No
 
     def run(document: Document) -> Any:
         return evaluate(document, {"NOW": moment, **constants, "ROOT": document})
+
     return run
 
 
@@ -75,8 +87,9 @@ class Compiler:
             return self.object(expression)
         elif isinstance(expression, list | tuple):
             parts = [self(item) for item in expression]
-            return lambda document, variables: within_room("an array", (
-                null_if_missing(part(document, variables)) for part in parts))
+            return lambda document, variables: within_room(
+                "an array", (null_if_missing(part(document, variables)) for part in parts)
+            )
         value = stored(expression)
         return lambda _document, _variables: value
 
@@ -84,8 +97,10 @@ class Compiler:
         first = next(iter(expression), "")
         if first.startswith("$"):
             if len(expression) != 1:
-                raise fail(15983, "an object representing an expression must have exactly one field: "
-                                  f"{dict(expression)!r:.100}")
+                raise fail(
+                    15983,
+                    f"an object representing an expression must have exactly one field: {dict(expression)!r:.100}",
+                )
             return self.operator(first, expression[first])
         parts: list[Evaluate] = []
         for name, item in expression.items():
@@ -95,8 +110,13 @@ class Compiler:
                 raise fail(16412, f"FieldPath field names may not contain '.', given {name!r}")
             parts.append(self(item))
         names = list(expression)
-        return lambda document, variables: {name: value for name, value in zip(names, within_room("an object", (
-            part(document, variables) for part in parts)), strict=True) if value is not MISSING}
+        return lambda document, variables: {
+            name: value
+            for name, value in zip(
+                names, within_room("an object", (part(document, variables) for part in parts)), strict=True
+            )
+            if value is not MISSING
+        }
 
     def operator(self, name: str, argument: Any) -> Evaluate:
         operator = OPERATORS.get(name)

@@ -1,4 +1,5 @@
 """Expressions: dates. A date is a moment in UTC in whole milliseconds; a time zone is an Olson name or an offset."""
+
 from __future__ import annotations
 
 import calendar
@@ -26,15 +27,22 @@ from phantomdb.frontends.document.expressions.base import (
 )
 from phantomdb.frontends.document.values import MISSING
 
-_EPOCH = datetime.datetime(2000, 1, 1)                      # what $dateTrunc counts bins from
+_EPOCH = datetime.datetime(2000, 1, 1)  # what $dateTrunc counts bins from
 _UNITS = ("year", "quarter", "month", "week", "day", "hour", "minute", "second", "millisecond")
-_SPANS = {"week": 604_800_000, "day": 86_400_000, "hour": 3_600_000, "minute": 60_000, "second": 1000,
-          "millisecond": 1}                                 # milliseconds
+_SPANS = {
+    "week": 604_800_000,
+    "day": 86_400_000,
+    "hour": 3_600_000,
+    "minute": 60_000,
+    "second": 1000,
+    "millisecond": 1,
+}  # milliseconds
 _WEEKDAYS = ("monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday")
 _MILLISECOND = datetime.timedelta(milliseconds=1)
 
 
 # -------------------------------------------------------------------- moments and zones
+
 
 def iso_text(moment: datetime.datetime) -> str:
     return f"{moment:%Y-%m-%dT%H:%M:%S}.{moment.microsecond // 1000:03}Z".rjust(24, "0")
@@ -63,7 +71,7 @@ def zone_of(text: str) -> datetime.tzinfo:
     try:
         return ZoneInfo(text)
     except (ZoneInfoNotFoundError, ValueError, OSError):
-        raise fail(40485, f"unrecognized time zone identifier: \"{text}\"") from None
+        raise fail(40485, f'unrecognized time zone identifier: "{text}"') from None
 
 
 def local(moment: datetime.datetime, zone: Any, name: str) -> datetime.datetime:
@@ -86,6 +94,7 @@ def _guarded(name: str, function: Callable[[], datetime.datetime]) -> datetime.d
 
 # -------------------------------------------------------------------- parts
 
+
 def _part(name: str, read: Callable[[datetime.datetime], Any]) -> None:
     @special(name)
     def compile_part(argument: Any, compile_: Compile) -> Evaluate:
@@ -94,8 +103,9 @@ def _part(name: str, read: Callable[[datetime.datetime], Any]) -> None:
         else:
             if isinstance(argument, list | tuple):
                 if len(argument) != 1:
-                    raise fail(40536, f"{name} accepts exactly one argument if given an array, but was given "
-                                      f"{len(argument)}")
+                    raise fail(
+                        40536, f"{name} accepts exactly one argument if given an array, but was given {len(argument)}"
+                    )
                 argument = argument[0]
             parts = {"date": compile_(argument)}
         date, zone = parts["date"], parts.get("timezone")
@@ -106,6 +116,7 @@ def _part(name: str, read: Callable[[datetime.datetime], Any]) -> None:
             if is_null(moment) or where is None or (zone is not None and where is MISSING):
                 return None
             return read(local(moment_of(moment, name), where, name))
+
         return evaluate
 
 
@@ -115,13 +126,20 @@ def _week(moment: datetime.datetime) -> int:
 
 
 for _name, _read in {
-        "$year": lambda moment: moment.year, "$month": lambda moment: moment.month,
-        "$dayOfMonth": lambda moment: moment.day, "$dayOfYear": lambda moment: moment.timetuple().tm_yday,
-        "$dayOfWeek": lambda moment: moment.isoweekday() % 7 + 1, "$hour": lambda moment: moment.hour,
-        "$minute": lambda moment: moment.minute, "$second": lambda moment: moment.second,
-        "$millisecond": lambda moment: moment.microsecond // 1000, "$week": _week,
-        "$isoWeek": lambda moment: moment.isocalendar().week, "$isoWeekYear": lambda moment: moment.isocalendar().year,
-        "$isoDayOfWeek": lambda moment: moment.isoweekday()}.items():
+    "$year": lambda moment: moment.year,
+    "$month": lambda moment: moment.month,
+    "$dayOfMonth": lambda moment: moment.day,
+    "$dayOfYear": lambda moment: moment.timetuple().tm_yday,
+    "$dayOfWeek": lambda moment: moment.isoweekday() % 7 + 1,
+    "$hour": lambda moment: moment.hour,
+    "$minute": lambda moment: moment.minute,
+    "$second": lambda moment: moment.second,
+    "$millisecond": lambda moment: moment.microsecond // 1000,
+    "$week": _week,
+    "$isoWeek": lambda moment: moment.isocalendar().week,
+    "$isoWeekYear": lambda moment: moment.isocalendar().year,
+    "$isoDayOfWeek": lambda moment: moment.isoweekday(),
+}.items():
     _part(_name, _read)
 
 
@@ -138,12 +156,31 @@ def date_to_parts(arguments: dict[str, Any]) -> Any:
         day_parts = {"isoWeekYear": year, "isoWeek": week, "isoDayOfWeek": day}
     else:
         day_parts = {"year": moment.year, "month": moment.month, "day": moment.day}
-    return {**day_parts, "hour": moment.hour, "minute": moment.minute, "second": moment.second,
-            "millisecond": moment.microsecond // 1000}
+    return {
+        **day_parts,
+        "hour": moment.hour,
+        "minute": moment.minute,
+        "second": moment.second,
+        "millisecond": moment.microsecond // 1000,
+    }
 
 
-@named("$dateFromParts", optional=("year", "month", "day", "isoWeekYear", "isoWeek", "isoDayOfWeek", "hour", "minute",
-                                   "second", "millisecond", "timezone"))
+@named(
+    "$dateFromParts",
+    optional=(
+        "year",
+        "month",
+        "day",
+        "isoWeekYear",
+        "isoWeek",
+        "isoDayOfWeek",
+        "hour",
+        "minute",
+        "second",
+        "millisecond",
+        "timezone",
+    ),
+)
 def date_from_parts(arguments: dict[str, Any]) -> Any:
     if any(is_null(value) for value in arguments.values()):
         return None
@@ -159,25 +196,41 @@ def date_from_parts(arguments: dict[str, Any]) -> Any:
             day = datetime.datetime(months // 12, months % 12 + 1, 1) + datetime.timedelta(numbers.get("day", 1) - 1)
         else:
             day = datetime.datetime.fromisocalendar(numbers["isoWeekYear"], 1, 1) + datetime.timedelta(
-                numbers.get("isoDayOfWeek", 1) - 1, weeks=numbers.get("isoWeek", 1) - 1)
-        clock = datetime.timedelta(hours=numbers.get("hour", 0), minutes=numbers.get("minute", 0),
-                                   seconds=numbers.get("second", 0), milliseconds=numbers.get("millisecond", 0))
+                numbers.get("isoDayOfWeek", 1) - 1, weeks=numbers.get("isoWeek", 1) - 1
+            )
+        clock = datetime.timedelta(
+            hours=numbers.get("hour", 0),
+            minutes=numbers.get("minute", 0),
+            seconds=numbers.get("second", 0),
+            milliseconds=numbers.get("millisecond", 0),
+        )
         return universal((day + clock).replace(tzinfo=zone_of(need_text(zone, name, 40517))))
+
     return _guarded(name, make)
 
 
 # -------------------------------------------------------------------- text
 
 _WRITERS: dict[str, Callable[[datetime.datetime], str]] = {
-    "d": lambda moment: f"{moment.day:02}", "G": lambda moment: f"{moment.isocalendar().year:04}",
-    "H": lambda moment: f"{moment.hour:02}", "j": lambda moment: f"{moment.timetuple().tm_yday:03}",
-    "L": lambda moment: f"{moment.microsecond // 1000:03}", "m": lambda moment: f"{moment.month:02}",
-    "M": lambda moment: f"{moment.minute:02}", "S": lambda moment: f"{moment.second:02}",
-    "w": lambda moment: str(moment.isoweekday() % 7 + 1), "u": lambda moment: str(moment.isoweekday()),
-    "U": lambda moment: f"{_week(moment):02}", "V": lambda moment: f"{moment.isocalendar().week:02}",
-    "Y": lambda moment: f"{moment.year:04}", "z": lambda moment: f"{moment:%z}",
-    "Z": lambda moment: str(_offset_minutes(moment)), "%": lambda moment: "%",
-    "b": lambda moment: calendar.month_abbr[moment.month], "B": lambda moment: calendar.month_name[moment.month]}
+    "d": lambda moment: f"{moment.day:02}",
+    "G": lambda moment: f"{moment.isocalendar().year:04}",
+    "H": lambda moment: f"{moment.hour:02}",
+    "j": lambda moment: f"{moment.timetuple().tm_yday:03}",
+    "L": lambda moment: f"{moment.microsecond // 1000:03}",
+    "m": lambda moment: f"{moment.month:02}",
+    "M": lambda moment: f"{moment.minute:02}",
+    "S": lambda moment: f"{moment.second:02}",
+    "w": lambda moment: str(moment.isoweekday() % 7 + 1),
+    "u": lambda moment: str(moment.isoweekday()),
+    "U": lambda moment: f"{_week(moment):02}",
+    "V": lambda moment: f"{moment.isocalendar().week:02}",
+    "Y": lambda moment: f"{moment.year:04}",
+    "z": lambda moment: f"{moment:%z}",
+    "Z": lambda moment: str(_offset_minutes(moment)),
+    "%": lambda moment: "%",
+    "b": lambda moment: calendar.month_abbr[moment.month],
+    "B": lambda moment: calendar.month_name[moment.month],
+}
 
 
 def _offset_minutes(moment: datetime.datetime) -> int:
@@ -191,6 +244,7 @@ def format_moment(moment: datetime.datetime, pattern: str, name: str) -> str:
         if writer is None:
             raise fail(18536, f"Invalid format character '%{match[1]}' in format string ({name})")
         return writer(moment)
+
     if re.search(r"(?<!%)(?:%%)*%$", pattern):
         raise fail(18535, f"Unmatched '%' at end of format string ({name})")
     return re.sub(r"%(.)", write, pattern, flags=re.DOTALL)
@@ -208,10 +262,24 @@ def date_to_string(arguments: dict[str, Any]) -> Any:
     return format_moment(local(moment_of(arguments["date"], name), zone, name), need_text(pattern, name, 18533), name)
 
 
-_READERS = {"d": r"(?P<d>\d{1,2})", "G": r"(?P<G>\d{4})", "H": r"(?P<H>\d{1,2})", "j": r"(?P<j>\d{1,3})",
-            "L": r"(?P<L>\d{1,3})", "m": r"(?P<m>\d{1,2})", "M": r"(?P<M>\d{1,2})", "S": r"(?P<S>\d{1,2})",
-            "u": r"(?P<u>[1-7])", "V": r"(?P<V>\d{1,2})", "Y": r"(?P<Y>\d{4})", "z": r"(?P<z>[+-]\d\d:?\d\d|Z)",
-            "Z": r"(?P<Z>[+-]\d+)", "%": "%", "b": r"(?P<b>[A-Za-z]{3})", "B": r"(?P<B>[A-Za-z]+)"}
+_READERS = {
+    "d": r"(?P<d>\d{1,2})",
+    "G": r"(?P<G>\d{4})",
+    "H": r"(?P<H>\d{1,2})",
+    "j": r"(?P<j>\d{1,3})",
+    "L": r"(?P<L>\d{1,3})",
+    "m": r"(?P<m>\d{1,2})",
+    "M": r"(?P<M>\d{1,2})",
+    "S": r"(?P<S>\d{1,2})",
+    "u": r"(?P<u>[1-7])",
+    "V": r"(?P<V>\d{1,2})",
+    "Y": r"(?P<Y>\d{4})",
+    "z": r"(?P<z>[+-]\d\d:?\d\d|Z)",
+    "Z": r"(?P<Z>[+-]\d+)",
+    "%": "%",
+    "b": r"(?P<b>[A-Za-z]{3})",
+    "B": r"(?P<B>[A-Za-z]+)",
+}
 
 
 def _unreadable(text: str) -> ConversionFailure:
@@ -221,14 +289,21 @@ def _unreadable(text: str) -> ConversionFailure:
 def read_moment(text: str, pattern: str | None = None, zone: str | None = None) -> datetime.datetime:
     """ConversionFailure: it is not a date, or does not match the pattern."""
     try:
-        moment = _by_pattern(text, pattern) if pattern is not None else datetime.datetime.fromisoformat(
-            re.sub(r"^(\d{4}-\d\d)$", r"\1-01", text.strip()).replace(" UTC", "+00:00").replace(" GMT", "+00:00"))
+        moment = (
+            _by_pattern(text, pattern)
+            if pattern is not None
+            else datetime.datetime.fromisoformat(
+                re.sub(r"^(\d{4}-\d\d)$", r"\1-01", text.strip()).replace(" UTC", "+00:00").replace(" GMT", "+00:00")
+            )
+        )
     except (ValueError, KeyError, OverflowError):
         raise _unreadable(text) from None
     if moment.tzinfo is not None:
         if zone is not None and zone not in ("UTC", "GMT"):
-            raise ConversionFailure("you cannot pass in a date/time string with time zone information "
-                                    f"('{text:.60}') together with a timezone argument")
+            raise ConversionFailure(
+                "you cannot pass in a date/time string with time zone information "
+                f"('{text:.60}') together with a timezone argument"
+            )
     else:
         moment = moment.replace(tzinfo=zone_of(zone or "UTC"))
     moment = universal(moment)
@@ -236,8 +311,10 @@ def read_moment(text: str, pattern: str | None = None, zone: str | None = None) 
 
 
 def _by_pattern(text: str, pattern: str) -> datetime.datetime:
-    expression = "".join(_READERS[piece[1]] if len(piece) == 2 and piece[0] == "%" else re.escape(piece)
-                         for piece in re.findall(r"%.|[^%]", pattern, re.DOTALL))
+    expression = "".join(
+        _READERS[piece[1]] if len(piece) == 2 and piece[0] == "%" else re.escape(piece)
+        for piece in re.findall(r"%.|[^%]", pattern, re.DOTALL)
+    )
     match = re.fullmatch(expression, text)
     if match is None:
         raise ValueError
@@ -252,8 +329,12 @@ def _by_pattern(text: str, pattern: str) -> datetime.datetime:
         day = datetime.datetime(number["Y"], 1, 1) + datetime.timedelta(number["j"] - 1)
     else:
         day = datetime.datetime(number["Y"], number.get("m", 1), number.get("d", 1))
-    moment = day.replace(hour=number.get("H", 0), minute=number.get("M", 0), second=number.get("S", 0),
-                         microsecond=number.get("L", 0) * 1000)
+    moment = day.replace(
+        hour=number.get("H", 0),
+        minute=number.get("M", 0),
+        second=number.get("S", 0),
+        microsecond=number.get("L", 0) * 1000,
+    )
     if fields.get("z"):
         return moment.replace(tzinfo=zone_of(str(fields["z"])))
     if fields.get("Z"):
@@ -263,8 +344,9 @@ def _by_pattern(text: str, pattern: str) -> datetime.datetime:
 
 @special("$dateFromString")
 def date_from_string(argument: Any, compile_: Compile) -> Evaluate:
-    parts = compile_named("$dateFromString", argument, ("dateString",), ("format", "timezone", "onError", "onNull"),
-                          compile_)
+    parts = compile_named(
+        "$dateFromString", argument, ("dateString",), ("format", "timezone", "onError", "onNull"), compile_
+    )
 
     def evaluate(document: Any, variables: Any) -> Any:
         text = parts["dateString"](document, variables)
@@ -277,17 +359,20 @@ def date_from_string(argument: Any, compile_: Compile) -> Evaluate:
             zone_of(need_text(zone, "$dateFromString", 40517))
         try:
             if not isinstance(text, str):
-                raise ConversionFailure("$dateFromString requires that 'dateString' be a string, found: "
-                                        f"{values.type_name(text)}")
+                raise ConversionFailure(
+                    f"$dateFromString requires that 'dateString' be a string, found: {values.type_name(text)}"
+                )
             return read_moment(text, pattern, zone)
         except ConversionFailure:
             if "onError" not in parts:
                 raise
             return parts["onError"](document, variables)
+
     return evaluate
 
 
 # -------------------------------------------------------------------- arithmetic
+
 
 def unit_of(value: Any, name: str) -> str:
     if not isinstance(value, str):
@@ -298,9 +383,11 @@ def unit_of(value: Any, name: str) -> str:
     return unit
 
 
-def add_units(moment: datetime.datetime, unit: str, amount: int, zone: Any = MISSING, name: str = "$dateAdd"
-              ) -> datetime.datetime:
+def add_units(
+    moment: datetime.datetime, unit: str, amount: int, zone: Any = MISSING, name: str = "$dateAdd"
+) -> datetime.datetime:
     """Adds days and longer units by the calendar of the zone; in a month that is too short, the last day is taken."""
+
     def add() -> datetime.datetime:
         if unit not in ("year", "quarter", "month", "week", "day"):
             return moment + datetime.timedelta(milliseconds=_SPANS[unit] * amount)
@@ -309,8 +396,8 @@ def add_units(moment: datetime.datetime, unit: str, amount: int, zone: Any = MIS
             return universal(there + datetime.timedelta(amount * (7 if unit == "week" else 1)))
         months = there.year * 12 + there.month - 1 + amount * {"year": 12, "quarter": 3, "month": 1}[unit]
         year, month = months // 12, months % 12 + 1
-        return universal(there.replace(year=year, month=month,
-                                       day=min(there.day, calendar.monthrange(year, month)[1])))
+        return universal(there.replace(year=year, month=month, day=min(there.day, calendar.monthrange(year, month)[1])))
+
     return _guarded(name, add)
 
 
@@ -321,8 +408,9 @@ def _shifting(name: str, sign: int) -> None:
             return None
         unit = unit_of(arguments["unit"], name)
         amount = need_whole(arguments["amount"], name, 5166405)
-        return add_units(moment_of(arguments["startDate"], name), unit, sign * amount,
-                         arguments.get("timezone", MISSING), name)
+        return add_units(
+            moment_of(arguments["startDate"], name), unit, sign * amount, arguments.get("timezone", MISSING), name
+        )
 
 
 _shifting("$dateAdd", 1)
@@ -361,11 +449,13 @@ def _boundaries(arguments: dict[str, Any]) -> int | None:
         first = _weekday(arguments.get("startOfWeek", "sunday"), name)
         return (end.toordinal() - 1 - first) // 7 - (start.toordinal() - 1 - first) // 7
     offset_ms = [int((moment.utcoffset() or datetime.timedelta()) / _MILLISECOND) for moment in (start, end)]
-    ticks = [(universal(moment) - _EPOCH) // _MILLISECOND + offset
-             for moment, offset in zip((start, end), offset_ms, strict=True)]
+    ticks = [
+        (universal(moment) - _EPOCH) // _MILLISECOND + offset
+        for moment, offset in zip((start, end), offset_ms, strict=True)
+    ]
     if unit in ("minute", "second", "millisecond"):
         ticks = [tick - offset for tick, offset in zip(ticks, offset_ms, strict=True)]
-    elif unit == "hour":                                    # hours that have passed, counted from the zone's full hours
+    elif unit == "hour":  # hours that have passed, counted from the zone's full hours
         ticks = [tick - offset + offset % 3_600_000 for tick, offset in zip(ticks, offset_ms, strict=True)]
     return ticks[1] // _SPANS[unit] - ticks[0] // _SPANS[unit]
 
@@ -396,8 +486,9 @@ def date_trunc(arguments: dict[str, Any]) -> Any:
             days = size * (7 if unit == "week" else 1)
             start = reference + datetime.timedelta((clock - reference).days // days * days)
         else:
-            span = _SPANS[unit] * size * _MILLISECOND       # time that has passed, whatever the clocks did meanwhile
+            span = _SPANS[unit] * size * _MILLISECOND  # time that has passed, whatever the clocks did meanwhile
             origin = universal(_EPOCH.replace(tzinfo=there.tzinfo))
             return origin + (universal(there) - origin) // span * span
         return universal(start.replace(tzinfo=there.tzinfo))
+
     return _guarded(name, truncate)

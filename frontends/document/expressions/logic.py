@@ -1,4 +1,5 @@
 """Expressions: boolean, comparison, conditional, literal, variables."""
+
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
@@ -47,6 +48,7 @@ plain("$cmp", 2)(compare)
 def _comparison(name: str, holds: Callable[[int], bool]) -> None:
     def function(a: Any, b: Any) -> bool:
         return holds(compare(a, b))
+
     plain(name, 2)(function)
 
 
@@ -79,6 +81,7 @@ def if_null(argument: Any, compile_: Compile) -> Evaluate:
             if not is_null(value):
                 break
         return value
+
     return evaluate
 
 
@@ -108,6 +111,7 @@ def switch(argument: Any, compile_: Compile) -> Evaluate:
         if default is None:
             raise fail(40066, "$switch could not find a matching branch for an input, and no default was specified.")
         return default(document, variables)
+
     return evaluate
 
 
@@ -128,12 +132,16 @@ def let(argument: Any, compile_: Compile) -> Evaluate:
     for name in parts:
         check_variable(name)
     inner = compile_.within(*parts)(argument["in"])
-    return lambda document, variables: inner(document, {
-        **variables, **{name: part(document, variables) for name, part in parts.items()}})
+    return lambda document, variables: inner(
+        document, {**variables, **{name: part(document, variables) for name, part in parts.items()}}
+    )
 
 
 def check_variable(name: str) -> None:
     """Users' variables begin with a small letter or a letter beyond ASCII."""
-    if not name or not (name[0].islower() or ord(name[0]) > 127) or not all(
-            letter.isalnum() or letter == "_" or ord(letter) > 127 for letter in name):
+    if (
+        not name
+        or not (name[0].islower() or ord(name[0]) > 127)
+        or not all(letter.isalnum() or letter == "_" or ord(letter) > 127 for letter in name)
+    ):
         raise fail(16867, f"'{name}' starts with an invalid character for a user variable name")

@@ -2,6 +2,7 @@
 
 A result is a decimal if an operand is one, else a double, else a long, else an int. One over 64 bits becomes a double.
 """
+
 from __future__ import annotations
 
 import datetime
@@ -68,7 +69,7 @@ def add_numbers(a: Any, b: Any) -> Any:
 
 def milliseconds(value: Any) -> datetime.timedelta:
     number = values.number_of(value)
-    if isinstance(number, float):                           # halves are rounded away from zero; of decimals to even
+    if isinstance(number, float):  # halves are rounded away from zero; of decimals to even
         number = Decimal(number).to_integral_value(ROUND_HALF_UP)
     return datetime.timedelta(milliseconds=round(number))
 
@@ -133,13 +134,20 @@ def mod(a: Any, b: Any) -> Any:
         raise fail(16610, "can't $mod by zero")
     if isinstance(x, int) and isinstance(y, int):
         return widened(abs(x) % abs(y) * (-1 if x < 0 else 1), x, y)
-    return combine(lambda p, q: p % q if isinstance(p, Decimal) else math.fmod(p, q) if math.isfinite(p) else math.nan,
-                   a, b)
+    return combine(
+        lambda p, q: p % q if isinstance(p, Decimal) else math.fmod(p, q) if math.isfinite(p) else math.nan, a, b
+    )
 
 
-def _one(name: str, of_float: Callable[[float], float], of_decimal: Callable[[Decimal], Decimal] | None = None,
-         check: Callable[[Any], bool] | None = None, error: tuple[int, str] = (0, "")) -> None:
+def _one(
+    name: str,
+    of_float: Callable[[float], float],
+    of_decimal: Callable[[Decimal], Decimal] | None = None,
+    check: Callable[[Any], bool] | None = None,
+    error: tuple[int, str] = (0, ""),
+) -> None:
     """A function of one number that gives a double, or a decimal of a decimal. `check`: what it is defined for."""
+
     @nullable(name, 1)
     def function(value: Any) -> Any:
         number = to_number(value, name)
@@ -165,19 +173,34 @@ def _positive(number: Any) -> bool:
 _one("$exp", math.exp, Decimal.exp)
 _one("$ln", math.log, Decimal.ln, _positive, (28766, "'s argument must be a positive number"))
 _one("$log10", math.log10, Decimal.log10, _positive, (28761, "'s argument must be a positive number"))
-_one("$sqrt", math.sqrt, Decimal.sqrt, lambda number: bool(number >= 0),
-     (28714, "'s argument must be greater than or equal to 0"))
+_one(
+    "$sqrt",
+    math.sqrt,
+    Decimal.sqrt,
+    lambda number: bool(number >= 0),
+    (28714, "'s argument must be greater than or equal to 0"),
+)
 _FINITE = (50989, " cannot be applied to an infinite number")
 for _name, _function in (("$sin", math.sin), ("$cos", math.cos), ("$tan", math.tan)):
     _one(_name, _function, None, math.isfinite, _FINITE)
 for _name, _function in (("$asin", math.asin), ("$acos", math.acos)):
     _one(_name, _function, None, lambda number: bool(-1 <= number <= 1), (50989, " takes numbers from -1 to 1"))
-for _name, _function in (("$atan", math.atan), ("$sinh", math.sinh), ("$cosh", math.cosh), ("$tanh", math.tanh),
-                         ("$asinh", math.asinh)):
+for _name, _function in (
+    ("$atan", math.atan),
+    ("$sinh", math.sinh),
+    ("$cosh", math.cosh),
+    ("$tanh", math.tanh),
+    ("$asinh", math.asinh),
+):
     _one(_name, _function)
 _one("$acosh", math.acosh, None, lambda number: bool(number >= 1), (50989, " takes numbers from 1 on"))
-_one("$atanh", lambda number: math.copysign(math.inf, number) if abs(number) == 1 else math.atanh(number), None,
-     lambda number: bool(-1 <= number <= 1), (50989, " takes numbers from -1 to 1"))
+_one(
+    "$atanh",
+    lambda number: math.copysign(math.inf, number) if abs(number) == 1 else math.atanh(number),
+    None,
+    lambda number: bool(-1 <= number <= 1),
+    (50989, " takes numbers from -1 to 1"),
+)
 _one("$degreesToRadians", math.radians, lambda number: number * _PI / 180)
 _one("$radiansToDegrees", math.degrees, lambda number: number * 180 / _PI)
 
@@ -215,12 +238,12 @@ def power(a: Any, b: Any) -> Any:
     if base == 0 and exponent == exponent and exponent < 0:
         raise fail(28764, "$pow cannot take a base of 0 and a negative exponent")
     if is_decimal(a) or is_decimal(b):
-        return combine(lambda x, y: x ** y if y else Decimal(1), a, b)
+        return combine(lambda x, y: x**y if y else Decimal(1), a, b)
     if isinstance(base, int) and isinstance(exponent, int) and (exponent >= 0 or abs(base) == 1):
         if abs(base) <= 1:
             return widened(base ** (exponent % 2 + 2 if exponent else 0), base, exponent)
         if exponent <= 63:
-            return widened(result(base ** exponent), base, exponent)
+            return widened(result(base**exponent), base, exponent)
     try:
         return math.pow(base, exponent)
     except OverflowError:
@@ -240,14 +263,17 @@ def _rounded(number: Any, digits: int, mode: str) -> Any:
     if isinstance(number, int):
         if digits >= 0:
             return number
-        unit = 10 ** -digits
+        unit = 10**-digits
         exact = Decimal(number).scaleb(digits).quantize(Decimal(1), rounding=mode)
         return widened(result(int(exact) * unit), number)
     if isinstance(number, float):
         if not math.isfinite(number):
             return number
-        exact = _quantized(Decimal(number) if mode in (ROUND_CEILING, ROUND_FLOOR) and digits == 0
-                           else Decimal(repr(number)), digits, mode)
+        exact = _quantized(
+            Decimal(number) if mode in (ROUND_CEILING, ROUND_FLOOR) and digits == 0 else Decimal(repr(number)),
+            digits,
+            mode,
+        )
         return math.copysign(float(exact), number)
     if not number.is_finite() or number.adjusted() + digits >= DECIMAL_CONTEXT.prec:
         return result(number)
@@ -255,7 +281,7 @@ def _rounded(number: Any, digits: int, mode: str) -> Any:
 
 
 def _quantized(number: Decimal, digits: int, mode: str) -> Decimal:
-    if -number.as_tuple().exponent <= digits:               # type: ignore[operator]
+    if -number.as_tuple().exponent <= digits:  # type: ignore[operator]
         return number
     with decimal.localcontext() as context:
         context.prec = 1200

@@ -1,4 +1,5 @@
 """Expressions: objects."""
+
 from __future__ import annotations
 
 from collections.abc import Mapping
@@ -43,8 +44,9 @@ def object_to_array(value: Any) -> list[dict[str, Any]]:
 def array_to_object(value: Any) -> dict[str, Any]:
     members: dict[str, Any] = {}
     if len({isinstance(item, dict) for item in need_list(value, "$arrayToObject", 40386)}) == 2:
-        raise fail(40391, "$arrayToObject requires a consistent input format. Elements must all be arrays or all be "
-                          "objects.")
+        raise fail(
+            40391, "$arrayToObject requires a consistent input format. Elements must all be arrays or all be objects."
+        )
     for item in value:
         if isinstance(item, dict) and set(item) == {"k", "v"}:
             name, member = item["k"], item["v"]
@@ -53,8 +55,7 @@ def array_to_object(value: Any) -> dict[str, Any]:
         else:
             raise fail(40392, "$arrayToObject requires an array of key-value pairs, [k, v] or {k: ..., v: ...}")
         if not isinstance(name, str):
-            raise fail(40394, "$arrayToObject requires names of type string, "
-                              f"found: {values.type_name(name)}")
+            raise fail(40394, f"$arrayToObject requires names of type string, found: {values.type_name(name)}")
         members[name] = member
     return members
 
@@ -71,11 +72,13 @@ def get_field(argument: Any, compile_: Compile) -> Evaluate:
     def evaluate(document: Any, variables: Any) -> Any:
         name, value = field(document, variables), source(document, variables)
         if not isinstance(name, str):
-            raise fail(3041704, f"$getField requires 'field' to evaluate to type String, found: "
-                                f"{values.type_name(name)}")
+            raise fail(
+                3041704, f"$getField requires 'field' to evaluate to type String, found: {values.type_name(name)}"
+            )
         if value is None:
             return None
         return value.get(name, MISSING) if isinstance(value, dict) else MISSING
+
     return evaluate
 
 
@@ -98,6 +101,7 @@ def _set_field(name: str, argument: Any, compile_: Compile) -> Evaluate:
             return {key: member for key, member in value.items() if key != wanted}
         within_room(name, (value, item))
         return {**value, wanted: item}
+
     return evaluate
 
 

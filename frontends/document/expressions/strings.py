@@ -1,4 +1,5 @@
 """Expressions: strings and regular expressions. Positions count code points (CP) or bytes of UTF-8."""
+
 from __future__ import annotations
 
 import datetime
@@ -39,6 +40,7 @@ _BLANKS = "\0 \t\n\v\f\r\u00a0\u1680" + "".join(map(chr, range(0x2000, 0x200B)))
 def as_text(value: Any, name: str) -> str:
     """A string, or another value as MongoDB's string functions read it: null is empty."""
     from phantomdb.frontends.document.expressions.dates import iso_text
+
     if is_null(value):
         return ""
     if isinstance(value, Code | str):
@@ -47,6 +49,7 @@ def as_text(value: Any, name: str) -> str:
         return iso_text(value)
     if values.is_number(value):
         from phantomdb.frontends.document.expressions.types import number_text
+
         return f"{value:g}" if isinstance(value, float) else number_text(value)
     raise fail(16007, f"can't convert from BSON type {values.type_name(value)} to String ({name})")
 
@@ -90,7 +93,7 @@ def substr_cp(value: Any, start: Any, length: Any) -> str:
     first, count = need_whole(start, "$substrCP", 34450), need_whole(length, "$substrCP", 34452)
     if first < 0 or count < 0:
         raise fail(34455, "$substrCP: the starting index and the length must be non-negative integers")
-    return text[first:first + count]
+    return text[first : first + count]
 
 
 def _cut(value: Any) -> Any:
@@ -193,6 +196,7 @@ _replace("$replaceAll", -1)
 
 # -------------------------------------------------------------------- regular expressions
 
+
 def _pattern(regex: Any, options: Any, name: str) -> RegularExpression | None:
     if not is_null(options):
         need_text(options, name, 51106)
@@ -210,10 +214,11 @@ def _pattern(regex: Any, options: Any, name: str) -> RegularExpression | None:
 def _regex(name: str, otherwise: Callable[[], Any]) -> Callable[[Callable[[RegularExpression, str, Any], Any]], None]:
     """Declares an operator by a function of regular expression, text and time limit. `otherwise`: the result if one of
     the first two is null."""
+
     def decorate(function: Callable[[RegularExpression, str, Any], Any]) -> None:
         def compile_(argument: Any, compile_expression: Compile) -> Evaluate:
             parts = compile_named(name, argument, ("input", "regex"), ("options",), compile_expression)
-            used: tuple[Any, RegularExpression | None] = (MISSING, None)            # mostly the same for all documents
+            used: tuple[Any, RegularExpression | None] = (MISSING, None)  # mostly the same for all documents
 
             def evaluate(document: Document, variables: Variables) -> Any:
                 nonlocal used
@@ -228,8 +233,11 @@ def _regex(name: str, otherwise: Callable[[], Any]) -> Callable[[Callable[[Regul
                 if is_null(text) or expression is None:
                     return otherwise()
                 return function(expression, text, variables.get(CHECK))
+
             return evaluate
+
         special(name)(compile_)
+
     return decorate
 
 

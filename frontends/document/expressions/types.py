@@ -1,4 +1,5 @@
 """Expressions: types and conversions, sizes in bytes, timestamps."""
+
 from __future__ import annotations
 
 import datetime
@@ -72,6 +73,7 @@ def ts_increment(value: Any) -> int:
 
 # -------------------------------------------------------------------- conversions
 
+
 def number_text(value: Any) -> str:
     """A number as MongoDB writes it."""
     if isinstance(value, float):
@@ -82,8 +84,11 @@ def number_text(value: Any) -> str:
 
 
 def _cannot(value: Any, to: str, why: str = "") -> DocumentError:
-    return ConversionFailure(f"Unsupported conversion from {values.type_name(value)} to {to} in $convert"
-                             if not why else f"Failed to convert {value!r:.60} to {to} in $convert: {why}")
+    return ConversionFailure(
+        f"Unsupported conversion from {values.type_name(value)} to {to} in $convert"
+        if not why
+        else f"Failed to convert {value!r:.60} to {to} in $convert: {why}"
+    )
 
 
 def _to_bool(value: Any) -> bool:
@@ -111,6 +116,7 @@ def _to_integer(to: str, bits: int) -> Callable[[Any], int]:
         if not -1 << (bits - 1) <= number < 1 << (bits - 1):
             raise _cannot(value, to, "it would overflow")
         return values.long(number) if to == "long" else int(number)
+
     return convert
 
 
@@ -160,6 +166,7 @@ def _to_decimal(value: Any) -> Decimal128:
 
 def _to_date(value: Any) -> datetime.datetime:
     from phantomdb.frontends.document.expressions.dates import read_moment
+
     if isinstance(value, datetime.datetime):
         return value
     if isinstance(value, ObjectId):
@@ -168,7 +175,7 @@ def _to_date(value: Any) -> datetime.datetime:
         return value.as_datetime().replace(tzinfo=None)
     if isinstance(value, str):
         return read_moment(value)
-    if values.is_number(value):                             # also ints: older documents have their longs as ints
+    if values.is_number(value):  # also ints: older documents have their longs as ints
         try:
             return datetime.datetime(1970, 1, 1) + datetime.timedelta(milliseconds=int(values.number_of(value)))
         except (OverflowError, ValueError):
@@ -186,6 +193,7 @@ def _to_object_id(value: Any) -> ObjectId:
 
 def _to_string(value: Any) -> str:
     from phantomdb.frontends.document.expressions.dates import iso_text
+
     if isinstance(value, bool):
         return "true" if value else "false"
     if values.is_number(value):
@@ -215,11 +223,27 @@ def _to_binary(value: Any) -> Any:
 
 
 CONVERSIONS: dict[str, Callable[[Any], Any]] = {
-    "double": _to_double, "string": _to_string, "binData": _to_binary, "objectId": _to_object_id, "bool": _to_bool,
-    "date": _to_date, "int": _to_integer("int", 32), "long": _to_integer("long", 64), "decimal": _to_decimal}
-for _name, _conversion in {"$toBool": _to_bool, "$toDate": _to_date, "$toDecimal": _to_decimal,
-                           "$toDouble": _to_double, "$toInt": CONVERSIONS["int"], "$toLong": CONVERSIONS["long"],
-                           "$toObjectId": _to_object_id, "$toString": _to_string, "$toUUID": _to_uuid}.items():
+    "double": _to_double,
+    "string": _to_string,
+    "binData": _to_binary,
+    "objectId": _to_object_id,
+    "bool": _to_bool,
+    "date": _to_date,
+    "int": _to_integer("int", 32),
+    "long": _to_integer("long", 64),
+    "decimal": _to_decimal,
+}
+for _name, _conversion in {
+    "$toBool": _to_bool,
+    "$toDate": _to_date,
+    "$toDecimal": _to_decimal,
+    "$toDouble": _to_double,
+    "$toInt": CONVERSIONS["int"],
+    "$toLong": CONVERSIONS["long"],
+    "$toObjectId": _to_object_id,
+    "$toString": _to_string,
+    "$toUUID": _to_uuid,
+}.items():
     nullable(_name, 1)(_conversion)
 
 
@@ -258,4 +282,5 @@ def convert(argument: Any, compile_: Compile) -> Evaluate:
             if "onError" not in parts:
                 raise
             return parts["onError"](document, variables)
+
     return evaluate

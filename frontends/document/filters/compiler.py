@@ -3,7 +3,8 @@
     compile_filter({"age": {"$gte": 18}, "tags": "red"})  ->  Filter: tree, matcher, conjuncts, equalities
 
 What MongoDB refuses is refused with MongoDB's number and a text that names the operator. Operators that PhantomDB does
-not have ($where, $text, the geographic ones) raise CommandNotSupported. """
+not have ($where, $text, the geographic ones) raise CommandNotSupported."""
+
 from __future__ import annotations
 
 import datetime
@@ -33,8 +34,17 @@ PLAIN = frozenset({int, Int64, str, bool, ObjectId, UUID, datetime.datetime})
 TRUE: Tree = ("and",)
 FALSE: Tree = ("or",)
 _NESTED_MAX = 150
-_GEOGRAPHIC = ("$geoWithin", "$geoIntersects", "$near", "$nearSphere", "$within", "$geoNear", "$maxDistance",
-               "$minDistance", "$uniqueDocs")
+_GEOGRAPHIC = (
+    "$geoWithin",
+    "$geoIntersects",
+    "$near",
+    "$nearSphere",
+    "$within",
+    "$geoNear",
+    "$maxDistance",
+    "$minDistance",
+    "$uniqueDocs",
+)
 _UNSUPPORTED = ("$where", "$text", "$search", "$sampleRate", *_GEOGRAPHIC)
 
 
@@ -43,12 +53,12 @@ class Filter(Struct, dict=True):
 
     tree: Tree
     conjuncts: tuple[Conjunct, ...] = ()
-    equalities: tuple[tuple[str, Any], ...] = ()        # path and value: an upsert starts with them
-    calls_python: bool = field(default=False)           # $expr, $jsonSchema, $regex: a document may take long
-    is_id: bool = field(default=False)                  # it is {"_id": value} with a value of PLAIN
+    equalities: tuple[tuple[str, Any], ...] = ()  # path and value: an upsert starts with them
+    calls_python: bool = field(default=False)  # $expr, $jsonSchema, $regex: a document may take long
+    is_id: bool = field(default=False)  # it is {"_id": value} with a value of PLAIN
     # For each $or, the conjuncts of each clause: every match fulfils one of the clauses.
     choices: tuple[tuple[tuple[Conjunct, ...], ...], ...] = ()
-    variables: dict[str, Any] = field(default_factory=dict)          # of $expr, read when it runs
+    variables: dict[str, Any] = field(default_factory=dict)  # of $expr, read when it runs
 
     @cached_property
     def matcher(self) -> Matcher:
@@ -71,10 +81,14 @@ def compile_filter(filter_: Mapping[str, Any] | None, variables: Mapping[str, An
     if not isinstance(filter_, Mapping):
         raise TypeError(f"filter must be an instance of dict, not {type(filter_).__name__}")
     if len(filter_) == 1:
-        (name, value), = filter_.items()
+        ((name, value),) = filter_.items()
         if type(value) in PLAIN and type(name) is str and name[:1] != "$":
-            return Filter(("eq", tuple(name.split(".")), values.encode(value)), (Conjunct(name, "eq", value),),
-                          ((name, value),), is_id=name == "_id")
+            return Filter(
+                ("eq", tuple(name.split(".")), values.encode(value)),
+                (Conjunct(name, "eq", value),),
+                ((name, value),),
+                is_id=name == "_id",
+            )
     return _compile(filter_, variables if isinstance(variables, dict) else dict(variables or {}))
 
 
@@ -84,11 +98,18 @@ def _compile(filter_: Mapping[str, Any], variables: dict[str, Any]) -> Filter:
     tree = reader.read(filter_, 0)
     terms = FilterTerms(variables)
     terms.add(filter_)
-    return Filter(tree, tuple(terms.conjuncts), tuple(terms.equalities), reader.calls_python,
-                  choices=tuple(terms.choices), variables=variables)
+    return Filter(
+        tree,
+        tuple(terms.conjuncts),
+        tuple(terms.equalities),
+        reader.calls_python,
+        choices=tuple(terms.choices),
+        variables=variables,
+    )
 
 
 # -------------------------------------------------------------------- operators
+
 
 def _with_lists(parts: list[Tree]) -> list[Tree]:
     """The alternatives, with all equalities of one path merged into a list, which can be looked up."""
@@ -140,8 +161,10 @@ class _Reader:
             raise CommandNotSupported(f"{name} is not supported")
         if name in ("$ref", "$id", "$db"):
             return self.predicate((name,), value, depth)
-        raise BadValue(f"unknown top level operator: {name}. If you have a field name that starts with a '$' symbol, "
-                       "consider using $getField or $setField.")
+        raise BadValue(
+            f"unknown top level operator: {name}. If you have a field name that starts with a '$' symbol, "
+            "consider using $getField or $setField."
+        )
 
     def clauses(self, name: str, value: Any, depth: int) -> list[Tree]:
         if not isinstance(value, list | tuple):
@@ -156,20 +179,23 @@ class _Reader:
 
     def expression(self, value: Any) -> Tree:
         from phantomdb.frontends.document.expressions.compiler import compile_expression
+
         self.calls_python = True
         expression = compile_expression(value, self.variables)
         return ("whole", lambda document: is_true(expression(document)))
 
     def schema(self, value: Any) -> Tree:
         from phantomdb.frontends.document.filters.json_schema import compile_schema
+
         self.calls_python = True
         test, variables = compile_schema(value), self.variables
 
         def within(document: Document) -> bool:
             if (limit := variables.get(CHECK)) is None:
                 return test(document)
-            with context.use(context.StatementContext(cancellation=limit)):      # its patterns read the limit there
+            with context.use(context.StatementContext(cancellation=limit)):  # its patterns read the limit there
                 return test(document)
+
         return ("whole", within)
 
     def predicate(self, path: Path, value: Any, depth: int) -> Tree:
@@ -294,8 +320,10 @@ class _Reader:
         for item in value:
             if has_operators(item):
                 raise BadValue("no $ expressions in $all")
-        return ("and", *(self.pattern(path, item) if is_regex(item) else ("eq", path, values.encode(item))
-                         for item in value))
+        return (
+            "and",
+            *(self.pattern(path, item) if is_regex(item) else ("eq", path, values.encode(item)) for item in value),
+        )
 
     def elements(self, path: Path, value: Any, depth: int) -> Tree:
         if not isinstance(value, Mapping):
@@ -332,15 +360,41 @@ class _Reader:
 
 _Method = Callable[[_Reader, Path, Any, int], Tree]
 _OPERATORS: dict[str, _Method] = {
-    **{f"${name}": cast(_Method, lambda reader, path, value, _, name=name: reader.compare(name, path, value))
-       for name in ("eq", "lt", "lte", "gt", "gte")},
-    "$ne": _Reader.not_equal, "$in": _Reader.in_, "$nin": _Reader.not_in, "$exists": _Reader.exists,
-    "$type": _Reader.type_, "$mod": _Reader.mod, "$not": _Reader.not_, "$all": _Reader.all_,
-    "$elemMatch": _Reader.elements, "$size": _Reader.size,
-    **{name: cast(_Method, lambda reader, path, value, _, how=how, name=name: reader.bits(how, name, path, value))
-       for name, how in (("$bitsAllSet", "all set"), ("$bitsAnySet", "any set"), ("$bitsAllClear", "all clear"),
-                         ("$bitsAnyClear", "any clear"))},
+    **{
+        f"${name}": cast(_Method, lambda reader, path, value, _, name=name: reader.compare(name, path, value))
+        for name in ("eq", "lt", "lte", "gt", "gte")
+    },
+    "$ne": _Reader.not_equal,
+    "$in": _Reader.in_,
+    "$nin": _Reader.not_in,
+    "$exists": _Reader.exists,
+    "$type": _Reader.type_,
+    "$mod": _Reader.mod,
+    "$not": _Reader.not_,
+    "$all": _Reader.all_,
+    "$elemMatch": _Reader.elements,
+    "$size": _Reader.size,
+    **{
+        name: cast(_Method, lambda reader, path, value, _, how=how, name=name: reader.bits(how, name, path, value))
+        for name, how in (
+            ("$bitsAllSet", "all set"),
+            ("$bitsAnySet", "any set"),
+            ("$bitsAllClear", "all clear"),
+            ("$bitsAnyClear", "any clear"),
+        )
+    },
 }
-FILTER_OPERATORS: tuple[str, ...] = ("$and", "$or", "$nor", "$expr", "$jsonSchema", "$comment", "$alwaysTrue",
-                                     "$alwaysFalse", "$regex", "$options", *_OPERATORS)
+FILTER_OPERATORS: tuple[str, ...] = (
+    "$and",
+    "$or",
+    "$nor",
+    "$expr",
+    "$jsonSchema",
+    "$comment",
+    "$alwaysTrue",
+    "$alwaysFalse",
+    "$regex",
+    "$options",
+    *_OPERATORS,
+)
 UNSUPPORTED_FILTER_OPERATORS = _UNSUPPORTED

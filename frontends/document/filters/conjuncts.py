@@ -6,6 +6,7 @@
 
 They may be weaker than the filter, but never stronger: the whole filter tests each document from the index again.
 """
+
 from __future__ import annotations
 
 import itertools
@@ -27,9 +28,11 @@ _MIRRORED = {"$eq": "$eq", "$lt": "$gt", "$lte": "$gte", "$gt": "$lt", "$gte": "
 _NEGATED = {"$lt": "$gte", "$lte": "$gt", "$gt": "$lte", "$gte": "$lt"}
 # The least value of a type. A range from there on has the whole type, since ranges have one class of values.
 _LEAST: dict[Any, Any] = {
-    **dict.fromkeys(("string", 2), ""), **dict.fromkeys(("bool", 8), False),
+    **dict.fromkeys(("string", 2), ""),
+    **dict.fromkeys(("bool", 8), False),
     **dict.fromkeys(("objectId", 7), ObjectId(bytes(12))),
-    **dict.fromkeys(("number", "int", "long", "double", "decimal", 1, 16, 18, 19), float("-inf"))}
+    **dict.fromkeys(("number", "int", "long", "double", "decimal", 1, 16, 18, 19), float("-inf")),
+}
 
 
 class Conjunct(Struct):
@@ -96,7 +99,7 @@ class FilterTerms:
             elif name == "$nor":
                 for item in value:
                     if len(item) == 1:
-                        (path, condition), = item.items()
+                        ((path, condition),) = item.items()
                         if path[:1] != "$":
                             self._add_denied(path, condition)
             elif name == "$expr":
@@ -143,14 +146,15 @@ class FilterTerms:
                 if not patterns:
                     self.conjuncts.append(Conjunct(path, "in", plain))
                 elif all(starts := [self._starts(path, item, "") for item in patterns]):
-                    self._add_choice([*([[Conjunct(path, "in", plain)]] if plain else []),
-                                      *itertools.chain.from_iterable(starts)])
+                    self._add_choice(
+                        [*([[Conjunct(path, "in", plain)]] if plain else []), *itertools.chain.from_iterable(starts)]
+                    )
             if value and not patterns and all(values.equal(value[0], item) for item in plain[1:]):
                 self.equalities.append((path, value[0]))
         elif operator == "$all":
             self.equalities += [(path, item) for item in value if not has_operators(item) and not is_regex(item)]
             for item in value:
-                if has_operators(item):                      # $elemMatch
+                if has_operators(item):  # $elemMatch
                     self._add_elements(path, item["$elemMatch"])
                 elif item is not None:
                     self._add_equal(path, item)
@@ -171,13 +175,12 @@ class FilterTerms:
             self.conjuncts.append(Conjunct(path, "eq", value))
         elif isinstance(value, list | tuple) and (not value or _serves(value[0])):
             # An index has an entry for each element; an element that is an array is one entry.
-            self._add_choice([[Conjunct(path, "eq", value[0] if value else None)],
-                              [Conjunct(path, "eq", list(value))]])
+            self._add_choice([[Conjunct(path, "eq", value[0] if value else None)], [Conjunct(path, "eq", list(value))]])
 
     def _add_denied(self, path: str, value: Any) -> None:
         """A comparison that must be false. With several, any of them may be the false one, so that none can be used."""
         if has_operators(value) and len(value) == 1:
-            (operator, operand), = value.items()
+            ((operator, operand),) = value.items()
             if operator in _RANGES and operand is not None and _serves(operand) and not isinstance(operand, Mapping):
                 self.conjuncts.append(Conjunct(path, _RANGES[operator], operand, True))
 
@@ -190,9 +193,13 @@ class FilterTerms:
             inner, below, element = self._inner(value), f"{path}.", 0
 
         def of_elements(conjuncts: Sequence[Conjunct]) -> list[Conjunct]:
-            return [replace(one, path=below + one.path, element=element) for one in conjuncts
-                    if one.operator == "exists" or (one.value is not None and not one.denies and (
-                        one.operator != "in" or None not in one.value))]
+            return [
+                replace(one, path=below + one.path, element=element)
+                for one in conjuncts
+                if one.operator == "exists"
+                or (one.value is not None and not one.denies and (one.operator != "in" or None not in one.value))
+            ]
+
         self.conjuncts += of_elements(inner.conjuncts)
         for clauses in inner.choices:
             self._add_choice(list(map(of_elements, clauses)))
@@ -222,7 +229,7 @@ class FilterTerms:
         than 5 is everything except the lesser values in the class of 5."""
         if not isinstance(expression, Mapping) or len(expression) != 1:
             return
-        (operator, arguments), = expression.items()
+        ((operator, arguments),) = expression.items()
         if operator == "$and" and isinstance(arguments, list | tuple):
             for item in arguments:
                 self._add_expression(item)

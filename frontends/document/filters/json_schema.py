@@ -3,7 +3,8 @@
     compile_schema({"required": ["name"]})(document)  ->  bool
 
 The package `jsonschema` does not fit: types, numbers, equality and order are those of BSON, which affects every
-keyword. """
+keyword."""
+
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
@@ -18,11 +19,27 @@ from phantomdb.plugin.plans import RegularExpression
 
 Test = Callable[[Any], bool]
 
-_JSON_TYPES = {"object": "object", "array": "array", "number": "number", "boolean": "bool", "string": "string",
-               "null": "null"}
+_JSON_TYPES = {
+    "object": "object",
+    "array": "array",
+    "number": "number",
+    "boolean": "bool",
+    "string": "string",
+    "null": "null",
+}
 _IGNORED = ("title", "description")
-_UNSUPPORTED = ("$ref", "$schema", "default", "definitions", "format", "id", "encrypt", "encryptMetadata", "keyId",
-                "algorithm")
+_UNSUPPORTED = (
+    "$ref",
+    "$schema",
+    "default",
+    "definitions",
+    "format",
+    "id",
+    "encrypt",
+    "encryptMetadata",
+    "keyId",
+    "algorithm",
+)
 
 
 class Rule:
@@ -36,9 +53,14 @@ class Rule:
         if self.keyword == "required":
             explanation["missingProperties"] = [name for name in self.specified if name not in value]
         elif self.inner is not None:
-            explanation = {"operatorName": self.keyword, "propertiesNotSatisfied": [
-                {"propertyName": name, "details": schema.explain(value[name])}
-                for name, schema in self.inner.items() if name in value and not schema.test(value[name])]}
+            explanation = {
+                "operatorName": self.keyword,
+                "propertiesNotSatisfied": [
+                    {"propertyName": name, "details": schema.explain(value[name])}
+                    for name, schema in self.inner.items()
+                    if name in value and not schema.test(value[name])
+                ],
+            }
         else:
             explanation["consideredValue"] = value
         return explanation
@@ -138,6 +160,7 @@ class _Reader:
                 return True
             order = compare(values.encode(value), limit) * sign
             return order < 0 or (order == 0 and not exclusive)
+
         return Rule(keyword, specified, test)
 
     def exclusive(self, keyword: str, specified: Any) -> None:
@@ -155,6 +178,7 @@ class _Reader:
                 return True
             number = values.to_decimal(value)
             return number.is_finite() and number % values.to_decimal(specified) == 0
+
         return Rule(keyword, specified, test)
 
     # ---- lengths
@@ -170,6 +194,7 @@ class _Reader:
             if not isinstance(value, kind):
                 return True
             return len(value) <= limit if is_most else len(value) >= limit
+
         return Rule(keyword, specified, test)
 
     def pattern(self, keyword: str, specified: Any) -> Rule:
@@ -181,8 +206,12 @@ class _Reader:
     # ---- objects
 
     def required(self, keyword: str, specified: Any) -> Rule:
-        if not isinstance(specified, list | tuple) or not specified or not all(
-                isinstance(name, str) for name in specified) or len(set(specified)) < len(specified):
+        if (
+            not isinstance(specified, list | tuple)
+            or not specified
+            or not all(isinstance(name, str) for name in specified)
+            or len(set(specified)) < len(specified)
+        ):
             raise FailedToParse("$jsonSchema keyword 'required' must be a non-empty array of different strings")
         names = list(specified)
         return Rule(keyword, names, lambda value: not isinstance(value, dict) or all(name in value for name in names))
@@ -192,13 +221,26 @@ class _Reader:
 
         def test(value: Any) -> bool:
             return not isinstance(value, dict) or all(
-                schema.test(value[name]) for name, schema in schemas.items() if name in value)
+                schema.test(value[name]) for name, schema in schemas.items() if name in value
+            )
+
         return Rule(keyword, specified, test, schemas)
 
     def pattern_properties(self, keyword: str, specified: Any) -> Rule:
         schemas = [(compile_pattern(pattern, 0), schema) for pattern, schema in _schemas(keyword, specified).items()]
-        return Rule(keyword, specified, lambda value: not isinstance(value, dict) or all(
-            schema.test(item) for pattern, schema in schemas for name, item in value.items() if pattern.search(name)))
+        return Rule(
+            keyword,
+            specified,
+            lambda value: (
+                not isinstance(value, dict)
+                or all(
+                    schema.test(item)
+                    for pattern, schema in schemas
+                    for name, item in value.items()
+                    if pattern.search(name)
+                )
+            ),
+        )
 
     def additional_properties(self, keyword: str, specified: Any) -> Rule | None:
         if specified is True:
@@ -206,9 +248,17 @@ class _Reader:
         known = set(self.schema.get("properties", {}))
         patterns = [compile_pattern(pattern, 0) for pattern in self.schema.get("patternProperties", {})]
         schema = _bool_or_schema(keyword, specified)
-        return Rule(keyword, specified, lambda value: not isinstance(value, dict) or all(
-            name in known or _is_covered(name, patterns) or (schema is not None and schema.test(item))
-            for name, item in value.items()))
+        return Rule(
+            keyword,
+            specified,
+            lambda value: (
+                not isinstance(value, dict)
+                or all(
+                    name in known or _is_covered(name, patterns) or (schema is not None and schema.test(item))
+                    for name, item in value.items()
+                )
+            ),
+        )
 
     def dependencies(self, keyword: str, specified: Any) -> Rule:
         if not isinstance(specified, Mapping):
@@ -219,8 +269,13 @@ class _Reader:
                 tests[name] = Schema(needed).test
             else:
                 tests[name] = self.required("dependencies", needed).test
-        return Rule(keyword, specified, lambda value: not isinstance(value, dict) or all(
-            test(value) for name, test in tests.items() if name in value))
+        return Rule(
+            keyword,
+            specified,
+            lambda value: (
+                not isinstance(value, dict) or all(test(value) for name, test in tests.items() if name in value)
+            ),
+        )
 
     # ---- arrays
 
@@ -229,14 +284,23 @@ class _Reader:
             raise TypeMismatch("$jsonSchema keyword 'uniqueItems' must be a boolean")
         if not specified:
             return None
-        return Rule(keyword, specified, lambda value: not isinstance(value, list)
-                    or len({order_key(item) for item in value}) == len(value))
+        return Rule(
+            keyword,
+            specified,
+            lambda value: not isinstance(value, list) or len({order_key(item) for item in value}) == len(value),
+        )
 
     def items(self, keyword: str, specified: Any) -> Rule:
         if isinstance(specified, list | tuple):
             schemas = [Schema(item) for item in specified]
-            return Rule(keyword, specified, lambda value: not isinstance(value, list) or all(
-                schema.test(item) for schema, item in zip(schemas, value, strict=False)))
+            return Rule(
+                keyword,
+                specified,
+                lambda value: (
+                    not isinstance(value, list)
+                    or all(schema.test(item) for schema, item in zip(schemas, value, strict=False))
+                ),
+            )
         every = Schema(specified)
         return Rule(keyword, specified, lambda value: not isinstance(value, list) or all(map(every.test, value)))
 
@@ -246,8 +310,13 @@ class _Reader:
         if not isinstance(first, list | tuple) or specified is True:
             return None
         count = len(first)
-        return Rule(keyword, specified, lambda value: not isinstance(value, list) or all(
-            schema is not None and schema.test(item) for item in value[count:]))
+        return Rule(
+            keyword,
+            specified,
+            lambda value: (
+                not isinstance(value, list) or all(schema is not None and schema.test(item) for item in value[count:])
+            ),
+        )
 
 
 def _schemas(keyword: str, specified: Any) -> dict[str, Schema]:
@@ -269,14 +338,33 @@ def _is_covered(name: str, patterns: list[RegularExpression]) -> bool:
 
 
 _KEYWORDS: dict[str, Callable[[_Reader, str, Any], Rule | None]] = {
-    "type": _Reader.type_, "bsonType": _Reader.type_, "enum": _Reader.enum, "allOf": _Reader.combined,
-    "anyOf": _Reader.combined, "oneOf": _Reader.combined, "not": _Reader.not_, "minimum": _Reader.bound,
-    "maximum": _Reader.bound, "exclusiveMinimum": _Reader.exclusive, "exclusiveMaximum": _Reader.exclusive,
-    "multipleOf": _Reader.multiple_of, "minLength": _Reader.length, "maxLength": _Reader.length,
-    "minItems": _Reader.length, "maxItems": _Reader.length, "minProperties": _Reader.length,
-    "maxProperties": _Reader.length, "pattern": _Reader.pattern, "required": _Reader.required,
-    "properties": _Reader.properties, "patternProperties": _Reader.pattern_properties,
-    "additionalProperties": _Reader.additional_properties, "dependencies": _Reader.dependencies,
-    "uniqueItems": _Reader.unique, "items": _Reader.items, "additionalItems": _Reader.additional_items}
+    "type": _Reader.type_,
+    "bsonType": _Reader.type_,
+    "enum": _Reader.enum,
+    "allOf": _Reader.combined,
+    "anyOf": _Reader.combined,
+    "oneOf": _Reader.combined,
+    "not": _Reader.not_,
+    "minimum": _Reader.bound,
+    "maximum": _Reader.bound,
+    "exclusiveMinimum": _Reader.exclusive,
+    "exclusiveMaximum": _Reader.exclusive,
+    "multipleOf": _Reader.multiple_of,
+    "minLength": _Reader.length,
+    "maxLength": _Reader.length,
+    "minItems": _Reader.length,
+    "maxItems": _Reader.length,
+    "minProperties": _Reader.length,
+    "maxProperties": _Reader.length,
+    "pattern": _Reader.pattern,
+    "required": _Reader.required,
+    "properties": _Reader.properties,
+    "patternProperties": _Reader.pattern_properties,
+    "additionalProperties": _Reader.additional_properties,
+    "dependencies": _Reader.dependencies,
+    "uniqueItems": _Reader.unique,
+    "items": _Reader.items,
+    "additionalItems": _Reader.additional_items,
+}
 SCHEMA_KEYWORDS: tuple[str, ...] = (*_KEYWORDS, *_IGNORED)
 UNSUPPORTED_SCHEMA_KEYWORDS = _UNSUPPORTED

@@ -1,7 +1,8 @@
 """Validators of collections.
 
-    Validator({"$jsonSchema": {...}}).check(document)     DocumentValidationFailure, with the rules that were broken
+Validator({"$jsonSchema": {...}}).check(document)     DocumentValidationFailure, with the rules that were broken
 """
+
 from __future__ import annotations
 
 from collections.abc import Mapping
@@ -32,6 +33,11 @@ class Validator:
         details: Document = {"operatorName": next(iter(self.specification), ""), "specifiedAs": self.specification}
         if self.schema is not None and not self.schema.test(document):
             details = {"operatorName": "$jsonSchema", "schemaRulesNotSatisfied": self.schema.explain(document)}
-        raise DocumentValidationFailure(details={
-            "index": 0, "code": 121, "errmsg": "Document failed validation",
-            "errInfo": {"failingDocumentId": document.get("_id"), "details": details}})
+        raise DocumentValidationFailure(
+            details={
+                "index": 0,
+                "code": 121,
+                "errmsg": "Document failed validation",
+                "errInfo": {"failingDocumentId": document.get("_id"), "details": details},
+            }
+        )

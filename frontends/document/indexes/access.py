@@ -9,7 +9,8 @@ bound, and no order.
 
 The choices are cached by the shape of filter and sort, since only the ranges depend on the values. There are no
 statistics of the values at a path: if several indexes would do, the entries of each are counted, up to a hundred, and
-the one with the fewest is taken. """
+the one with the fewest is taken."""
+
 from __future__ import annotations
 
 import math
@@ -47,11 +48,11 @@ if TYPE_CHECKING:
 Sort = Sequence[tuple[str, int]]
 _OPERATORS = {"eq": "=", "missing": "=", "in": "=", "lt": "<", "lte": "<=", "gt": ">", "gte": ">="}
 _DENIED = {"lt": ">=", "lte": ">", "gt": "<=", "gte": "<"}
-MAX_RANGES = 100_000                     # of $in; more become one scan
-RANGE_COST = 10.0                        # of starting another range, in documents read in key order
-MOST_ALIKE = 8                           # values of one path that are compared to find the rarest
-COUNTED = 100                            # entries of an index at most, to compare several indexes
-MOST_SHARE, LEAST_SHARE = 0.1, 0.001     # of the documents that a condition is assumed to match
+MAX_RANGES = 100_000  # of $in; more become one scan
+RANGE_COST = 10.0  # of starting another range, in documents read in key order
+MOST_ALIKE = 8  # values of one path that are compared to find the rarest
+COUNTED = 100  # entries of an index at most, to compare several indexes
+MOST_SHARE, LEAST_SHARE = 0.1, 0.001  # of the documents that a condition is assumed to match
 NATURAL = "$natural"
 
 
@@ -61,10 +62,10 @@ class AccessPath(Struct):
     index: IndexLayout | None = None
     ranges: list[ByteRange] = field(default_factory=list)
     is_reverse: bool = False
-    is_sorted: bool = False              # documents come in the requested order
-    may_repeat: bool = False             # a document may come more than once
-    planned: Access | None = None        # None: a scan of everything
-    parts: Sequence[AccessPath] = ()     # instead of all this: each gives some documents
+    is_sorted: bool = False  # documents come in the requested order
+    may_repeat: bool = False  # a document may come more than once
+    planned: Access | None = None  # None: a scan of everything
+    parts: Sequence[AccessPath] = ()  # instead of all this: each gives some documents
 
     def describe(self, table: Table) -> str:
         """One line."""
@@ -76,7 +77,7 @@ class _Candidate(Struct):
     match."""
 
     access: Access
-    is_reverse: bool | None              # the direction that gives the order; None: none does
+    is_reverse: bool | None  # the direction that gives the order; None: none does
     share: float
 
     def cost(self, read_count: float, match_count: float, limit: int, sorts: bool) -> float:
@@ -91,8 +92,9 @@ class _Candidate(Struct):
         return min(cost, START_COST + each * limit / share) if limit else cost
 
 
-def choose(core: TransactionCore, table: DocumentTable, filter_: Filter, sort: Sort, limit: int, hint: Any,
-           figures: Figures) -> AccessPath:
+def choose(
+    core: TransactionCore, table: DocumentTable, filter_: Filter, sort: Sort, limit: int, hint: Any, figures: Figures
+) -> AccessPath:
     """The cheapest access path. BadValue: there is no index as `hint` says."""
     if not filter_.choices or hint is not None:
         return _single(core, table, filter_, sort, limit, hint, figures)[0]
@@ -103,7 +105,8 @@ def choose(core: TransactionCore, table: DocumentTable, filter_: Filter, sort: S
         parts: list[AccessPath] = []
         for clause in clauses:
             access_path, own, matches = _single(
-                core, table, Filter(TRUE, (*filter_.conjuncts, *clause)), (), 0, None, figures)
+                core, table, Filter(TRUE, (*filter_.conjuncts, *clause)), (), 0, None, figures
+            )
             cost += own
             count += matches
             parts.append(access_path)
@@ -117,15 +120,27 @@ def choose(core: TransactionCore, table: DocumentTable, filter_: Filter, sort: S
     return best
 
 
-def _single(core: TransactionCore, table: DocumentTable, filter_: Filter, sort: Sort, limit: int, hint: Any,
-            figures: Figures, most: float = math.inf) -> tuple[AccessPath, float, float]:
+def _single(
+    core: TransactionCore,
+    table: DocumentTable,
+    filter_: Filter,
+    sort: Sort,
+    limit: int,
+    hint: Any,
+    figures: Figures,
+    most: float = math.inf,
+) -> tuple[AccessPath, float, float]:
     """(cheapest access path by one index, its cost, upper bound of the matches). `most`: a bound that is known
     already."""
     shape: Any = None
     choices: list[_Candidate] | None = None
     if hint is None and not table.has_partial_indexes:
-        shape = (*((item.path, item.operator, item.denies, _magnitude(item)) for item in filter_.conjuncts), None,
-                 *sort, limit)
+        shape = (
+            *((item.path, item.operator, item.denies, _magnitude(item)) for item in filter_.conjuncts),
+            None,
+            *sort,
+            limit,
+        )
         known, choices = table.shapes.get(shape, (None, None))
         if known is not figures:
             choices = None
@@ -135,12 +150,16 @@ def _single(core: TransactionCore, table: DocumentTable, filter_: Filter, sort: 
             table.shapes.put(shape, (figures, choices))
     access_paths = [_access_path(core, table, choice, filter_.conjuncts, bool(sort)) for choice in choices]
     if len(access_paths) == 1 and not filter_.choices and filter_.tree != TRUE:
-        return access_paths[0], 0.0, most                    # the cost is not needed
-    counts = [_read_count(table, choice, access_path, figures)
-              for choice, access_path in zip(choices, access_paths, strict=True)]
+        return access_paths[0], 0.0, most  # the cost is not needed
+    counts = [
+        _read_count(table, choice, access_path, figures)
+        for choice, access_path in zip(choices, access_paths, strict=True)
+    ]
     most = min(most, *counts)
-    costs = [choice.cost(count, most, limit, bool(sort) and not access_path.is_sorted)
-             for choice, access_path, count in zip(choices, access_paths, counts, strict=True)]
+    costs = [
+        choice.cost(count, most, limit, bool(sort) and not access_path.is_sorted)
+        for choice, access_path, count in zip(choices, access_paths, counts, strict=True)
+    ]
     return access_paths[costs.index(min(costs))], min(costs), most
 
 
@@ -159,12 +178,13 @@ def _read_count(table: DocumentTable, choice: _Candidate, access_path: AccessPat
         seen += 1
         if count >= COUNTED:
             break
-    if count >= COUNTED and seen == 1:                       # the count stopped inside the first range
+    if count >= COUNTED and seen == 1:  # the count stopped inside the first range
         return max(COUNTED * len(access_path.ranges), choice.access.read_rows)
     return count * len(access_path.ranges) / max(1, seen)
 
 
 # -------------------------------------------------------------------- the choice
+
 
 class _ColumnFigures:
     """Statistics of columns without those of fields, which would need a sample: entries of indexes are counted
@@ -177,8 +197,9 @@ class _ColumnFigures:
         return None if path else self._figures.column(number)
 
 
-def _choices(table: DocumentTable, filter_: Filter, sort: Sort, limit: int, hint: Any, figures: Figures
-             ) -> list[_Candidate]:
+def _choices(
+    table: DocumentTable, filter_: Filter, sort: Sort, limit: int, hint: Any, figures: Figures
+) -> list[_Candidate]:
     """The cheapest access path, or several if the values decide."""
     figures = _ColumnFigures(figures)
     conditions: list[plan.Expression] = [plan.Parameter(ANY, at) for at in range(len(filter_.conjuncts))]
@@ -199,7 +220,7 @@ def _choices(table: DocumentTable, filter_: Filter, sort: Sort, limit: int, hint
 
     accesses = candidates_for_terms(table.table, terms, conditions, implies, figures)
     seen: set[Any] = set()
-    alike: list[Term] = []                                   # if one path must have two values, either may be rare
+    alike: list[Term] = []  # if one path must have two values, either may be rare
     for term in terms:
         if term.operator == "=" and len(alike) < MOST_ALIKE:
             if (term.side, term.path) in seen:
@@ -208,22 +229,33 @@ def _choices(table: DocumentTable, filter_: Filter, sort: Sort, limit: int, hint
     for term in alike:
         candidates = candidates_for_terms(table.table, [term, *terms], conditions, implies, figures)
         accesses += [access for access in candidates if any(value is term.value for value in access.equal)]
-    for index in table.table.indexes:                        # a whole index, for its order
-        if index.state is IndexState.PUBLIC and (sort or hint is not None) and implies(index) is not None and not any(
-                access.index is index for access in accesses):
+    for index in table.table.indexes:  # a whole index, for its order
+        if (
+            index.state is IndexState.PUBLIC
+            and (sort or hint is not None)
+            and implies(index) is not None
+            and not any(access.index is index for access in accesses)
+        ):
             accesses.append(Access(index, read_rows=figures.row_count))
-    if not accesses[0].is_everything:                        # a scan may be cheaper than many keys
+    if not accesses[0].is_everything:  # a scan may be cheaper than many keys
         accesses.append(Access(read_rows=figures.row_count))
-    choices = [_Candidate(access, _direction(table, access, sort), _share(access, terms, conditions, figures))
-               for access in accesses]
+    choices = [
+        _Candidate(access, _direction(table, access, sort), _share(access, terms, conditions, figures))
+        for access in accesses
+    ]
     if hint is not None:
         choices = [choice for choice in choices if _is_hinted(table, choice.access.index, hint)]
         if not choices:
             raise BadValue(f"error processing query: hint {hint!r} does not correspond to an existing index")
-    useful = [choice for choice in choices
-              if not choice.access.is_everything or (sort and choice.is_reverse is not None)]
-    best = min(choices, key=lambda choice: choice.cost(choice.access.read_rows, figures.row_count, limit,
-                                                       bool(sort) and choice.is_reverse is None))
+    useful = [
+        choice for choice in choices if not choice.access.is_everything or (sort and choice.is_reverse is not None)
+    ]
+    best = min(
+        choices,
+        key=lambda choice: choice.cost(
+            choice.access.read_rows, figures.row_count, limit, bool(sort) and choice.is_reverse is None
+        ),
+    )
     return [best] if not useful or useful == [best] else choices
 
 
@@ -253,11 +285,13 @@ def _direction(table: DocumentTable, access: Access, sort: Sort) -> bool | None:
     if access.choices:
         return None
     keys = table.index_keys(access.index)
-    fixed = {path for path, _ in keys[:len(access.equal)]}
+    fixed = {path for path, _ in keys[: len(access.equal)]}
     wanted = [item for item in sort if item[0] not in fixed]
-    available = keys[len(access.equal):]
-    if len(wanted) > len(available) or any(path != key_path or not table.is_ordered(access.index, path)
-                                           for (path, _), (key_path, _) in zip(wanted, available, strict=False)):
+    available = keys[len(access.equal) :]
+    if len(wanted) > len(available) or any(
+        path != key_path or not table.is_ordered(access.index, path)
+        for (path, _), (key_path, _) in zip(wanted, available, strict=False)
+    ):
         return None
     turns = {direction != key_path for (_, direction), (_, key_path) in zip(wanted, available, strict=False)}
     return None if len(turns) > 1 else True in turns
@@ -265,8 +299,10 @@ def _direction(table: DocumentTable, access: Access, sort: Sort) -> bool | None:
 
 # -------------------------------------------------------------------- ranges
 
-def _access_path(core: TransactionCore, table: DocumentTable, choice: _Candidate, conjuncts: Sequence[Conjunct],
-                 is_sorted: bool) -> AccessPath:
+
+def _access_path(
+    core: TransactionCore, table: DocumentTable, choice: _Candidate, conjuncts: Sequence[Conjunct], is_sorted: bool
+) -> AccessPath:
     access, layout = choice.access, table.layout
     if access.choices:
         access = replace(access, equal=[_as_long(value, conjuncts) for value in access.equal])
@@ -280,8 +316,12 @@ def _access_path(core: TransactionCore, table: DocumentTable, choice: _Candidate
         has_arrays = index.has_arrays(core)
         if has_arrays and low is not None and not _is_of_one_element(*bounds):
             high = None
-    equal = [[_value(item, conjuncts, at) for at, item in enumerate(value.items)] if isinstance(value, Choice)
-             else [_value(value, conjuncts)] for value in access.equal]
+    equal = [
+        [_value(item, conjuncts, at) for at, item in enumerate(value.items)]
+        if isinstance(value, Choice)
+        else [_value(value, conjuncts)]
+        for value in access.equal
+    ]
     access_path = AccessPath(index, may_repeat=has_arrays, planned=access)
     access_path.is_sorted = is_sorted and choice.is_reverse is not None and not has_arrays
     access_path.is_reverse = access_path.is_sorted and bool(choice.is_reverse)
@@ -291,19 +331,19 @@ def _access_path(core: TransactionCore, table: DocumentTable, choice: _Candidate
     ranges: list[ByteRange] | None = []
     if denied:
         ranges = table.ranges_without(keys, equal, denied[0])
-        if not has_arrays and len(denied) == 2:              # in an array another element may have the other bound
+        if not has_arrays and len(denied) == 2:  # in an array another element may have the other bound
             ranges = _common(ranges, table.ranges_without(keys, equal, denied[1]))
         if has_arrays and any(bound.is_whole for bound in denied):
             ranges = None
     elif count <= MAX_RANGES:
         ranges = table.ranges(keys, equal, low, high)
-    if ranges is None or count > MAX_RANGES:                 # a value does not fit the column
+    if ranges is None or count > MAX_RANGES:  # a value does not fit the column
         access_path = AccessPath()
         ranges = [layout.range()]
     elif not equal and low is None and high is None:
         ranges = [layout.range() if index is None else index.keys.all_values()]
     access_path.ranges = ranges
-    if access_path.index is not None and len(ranges) > 1:    # an update may move a document into a later range
+    if access_path.index is not None and len(ranges) > 1:  # an update may move a document into a later range
         access_path.may_repeat = True
     return access_path
 
@@ -329,8 +369,12 @@ def _value(expression: plan.Expression, conjuncts: Sequence[Conjunct], item: int
 
 def _common(some: Sequence[ByteRange], others: Sequence[ByteRange]) -> list[ByteRange]:
     """The intersection of two lists of ranges."""
-    return [(start, stop) for first, last in some for other_first, other_last in others
-            if (start := max(first, other_first)) < (stop := min(last, other_last))]
+    return [
+        (start, stop)
+        for first, last in some
+        for other_first, other_last in others
+        if (start := max(first, other_first)) < (stop := min(last, other_last))
+    ]
 
 
 def _is_of_one_element(low: Conjunct | None, high: Conjunct | None) -> bool:

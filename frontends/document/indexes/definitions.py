@@ -1,5 +1,6 @@
 """Indexes by PyMongo's names and options, over paths of a collection or columns of a SQL table: from the arguments of
 create_index() to a definition for the catalog, and back to what list_indexes() returns."""
+
 from __future__ import annotations
 
 from collections.abc import Mapping
@@ -26,7 +27,7 @@ from phantomdb.plugin.plans import plan
 from phantomdb.plugin.values import ANY, BOOL, BYTES, JSON
 
 _KNOWN = {"name", "key", "unique", "sparse", "partialFilterExpression", "expireAfterSeconds"}
-_IDENTITY = ("unique", "sparse", "partialFilterExpression")      # they distinguish indexes over the same keys
+_IDENTITY = ("unique", "sparse", "partialFilterExpression")  # they distinguish indexes over the same keys
 _WITHOUT_EFFECT = {"background", "v", "comment", "commitQuorum", "maxTimeMS"}
 
 
@@ -44,19 +45,26 @@ def definition(table: DocumentTable, document: Mapping[str, Any]) -> IndexDefini
             raise CommandNotSupported(f"create_index: the path {path!r} is not supported")
         field_column = table.field_column(path)
         if field_column is None:
-            raise CannotCreateIndex(f"there can be no index over {path!r}: it is not a field of the table, or it is a "
-                                    "position in an array")
+            raise CannotCreateIndex(
+                f"there can be no index over {path!r}: it is not a field of the table, or it is a position in an array"
+            )
         is_down = direction < 0
-        columns.append(IndexColumn(field_column.column, path=field_column.path, is_descending=is_down,
-                                   nulls_first=not is_down))
+        columns.append(
+            IndexColumn(field_column.column, path=field_column.path, is_descending=is_down, nulls_first=not is_down)
+        )
     name = document.get("name") or generated_name(keys)
     tree, text = _predicate(document, [path for path, _ in keys])
     if tree is not None and not table.table.is_flexible:
         raise CommandNotSupported("create_index: use CREATE INDEX ... WHERE for a partial index of a SQL table")
     return IndexDefinition(
-        tuple(columns), stored_name(table.table.name, name, keys), is_unique=bool(document.get("unique")),
-        nulls_distinct=not table.table.is_flexible, predicate=None if tree is None else _condition(table, tree, text),
-        is_multi_key=table.table.is_flexible, ttl_s=_seconds(document.get("expireAfterSeconds"), len(keys)))
+        tuple(columns),
+        stored_name(table.table.name, name, keys),
+        is_unique=bool(document.get("unique")),
+        nulls_distinct=not table.table.is_flexible,
+        predicate=None if tree is None else _condition(table, tree, text),
+        is_multi_key=table.table.is_flexible,
+        ttl_s=_seconds(document.get("expireAfterSeconds"), len(keys)),
+    )
 
 
 def _seconds(seconds: Any, count: int) -> float | None:
@@ -86,11 +94,21 @@ def _condition(table: DocumentTable, tree: Tree, text: str) -> StoredExpression:
     try:
         encoded = encode_document(tree)
     except TypeError:
-        raise CannotCreateIndex("partialFilterExpression compares values only: no $regex, $expr or $jsonSchema"
-                                ) from None
-    return StoredExpression(text, plan.Call(BOOL, MATCH_FUNCTION, (
-        plan.Column(ANY, identity.id, identity.name), plan.Column(JSON, fields.id, fields.name),
-        plan.Literal(BYTES, encoded))))
+        raise CannotCreateIndex(
+            "partialFilterExpression compares values only: no $regex, $expr or $jsonSchema"
+        ) from None
+    return StoredExpression(
+        text,
+        plan.Call(
+            BOOL,
+            MATCH_FUNCTION,
+            (
+                plan.Column(ANY, identity.id, identity.name),
+                plan.Column(JSON, fields.id, fields.name),
+                plan.Literal(BYTES, encoded),
+            ),
+        ),
+    )
 
 
 def existing(table: DocumentTable, document: Mapping[str, Any]) -> str | None:
@@ -100,19 +118,22 @@ def existing(table: DocumentTable, document: Mapping[str, Any]) -> str | None:
         return ID_INDEX
     wanted = {option: document[option] for option in _KNOWN - {"key"} if document.get(option) not in (None, False)}
     existing = described(table)
-    for index in sorted(existing, key=lambda index: index["name"] != wanted["name"]):    # the one of that name first
+    for index in sorted(existing, key=lambda index: index["name"] != wanted["name"]):  # the one of that name first
         is_named = index["name"] == wanted["name"]
         if list(index["key"].items()) != keys or any(index.get(option) != wanted.get(option) for option in _IDENTITY):
             if is_named:
-                raise IndexKeySpecsConflict("An existing index has the same name as the requested index: "
-                                            f"{index['name']}. Drop it first, or give another name")
+                raise IndexKeySpecsConflict(
+                    "An existing index has the same name as the requested index: "
+                    f"{index['name']}. Drop it first, or give another name"
+                )
             continue
         is_same = index.get("expireAfterSeconds") == wanted.get("expireAfterSeconds")
         if is_named and is_same:
             return str(index["name"])
         names = "the same name" if is_named else "a different name"
-        raise IndexOptionsConflict(f"An equivalent index already exists with {names}"
-                                   f"{'' if is_same else ' and other options'}: {index['name']}")
+        raise IndexOptionsConflict(
+            f"An equivalent index already exists with {names}{'' if is_same else ' and other options'}: {index['name']}"
+        )
     return None
 
 

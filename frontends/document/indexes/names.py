@@ -5,6 +5,7 @@
 The catalog needs names that are unique in a schema, MongoDB only in a collection: so the name of the collection comes
 first. A generated name that would be too long is stored as a hash, and generated again from the keys.
 """
+
 from __future__ import annotations
 
 from binascii import crc32
@@ -14,7 +15,7 @@ from phantomdb.frontends.document.errors import CannotCreateIndex
 from phantomdb.plugin.catalog import MAX_NAME_BYTES, Table
 
 ID_INDEX = "_id_"
-_LONG = ".~"                             # precedes the hash of a name that was too long
+_LONG = ".~"  # precedes the hash of a name that was too long
 
 
 def generated_name(keys: list[tuple[str, Any]]) -> str:
@@ -27,8 +28,9 @@ def stored_name(collection: str, name: str, keys: list[tuple[str, Any]]) -> str:
     if len(whole.encode()) <= MAX_NAME_BYTES:
         return whole
     if name != generated_name(keys):
-        raise CannotCreateIndex(f"the index name {name!r} is too long: with the collection's name it has more than "
-                                f"{MAX_NAME_BYTES} bytes")
+        raise CannotCreateIndex(
+            f"the index name {name!r} is too long: with the collection's name it has more than {MAX_NAME_BYTES} bytes"
+        )
     return f"{collection.encode()[:40].decode(errors='ignore')}{_LONG}{crc32(name.encode()):08x}"
 
 

@@ -1,4 +1,5 @@
 """Decides whether a partial or sparse index has all documents that a filter matches."""
+
 from __future__ import annotations
 
 import json
@@ -11,7 +12,7 @@ from phantomdb.frontends.document.filters.conjuncts import Conjunct, has_operato
 from phantomdb.frontends.document.values import order_key
 from phantomdb.plugin.catalog import Index
 
-SPARSE = "sparse"                        # the text of the predicate of a sparse index
+SPARSE = "sparse"  # the text of the predicate of a sparse index
 
 
 def filter_of(text: str) -> Any:
@@ -35,8 +36,13 @@ def has_all(index: Index, paths: list[str], conjuncts: tuple[Conjunct, ...]) -> 
 
 def _is_there(conjuncts: tuple[Conjunct, ...], path: str) -> bool:
     """Whether the conjuncts need a field at the path. Equality with null does not: a missing field matches, too."""
-    return any(item.path == path and (item.operator == "exists" or (
-        item.value is not None and (item.operator != "in" or None not in item.value))) for item in conjuncts)
+    return any(
+        item.path == path
+        and (
+            item.operator == "exists" or (item.value is not None and (item.operator != "in" or None not in item.value))
+        )
+        for item in conjuncts
+    )
 
 
 def _implied(wanted: Mapping[str, Any], conjuncts: tuple[Conjunct, ...]) -> bool:
@@ -45,14 +51,20 @@ def _implied(wanted: Mapping[str, Any], conjuncts: tuple[Conjunct, ...]) -> bool
             if not all(_implied(item, conjuncts) for item in condition):
                 return False
         elif path.startswith("$") or not all(
-                _follows(path, operator, value, conjuncts)
-                for operator, value in (condition.items() if has_operators(condition) else [("$eq", condition)])):
+            _follows(path, operator, value, conjuncts)
+            for operator, value in (condition.items() if has_operators(condition) else [("$eq", condition)])
+        ):
             return False
     return True
 
 
-_HOLDS = {"$eq": lambda order: order == 0, "$gt": lambda order: order > 0, "$gte": lambda order: order >= 0,
-          "$lt": lambda order: order < 0, "$lte": lambda order: order <= 0}
+_HOLDS = {
+    "$eq": lambda order: order == 0,
+    "$gt": lambda order: order > 0,
+    "$gte": lambda order: order >= 0,
+    "$lt": lambda order: order < 0,
+    "$lte": lambda order: order <= 0,
+}
 _STRICTER = {"$gt": ("gt",), "$gte": ("gt", "gte"), "$lt": ("lt",), "$lte": ("lt", "lte")}
 
 

@@ -6,6 +6,7 @@
 Any other expression, or one that means something else for these types, raises NotPlanned. If the plan raises (an int
 over 64 bits, a division by 0), the stages run again without a plan, and the expression itself decides about the result.
 """
+
 from __future__ import annotations
 
 import re
@@ -29,13 +30,14 @@ from phantomdb.plugin.values import BIGINT, BOOL, DOUBLE, INT, TEXT, TIMESTAMPTZ
 
 Compile = Callable[["Expressions", Any], Value]
 OPERATORS: dict[str, Compile] = {}
-MOST_TERMS = 3000                        # of an expression in a plan
+MOST_TERMS = 3000  # of an expression in a plan
 
 
 def _operator(*names: str) -> Callable[[Compile], Compile]:
     def decorate(function: Compile) -> Compile:
         OPERATORS.update(dict.fromkeys(names, function))
         return function
+
     return decorate
 
 
@@ -60,7 +62,7 @@ class Expressions:
             return constant(expression)
         if len(expression) != 1:
             raise NotPlanned
-        (name, argument), = expression.items()
+        ((name, argument),) = expression.items()
         if name not in OPERATORS:
             raise NotPlanned
         return OPERATORS[name](self, argument)
@@ -94,6 +96,7 @@ def _absence(values: Sequence[Value]) -> Absence | None:
 
 # -------------------------------------------------------------------- numbers
 
+
 def _any_long(values: Sequence[Value]) -> plan.Expression | None:
     tests = tuple(value.is_long for value in values if value.is_long is not None)
     return plan.Call(BOOL, "or", tests) if len(tests) > 1 else next(iter(tests), None)
@@ -105,13 +108,14 @@ def _chain(name: str, least: int = 1, most: int = 100) -> Compile:
         for other in others:
             first = _combined(expressions.semantics, name, first, other)
         return replace(first, absence=_absence([first]))
+
     return compile_
 
 
 def _combined(semantics: ValueSemantics, name: str, a: Value, b: Value) -> Value:
     result = Value(semantics.call(name, a.expression, b.expression), _absence([a, b]), None, _any_long([a, b]))
     ints = [plan.TRUE if value.type == BIGINT else value.is_int for value in (a, b)]
-    if result.type == BIGINT or None in ints:                # a double makes it a double
+    if result.type == BIGINT or None in ints:  # a double makes it a double
         return result
     return semantics.exact(replace(result, is_int=plan.Call(BOOL, "and", tuple(test for test in ints if test))))
 
@@ -137,17 +141,22 @@ def _mod(expressions: Expressions, argument: Any) -> Value:
     numbers = expressions.numbers(argument, 2, 2)
     if any(value.type != BIGINT for value in numbers):
         raise NotPlanned
-    return Value(expressions.semantics.call("%", *(value.expression for value in numbers)), _absence(numbers),
-                 None, _any_long(numbers))
+    return Value(
+        expressions.semantics.call("%", *(value.expression for value in numbers)),
+        _absence(numbers),
+        None,
+        _any_long(numbers),
+    )
 
 
 def _one(name: str) -> Compile:
     def compile_(expressions: Expressions, argument: Any) -> Value:
-        number, = expressions.numbers(argument, 1, 1)
+        (number,) = expressions.numbers(argument, 1, 1)
         result = number.expression
         if number.type == DOUBLE or name == "abs":
             result = expressions.semantics.call(name, result)
         return Value(result, _absence([number]), number.is_int, number.is_long)
+
     return compile_
 
 
@@ -157,9 +166,11 @@ for _name in ("abs", "ceil", "floor"):
 
 # -------------------------------------------------------------------- conditions
 
+
 def _comparison(symbol: str) -> Compile:
     def compile_(expressions: Expressions, argument: Any) -> Value:
         return Value(expressions.semantics.compare(symbol, *expressions.several(argument, 2, 2)), None)
+
     return compile_
 
 
@@ -171,6 +182,7 @@ def _logic(name: str) -> Compile:
     def compile_(expressions: Expressions, argument: Any) -> Value:
         parts = [expressions.semantics.truth(value) for value in expressions.several(argument, 1)]
         return Value(parts[0] if len(parts) == 1 else plan.Call(parts[0].type, name, tuple(parts)), None)
+
     return compile_
 
 
@@ -180,7 +192,7 @@ _operator("$or")(_logic("or"))
 
 @_operator("$not")
 def _not(expressions: Expressions, argument: Any) -> Value:
-    value, = expressions.several(argument, 1, 1)
+    (value,) = expressions.several(argument, 1, 1)
     return Value(ValueSemantics.negated(expressions.semantics.truth(value)), None)
 
 
@@ -216,12 +228,16 @@ def _chosen(test: plan.Expression, then: Value, otherwise: Value) -> Value:
             return None
         return plan.Case(BOOL, ((test, first or plan.FALSE),), second or plan.FALSE)
 
-    return Value(plan.Case(then.type, ((test, then.expression),), otherwise.expression),
-                 absences.pop() if len(absences) == 1 else Absence.EITHER if absences else None,
-                 flag(then.is_int, otherwise.is_int), flag(then.is_long, otherwise.is_long))
+    return Value(
+        plan.Case(then.type, ((test, then.expression),), otherwise.expression),
+        absences.pop() if len(absences) == 1 else Absence.EITHER if absences else None,
+        flag(then.is_int, otherwise.is_int),
+        flag(then.is_long, otherwise.is_long),
+    )
 
 
 # -------------------------------------------------------------------- strings
+
 
 @_operator("$concat")
 def _concat(expressions: Expressions, argument: Any) -> Value:
@@ -236,24 +252,47 @@ def _concat(expressions: Expressions, argument: Any) -> Value:
 
 @_operator("$substrCP")
 def _substr(expressions: Expressions, argument: Any) -> Value:
-    if not isinstance(argument, list | tuple) or len(argument) != 3 or not all(
-            type(number) is int and 0 <= number < 1 << 30 for number in argument[1:]):
+    if (
+        not isinstance(argument, list | tuple)
+        or len(argument) != 3
+        or not all(type(number) is int and 0 <= number < 1 << 30 for number in argument[1:])
+    ):
         raise NotPlanned
     text = expressions(argument[0])
     if text.type != TEXT:
         raise NotPlanned
-    part = expressions.semantics.call("substring", text.expression, plan.Literal(INT, argument[1] + 1),
-                                      plan.Literal(INT, argument[2]))
+    part = expressions.semantics.call(
+        "substring", text.expression, plan.Literal(INT, argument[1] + 1), plan.Literal(INT, argument[2])
+    )
     return Value(expressions.semantics.call("coalesce", part, plan.Literal(TEXT, "")), None)
 
 
 # -------------------------------------------------------------------- dates, in UTC
 
-_PARTS = {"$year": "year", "$month": "month", "$dayOfMonth": "day", "$dayOfYear": "doy", "$hour": "hour",
-          "$minute": "minute", "$second": "second", "$isoWeek": "week", "$isoWeekYear": "isoyear",
-          "$isoDayOfWeek": "isodow", "$dayOfWeek": "dow"}
-_WRITTEN = {"Y": ("year", 4), "m": ("month", 2), "d": ("day", 2), "H": ("hour", 2), "M": ("minute", 2),
-            "S": ("second", 2), "j": ("doy", 3), "G": ("isoyear", 4), "V": ("week", 2)}
+_PARTS = {
+    "$year": "year",
+    "$month": "month",
+    "$dayOfMonth": "day",
+    "$dayOfYear": "doy",
+    "$hour": "hour",
+    "$minute": "minute",
+    "$second": "second",
+    "$isoWeek": "week",
+    "$isoWeekYear": "isoyear",
+    "$isoDayOfWeek": "isodow",
+    "$dayOfWeek": "dow",
+}
+_WRITTEN = {
+    "Y": ("year", 4),
+    "m": ("month", 2),
+    "d": ("day", 2),
+    "H": ("hour", 2),
+    "M": ("minute", 2),
+    "S": ("second", 2),
+    "j": ("doy", 3),
+    "G": ("isoyear", 4),
+    "V": ("week", 2),
+}
 
 
 def _clock(expressions: Expressions, argument: Any) -> tuple[plan.Expression, Absence | None]:
@@ -273,12 +312,13 @@ def _part(name: str, unit: str) -> Compile:
         if isinstance(argument, Mapping) and set(argument) == {"date"}:
             argument = argument["date"]
         elif isinstance(argument, list | tuple) and len(argument) == 1:
-            argument, = argument
+            (argument,) = argument
         clock, absence = _clock(expressions, argument)
         number = _number_of(expressions.semantics, clock, unit)
-        if name == "$dayOfWeek":                             # Sunday is 1
+        if name == "$dayOfWeek":  # Sunday is 1
             number = expressions.semantics.call("+", number, plan.Literal(BIGINT, 1))
         return Value(number, absence)
+
     return compile_
 
 
@@ -288,8 +328,11 @@ for _name, _unit in _PARTS.items():
 
 @_operator("$dateTrunc")
 def _date_trunc(expressions: Expressions, argument: Any) -> Value:
-    if not isinstance(argument, Mapping) or set(argument) != {"date", "unit"} or argument["unit"] not in (
-            "year", "quarter", "month", "day", "hour", "minute", "second"):
+    if (
+        not isinstance(argument, Mapping)
+        or set(argument) != {"date", "unit"}
+        or argument["unit"] not in ("year", "quarter", "month", "day", "hour", "minute", "second")
+    ):
         raise NotPlanned
     clock, absence = _clock(expressions, argument["date"])
     start = expressions.semantics.call("date_trunc", plan.Literal(TEXT, argument["unit"]), clock)
@@ -298,8 +341,11 @@ def _date_trunc(expressions: Expressions, argument: Any) -> Value:
 
 @_operator("$dateToString")
 def _date_to_string(expressions: Expressions, argument: Any) -> Value:
-    if not isinstance(argument, Mapping) or set(argument) != {"date", "format"} or not isinstance(
-            argument["format"], str):
+    if (
+        not isinstance(argument, Mapping)
+        or set(argument) != {"date", "format"}
+        or not isinstance(argument["format"], str)
+    ):
         raise NotPlanned
     semantics = expressions.semantics
     clock, absence = _clock(expressions, argument["date"])
@@ -307,8 +353,12 @@ def _date_to_string(expressions: Expressions, argument: Any) -> Value:
     for letter, text in re.findall(r"%(.?)|([^%]+)", argument["format"], flags=re.DOTALL):
         if letter in _WRITTEN:
             unit, width = _WRITTEN[letter]
-            piece = semantics.call("lpad", plan.Cast(TEXT, _number_of(semantics, clock, unit)),
-                                   plan.Literal(INT, width), plan.Literal(TEXT, "0"))
+            piece = semantics.call(
+                "lpad",
+                plan.Cast(TEXT, _number_of(semantics, clock, unit)),
+                plan.Literal(INT, width),
+                plan.Literal(TEXT, "0"),
+            )
         elif text:
             piece = plan.Literal(TEXT, text)
         else:

@@ -5,7 +5,8 @@
 
 For the first document of each group, an index leads from group to group, however many documents each has. For a random
 sample, the search starts at keys whose distance is known (planning/counts.py). The stages then run over these
-documents. """
+documents."""
+
 from __future__ import annotations
 
 import itertools
@@ -27,11 +28,11 @@ if TYPE_CHECKING:
     from phantomdb.frontends.document.stages.base import Pipeline
     from phantomdb.frontends.document.values import Document
 
-SEEN_ENTRIES = 200                       # of an index, read to estimate the size of groups
-LEAST_ALIKE = 8                          # documents in a group, from which jumping is cheaper than reading on
-EXACT = 1 << 53                          # beyond, numbers in an index may be rounded
-SAMPLED_FRACTION = 0.05                  # of all documents; a larger sample reads them all
-MOST_TRIES = 20                          # for each document
+SEEN_ENTRIES = 200  # of an index, read to estimate the size of groups
+LEAST_ALIKE = 8  # documents in a group, from which jumping is cheaper than reading on
+EXACT = 1 << 53  # beyond, numbers in an index may be rounded
+SAMPLED_FRACTION = 0.05  # of all documents; a larger sample reads them all
+MOST_TRIES = 20  # for each document
 
 
 class FirstOfGroups(Struct):
@@ -39,19 +40,25 @@ class FirstOfGroups(Struct):
 
     path: str
     sort: Sort
-    is_last: bool                        # the last of each group, instead
+    is_last: bool  # the last of each group, instead
 
     def access_path(self, documents: Documents, filter_: Filter) -> AccessPath | None:
         """None: no index has this order, or the groups are too small."""
         if not isinstance(documents, PlainDocuments) or documents.table.layout.expiry is not None:
             return None
         access = documents.access_path(filter_, self.sort, 1)
-        if access.parts or not access.is_sorted or access.index is None or access.planned is None or (
-                len(access.ranges) != 1):
+        if (
+            access.parts
+            or not access.is_sorted
+            or access.index is None
+            or access.planned is None
+            or (len(access.ranges) != 1)
+        ):
             return None
         count = len(access.planned.equal)
         if documents.table.index_keys(access.index.index)[count][0] != self.path or (
-                filter_.tree != TRUE and (len(filter_.conjuncts) != count or filter_.choices)):
+            filter_.tree != TRUE and (len(filter_.conjuncts) != count or filter_.choices)
+        ):
             return None
         keys = access.index.first_values(documents.core, access.ranges[0], access.is_reverse, count + 1, SEEN_ENTRIES)
         if len(keys) < LEAST_ALIKE * sum(1 for _ in itertools.groupby(keys)):
@@ -71,9 +78,12 @@ class FirstOfGroups(Struct):
 
     def stage(self, documents: Documents, access: AccessPath) -> Document:
         assert access.index is not None
-        return {"stage": "DISTINCT_SCAN", "indexName": documents.table.index_name(access.index.index),
-                "keyPattern": dict(documents.table.index_keys(access.index.index)),
-                "direction": "backward" if access.is_reverse else "forward"}
+        return {
+            "stage": "DISTINCT_SCAN",
+            "indexName": documents.table.index_name(access.index.index),
+            "keyPattern": dict(documents.table.index_keys(access.index.index)),
+            "direction": "backward" if access.is_reverse else "forward",
+        }
 
 
 def _is_exact(value: Any) -> bool:
@@ -90,8 +100,11 @@ class RandomSample(Struct):
 
     def access_path(self, documents: Documents, filter_: Filter) -> AccessPath | None:
         """None: reading all documents is faster for a sample of this size."""
-        if filter_.tree != TRUE or documents.hides_rows or self.size > counted(
-                documents.engine, documents.table.table).row_count * SAMPLED_FRACTION:
+        if (
+            filter_.tree != TRUE
+            or documents.hides_rows
+            or self.size > counted(documents.engine, documents.table.table).row_count * SAMPLED_FRACTION
+        ):
             return None
         return AccessPath(ranges=[documents.table.layout.range()])
 
@@ -122,15 +135,28 @@ def few_of(pipeline: Pipeline) -> FirstOfGroups | RandomSample | None:
         return None if not size or size < 0 else RandomSample(size)
     sort = first.get("$sort")
     group = (pipeline[1] if sort is not None and len(pipeline) > 1 else first).get("$group")
-    if not isinstance(group, Mapping) or not isinstance(path := group.get("_id"), str) or (
-            path[:1] != "$" or path[1:2] in ("$", "") or path == "$_id"):
+    if (
+        not isinstance(group, Mapping)
+        or not isinstance(path := group.get("_id"), str)
+        or (path[:1] != "$" or path[1:2] in ("$", "") or path == "$_id")
+    ):
         return None
-    path, taken = path[1:], [next(iter(value), "") if isinstance(value, Mapping) and len(value) == 1 else ""
-                             for name, value in group.items() if name != "_id"]
+    path, taken = (
+        path[1:],
+        [
+            next(iter(value), "") if isinstance(value, Mapping) and len(value) == 1 else ""
+            for name, value in group.items()
+            if name != "_id"
+        ],
+    )
     if sort is None:
         return None if taken else FirstOfGroups(path, [(path, 1)], False)
-    if not isinstance(sort, Mapping) or next(iter(sort), None) != path or any(
-            direction not in (1, -1) for direction in sort.values()) or len(set(taken)) > 1 or (
-            taken and taken[0] not in ("$first", "$last")):
+    if (
+        not isinstance(sort, Mapping)
+        or next(iter(sort), None) != path
+        or any(direction not in (1, -1) for direction in sort.values())
+        or len(set(taken)) > 1
+        or (taken and taken[0] not in ("$first", "$last"))
+    ):
         return None
     return FirstOfGroups(path, list(sort.items()), "$last" in taken)

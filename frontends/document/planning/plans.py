@@ -9,6 +9,7 @@ may have been a missing field. Then, and for everything that a plan cannot do, t
 
 A plan adds floats in another order than that of the documents, so that the last digits of a sum may differ.
 """
+
 from __future__ import annotations
 
 import datetime
@@ -35,9 +36,9 @@ if TYPE_CHECKING:
     from phantomdb.plugin.rows import RowTransaction
     from phantomdb.plugin.sessions import Session
 
-LEAST_ROWS = 2000                        # with fewer documents the stages are faster than planning
-LOADING_ROWS = 5                         # times as many if DuckDB must be loaded first
-MOST_ROWS = 200_000                      # of a result, which stays in memory; the stages can use files
+LEAST_ROWS = 2000  # with fewer documents the stages are faster than planning
+LOADING_ROWS = 5  # times as many if DuckDB must be loaded first
+MOST_ROWS = 200_000  # of a result, which stays in memory; the stages can use files
 KEPT_PLANS = 200
 
 
@@ -45,7 +46,7 @@ class PipelinePlan(Struct):
     """The plan runs `stages`; `rest` follows. `versions`: of the known fields of other collections."""
 
     query: plan.Query
-    document: Callable[[Sequence[Any]], Document] | None     # from a row; None: rows are keys of documents
+    document: Callable[[Sequence[Any]], Document] | None  # from a row; None: rows are keys of documents
     stages: Pipeline
     rest: Pipeline
     versions: list[tuple[Table, int]]
@@ -56,8 +57,9 @@ class _Plans(Bounded[Any, "PipelinePlan | None"]):
     """The key is the table, its versions and the pipeline. None: there is no plan."""
 
 
-def run(session: Session, rows: RowTransaction, table: Table, pipeline: Pipeline
-        ) -> tuple[list[Document], PipelinePlan] | None:
+def run(
+    session: Session, rows: RowTransaction, table: Table, pipeline: Pipeline
+) -> tuple[list[Document], PipelinePlan] | None:
     """The documents after the plan's stages; None: the stages themselves have to run."""
     engine = session.engine
     least = LEAST_ROWS if engine.has_vector else LEAST_ROWS * LOADING_ROWS
@@ -67,8 +69,10 @@ def run(session: Session, rows: RowTransaction, table: Table, pipeline: Pipeline
     kept = engine.shared(_Plans, KEPT_PLANS)
     key = table.id, session.role, rows.catalog.version, known.version, repr(pipeline)
     cached = kept.get(key)
-    if key not in kept or (cached is not None and any(
-            engine.fields.of(other, rows).version != version for other, version in cached.versions)):
+    if key not in kept or (
+        cached is not None
+        and any(engine.fields.of(other, rows).version != version for other, version in cached.versions)
+    ):
         cached = kept.put(key, compile_plan(session, rows, table, known, pipeline, Mixed()))
     while cached is not None:
         try:
@@ -84,8 +88,9 @@ def run(session: Session, rows: RowTransaction, table: Table, pipeline: Pipeline
     return None
 
 
-def compile_plan(session: Session, rows: RowTransaction, table: Table, known: KnownFields, pipeline: Pipeline,
-                 mixed: Mixed) -> PipelinePlan | None:
+def compile_plan(
+    session: Session, rows: RowTransaction, table: Table, known: KnownFields, pipeline: Pipeline, mixed: Mixed
+) -> PipelinePlan | None:
     """None: a plan cannot run the first stages."""
     versions: list[tuple[Table, int]] = []
 
@@ -93,11 +98,12 @@ def compile_plan(session: Session, rows: RowTransaction, table: Table, known: Kn
         other = table_in(session, rows, name)
         if other is None:
             return None
-        if not rows.sees_all(other):                         # the stages read it through its policies
+        if not rows.sees_all(other):  # the stages read it through its policies
             raise NotPlanned
         fields = session.engine.fields.of(other, rows)
         versions.append((other, fields.version))
         return other, fields
+
     stages = Stages(table, known, find_table, mixed)
     try:
         last, count = stages.longest(pipeline)
@@ -109,6 +115,7 @@ def compile_plan(session: Session, rows: RowTransaction, table: Table, known: Kn
 
 
 # -------------------------------------------------------------------- results
+
 
 def _query(stages: Stages, rows: StageRows) -> tuple[plan.Query, Callable[[Sequence[Any]], Document] | None]:
     if rows.origin is None:
@@ -158,4 +165,4 @@ def _documents(session: Session, rows: RowTransaction, table: Table, planned: Pi
     if planned.document is not None:
         return [planned.document(row) for row in results]
     layout, encoded = rows.layout(table.id), document_table(session.engine, table).encoded
-    return [values.decode(encoded(key, row)) for key, in results if (row := rows.get(layout, key)) is not None]
+    return [values.decode(encoded(key, row)) for (key,) in results if (row := rows.get(layout, key)) is not None]

@@ -8,7 +8,8 @@
 The plan does not compute the results of stages that turn one document into another ($project, $set, $unset, $lookup):
 it only tracks their effect on fields that later stages use. At the end it gives the documents from before these stages
 (those of the collection by their row keys, or those of the last $group), and the stages themselves run over them. So a
-plan pays if few documents remain, and it ends after the last stage that leaves few: $group, $count, $limit. """
+plan pays if few documents remain, and it ends after the last stage that leaves few: $group, $count, $limit."""
+
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
@@ -48,8 +49,8 @@ if TYPE_CHECKING:
     from phantomdb.plugin.catalog import Table
     from phantomdb.plugin.documents import KnownFields
 
-MOST_DOCUMENTS = 10_000                  # of a collection, read one by one by their keys
-MOST_VALUES = 200                        # of $in
+MOST_DOCUMENTS = 10_000  # of a collection, read one by one by their keys
+MOST_VALUES = 200  # of $in
 _COMPARISONS = {"$eq": "=", "$gt": ">", "$gte": ">=", "$lt": "<", "$lte": "<="}
 FindTable = Callable[[str], "tuple[Table, KnownFields] | None"]
 
@@ -59,11 +60,11 @@ class StageRows(Struct, frozen=True):
 
     node: plan.Node
     document: Binding
-    origin: ObjectShape | None = None                        # of the last group; None: documents of the collection
+    origin: ObjectShape | None = None  # of the last group; None: documents of the collection
     kept: Pipeline = ()
     order: tuple[plan.SortKey, ...] = ()
-    ties: tuple[plan.SortKey, ...] | None = ()               # the order of the stages; None: unknown
-    is_few: bool = False                                     # the plan may end here
+    ties: tuple[plan.SortKey, ...] | None = ()  # the order of the stages; None: unknown
+    is_few: bool = False  # the plan may end here
     offset: int = 0
     count: int | None = None
 
@@ -96,8 +97,9 @@ class Stages:
 
     def _scan(self, table: Table, known: KnownFields, row_key: plan.Column | None = None) -> tuple[plan.Node, Binding]:
         """All rows of a table, and their documents."""
-        columns = [plan.ScanColumn(self.builder.column(column.type, column.name), column.id)
-                   for column in table.columns]
+        columns = [
+            plan.ScanColumn(self.builder.column(column.type, column.name), column.id) for column in table.columns
+        ]
         if table.is_flexible:
             document: Binding = StoredObject(columns[0].column, columns[1].column, known, self._mixed)
         else:
@@ -121,7 +123,7 @@ class Stages:
         return best
 
     def stage(self, rows: StageRows, stage: Mapping[str, Any]) -> StageRows:
-        (name, argument), = stage.items()
+        ((name, argument),) = stage.items()
         if name in ("$limit", "$skip"):
             return self.limit(rows, name, argument)
         if name in _CHANGES:
@@ -175,7 +177,7 @@ class Stages:
         expression = value.expression
         if operator == "$eq" and wanted is None:
             return self.semantics.call("is null", expression)
-        other = constant(wanted)                             # values of other classes are neither less nor greater
+        other = constant(wanted)  # values of other classes are neither less nor greater
         if other.type != value.type and not (other.type in NUMBERS and value.type in NUMBERS):
             raise NotPlanned
         test = self.semantics.call(_COMPARISONS[operator], expression, other.expression)
@@ -186,12 +188,15 @@ class Stages:
     # ---------------------------------------------------------------- one document of another
 
     def add(self, rows: StageRows, argument: Any) -> Binding:
-        if any("." in name or (isinstance(item, Mapping) and not next(iter(item), "").startswith("$"))
-               for name, item in argument.items()):
+        if any(
+            "." in name or (isinstance(item, Mapping) and not next(iter(item), "").startswith("$"))
+            for name, item in argument.items()
+        ):
             raise NotPlanned
         expressions = self.expressions(rows)
-        return _shape(rows.document).with_members({name: _perhaps(expressions, item)
-                                                   for name, item in argument.items()})
+        return _shape(rows.document).with_members(
+            {name: _perhaps(expressions, item) for name, item in argument.items()}
+        )
 
     def project(self, rows: StageRows, argument: Any) -> Binding:
         if any("." in name for name in argument):
@@ -223,8 +228,10 @@ class Stages:
         if "." in name:
             raise NotPlanned
         matches: Binding | None = None
-        if set(argument) == {"from", "localField", "foreignField", "as"} and (
-                there := self._find_table(argument["from"])) is not None:
+        if (
+            set(argument) == {"from", "localField", "foreignField", "as"}
+            and (there := self._find_table(argument["from"])) is not None
+        ):
             try:
                 local = value_at(rows.document, argument["localField"])
                 matches = LookupMatches(*there, local, tuple(argument["foreignField"].split(".")))
@@ -281,22 +288,28 @@ class Stages:
         def key(value: Value, expression: plan.Expression) -> Value:
             if isinstance(expression, plan.Literal):
                 return value
-            if value.is_int is not None:                     # 1 and 1.0 are one key: the first one decides
+            if value.is_int is not None:  # 1 and 1.0 are one key: the first one decides
                 raise NotPlanned
             keys.append(plan.Item(self.builder.column(value.type, ID), expression))
-            return Value(keys[-1].column, None if value.absence is None else Absence.NULL, None,
-                         aggregates.any_long(value))
+            return Value(
+                keys[-1].column, None if value.absence is None else Absence.NULL, None, aggregates.any_long(value)
+            )
 
         identity: Binding
         if group_by is None:
             identity = Value(plan.Literal(BOOL, None))
-        elif isinstance(group_by, Mapping) and group_by and not any(
-                name[:1] == "$" or "." in name for name in group_by):
+        elif (
+            isinstance(group_by, Mapping) and group_by and not any(name[:1] == "$" or "." in name for name in group_by)
+        ):
             members = {}
-            for name, item in group_by.items():              # missing values are left out, but a single one is null
+            for name, item in group_by.items():  # missing values are left out, but a single one is null
                 value = expressions(item)
-                members[name] = key(value, value.expression if value.absence is Absence.NULL or len(group_by) == 1 else
-                                    self.semantics.there(value))
+                members[name] = key(
+                    value,
+                    value.expression
+                    if value.absence is Absence.NULL or len(group_by) == 1
+                    else self.semantics.there(value),
+                )
             identity = ObjectShape(members)
         else:
             value = expressions(group_by)
@@ -304,18 +317,24 @@ class Stages:
         fields: dict[str, Binding | None] = {ID: identity}
         for name, specification in argument.items():
             if name != ID:
-                (operator, item), = specification.items()
+                ((operator, item),) = specification.items()
                 fields[name] = aggregates.value(operator, None if operator == "$count" else expressions(item))
         return self._grouped(rows.node, tuple(keys), aggregates, ObjectShape(fields))
 
-    def _grouped(self, node: plan.Node, keys: tuple[plan.Item, ...], aggregates: Aggregates, shape: ObjectShape
-                 ) -> StageRows:
+    def _grouped(
+        self, node: plan.Node, keys: tuple[plan.Item, ...], aggregates: Aggregates, shape: ObjectShape
+    ) -> StageRows:
         total = None if keys else aggregates.column("count")
         aggregate: plan.Node = plan.Aggregate(node, keys, tuple(aggregates.items))
-        if total is not None:                                # without documents there is no group
+        if total is not None:  # without documents there is no group
             aggregate = plan.Filter(aggregate, self.semantics.call(">", total, plan.Literal(BIGINT, 0)))
-        return StageRows(aggregate, shape, shape, ties=tuple(key for item in keys for key in self.semantics.sort_keys(
-            Value(item.column), False)), is_few=True)
+        return StageRows(
+            aggregate,
+            shape,
+            shape,
+            ties=tuple(key for item in keys for key in self.semantics.sort_keys(Value(item.column), False)),
+            is_few=True,
+        )
 
     def count(self, rows: StageRows, argument: Any) -> StageRows:
         aggregates = Aggregates(self.builder, self.semantics)
@@ -350,8 +369,13 @@ class Aggregates:
         self._builder, self._semantics, self._order = builder, semantics, order
         self.items: list[plan.Item] = []
 
-    def column(self, name: str, *arguments: plan.Expression, condition: plan.Expression | None = None,
-               order: tuple[plan.SortKey, ...] = ()) -> plan.Column:
+    def column(
+        self,
+        name: str,
+        *arguments: plan.Expression,
+        condition: plan.Expression | None = None,
+        order: tuple[plan.SortKey, ...] = (),
+    ) -> plan.Column:
         call = self._builder.aggregate(name, list(arguments), condition=condition, order_by=order)
         for item in self.items:
             if item.expression == call:
@@ -393,8 +417,13 @@ class Aggregates:
                 return self._extreme(operator == "$min", argument)
             return Value(self.column(operator[1:], argument.expression))
         if operator in ("$first", "$last") and self._order:
-            order = self._order if operator == "$first" else tuple(
-                plan.SortKey(key.expression, not key.is_descending, not key.nulls_first) for key in self._order)
+            order = (
+                self._order
+                if operator == "$first"
+                else tuple(
+                    plan.SortKey(key.expression, not key.is_descending, not key.nulls_first) for key in self._order
+                )
+            )
             is_int = None if argument.is_int is None else self.column("first value", argument.is_int, order=order)
             return Value(self.column("first value", argument.expression, order=order), Absence.NULL, is_int)
         raise NotPlanned
@@ -431,12 +460,21 @@ class Aggregates:
         ints = self.column(name, number, condition=argument.is_int)
         is_double = plan.Call(BOOL, "and", (ValueSemantics.negated(argument.is_int), is_number))
         doubles = self.column(name, number, condition=is_double)
-        return Value(extreme, Absence.NULL, plan.Case(BOOL, (
-            *([(has_nan, plan.FALSE)] if is_least else []), (call("is null", ints), plan.FALSE),
-            (call("is null", doubles), plan.TRUE),
-            # the first of them would decide
-            (call("=", ints, doubles), call("must be there", plan.Literal(BOOL, None)))),
-            call("<" if is_least else ">", ints, doubles)))
+        return Value(
+            extreme,
+            Absence.NULL,
+            plan.Case(
+                BOOL,
+                (
+                    *([(has_nan, plan.FALSE)] if is_least else []),
+                    (call("is null", ints), plan.FALSE),
+                    (call("is null", doubles), plan.TRUE),
+                    # the first of them would decide
+                    (call("=", ints, doubles), call("must be there", plan.Literal(BOOL, None))),
+                ),
+                call("<" if is_least else ">", ints, doubles),
+            ),
+        )
 
 
 def _shape(binding: Binding) -> ObjectShape:
@@ -449,8 +487,9 @@ def _shape(binding: Binding) -> ObjectShape:
 def _perhaps_missing(binding: Binding | None) -> Binding:
     """The fields of a $lookup that may have no match."""
     if isinstance(binding, ObjectShape):
-        return replace(binding, members={name: member and _perhaps_missing(member)
-                                         for name, member in binding.members.items()})
+        return replace(
+            binding, members={name: member and _perhaps_missing(member) for name, member in binding.members.items()}
+        )
     assert binding is not None
     return replace(binding, absence=Absence.EITHER) if isinstance(binding, Value) else binding
 
@@ -484,8 +523,17 @@ def _perhaps(expressions: Expressions, expression: Any) -> Binding | None:
 
 
 _CHANGES: dict[str, Callable[[Stages, StageRows, Any], Binding]] = {
-    "$set": Stages.add, "$addFields": Stages.add, "$project": Stages.project, "$unset": Stages.unset,
-    "$lookup": Stages.lookup}
+    "$set": Stages.add,
+    "$addFields": Stages.add,
+    "$project": Stages.project,
+    "$unset": Stages.unset,
+    "$lookup": Stages.lookup,
+}
 _STAGES: dict[str, Callable[[Stages, StageRows, Any], StageRows]] = {
-    "$match": Stages.match, "$unwind": Stages.unwind, "$group": Stages.group, "$count": Stages.count,
-    "$sortByCount": Stages.sort_by_count, "$sort": Stages.sort}
+    "$match": Stages.match,
+    "$unwind": Stages.unwind,
+    "$group": Stages.group,
+    "$count": Stages.count,
+    "$sortByCount": Stages.sort_by_count,
+    "$sort": Stages.sort,
+}

@@ -9,6 +9,7 @@ for. If the difference matters and is unknown, `must be there` ends the plan at 
 A field with ints and doubles has doubles in the plan, and `Value.is_int` says which of them are ints. A field
 with longs has ints in the plan, and `Value.is_long` says which of them are longs.
 """
+
 from __future__ import annotations
 
 import datetime
@@ -34,7 +35,7 @@ if TYPE_CHECKING:
 OBJECT_ID = Type(Kind.OBJECT_ID)
 TYPES = (BIGINT, DOUBLE, TEXT, BOOL, TIMESTAMPTZ, OBJECT_ID)
 NUMBERS = (BIGINT, DOUBLE)
-MAX_EXACT_INT = 1 << 53                  # beyond, a comparison with a float is not exact
+MAX_EXACT_INT = 1 << 53  # beyond, a comparison with a float is not exact
 NAN = plan.Literal(DOUBLE, math.nan)
 
 
@@ -66,8 +67,8 @@ class Value(Struct, frozen=True):
 class Mixed(NamedTuple):
     """The paths at which a plan has met numbers of another kind than it expected."""
 
-    longs: frozenset[tuple[str, ...]] = frozenset()          # read as ints and longs, unless they are known as doubles
-    doubles: frozenset[tuple[str, ...]] = frozenset()        # that has failed too: read as ints and doubles
+    longs: frozenset[tuple[str, ...]] = frozenset()  # read as ints and longs, unless they are known as doubles
+    doubles: frozenset[tuple[str, ...]] = frozenset()  # that has failed too: read as ints and doubles
 
     def after(self, path: tuple[str, ...]) -> Mixed | None:
         """What to try after another mismatch at the path; None: nothing is left."""
@@ -90,7 +91,7 @@ class StoredObject(Struct, frozen=True):
         if known is None or known.type not in TYPES or any(name.isdigit() for name in self.path[1:]):
             raise NotPlanned
         is_long = plan.Field(BOOL, self.fields, self.path, LONG) if known.type == BIGINT else None
-        if self.path == (ID,):                               # one that is a long is among the fields, too
+        if self.path == (ID,):  # one that is a long is among the fields, too
             key = plan.Field(known.type, self.key, (), EXACT if is_long is None else LONG)
             return Value(key, Absence.EITHER, None, is_long)
         if self.path not in self.mixed.longs:
@@ -99,8 +100,11 @@ class StoredObject(Struct, frozen=True):
             raise NotPlanned
         if is_long is not None and self.path not in self.mixed.doubles:
             return Value(plan.Field(BIGINT, self.fields, self.path, LONG), Absence.EITHER, None, is_long)
-        return Value(plan.Field(DOUBLE, self.fields, self.path, NUMBER), Absence.EITHER,
-                     plan.Field(BOOL, self.fields, self.path, NUMBER))
+        return Value(
+            plan.Field(DOUBLE, self.fields, self.path, NUMBER),
+            Absence.EITHER,
+            plan.Field(BOOL, self.fields, self.path, NUMBER),
+        )
 
 
 class LookupMatches(Struct, frozen=True):
@@ -115,7 +119,7 @@ class LookupMatches(Struct, frozen=True):
 class ObjectShape(Struct, frozen=True):
     """An object with these `members`; others come from `rest`, if there is one."""
 
-    members: Mapping[str, Binding | None] = field(default_factory=dict)      # None: a plan does not have the value
+    members: Mapping[str, Binding | None] = field(default_factory=dict)  # None: a plan does not have the value
     rest: StoredObject | None = None
 
     def with_members(self, members: Mapping[str, Binding | None]) -> ObjectShape:
@@ -174,7 +178,7 @@ class ValueSemantics:
 
     def __init__(self, builder: Builder) -> None:
         self.builder = builder
-        self._sizes: dict[int, tuple[plan.Expression, int]] = {}             # by id, with the expression itself
+        self._sizes: dict[int, tuple[plan.Expression, int]] = {}  # by id, with the expression itself
 
     def call(self, name: str, *arguments: plan.Expression) -> plan.Expression:
         return self.builder.call(name, list(arguments))
@@ -210,7 +214,7 @@ class ValueSemantics:
                 case plan.Call(arguments=parts):
                     pass
                 case plan.Cast(argument=part):
-                    parts = part,
+                    parts = (part,)
                 case plan.Case(branches=branches, default=default):
                     parts = *(part for branch in branches for part in branch), default
                 case _:
@@ -246,8 +250,9 @@ class ValueSemantics:
     def sort_keys(self, binding: Binding, is_descending: bool) -> list[plan.SortKey]:
         """Objects are sorted by their members, which have the same names in all rows."""
         if isinstance(binding, ObjectShape) and binding.rest is None:
-            return [key for member in binding.members.values()
-                    for key in self.sort_keys(find(member, ()), is_descending)]
+            return [
+                key for member in binding.members.values() for key in self.sort_keys(find(member, ()), is_descending)
+            ]
         value = binding.value() if isinstance(binding, StoredObject) else binding
         if not isinstance(value, Value):
             raise NotPlanned
@@ -261,15 +266,18 @@ class ValueSemantics:
     def compare(self, name: str, a: Value, b: Value) -> plan.Expression:
         """One of = <> < <= > >=, in the order of all values. NotPlanned: the values have two classes, or are numbers
         that only exact arithmetic can compare."""
-        if a.type != b.type and not (a.type in NUMBERS and b.type in NUMBERS and (
-                isinstance(a.expression, plan.Literal) or isinstance(b.expression, plan.Literal))):
+        if a.type != b.type and not (
+            a.type in NUMBERS
+            and b.type in NUMBERS
+            and (isinstance(a.expression, plan.Literal) or isinstance(b.expression, plan.Literal))
+        ):
             raise NotPlanned
         left, right = a.expression, b.expression
         before, behind = name in ("<", "<=", "<>"), name in (">", ">=", "<>")
         nulls: list[tuple[plan.Expression, plan.Expression]] = []
         if a.absence is not None:
             result: plan.Expression = plan.Literal(BOOL, before)
-            if b.absence is not None:                        # two NULLs may be null and missing
+            if b.absence is not None:  # two NULLs may be null and missing
                 right = self.there(b)
                 result = self.call("is not null" if before else "is null", right)
             nulls = [(self.call("is null", left), result)]

@@ -1,8 +1,9 @@
 """Accumulators of $group, $bucket and $setWindowFields.
 
-    compile_accumulator({"$sum": "$a"}, names)      an Accumulator: `evaluate` gives a document's value,
-                                                    `start()` a state with add(value) and result()
+compile_accumulator({"$sum": "$a"}, names)      an Accumulator: `evaluate` gives a document's value,
+                                                `start()` a state with add(value) and result()
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
@@ -27,7 +28,7 @@ from phantomdb.frontends.document.sorting import compile_sort_key
 
 
 class Accumulator(Struct, frozen=True):
-    evaluate: Evaluate                   # the value a document adds
+    evaluate: Evaluate  # the value a document adds
     start: Callable[[], State]
 
 
@@ -37,13 +38,14 @@ ACCUMULATORS: tuple[str, ...] = (*SIMPLE, "$count", *_COUNTED, *_SORTED, "$media
 UNSUPPORTED_ACCUMULATORS = ("$accumulator",)
 
 
-def compile_accumulator(specification: Any, names: Iterable[str] = (), constants: Variables | None = None
-                        ) -> Accumulator:
+def compile_accumulator(
+    specification: Any, names: Iterable[str] = (), constants: Variables | None = None
+) -> Accumulator:
     """`constants`: variables an `n` may be computed from."""
     names = tuple(names)
     if not isinstance(specification, Mapping) or len(specification) != 1:
         raise fail(40234, "The field must be an accumulator object with exactly one accumulator operator")
-    (name, argument), = specification.items()
+    ((name, argument),) = specification.items()
     if name in SIMPLE:
         if isinstance(argument, list) and name not in ("$push", "$addToSet", "$first", "$last", "$min", "$max"):
             if len(argument) != 1:
@@ -81,12 +83,15 @@ def _check_names(name: str, argument: Mapping[str, Any], required: tuple[str, ..
             raise fail(5787907, f"{name} requires an '{key}' argument")
 
 
-def _compile_sorted(name: str, argument: Mapping[str, Any], names: tuple[str, ...], constants: Variables
-                    ) -> Accumulator:
+def _compile_sorted(
+    name: str, argument: Mapping[str, Any], names: tuple[str, ...], constants: Variables
+) -> Accumulator:
     is_many = name.endswith("N")
     _check_names(name, argument, ("sortBy", "output", "n") if is_many else ("sortBy", "output"), ())
     key = compile_sort_key(argument["sortBy"])
     output = compile_evaluate(argument["output"], names)
     count = need_count(compile_evaluate(argument["n"], names)({}, {"ROOT": {}, **constants}), name) if is_many else None
-    return Accumulator(lambda document, variables: (key(document), output(document, variables)),
-                       lambda: PickSorted(name.startswith("$top"), count))
+    return Accumulator(
+        lambda document, variables: (key(document), output(document, variables)),
+        lambda: PickSorted(name.startswith("$top"), count),
+    )

@@ -1,4 +1,5 @@
 """The base of all stages of a pipeline: their table, the context in which they run, and their composition."""
+
 from __future__ import annotations
 
 import itertools
@@ -46,8 +47,15 @@ class Context(Struct, dict=True):
     def inner(self, names: Iterable[str] = ()) -> Context:
         """The context of a pipeline inside this one, with variables of its own: ``variables.update`` before each
         run."""
-        return Context({**self.variables, **dict.fromkeys(names)}, self.find, None, None, self.lookup_worth,
-                       self.workspace, self.read)
+        return Context(
+            {**self.variables, **dict.fromkeys(names)},
+            self.find,
+            None,
+            None,
+            self.lookup_worth,
+            self.workspace,
+            self.read,
+        )
 
     def finder(self, stage: str) -> Find:
         if self.find is None:
@@ -57,10 +65,27 @@ class Context(Struct, dict=True):
 
 CompileStage = Callable[[Any, Context], Stage]
 STAGES: dict[str, CompileStage] = {}
-UNSUPPORTED = ("$changeStream", "$changeStreamSplitLargeEvent", "$collStats", "$currentOp", "$geoNear", "$indexStats",
-               "$listLocalSessions", "$listSampledQueries", "$listSearchIndexes", "$listSessions", "$planCacheStats",
-               "$querySettings", "$queryStats", "$rankFusion", "$scoreFusion", "$search", "$searchMeta",
-               "$shardedDataDistribution", "$vectorSearch")
+UNSUPPORTED = (
+    "$changeStream",
+    "$changeStreamSplitLargeEvent",
+    "$collStats",
+    "$currentOp",
+    "$geoNear",
+    "$indexStats",
+    "$listLocalSessions",
+    "$listSampledQueries",
+    "$listSearchIndexes",
+    "$listSessions",
+    "$planCacheStats",
+    "$querySettings",
+    "$queryStats",
+    "$rankFusion",
+    "$scoreFusion",
+    "$search",
+    "$searchMeta",
+    "$shardedDataDistribution",
+    "$vectorSearch",
+)
 LAST_ONLY = ("$out", "$merge")
 
 
@@ -68,6 +93,7 @@ def stage(name: str) -> Callable[[CompileStage], CompileStage]:
     def decorate(function: CompileStage) -> CompileStage:
         STAGES[name] = function
         return function
+
     return decorate
 
 
@@ -87,7 +113,7 @@ def compile_pipeline(pipeline: Pipeline, context: Context) -> Stage:
     compiled: list[Stage] = []
     index = 0
     while index < len(pipeline):
-        (name, argument), = pipeline[index].items()
+        ((name, argument),) = pipeline[index].items()
         function = STAGES.get(name)
         if function is None:
             if name in UNSUPPORTED:
@@ -96,7 +122,7 @@ def compile_pipeline(pipeline: Pipeline, context: Context) -> Stage:
         if name in LAST_ONLY and index + 1 < len(pipeline):
             raise fail(40601, f"{name} can only be the final stage in the pipeline")
         if name == "$sort":
-            limit, used = limit_behind(pipeline[index + 1:])
+            limit, used = limit_behind(pipeline[index + 1 :])
             compiled.append(sort_stage(argument, limit, context.workspace))
             index += 1 if used else 0
         else:
@@ -108,6 +134,7 @@ def compile_pipeline(pipeline: Pipeline, context: Context) -> Stage:
         for step in compiled:
             flow = step(flow)
         return flow
+
     return run
 
 
@@ -127,7 +154,7 @@ def limit_behind(rest: Pipeline) -> tuple[int | None, bool]:
 def first_of_order(pipeline: Pipeline) -> tuple[list[tuple[str, int]], int]:
     """(sort, number of documents) that the first stages of a pipeline read; 0: all."""
     first: Mapping[str, Any] = pipeline[0] if pipeline else {}
-    limit = limit_behind(pipeline["$sort" in first:])[0] or 0
+    limit = limit_behind(pipeline["$sort" in first :])[0] or 0
     sort = list(first.get("$sort", {}).items()) if limit else []
     return ([], 0) if any(direction not in (1, -1) for _, direction in sort) else (sort, limit)
 
@@ -144,9 +171,11 @@ def leading_filter(pipeline: Pipeline) -> tuple[Mapping[str, Any], int]:
 def count_of(name: str, value: Any, least: int) -> int:
     number = whole(value)
     if number is None or number < least:
-        raise fail({"$limit": 15958, "$skip": 5107200}.get(name, 28747),
-                   f"invalid argument to {name} stage: Expected a {'positive' if least else 'non-negative'} number in: "
-                   f"{name}: {value!r:.40}")
+        raise fail(
+            {"$limit": 15958, "$skip": 5107200}.get(name, 28747),
+            f"invalid argument to {name} stage: Expected a {'positive' if least else 'non-negative'} number in: "
+            f"{name}: {value!r:.40}",
+        )
     return number
 
 

@@ -4,7 +4,8 @@
 
 Most stages hold one document at a time. $sort holds all (with a $limit after it, only so many), $group a state for each
 group, $bucketAuto, $facet, $setWindowFields, $densify and $fill all, $sample its size. Stages reach other collections
-through the functions of the context. STAGES lists the supported stages, UNSUPPORTED the others of MongoDB. """
+through the functions of the context. STAGES lists the supported stages, UNSUPPORTED the others of MongoDB."""
+
 from __future__ import annotations
 
 from phantomdb.frontends.document.stages import documents, gaps, groups, joins, windows
@@ -19,7 +20,16 @@ from phantomdb.frontends.document.stages.base import (
     leading_filter,
 )
 
-__all__ = ["FAMILIES", "STAGES", "UNSUPPORTED", "Context", "Pipeline", "Stage", "compile_pipeline", "first_of_order",
-           "leading_filter"]
+__all__ = [
+    "FAMILIES",
+    "STAGES",
+    "UNSUPPORTED",
+    "Context",
+    "Pipeline",
+    "Stage",
+    "compile_pipeline",
+    "first_of_order",
+    "leading_filter",
+]
 
 FAMILIES = (documents, groups, joins, windows, gaps)

@@ -1,4 +1,5 @@
 """Stages that take one document after the other, order them, count them, and write them."""
+
 from __future__ import annotations
 
 import itertools
@@ -33,6 +34,7 @@ from phantomdb.frontends.document.values import MISSING, Document
 
 # -------------------------------------------------------------------- one document at a time
 
+
 @stage("$match")
 def match_stage(argument: Any, context: Context) -> Stage:
     if not isinstance(argument, Mapping):
@@ -57,7 +59,7 @@ def add_fields_stage(argument: Any, context: Context, name: str = "$addFields") 
 
 @stage("$set")
 def set_stage(argument: Any, context: Context) -> Stage:
-    return add_fields_stage(argument, context, "$set")      # type: ignore[call-arg]
+    return add_fields_stage(argument, context, "$set")  # type: ignore[call-arg]
 
 
 @stage("$unset")
@@ -74,9 +76,13 @@ def replace_with_stage(argument: Any, context: Context) -> Stage:
         for document in documents:
             new = evaluate(document, context.scope(document))
             if not isinstance(new, dict):
-                raise fail(40228, "'newRoot' expression must evaluate to an object, but resulting value was: "
-                                  f"{new!r:.60}. Type of resulting value: '{values.type_name(new)}'.")
+                raise fail(
+                    40228,
+                    "'newRoot' expression must evaluate to an object, but resulting value was: "
+                    f"{new!r:.60}. Type of resulting value: '{values.type_name(new)}'.",
+                )
             yield new
+
     return run
 
 
@@ -104,8 +110,11 @@ def unwind_stage(argument: Any, _context: Context) -> Stage:
     if isinstance(argument, str):
         argument = {"path": argument}
     if not isinstance(argument, Mapping):
-        raise fail(15981, "expected either a string or an object as specification for $unwind stage, got "
-                          f"{values.type_name(argument)}")
+        raise fail(
+            15981,
+            "expected either a string or an object as specification for $unwind stage, got "
+            f"{values.type_name(argument)}",
+        )
     for key in argument:
         if key not in ("path", "includeArrayIndex", "preserveNullAndEmptyArrays"):
             raise fail(28811, f"unrecognized option to $unwind stage: {key}")
@@ -133,10 +142,13 @@ def unwind_stage(argument: Any, _context: Context) -> Stage:
                     yield with_index(document, None)
             elif value:
                 for index, item in enumerate(value):
-                    yield with_index(at.change(document, lambda _old, item=item: item),   # type: ignore[misc]
-                                     values.long(index))
+                    yield with_index(
+                        at.change(document, lambda _old, item=item: item),  # type: ignore[misc]
+                        values.long(index),
+                    )
             elif keeps_empty:
                 yield with_index(at.change(document, lambda _old: MISSING), None)
+
     return run
 
 
@@ -159,8 +171,11 @@ def redact_stage(argument: Any, context: Context) -> Stage:
         if mark == marks["PRUNE"]:
             return MISSING
         if mark != marks["DESCEND"]:
-            raise fail(17053, "$redact's expression should not return anything aside from the variables $$KEEP, "
-                              f"$$DESCEND, and $$PRUNE, but returned {mark!r:.40}")
+            raise fail(
+                17053,
+                "$redact's expression should not return anything aside from the variables $$KEEP, "
+                f"$$DESCEND, and $$PRUNE, but returned {mark!r:.40}",
+            )
         return {name: redacted for name, item in value.items() if (redacted := inside(item, root)) is not MISSING}
 
     def inside(item: Any, root: Document) -> Any:
@@ -169,11 +184,14 @@ def redact_stage(argument: Any, context: Context) -> Stage:
         if isinstance(item, list):
             return [redacted for part in item if (redacted := inside(part, root)) is not MISSING]
         return item
-    return lambda documents: (redacted for document in documents
-                              if (redacted := redact(document, document)) is not MISSING)
+
+    return lambda documents: (
+        redacted for document in documents if (redacted := redact(document, document)) is not MISSING
+    )
 
 
 # -------------------------------------------------------------------- order and number
+
 
 @stage("$sort")
 def plain_sort_stage(argument: Any, context: Context) -> Stage:
@@ -189,6 +207,7 @@ def count_stage(argument: Any, _context: Context) -> Stage:
         count = sum(1 for _ in documents)
         if count:
             yield {argument: count}
+
     return run
 
 
@@ -207,6 +226,7 @@ def sample_stage(argument: Any, _context: Context) -> Stage:
                 kept[position] = document
         random.shuffle(kept)
         yield from kept
+
     return run
 
 
@@ -219,6 +239,7 @@ def documents_stage(argument: Any, context: Context) -> Stage:
         if not isinstance(array, list) or not all(isinstance(item, dict) for item in array):
             raise fail(5858203, "an array of objects is expected in $documents")
         yield from array
+
     return run
 
 
@@ -235,10 +256,12 @@ def facet_stage(argument: Any, context: Context) -> Stage:
     def run(documents: Iterable[Document]) -> Iterator[Document]:
         held = list(documents)
         yield {name: list(pipeline(held)) for name, pipeline in pipelines.items()}
+
     return run
 
 
 # -------------------------------------------------------------------- writing
+
 
 @stage("$out")
 def out_stage(argument: Any, context: Context) -> Stage:
@@ -253,6 +276,7 @@ def out_stage(argument: Any, context: Context) -> Stage:
     def run(documents: Iterable[Document]) -> Iterator[Document]:
         write(argument, documents)
         return iter(())
+
     return run
 
 
@@ -276,4 +300,5 @@ def merge_stage(argument: Any, context: Context) -> Stage:
     def run(documents: Iterable[Document]) -> Iterator[Document]:
         write(specification, documents)
         return iter(())
+
     return run

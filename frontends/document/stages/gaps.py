@@ -1,4 +1,5 @@
 """Stages that fill gaps: $densify adds documents to a series, $fill adds values to documents."""
+
 from __future__ import annotations
 
 import datetime
@@ -20,7 +21,7 @@ from phantomdb.frontends.document.stages.documents import add_fields_stage
 from phantomdb.frontends.document.stages.windows import partitions, set_window_fields_stage
 from phantomdb.frontends.document.values import MISSING, Document, order_key
 
-_DOCUMENTS_MAX = 500_000                 # that $densify may add, as in MongoDB
+_DOCUMENTS_MAX = 500_000  # that $densify may add, as in MongoDB
 
 
 def _key_of(fields: Any, name: str) -> Any:
@@ -39,8 +40,10 @@ def densify_stage(argument: Any, context: Context) -> Stage:
     unit = unit_of(unit, "$densify") if unit is not None else None
     step = range_.get("step")
     if not values.is_number(step) or values.number_of(step) <= 0 or (unit is not None and whole(step) is None):
-        raise fail(5733401, "the step parameter in a range statement must be a strictly positive number, with a unit "
-                            "a whole one")
+        raise fail(
+            5733401,
+            "the step parameter in a range statement must be a strictly positive number, with a unit a whole one",
+        )
     if bounds not in ("full", "partition") and not (isinstance(bounds, list | tuple) and len(bounds) == 2):
         raise fail(5946802, "bounds must be 'full', 'partition' or an array of two values")
     steps = tuple(argument["field"].split("."))
@@ -51,7 +54,8 @@ def densify_stage(argument: Any, context: Context) -> Stage:
         if is_null(value):
             return None
         if isinstance(value, datetime.datetime) != (unit is not None) or not (
-                isinstance(value, datetime.datetime) or values.is_number(value)):
+            isinstance(value, datetime.datetime) or values.is_number(value)
+        ):
             raise fail(5733201 if unit is None else 6053600, "Densify field type must be numeric, with a unit a date")
         return value
 
@@ -75,8 +79,10 @@ def densify_stage(argument: Any, context: Context) -> Stage:
             value = get_path(rows[0], tuple(path.split("."))) if rows else MISSING
             if value is not MISSING:
                 partition[path] = value
-        ordered = sorted(((order_key(value), document) for document in rows
-                          if (value := value_of(document)) is not None), key=lambda item: item[0])
+        ordered = sorted(
+            ((order_key(value), document) for document in rows if (value := value_of(document)) is not None),
+            key=lambda item: item[0],
+        )
         yield from (document for document in rows if value_of(document) is None)
         position = 0
         for value in series(low, high, is_closed):
@@ -89,22 +95,26 @@ def densify_stage(argument: Any, context: Context) -> Stage:
             added: Document = {}
             for path, item in partition.items():
                 route = Route(tuple(path.split(".")), {}, True)
-                added = route.change(added, lambda _old, item=item: item)   # type: ignore[misc]
-            yield put.change(added, lambda _old, value=value: value)    # type: ignore[misc]
+                added = route.change(added, lambda _old, item=item: item)  # type: ignore[misc]
+            yield put.change(added, lambda _old, value=value: value)  # type: ignore[misc]
         yield from (document for _, document in ordered[position:])
 
     def run(documents: Iterable[Document]) -> Iterator[Document]:
         groups = list(partitions(documents, by, context))
         present = [value for rows in groups for document in rows if (value := value_of(document)) is not None]
         for rows in groups:
-            inside = present if bounds == "full" else [
-                value for document in rows if (value := value_of(document)) is not None]
+            inside = (
+                present
+                if bounds == "full"
+                else [value for document in rows if (value := value_of(document)) is not None]
+            )
             if isinstance(bounds, list | tuple):
                 yield from fill(rows, bounds[0], bounds[1], False)
             elif inside:
                 yield from fill(rows, min(inside, key=order_key), max(inside, key=order_key), True)
             else:
                 yield from rows
+
     return run
 
 
@@ -118,8 +128,11 @@ def fill_stage(argument: Any, context: Context) -> Stage:
             raise fail(40415, f"BSON field '$fill.{key}' is an unknown field.")
     if "partitionBy" in argument and "partitionByFields" in argument:
         raise fail(6050204, "Maximum one of 'partitionBy' and 'partitionByFields' can be specified in '$fill'")
-    by = _key_of(argument["partitionByFields"], "$fill") if "partitionByFields" in argument else (
-        argument.get("partitionBy"))
+    by = (
+        _key_of(argument["partitionByFields"], "$fill")
+        if "partitionByFields" in argument
+        else (argument.get("partitionBy"))
+    )
     windows: dict[str, Any] = {}
     constants: dict[str, Any] = {}
     for path, item in argument["output"].items():
@@ -148,4 +161,5 @@ def fill_stage(argument: Any, context: Context) -> Stage:
         for step in steps:
             flow = step(flow)
         return flow
+
     return run

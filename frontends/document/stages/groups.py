@@ -1,4 +1,5 @@
 """Stages that gather documents into groups: $group, $bucket, $bucketAuto, $sortByCount."""
+
 from __future__ import annotations
 
 import math
@@ -17,8 +18,8 @@ from phantomdb.frontends.document.stages.base import Context, Stage, evaluated, 
 from phantomdb.frontends.document.values import MISSING, Document, decode, order_key, pack
 from phantomdb.plugin.sessions import SpillPartitions
 
-GROUP_BYTES = 400                        # estimate for a group, and for each of its accumulators
-MOST_DEPTH = 8                           # of parts that are split again
+GROUP_BYTES = 400  # estimate for a group, and for each of its accumulators
+MOST_DEPTH = 8  # of parts that are split again
 
 
 class Gatherer:
@@ -40,7 +41,7 @@ class Gatherer:
     def add(self, states: list[State], document: Document) -> None:
         scope = self.context.scope(document)
         for (_, accumulator), state in zip(self.accumulators, states, strict=True):
-            if not isinstance(state, First) or not state.is_set:     # it may fail for later documents
+            if not isinstance(state, First) or not state.is_set:  # it may fail for later documents
                 state.add(accumulator.evaluate(document, scope))
 
     def result(self, group: Any, states: list[State]) -> Document:
@@ -89,18 +90,21 @@ def group_stage(argument: Any, context: Context) -> Stage:
             yield gatherer.result(*groups.pop(key))
         for part in spilled.parts() if spilled is not None else ():
             yield from run(map(decode, part), depth + 1)
+
     return run
 
 
 @stage("$sortByCount")
 def sort_by_count_stage(argument: Any, context: Context) -> Stage:
     if not (isinstance(argument, str) and argument.startswith("$")) and not (
-            isinstance(argument, Mapping) and next(iter(argument), "").startswith("$")):
+        isinstance(argument, Mapping) and next(iter(argument), "").startswith("$")
+    ):
         raise fail(40149, "the sortByCount field must be specified as an expression or a path with '$' in front")
     group = group_stage({"_id": argument, "count": {"$sum": 1}}, context)
 
     def run(documents: Iterable[Document]) -> Iterator[Document]:
         yield from sorted(group(documents), key=lambda document: -document["count"])
+
     return run
 
 
@@ -130,11 +134,17 @@ def bucket_stage(argument: Any, context: Context) -> Stage:
         raise fail(40194, "The 'boundaries' option to $bucket must be sorted, but elements are not in ascending order")
     if any(key[0] != keys[0][0] for key in keys):
         raise fail(40193, "All values in the 'boundaries' option to $bucket must have the same type")
-    default = evaluated(compile_evaluate(argument["default"], context.variables), {}, context
-                        ) if "default" in argument else MISSING
+    default = (
+        evaluated(compile_evaluate(argument["default"], context.variables), {}, context)
+        if "default" in argument
+        else MISSING
+    )
     if default is not MISSING and keys[0] <= order_key(default) < keys[-1]:
-        raise fail(40199, "The $bucket 'default' field must be less than the lowest boundary or greater than or equal "
-                          "to the highest boundary.")
+        raise fail(
+            40199,
+            "The $bucket 'default' field must be less than the lowest boundary or greater than or equal "
+            "to the highest boundary.",
+        )
     group_by = compile_evaluate(argument["groupBy"], context.variables)
     gatherer = Gatherer(_output(argument), context)
 
@@ -156,6 +166,7 @@ def bucket_stage(argument: Any, context: Context) -> Stage:
             gatherer.add(groups[key][1], document)
         for key in sorted(groups):
             yield gatherer.result(*groups[key])
+
     return run
 
 
@@ -173,14 +184,20 @@ def bucket_auto_stage(argument: Any, context: Context) -> Stage:
         raise fail(40246, "$bucketAuto requires 'groupBy' and 'buckets' to be specified.")
     count = whole(argument["buckets"])
     if count is None or count < 1:
-        raise fail(40243, "The $bucketAuto 'buckets' field must be a whole number greater than 0, but found: "
-                          f"{argument['buckets']!r:.40}")
+        raise fail(
+            40243,
+            "The $bucketAuto 'buckets' field must be a whole number greater than 0, but found: "
+            f"{argument['buckets']!r:.40}",
+        )
     group_by = compile_evaluate(argument["groupBy"], context.variables)
     gatherer = Gatherer(_output(argument), context)
 
     def run(documents: Iterable[Document]) -> Iterator[Document]:
-        held = [(order_key(value), value, document) for document in documents
-                for value in (evaluated(group_by, document, context),)]
+        held = [
+            (order_key(value), value, document)
+            for document in documents
+            for value in (evaluated(group_by, document, context),)
+        ]
         held.sort(key=lambda item: item[0])
         start, number, size = 0, 0, max(math.floor(len(held) / count + 0.5), 1)
         buckets: list[tuple[Any, Any, list[State]]] = []
@@ -196,4 +213,5 @@ def bucket_auto_stage(argument: Any, context: Context) -> Stage:
         for index, (low, high, states) in enumerate(buckets):
             upper = buckets[index + 1][0] if index + 1 < len(buckets) else high
             yield gatherer.result({"min": low, "max": upper}, states)
+
     return run

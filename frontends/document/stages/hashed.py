@@ -4,6 +4,7 @@
 
 With arrays this may give too many documents, but never too few: the filter of the $lookup then tests them again.
 """
+
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
@@ -14,7 +15,7 @@ from phantomdb.frontends.document.filters.compiler import compile_filter
 from phantomdb.frontends.document.filters.conjuncts import is_regex
 from phantomdb.frontends.document.values import Document, order_key
 
-MOST_DOCUMENTS = 100_000                 # kept, as bytes
+MOST_DOCUMENTS = 100_000  # kept, as bytes
 
 
 class DocumentsByField:
@@ -24,7 +25,7 @@ class DocumentsByField:
         self._steps = tuple(path.split("."))
         self._documents: list[bytes] = []
         self._by_key: dict[Any, list[int]] = {}
-        self._ambiguous: set[int] = set()                    # documents with arrays or objects at the path
+        self._ambiguous: set[int] = set()  # documents with arrays or objects at the path
         self.is_whole = not any(step.isdigit() for step in self._steps)
         for number, document in enumerate(documents if self.is_whole else ()):
             if number == MOST_DOCUMENTS:

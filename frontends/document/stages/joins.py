@@ -1,4 +1,5 @@
 """Stages that read other collections through the context: $lookup, $graphLookup, $unionWith."""
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -61,8 +62,10 @@ def lookup_stage(argument: Any, context: Context) -> Stage:
     if name is None and not (pipeline and "$documents" in pipeline[0]):
         raise FailedToParse("missing 'from' option to $lookup stage specification")
     if (local is None) != (foreign is None) or (local is None and pipeline is None):
-        raise FailedToParse("$lookup requires both or neither of 'localField' and 'foreignField' to be specified, and "
-                            "these or 'pipeline'")
+        raise FailedToParse(
+            "$lookup requires both or neither of 'localField' and 'foreignField' to be specified, and "
+            "these or 'pipeline'"
+        )
     if argument.get("let") is not None and pipeline is None:
         raise FailedToParse("$lookup with a 'let' argument must also specify 'pipeline'")
     find = context.finder("$lookup") if name is not None else None
@@ -71,7 +74,7 @@ def lookup_stage(argument: Any, context: Context) -> Stage:
     steps = tuple(local.split(".")) if local is not None else ()
     target_steps = tuple(target.split("."))
 
-    hashed: DocumentsByField | None = None                   # of one run
+    hashed: DocumentsByField | None = None  # of one run
 
     def matches(document: Document) -> Iterable[Document]:
         if find is None:
@@ -93,8 +96,11 @@ def lookup_stage(argument: Any, context: Context) -> Stage:
     def run(documents: Iterable[Document]) -> Iterator[Document]:
         nonlocal hashed
         hashed = None
-        worth = -1 if find is None or local is None or context.lookup_worth is None else context.lookup_worth(
-            str(name), str(foreign))
+        worth = (
+            -1
+            if find is None or local is None or context.lookup_worth is None
+            else context.lookup_worth(str(name), str(foreign))
+        )
         for index, document in enumerate(documents):
             if index == worth and find is not None:
                 hashed = DocumentsByField(find(str(name), {}), str(foreign))
@@ -102,14 +108,16 @@ def lookup_stage(argument: Any, context: Context) -> Stage:
             inner.variables.update(context.variables)
             inner.variables.update({key: part(document, scope) for key, part in let.items()})
             yield _with(document, target_steps, list(joined(document)))
+
     return run
 
 
-def _reader(stage_name: str, name: str | None, pipeline: Pipeline, context: Context
-            ) -> Callable[[], Iterator[Document]]:
+def _reader(
+    stage_name: str, name: str | None, pipeline: Pipeline, context: Context
+) -> Callable[[], Iterator[Document]]:
     """A function that runs a pipeline over another collection, each time with the current variables. An index serves
     its first stages, as for find()."""
-    if name is None:                                         # the pipeline begins with $documents
+    if name is None:  # the pipeline begins with $documents
         run = compile_pipeline(pipeline, context)
         return lambda: run(())
     find, read = context.finder(stage_name), context.read
@@ -118,7 +126,7 @@ def _reader(stage_name: str, name: str | None, pipeline: Pipeline, context: Cont
         return lambda: run(find(name, {}))
     pipeline = reordered(pipeline)
     filter_, count = leading_filter(pipeline)
-    compile_filter(filter_, context.variables)               # only to raise its errors: each call compiles it again
+    compile_filter(filter_, context.variables)  # only to raise its errors: each call compiles it again
     run, (sort, limit) = compile_pipeline(pipeline[count:], context), first_of_order(pipeline[count:])
     return lambda: run(read(name, filter_, context.variables, sort, limit))
 
@@ -134,13 +142,24 @@ def graph_lookup_stage(argument: Any, context: Context) -> Stage:
     if not isinstance(argument, Mapping):
         raise fail(40327, "the $graphLookup stage specification must be an object")
     for key in argument:
-        if key not in ("from", "startWith", "connectFromField", "connectToField", "as", "maxDepth", "depthField",
-                       "restrictSearchWithMatch"):
+        if key not in (
+            "from",
+            "startWith",
+            "connectFromField",
+            "connectToField",
+            "as",
+            "maxDepth",
+            "depthField",
+            "restrictSearchWithMatch",
+        ):
             raise fail(40104, f"Unknown argument to $graphLookup: {key}")
     for key in ("from", "startWith", "connectFromField", "connectToField", "as"):
         if key not in argument:
-            raise fail(40105, "$graphLookup requires 'from', 'as', 'startWith', 'connectFromField', and "
-                              f"'connectToField' to be specified; {key} is not")
+            raise fail(
+                40105,
+                "$graphLookup requires 'from', 'as', 'startWith', 'connectFromField', and "
+                f"'connectToField' to be specified; {key} is not",
+            )
     _check_texts("$graphLookup", argument, ("from", "connectFromField", "connectToField", "as", "depthField"))
     if not isinstance(argument.get("restrictSearchWithMatch"), Mapping | None):
         raise fail(40185, "restrictSearchWithMatch must be an object")
@@ -161,7 +180,7 @@ def graph_lookup_stage(argument: Any, context: Context) -> Stage:
         while wanted and (most is None or depth <= most):
             asked.update(map(order_key, wanted))
             filter_: Mapping[str, Any] = equality(to, wanted)
-            if None in wanted:                               # unlike in $lookup, null does not find a missing field
+            if None in wanted:  # unlike in $lookup, null does not find a missing field
                 filter_ = {"$and": [filter_, {to: {"$exists": True}}]}
             if restriction is not None:
                 filter_ = {"$and": [filter_, restriction]}
@@ -181,6 +200,7 @@ def graph_lookup_stage(argument: Any, context: Context) -> Stage:
         for document in documents:
             connected = search(_spread(start(document, context.scope(document))))
             yield _with(document, target_steps, connected)
+
     return run
 
 
@@ -194,8 +214,9 @@ def _spread(value: Any) -> list[Any]:
 def union_with_stage(argument: Any, context: Context) -> Stage:
     specification: Any = {"coll": argument} if isinstance(argument, str) else argument
     if not isinstance(specification, Mapping):
-        raise FailedToParse("the $unionWith stage specification must be an object or string, but found "
-                            f"{values.type_name(argument)}")
+        raise FailedToParse(
+            f"the $unionWith stage specification must be an object or string, but found {values.type_name(argument)}"
+        )
     for key in specification:
         if key not in ("coll", "pipeline"):
             raise fail(40415, f"BSON field '$unionWith.{key}' is an unknown field.")
@@ -207,4 +228,5 @@ def union_with_stage(argument: Any, context: Context) -> Stage:
     def run(documents: Iterable[Document]) -> Iterator[Document]:
         yield from documents
         yield from read_inner()
+
     return run

@@ -5,7 +5,8 @@
 
 A condition can move before a stage that does not change its fields, or only renames them. An unknown stage or condition
 stays where it is, and blocks those after it. The result is the same, except that expressions no longer fail for
-documents that are dropped anyway. """
+documents that are dropped anyway."""
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
@@ -43,8 +44,12 @@ def reordered(pipeline: Pipeline) -> Pipeline:
 def _parts(filter_: Mapping[str, Any]) -> Iterator[Mapping[str, Any]]:
     """The conditions of a filter, which must all hold."""
     for name, value in filter_.items():
-        if name == "$and" and isinstance(value, list | tuple) and value and all(
-                isinstance(item, Mapping) for item in value):
+        if (
+            name == "$and"
+            and isinstance(value, list | tuple)
+            and value
+            and all(isinstance(item, Mapping) for item in value)
+        ):
             for item in value:
                 yield from _parts(item)
         else:
@@ -55,7 +60,7 @@ def _moved(done: list[Mapping[str, Any]], part: Mapping[str, Any]) -> bool:
     """Moves a condition as far to the front as possible; False: it stays at the end."""
     best = None
     for index in range(len(done) - 1, -1, -1):
-        (name, argument), = done[index].items()
+        ((name, argument),) = done[index].items()
         if name != "$match":
             mapping_of = _MAPPINGS.get(name)
             before = mapping_of and mapping_of(argument)
@@ -82,8 +87,13 @@ def _read_before(part: Mapping[Any, Any], before: PathMapping, is_key: bool) -> 
             if None in items:
                 return None
             condition[name] = items
-        elif not isinstance(name, str) or name.startswith("$") or (path := before(name)) is None or (
-                path in condition) or (is_key and not _is_compared(value)):
+        elif (
+            not isinstance(name, str)
+            or name.startswith("$")
+            or (path := before(name)) is None
+            or (path in condition)
+            or (is_key and not _is_compared(value))
+        ):
             return None
         else:
             condition[path] = value
@@ -93,11 +103,14 @@ def _read_before(part: Mapping[Any, Any], before: PathMapping, is_key: bool) -> 
 def _is_compared(value: Any) -> bool:
     """Whether a condition only compares with values other than null."""
     operators = value if has_operators(value) else {"$eq": value}
-    return all(name in _COMPARED and None not in (operand if isinstance(operand, list | tuple) else [operand])
-               for name, operand in operators.items())
+    return all(
+        name in _COMPARED and None not in (operand if isinstance(operand, list | tuple) else [operand])
+        for name, operand in operators.items()
+    )
 
 
 # -------------------------------------------------------------------- what a stage does to a path
+
 
 def _root(path: str) -> str:
     return path.partition(".")[0]
@@ -134,7 +147,7 @@ def _projected(argument: Any) -> PathMapping | None:
     others = [value for name, value in argument.items() if name != "_id"]
     if others and all(isinstance(value, bool | int | float) and not value for value in others):
         return _leaves_alone(*(name for name, value in flags.items() if not value))
-    if not others:                                           # {"_id": 0} leaves out, {"_id": 1} keeps nothing else
+    if not others:  # {"_id": 0} leaves out, {"_id": 1} keeps nothing else
         return _leaves_alone("_id") if flags.get("_id") is False else None
 
     def before(path: str) -> str | None:
@@ -144,9 +157,11 @@ def _projected(argument: Any) -> PathMapping | None:
             return path
         steps = path.split(".")
         if not any(step.isdigit() for step in steps) and any(
-                flags.get(".".join(steps[:count])) for count in range(2, len(steps) + 1)):
+            flags.get(".".join(steps[:count])) for count in range(2, len(steps) + 1)
+        ):
             return path
         return _renamed(path, argument)
+
     return before
 
 
@@ -169,8 +184,13 @@ def _grouped(argument: Any) -> PathMapping | None:
 
 
 _MAPPINGS: dict[str, Callable[[Any], PathMapping | None]] = {
-    "$sort": lambda argument: _leaves_alone(), "$set": _added, "$addFields": _added, "$project": _projected,
+    "$sort": lambda argument: _leaves_alone(),
+    "$set": _added,
+    "$addFields": _added,
+    "$project": _projected,
     "$unset": lambda argument: _leaves_alone(*(argument if isinstance(argument, list | tuple) else [argument])),
-    "$unwind": _unwound, "$group": _grouped,
+    "$unwind": _unwound,
+    "$group": _grouped,
     "$lookup": lambda argument: _leaves_alone(argument.get("as")) if isinstance(argument, Mapping) else None,
-    "$graphLookup": lambda argument: _leaves_alone(argument.get("as")) if isinstance(argument, Mapping) else None}
+    "$graphLookup": lambda argument: _leaves_alone(argument.get("as")) if isinstance(argument, Mapping) else None,
+}

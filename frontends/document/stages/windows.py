@@ -1,7 +1,8 @@
 """$setWindowFields: values computed over the neighbours of a document in its partition.
 
 If frames begin at the start of a partition, each document adds to the same state; for other frames each document starts
-a new one. """
+a new one."""
+
 from __future__ import annotations
 
 import datetime
@@ -26,11 +27,17 @@ from phantomdb.frontends.document.stages.base import Context, Stage, evaluated, 
 from phantomdb.frontends.document.values import MISSING, Document, order_key
 
 UNBOUNDED, CURRENT = "unbounded", "current"
-_UNIT_MS = {"week": 604_800_000, "day": 86_400_000, "hour": 3_600_000, "minute": 60_000, "second": 1000,
-            "millisecond": 1}
+_UNIT_MS = {
+    "week": 604_800_000,
+    "day": 86_400_000,
+    "hour": 3_600_000,
+    "minute": 60_000,
+    "second": 1000,
+    "millisecond": 1,
+}
 
 Rows = list[Document]
-Compute = Callable[[Rows], list[Any]]    # sorted partition -> a value for each document
+Compute = Callable[[Rows], list[Any]]  # sorted partition -> a value for each document
 
 
 class Output(Struct, frozen=True, dict=True):
@@ -42,8 +49,9 @@ class Output(Struct, frozen=True, dict=True):
         """The path of a sort by one field in ascending order."""
         fields = sort_fields(self.sort_by) if self.sort_by else []
         if len(fields) != 1 or fields[0][1] < 0:
-            raise fail(5339902, "a range, $derivative, $integral or $linearFill needs a sortBy of one field in "
-                                "ascending order")
+            raise fail(
+                5339902, "a range, $derivative, $integral or $linearFill needs a sortBy of one field in ascending order"
+            )
         return fields[0][0]
 
     def need_sort(self, name: str) -> None:
@@ -52,6 +60,7 @@ class Output(Struct, frozen=True, dict=True):
 
 
 # -------------------------------------------------------------------- frames
+
 
 def _position(bound: Any, index: int, count: int, is_lower: bool) -> int:
     if bound == UNBOUNDED:
@@ -72,8 +81,10 @@ def _bounds(window: Mapping[str, Any], key: str) -> tuple[Any, Any]:
         if not values.is_number(bound):
             raise FailedToParse("Window bounds must be 'unbounded', 'current', or a number")
     low, high = bounds
-    return (whole(low) if key == "documents" and low not in (UNBOUNDED, CURRENT) else low,
-            whole(high) if key == "documents" and high not in (UNBOUNDED, CURRENT) else high)
+    return (
+        whole(low) if key == "documents" and low not in (UNBOUNDED, CURRENT) else low,
+        whole(high) if key == "documents" and high not in (UNBOUNDED, CURRENT) else high,
+    )
 
 
 def compile_frames(window: Mapping[str, Any] | None, output: Output) -> Callable[[Rows], list[tuple[int, int]]]:
@@ -89,8 +100,10 @@ def compile_frames(window: Mapping[str, Any] | None, output: Output) -> Callable
         low, high = _bounds(window, "documents")
         if (low, high) != (UNBOUNDED, UNBOUNDED):
             output.need_sort("Document-based bounds")
-        return lambda rows: [(_position(low, index, len(rows), True), _position(high, index, len(rows), False))
-                             for index in range(len(rows))]
+        return lambda rows: [
+            (_position(low, index, len(rows), True), _position(high, index, len(rows), False))
+            for index in range(len(rows))
+        ]
     low, high = _bounds(window, "range")
     unit = unit_of(window["unit"], "window") if "unit" in window else None
     path = output.only_path
@@ -101,15 +114,20 @@ def compile_frames(window: Mapping[str, Any] | None, output: Output) -> Callable
         for row in rows:
             value = get_path(row, path)
             if unit is None and not values.is_number(value):
-                raise fail(5429414, "Invalid range: Expected the sortBy field to be a number, but it was "
-                                    f"{values.type_name(value)}")
+                raise fail(
+                    5429414,
+                    f"Invalid range: Expected the sortBy field to be a number, but it was {values.type_name(value)}",
+                )
             if unit is not None and not isinstance(value, datetime.datetime):
-                raise fail(5429513, "Invalid range: Expected the sortBy field to be a Date, but it was "
-                                    f"{values.type_name(value)}")
+                raise fail(
+                    5429513,
+                    f"Invalid range: Expected the sortBy field to be a Date, but it was {values.type_name(value)}",
+                )
             start = 0 if low == UNBOUNDED else bisect_left(keys, order_key(_shifted(value, low, unit)))
             end = len(rows) if high == UNBOUNDED else bisect_right(keys, order_key(_shifted(value, high, unit)))
             ranges.append((start, end))
         return ranges
+
     return frames
 
 
@@ -123,6 +141,7 @@ def _shifted(value: Any, bound: Any, unit: str | None) -> Any:
 
 # -------------------------------------------------------------------- functions
 
+
 def _accumulating(name: str, argument: Any, window: Mapping[str, Any] | None, output: Output) -> Compute:
     accumulator = compile_accumulator({name: argument}, output.context.variables, output.context.variables)
     frames = compile_frames(window, output)
@@ -132,18 +151,19 @@ def _accumulating(name: str, argument: Any, window: Mapping[str, Any] | None, ou
     def compute(rows: Rows) -> list[Any]:
         adds = [accumulator.evaluate(row, output.context.scope(row)) for row in rows]
         results: list[Any] = []
-        growing, done = accumulator.start(), 0              # for frames that begin with the partition
+        growing, done = accumulator.start(), 0  # for frames that begin with the partition
         last: tuple[int, int] | None = None
         for start, end in frames(rows):
             if (start, end) == last:
                 results.append(results[-1])
                 continue
             state = growing if start == 0 else accumulator.start()
-            for value in adds[done if start == 0 else start:end]:
+            for value in adds[done if start == 0 else start : end]:
                 state.add(value)
             done, last = end if start == 0 else done, (start, end)
             results.append(state.result())
         return [int(total) if values.is_long(total) else total for total in results] if is_narrowed else results
+
     return compute
 
 
@@ -160,9 +180,15 @@ def _ranking(name: str, argument: Any, output: Output) -> Compute:
             here = key(row)
             is_new = index == 0 or here != last
             last, dense = here, dense + is_new
-            ranks.append(index + 1 if name == "$documentNumber" or (is_new and name == "$rank")
-                         else dense if name == "$denseRank" else ranks[-1])
+            ranks.append(
+                index + 1
+                if name == "$documentNumber" or (is_new and name == "$rank")
+                else dense
+                if name == "$denseRank"
+                else ranks[-1]
+            )
         return ranks
+
     return compute
 
 
@@ -178,11 +204,13 @@ def _shift(argument: Any, output: Output) -> Compute:
     def compute(rows: Rows) -> list[Any]:
         outputs = [evaluated(evaluate, row, output.context) for row in rows]
         return [outputs[index + by] if 0 <= index + by < len(rows) else default for index in range(len(rows))]
+
     return compute
 
 
-def _point(row: Document, path: tuple[str, ...], evaluate: Evaluate, output: Output, unit: str | None
-           ) -> tuple[float, Any]:
+def _point(
+    row: Document, path: tuple[str, ...], evaluate: Evaluate, output: Output, unit: str | None
+) -> tuple[float, Any]:
     """(position of a document on the axis in the unit, its value)"""
     value = get_path(row, path)
     if isinstance(value, datetime.datetime) != (unit is not None):
@@ -204,8 +232,11 @@ def _slope(name: str, argument: Any, window: Mapping[str, Any] | None, output: O
         raise fail(5490704, "unit must be 'week' or smaller")
     if name == "$derivative" and window is None:
         raise fail(5490703, "$derivative requires explicit window bounds")
-    evaluate, path, frames = compile_evaluate(argument["input"], output.context.variables), output.only_path, (
-        compile_frames(window, output))
+    evaluate, path, frames = (
+        compile_evaluate(argument["input"], output.context.variables),
+        output.only_path,
+        (compile_frames(window, output)),
+    )
 
     def compute(rows: Rows) -> list[Any]:
         points = [_point(row, path, evaluate, output, unit) for row in rows]
@@ -214,19 +245,22 @@ def _slope(name: str, argument: Any, window: Mapping[str, Any] | None, output: O
             if name == "$derivative":
                 (x, a), (y, b) = (points[start], points[end - 1]) if end > start else ((0.0, None), (0.0, None))
                 usable = end - start > 1 and x != y and values.is_number(a) and values.is_number(b)
-                results.append(combine(lambda p, q: p / q, combine(lambda p, q: p - q, b, a), y - x) if usable
-                               else None)
+                results.append(
+                    combine(lambda p, q: p / q, combine(lambda p, q: p - q, b, a), y - x) if usable else None
+                )
             else:
                 results.append(_area([point for point in points[start:end] if values.is_number(point[1])]))
         return results
+
     return compute
 
 
 def _area(points: list[tuple[float, Any]]) -> Any:
     total: Any = None if not points else 0.0
     for (x, a), (y, b) in zip(points, points[1:], strict=False):
-        total = combine(lambda p, q: p + q, total, combine(lambda p, q: p * q, combine(lambda p, q: p + q, a, b),
-                                                           (y - x) / 2))
+        total = combine(
+            lambda p, q: p + q, total, combine(lambda p, q: p * q, combine(lambda p, q: p + q, a, b), (y - x) / 2)
+        )
     return total
 
 
@@ -251,11 +285,18 @@ def _moving_average(argument: Any, output: Output) -> Compute:
         for row in rows:
             value = evaluate(row, output.context.scope(row))
             if values.is_number(value):
-                average = value if average is None else combine(
-                    lambda a, b: a + b, combine(lambda a, b: a * b, value, weight),
-                    combine(lambda a, b: a * b, average, 1 - weight))
+                average = (
+                    value
+                    if average is None
+                    else combine(
+                        lambda a, b: a + b,
+                        combine(lambda a, b: a * b, value, weight),
+                        combine(lambda a, b: a * b, average, 1 - weight),
+                    )
+                )
             results.append(average)
         return results
+
     return compute
 
 
@@ -269,8 +310,11 @@ def _covariance(name: str, argument: Any, window: Mapping[str, Any] | None, outp
         pairs = [(first(row, scope), second(row, scope)) for row in rows for scope in (output.context.scope(row),)]
         results: list[Any] = []
         for start, end in frames(rows):
-            usable = [(float(values.number_of(a)), float(values.number_of(b))) for a, b in pairs[start:end]
-                      if values.is_number(a) and values.is_number(b)]
+            usable = [
+                (float(values.number_of(a)), float(values.number_of(b)))
+                for a, b in pairs[start:end]
+                if values.is_number(a) and values.is_number(b)
+            ]
             divisor = len(usable) - is_sample
             if divisor < 1:
                 results.append(None)
@@ -279,6 +323,7 @@ def _covariance(name: str, argument: Any, window: Mapping[str, Any] | None, outp
             mean_b = math.fsum(b for _, b in usable) / len(usable)
             results.append(math.fsum((a - mean_a) * (b - mean_b) for a, b in usable) / divisor)
         return results
+
     return compute
 
 
@@ -294,6 +339,7 @@ def _carried(argument: Any, output: Output) -> Compute:
             last = last if is_null(value) else value
             results.append(last)
         return results
+
     return compute
 
 
@@ -319,12 +365,23 @@ def _linear(argument: Any, output: Output) -> Compute:
                 step = combine(lambda a, b: a * b, combine(lambda a, b: a - b, filled[right], filled[left]), share)
                 filled[index] = combine(lambda a, b: a + b, filled[left], step)
         return filled
+
     return compute
 
 
 WINDOW_FUNCTIONS: tuple[str, ...] = (
-    "$rank", "$denseRank", "$documentNumber", "$shift", "$derivative", "$integral", "$expMovingAvg", "$covariancePop",
-    "$covarianceSamp", "$linearFill", "$locf")
+    "$rank",
+    "$denseRank",
+    "$documentNumber",
+    "$shift",
+    "$derivative",
+    "$integral",
+    "$expMovingAvg",
+    "$covariancePop",
+    "$covarianceSamp",
+    "$linearFill",
+    "$locf",
+)
 UNSUPPORTED_WINDOW_FUNCTIONS = ("$minMaxScaler",)
 
 
@@ -335,7 +392,7 @@ def compile_output(specification: Any, output: Output) -> Compute:
     operators = [name for name in specification if name != "window"]
     if len(operators) != 1 or (window is not None and not isinstance(window, Mapping)):
         raise FailedToParse("a field of 'output' needs exactly one window function, and 'window' must be an object")
-    name, = operators
+    (name,) = operators
     argument = specification[name]
     if name in ACCUMULATORS:
         return _accumulating(name, argument, window, output)
@@ -381,8 +438,10 @@ def set_window_fields_stage(argument: Any, context: Context) -> Stage:
     sort_by = argument.get("sortBy")
     key = compile_sort_key(sort_by) if sort_by else None
     output = Output(context, sort_by)
-    fields = [(Route(tuple(path.split(".")), {}, True), compile_output(item, output))
-              for path, item in argument["output"].items()]
+    fields = [
+        (Route(tuple(path.split(".")), {}, True), compile_output(item, output))
+        for path, item in argument["output"].items()
+    ]
 
     def run(documents: Iterable[Document]) -> Iterator[Document]:
         for rows in partitions(documents, by, context):
@@ -392,4 +451,5 @@ def set_window_fields_stage(argument: Any, context: Context) -> Stage:
                 for route, results in computed:
                     document = route.change(document, lambda _old, value=results[index]: value)  # type: ignore[misc]
                 yield document
+
     return run

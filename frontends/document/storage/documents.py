@@ -4,7 +4,8 @@
     RowDocuments        any table, by rows of Python's values: SQL tables, foreign keys, and the errors for users
 
 Both write through the row writer. After NotPlain or any other failure of PlainDocuments, the caller undoes the changes
-and runs the same call with RowDocuments. Nothing here begins or ends a transaction. """
+and runs the same call with RowDocuments. Nothing here begins or ends a transaction."""
+
 from __future__ import annotations
 
 import itertools
@@ -35,7 +36,7 @@ if TYPE_CHECKING:
     from phantomdb.plugin.rows import TransactionCore
     from phantomdb.plugin.sessions import QueryEngine
 
-FIRST_BATCH = 20                         # documents read at once: few at first, then more
+FIRST_BATCH = 20  # documents read at once: few at first, then more
 MOST_BATCH = 1000
 _ALL = (1 << 31) - 1
 
@@ -56,7 +57,7 @@ class Match(Struct):
     data: bytes = b""
 
 
-_HEAD = struct.Struct("<qI")             # position, length of the row key
+_HEAD = struct.Struct("<qI")  # position, length of the row key
 
 
 def _pack(match: Match) -> bytes:
@@ -66,14 +67,14 @@ def _pack(match: Match) -> bytes:
 class Documents:
     """Base of both. Each call creates one, and ends its changes with `finish()`."""
 
-    hides_rows = False                                       # or columns, from the session's role
+    hides_rows = False  # or columns, from the session's role
 
     def __init__(self, engine: QueryEngine, table: DocumentTable) -> None:
         self.engine, self.table = engine, table
         self.changed_count = 0
-        self.examined_count = 0                              # documents read
+        self.examined_count = 0  # documents read
         self.first_batch = FIRST_BATCH
-        self.check: Callable[[], None] | None = None         # called regularly while reading; may raise
+        self.check: Callable[[], None] | None = None  # called regularly while reading; may raise
 
     def aim(self, command: str, update: Any = None) -> None:
         """Says that the documents found from now on are for an "update", which is given, or a "delete"."""
@@ -100,7 +101,7 @@ class Documents:
     def _unpack(self, packed: bytes) -> Match:
         """The inverse of _pack()."""
         position, size = _HEAD.unpack_from(packed)
-        row_key, data = packed[_HEAD.size:_HEAD.size + size], packed[_HEAD.size + size:]
+        row_key, data = packed[_HEAD.size : _HEAD.size + size], packed[_HEAD.size + size :]
         return Match(row_key, self.whole(row_key, data), position, None, data)
 
     def documents(self, filter_: Filter, sort: Sort, skip: int, limit: int, hint: Any) -> Iterator[Document] | None:
@@ -175,15 +176,22 @@ class Documents:
             plan = {"stage": "SORT", "sortPattern": dict(sort), "inputStage": plan}
         count = sum(1 for _ in itertools.islice(self.find(filter_, sort, limit, hint), limit or None))
         table = self.table.table
-        return {"queryPlanner": {"namespace": table.name, "winningPlan": plan, "access": access.describe(table)},
-                "executionStats": {"nReturned": count, "totalDocsExamined": self.examined_count}, "ok": 1.0}
+        return {
+            "queryPlanner": {"namespace": table.name, "winningPlan": plan, "access": access.describe(table)},
+            "executionStats": {"nReturned": count, "totalDocsExamined": self.examined_count},
+            "ok": 1.0,
+        }
 
     def _stage(self, access: AccessPath) -> Document:
         plan: Document = {"stage": "COLLSCAN", "direction": "backward" if access.is_reverse else "forward"}
         if access.index is not None or access.ranges != [self.table.layout.range()]:
             index = None if access.index is None else access.index.index
-            plan |= {"stage": "IXSCAN", "indexName": self.table.index_name(index),
-                     "keyPattern": dict(self.table.index_keys(index)), "ranges": len(access.ranges)}
+            plan |= {
+                "stage": "IXSCAN",
+                "indexName": self.table.index_name(index),
+                "keyPattern": dict(self.table.index_keys(index)),
+                "ranges": len(access.ranges),
+            }
         return plan
 
     def validate(self, document: Document, validates: bool, old: Document | None = None) -> None:
@@ -200,14 +208,15 @@ class RowDocuments(Documents):
         self.rows = rows
         self._statement = RowStatement(rows)
         self._writer: TableWriter | None = None
-        self._written: list[Document] = []                   # since the last finish()
-        self._last_row: Row | None = None                    # that insert() or replace() has stored
-        self._mark = 0                                       # of the transaction before the writer's first change
+        self._written: list[Document] = []  # since the last finish()
+        self._last_row: Row | None = None  # that insert() or replace() has stored
+        self._mark = 0  # of the transaction before the writer's first change
 
     def access_path(self, filter_: Filter, sort: Sort = (), limit: int = 0, hint: Any = None) -> AccessPath:
         self._keep_time(filter_)
-        return choose(self.rows.transaction.core, self.table, filter_, sort, limit, hint,
-                      self.engine.figures.of(self.table.table))
+        return choose(
+            self.rows.transaction.core, self.table, filter_, sort, limit, hint, self.engine.figures.of(self.table.table)
+        )
 
     def read_single(self, access: AccessPath, filter_: Filter, wanted: Sequence[str] | None) -> Iterator[Match]:
         test, encoded = filter_.matcher.find, self.table.encoded
@@ -247,7 +256,7 @@ class RowDocuments(Documents):
     def writer(self) -> TableWriter:
         if self._writer is None:
             self._writer = self._statement.writer(self.table.table.id)
-            self._writer.validates = False                   # insert() and replace() validate, if asked to
+            self._writer.validates = False  # insert() and replace() validate, if asked to
             self._mark = self.mark()
         return self._writer
 
@@ -270,7 +279,7 @@ class RowDocuments(Documents):
             require_unchanged(self.writer, match.row_key, self._mark)
             self._last_row = self.writer.update(match.row_key, row, self.table.row(document, row))
         if self._last_row is None:
-            return False                                     # a trigger has kept the old row
+            return False  # a trigger has kept the old row
         self._written = [document, *self._written[:1]]
         self.changed_count += 1
         return True
@@ -297,7 +306,7 @@ class RowDocuments(Documents):
         with translated(self.table, self._written[0] if len(self._written) == 1 else None):
             self._finish_statement()
         self._written.clear()
-        self._statement, self._writer = RowStatement(self.rows), None        # one changes each row only once
+        self._statement, self._writer = RowStatement(self.rows), None  # one changes each row only once
 
     def _finish_statement(self) -> None:
         self._statement.finish()
@@ -314,8 +323,14 @@ class PlainDocuments(Documents):
     """A collection without foreign keys. `core`: the open transaction. `rows`: the same transaction if it has several
     calls, whose clock decides for all of them which documents have expired. Without a `writer` it only reads."""
 
-    def __init__(self, core: TransactionCore, engine: QueryEngine, table: DocumentTable,
-                 rows: RowTransaction | None = None, writer: DocumentWriter | None = None) -> None:
+    def __init__(
+        self,
+        core: TransactionCore,
+        engine: QueryEngine,
+        table: DocumentTable,
+        rows: RowTransaction | None = None,
+        writer: DocumentWriter | None = None,
+    ) -> None:
         super().__init__(engine, table)
         if table.plain is None:
             raise NotPlain
@@ -330,8 +345,17 @@ class PlainDocuments(Documents):
         """The scan of an access path without parts; `wanted`: as for read()."""
         index = None if access.index is None else access.index.keys.codec
         ranges = access.ranges[::-1] if access.is_reverse else access.ranges
-        return DocumentScan(self.plain, self.core, self._matcher(filter_), index, ranges, access.is_reverse,
-                            access.may_repeat, wanted, self.check)
+        return DocumentScan(
+            self.plain,
+            self.core,
+            self._matcher(filter_),
+            index,
+            ranges,
+            access.is_reverse,
+            access.may_repeat,
+            wanted,
+            self.check,
+        )
 
     def _matcher(self, filter_: Filter) -> Matcher | None:
         if self.table.layout.expiry is not None:
@@ -379,8 +403,11 @@ class PlainDocuments(Documents):
 
     def count(self, filter_: Filter, hint: Any = None) -> int:
         access = self.access_path(filter_, (), 0, hint)
-        return sum(1 for _ in self.read(access, filter_, ())) if access.parts else int(
-            self.scan(access, filter_).fetch(_ALL, COUNT))
+        return (
+            sum(1 for _ in self.read(access, filter_, ()))
+            if access.parts
+            else int(self.scan(access, filter_).fetch(_ALL, COUNT))
+        )
 
     @property
     def writer(self) -> DocumentWriter:
@@ -389,8 +416,11 @@ class PlainDocuments(Documents):
         return self._writer
 
     def insert(self, document: Mapping[str, Any], *, validates: bool = True) -> Any:
-        added: Document = document if type(document) is dict and ID in document else (
-            {ID: document[ID], **document} if ID in document else self.table.with_id(document))
+        added: Document = (
+            document
+            if type(document) is dict and ID in document
+            else ({ID: document[ID], **document} if ID in document else self.table.with_id(document))
+        )
         self.table.check_id(added[ID])
         self.validate(added, validates)
         self.writer.insert(self.core, [added])
@@ -447,7 +477,19 @@ def _duplicate(table: DocumentTable, error: UniqueViolation, document: Document)
     keys = table.index_keys(index)
     by_path = {path: get(document, tuple(path.split("."))) for path, _ in keys}
     shown = {path: None if value is values.MISSING else value for path, value in by_path.items()}
-    text = (f"E11000 duplicate key error collection: {table.table.name} index: {table.index_name(index)} dup key: "
-            f"{shown if document and all(shown) else error.detail}")
-    return DuplicateKey(text, {"ok": 0.0, "errmsg": text, "code": DuplicateKey.number, "index": 0,
-                               "codeName": DuplicateKey.code_name, "keyPattern": dict(keys), "keyValue": shown})
+    text = (
+        f"E11000 duplicate key error collection: {table.table.name} index: {table.index_name(index)} dup key: "
+        f"{shown if document and all(shown) else error.detail}"
+    )
+    return DuplicateKey(
+        text,
+        {
+            "ok": 0.0,
+            "errmsg": text,
+            "code": DuplicateKey.number,
+            "index": 0,
+            "codeName": DuplicateKey.code_name,
+            "keyPattern": dict(keys),
+            "keyValue": shown,
+        },
+    )

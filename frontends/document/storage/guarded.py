@@ -3,6 +3,7 @@
 A hidden row is no document, and a hidden column no field. The policies are tested before the filter, which may fail or
 take long. A call that would scan everything asks the planner for the visible rows, so an index serves the policy.
 """
+
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
@@ -23,7 +24,7 @@ if TYPE_CHECKING:
     from phantomdb.plugin.rows import Row
     from phantomdb.plugin.sessions import Session
 
-_ONLY_WRITE = ("$set", "$setOnInsert", "$currentDate")       # the operators that do not read what they replace
+_ONLY_WRITE = ("$set", "$setOnInsert", "$currentDate")  # the operators that do not read what they replace
 
 
 class GuardedDocuments(RowDocuments):
@@ -39,9 +40,13 @@ class GuardedDocuments(RowDocuments):
         self._rights.require(command, self.table.table, ())
         self._command = command
         if isinstance(update, Mapping):
-            self._require_fields(path for operator, fields in update.items() if operator.startswith("$")
-                                 and operator not in _ONLY_WRITE for path in fields)
-        elif update is not None and self._hidden:            # a pipeline may read any field
+            self._require_fields(
+                path
+                for operator, fields in update.items()
+                if operator.startswith("$") and operator not in _ONLY_WRITE
+                for path in fields
+            )
+        elif update is not None and self._hidden:  # a pipeline may read any field
             raise denied(self.table.table)
 
     def _require_fields(self, paths: Iterable[str]) -> None:
@@ -54,19 +59,35 @@ class GuardedDocuments(RowDocuments):
 
     def access_path(self, filter_: Filter, sort: Sort = (), limit: int = 0, hint: Any = None) -> AccessPath:
         self._guarded.mask(self.table.table)
-        self._require_fields([*(path for path, _ in sort), *(conjunct.path for conjunct in (
-            *filter_.conjuncts, *(item for clauses in filter_.choices for clause in clauses for item in clause)))])
+        self._require_fields(
+            [
+                *(path for path, _ in sort),
+                *(
+                    conjunct.path
+                    for conjunct in (
+                        *filter_.conjuncts,
+                        *(item for clauses in filter_.choices for clause in clauses for item in clause),
+                    )
+                ),
+            ]
+        )
         access = super().access_path(filter_, sort, limit, hint)
-        if any(part.index is not None and not self._hidden.isdisjoint(index_columns_of(part.index.index))
-               for part in (access, *access.parts)):         # its order would tell of a hidden column
+        if any(
+            part.index is not None and not self._hidden.isdisjoint(index_columns_of(part.index.index))
+            for part in (access, *access.parts)
+        ):  # its order would tell of a hidden column
             return AccessPath(ranges=[self.table.layout.range()])
         return access
 
     def _rows(self, access: AccessPath) -> Iterator[tuple[bytes, Row]]:
         table, layout, rows = self.table.table, self.table.layout, self._guarded.unguarded
         found: Iterable[tuple[bytes, Row | None]]
-        if access.index is None and access.ranges == [layout.range()] and self._rights.has_policies(table) and (
-                self._hidden.isdisjoint(table.primary_key)):
+        if (
+            access.index is None
+            and access.ranges == [layout.range()]
+            and self._rights.has_policies(table)
+            and (self._hidden.isdisjoint(table.primary_key))
+        ):
             found = ((key, rows.get(layout, key)) for key in sorted(self._visible_keys(), reverse=access.is_reverse))
         else:
             found = super()._rows(access)
@@ -79,10 +100,11 @@ class GuardedDocuments(RowDocuments):
         query = cache.get(("keys", number))
         if query is None:
             key = plan.extra_column(BYTES)
-            query = cache["keys", number] = plan.Query(plan.Scan(number, (plan.ScanColumn(key, plan.ROW_KEY),)), ("",),
-                                                       (key,))
+            query = cache["keys", number] = plan.Query(
+                plan.Scan(number, (plan.ScanColumn(key, plan.ROW_KEY),)), ("",), (key,)
+            )
         with self._session.context(self._guarded):
-            return [key for key, in self._session.executor.rows_of(query, self._guarded, ())]
+            return [key for (key,) in self._session.executor.rows_of(query, self._guarded, ())]
 
     def _finish_statement(self) -> None:
         try:

@@ -1,4 +1,5 @@
 """Finds the table behind the name of a collection, and creates a new one."""
+
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
@@ -43,14 +44,16 @@ def table_in(session: Session, rows: RowTransaction, name: str) -> Table | None:
     return table
 
 
-def create(session: Session, rows: RowTransaction, name: str, validator: str = "", *, least: Role = Role.ADMIN
-           ) -> Table:
+def create(
+    session: Session, rows: RowTransaction, name: str, validator: str = "", *, least: Role = Role.ADMIN
+) -> Table:
     """A new collection, in the transaction of `rows`. InsufficientPrivilege: the session's role is below `least`."""
     where = schemas(session, rows.catalog)
     if not where:
         raise UndefinedSchema("no schema has been selected to create in")
-    change = session.define(rows, lambda catalog: create_table(catalog, where[0], collection(name, validator)),
-                            least=least)
+    change = session.define(
+        rows, lambda catalog: create_table(catalog, where[0], collection(name, validator)), least=least
+    )
     return rows.catalog.table(change.created)
 
 
@@ -69,13 +72,16 @@ def renamed(catalog: Catalog, table: Table, name: str) -> Catalog:
     catalog = rename_relation(catalog, table.id, name)
     for index in table.indexes:
         if index.name.startswith(f"{table.name}."):
-            catalog = rename_index(catalog, table.id, index.name, stored_name(
-                name, index.name.removeprefix(f"{table.name}."), []))
+            catalog = rename_index(
+                catalog, table.id, index.name, stored_name(name, index.name.removeprefix(f"{table.name}."), [])
+            )
     return catalog
 
 
 def is_listed(session: Session, catalog: Catalog, table: Table) -> bool:
     """Whether the session is told of a table's name, indexes and validator. Anonymous visitors may ask for them."""
     rights = session.limits(catalog)
-    return rights is None or (rights.may_use(table) and any(
-        rights.may_any(privilege, table) for privilege in ("select", "insert", "update", "delete")))
+    return rights is None or (
+        rights.may_use(table)
+        and any(rights.may_any(privilege, table) for privilege in ("select", "insert", "update", "delete"))
+    )

@@ -1,4 +1,5 @@
 """Chooses the class of Documents for a call, by the table and by what the session's role may do in it."""
+
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, cast
@@ -33,4 +34,5 @@ def documents_to_change(session: Session, rows: RowTransaction, table: Table) ->
 
 def _guarded(session: Session, rows: RowTransaction, table: Table) -> RowDocuments:
     from phantomdb.frontends.document.storage.guarded import GuardedDocuments
+
     return GuardedDocuments(session, cast("GuardedRows", session.guard(rows)), document_table(session.engine, table))

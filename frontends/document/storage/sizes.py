@@ -2,6 +2,7 @@
 
 They are told that a document has at most 16 MiB, and cannot receive a much larger one. Other callers have no limit.
 """
+
 from __future__ import annotations
 
 import datetime
@@ -31,8 +32,10 @@ def _storable(value: Any) -> Any:
 
 
 OPTIONS: CodecOptions[dict[str, Any]] = CodecOptions(
-    document_class=dict, uuid_representation=UuidRepresentation.STANDARD,
-    type_registry=TypeRegistry(fallback_encoder=_storable))
+    document_class=dict,
+    uuid_representation=UuidRepresentation.STANDARD,
+    type_registry=TypeRegistry(fallback_encoder=_storable),
+)
 
 
 @contextmanager

@@ -7,6 +7,7 @@
 
 All threads share one object for each definition of a table.
 """
+
 from __future__ import annotations
 
 import datetime
@@ -35,7 +36,7 @@ from phantomdb.plugin.rows import DEFAULT, HIDDEN, Row, TableLayout
 from phantomdb.plugin.sessions import QueryEngine
 from phantomdb.plugin.values import ANY, JSON, JSON_NULL, CastContext, Kind, Type, Value, can_cast, caster, type_of
 
-CACHED_SHAPES = 200                      # of filters, with the access paths that access.py has chosen for them
+CACHED_SHAPES = 200  # of filters, with the access paths that access.py has chosen for them
 ID = FLEXIBLE_KEY
 
 
@@ -52,7 +53,7 @@ class DocumentTable:
 
     def __init__(self, engine: QueryEngine, layout: TableLayout) -> None:
         self.layout, self.table = layout, layout.table
-        self.plain = layout.document_rows(engine.store.engine)          # None: only rows can be used
+        self.plain = layout.document_rows(engine.store.engine)  # None: only rows can be used
         self.validator = Validator(loads(self.table.validator)) if self.table.validator else None
         self.has_partial_indexes = any(index.predicate is not None for index in self.table.indexes)
         self.keys = engine.tables.committed_keys()
@@ -77,8 +78,13 @@ class DocumentTable:
         return has_all(index, [path for path, _ in self.index_keys(index)], filter_.conjuncts)
 
     def has_unique_index(self, paths: Sequence[str]) -> bool:
-        return any(index.is_unique and index.predicate is None and index.state is IndexState.PUBLIC and (
-            {path for path, _ in self.index_keys(index)} == set(paths)) for index in self.table.indexes)
+        return any(
+            index.is_unique
+            and index.predicate is None
+            and index.state is IndexState.PUBLIC
+            and ({path for path, _ in self.index_keys(index)} == set(paths))
+            for index in self.table.indexes
+        )
 
     def is_ordered(self, index: Index | None, path: str) -> bool:
         """Whether its entries have the order in which documents are sorted by the path."""
@@ -146,10 +152,12 @@ class CollectionTable(DocumentTable):
             path = tuple(map(str, part.path)) or (ID,)
             try:
                 last = now - span
-            except OverflowError:                            # no moment is that old
+            except OverflowError:  # no moment is that old
                 continue
-            gone: Tree = ("or", *(("lte", path, encode_document(moment)) for moment in (
-                last, last.replace(tzinfo=None), last.date())))
+            gone: Tree = (
+                "or",
+                *(("lte", path, encode_document(moment)) for moment in (last, last.replace(tzinfo=None), last.date())),
+            )
             predicate = None if index.index.predicate is None else tree_in(index.index.predicate)
             rules.append(gone if predicate is None else ("and", predicate, gone))
         return ("nor", *rules) if rules else None
@@ -202,8 +210,13 @@ class CollectionTable(DocumentTable):
         null = JSON_NULL if keys is self.layout.keys else None
         bound = _native(denied.value, null)
         chosen = [[_native(value, null) for value in alternatives] for alternatives in equal]
-        return sorted({part for values_ in itertools.product(*chosen)
-                       for part in denied_ranges(keys, values_, denied.operator, bound)})
+        return sorted(
+            {
+                part
+                for values_ in itertools.product(*chosen)
+                for part in denied_ranges(keys, values_, denied.operator, bound)
+            }
+        )
 
     def with_id(self, document: Mapping[str, Any]) -> Document:
         return {ID: ObjectId(), **document}
@@ -253,8 +266,9 @@ class SqlTable(DocumentTable):
         identity = MISSING if self.has_own_id else stored.pop(ID, MISSING)
         for name in stored:
             if name not in self.names:
-                raise UnknownField(f'table "{self.table.name}" has no column "{name}"; its fields are '
-                                   f'{", ".join(self.names)}')
+                raise UnknownField(
+                    f'table "{self.table.name}" has no column "{name}"; its fields are {", ".join(self.names)}'
+                )
         if identity is not MISSING and old is None:
             self._take_identity(identity, stored)
         # Documents show some values with less precision than the column has: unchanged ones keep the old row's value.
@@ -262,9 +276,13 @@ class SqlTable(DocumentTable):
         row: list[Any] = []
         for position, column in enumerate(self.table.columns):
             value = stored.get(column.name, MISSING)
-            is_hidden = column.name not in before            # from the session's role
-            if old is not None and (value is MISSING if is_hidden else value is not MISSING and (
-                    values.encode(document[column.name]) == values.encode(before[column.name]))):
+            is_hidden = column.name not in before  # from the session's role
+            if old is not None and (
+                value is MISSING
+                if is_hidden
+                else value is not MISSING
+                and (values.encode(document[column.name]) == values.encode(before[column.name]))
+            ):
                 row.append(DEFAULT if column.generated is not None else old[position])
             elif column.generated is not None or (value is MISSING and old is None):
                 row.append(DEFAULT)
@@ -273,8 +291,10 @@ class SqlTable(DocumentTable):
             else:
                 row.append(_assigned(column.name, value, column.type))
         if old is not None and any(row[position] != old[position] for position in self._key_positions):
-            raise ImmutableField("Performing an update on the path '_id' would modify the immutable field '_id', the "
-                                 f'primary key of table "{self.table.name}"')
+            raise ImmutableField(
+                "Performing an update on the path '_id' would modify the immutable field '_id', the "
+                f'primary key of table "{self.table.name}"'
+            )
         return row
 
     def _take_identity(self, identity: Any, stored: dict[str, Any]) -> None:
@@ -283,16 +303,21 @@ class SqlTable(DocumentTable):
             raise InvalidIdField(f'the _id of table "{self.table.name}", which has no primary key, is given by it')
         names = [self.names[position] for position in self._key_positions]
         key = identity if len(names) > 1 else {names[0]: identity}
-        if not isinstance(key, dict) or key.keys() != set(names) or any(
-                stored.setdefault(name, value) != value for name, value in key.items()):
+        if (
+            not isinstance(key, dict)
+            or key.keys() != set(names)
+            or any(stored.setdefault(name, value) != value for name, value in key.items())
+        ):
             raise InvalidIdField(f'the _id of table "{self.table.name}" is its primary key: {", ".join(names)}')
         target = self.table.columns[self._key_positions[0]].type
         if isinstance(identity, ObjectId):
             try:
                 _assigned(names[0], key[names[0]], target)
-            except TypeMismatch:                             # by this error a client knows to leave its own _id out
-                raise InvalidIdField(f'the _id of table "{self.table.name}" is its column "{names[0]}" of type '
-                                     f"{target}, and cannot be an ObjectId") from None
+            except TypeMismatch:  # by this error a client knows to leave its own _id out
+                raise InvalidIdField(
+                    f'the _id of table "{self.table.name}" is its column "{names[0]}" of type '
+                    f"{target}, and cannot be an ObjectId"
+                ) from None
 
     def key(self, identity: Any) -> bytes | None:
         value: Any = decode_document(values.encode(identity))
@@ -316,14 +341,22 @@ class SqlTable(DocumentTable):
         if path == ID and not self.has_own_id and len(self._key_positions) == 1:
             path = self.names[self._key_positions[0]]
         column = self.table.column(path)
-        return None if column is None or column.type.kind in (Kind.JSON, Kind.ARRAY, Kind.ANY) else FieldColumn(
-            column.id, column.type)
+        return (
+            None
+            if column is None or column.type.kind in (Kind.JSON, Kind.ARRAY, Kind.ANY)
+            else FieldColumn(column.id, column.type)
+        )
 
     def index_keys(self, index: Index | None) -> list[tuple[str, int]]:
         if index is None:
             return [(self.names[position], 1) for position in self._key_positions]
-        return [(self.table.column_by_id(part.column).name if part.column and not part.path else "",
-                 -1 if part.is_descending else 1) for part in index.columns]
+        return [
+            (
+                self.table.column_by_id(part.column).name if part.column and not part.path else "",
+                -1 if part.is_descending else 1,
+            )
+            for part in index.columns
+        ]
 
     def is_ordered(self, index: Index | None, path: str) -> bool:
         if index is None:
@@ -335,8 +368,10 @@ class SqlTable(DocumentTable):
 
     def ranges(self, keys: OrderedKeys, equal: Sequence[Sequence[Any]], low: Any, high: Any) -> list[ByteRange] | None:
         last = keys.types[min(len(equal), len(keys.types) - 1)]
-        exact = [[_exactly(value, type_) for value in alternatives if not isinstance(value, Regex)]  # no row has one
-                 for alternatives, type_ in zip(equal, keys.types, strict=False)]
+        exact = [
+            [_exactly(value, type_) for value in alternatives if not isinstance(value, Regex)]  # no row has one
+            for alternatives, type_ in zip(equal, keys.types, strict=False)
+        ]
         low, high = (None if bound is None else _exactly(bound, last) for bound in (low, high))
         if MISSING in (low, high) or any(MISSING in chosen for chosen in exact):
             return None
@@ -388,6 +423,7 @@ def _exactly(value: Any, target: Type) -> Any:
 
 
 # -------------------------------------------------------------------- cache
+
 
 class _Tables(dict[int, DocumentTable]):
     """By id."""

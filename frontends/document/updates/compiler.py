@@ -7,6 +7,7 @@
 An update has one of three forms: operators, a replacement, a pipeline. A copy shares unchanged values with the original
 document. To see whether a document changed, compare the encodings.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -38,9 +39,9 @@ _PIPELINE_STAGES = ("$set", "$addFields", "$unset", "$project", "$replaceRoot", 
 class Update:
     """One of the three forms."""
 
-    needs_position = False               # whether a path has `$`
-    gives_all = False                    # whether it replaces the whole document
-    paths: tuple[str, ...] | None = None     # that it may change; None: any
+    needs_position = False  # whether a path has `$`
+    gives_all = False  # whether it replaces the whole document
+    paths: tuple[str, ...] | None = None  # that it may change; None: any
 
     def apply(self, document: Document, position: int | None = None) -> Document:
         """A changed copy. ImmutableField: the update would change _id."""
@@ -69,8 +70,11 @@ def _check_id(before: Document, after: Document) -> None:
 
 
 @of_some_depth
-def compile_update(update: Specification, array_filters: Sequence[Mapping[str, Any]] | None = None,
-                   variables: Mapping[str, Any] | None = None) -> Update:
+def compile_update(
+    update: Specification,
+    array_filters: Sequence[Mapping[str, Any]] | None = None,
+    variables: Mapping[str, Any] | None = None,
+) -> Update:
     """Raises MongoDB's errors: FailedToParse for an unknown operator, ConflictingUpdateOperators and so on.
     `variables`: those of `let`, for a pipeline."""
     if isinstance(update, list | tuple):
@@ -91,14 +95,17 @@ def compile_update(update: Specification, array_filters: Sequence[Mapping[str, A
 
 # -------------------------------------------------------------------- replacements and pipelines
 
+
 class ReplacementUpdate(Update):
     gives_all = True
 
     def __init__(self, replacement: Mapping[str, Any]) -> None:
         for name in replacement:
             if name.startswith("$"):
-                raise DollarPrefixedFieldName(f"The dollar ($) prefixed field '{name}' is not allowed in the context "
-                                              "of an update's replacement document.")
+                raise DollarPrefixedFieldName(
+                    f"The dollar ($) prefixed field '{name}' is not allowed in the context "
+                    "of an update's replacement document."
+                )
         self.replacement: Document = stored(dict(replacement))
 
     def change(self, document: Document, position: int | None, is_insert: bool) -> Document:
@@ -117,6 +124,7 @@ class PipelineUpdate(Update):
 
     def __init__(self, stages: Sequence[Mapping[str, Any]], variables: Mapping[str, Any]) -> None:
         from phantomdb.frontends.document.stages.compiler import Context, compile_pipeline
+
         for stage in stages:
             name = next(iter(stage), "")
             if name not in _PIPELINE_STAGES:
@@ -126,7 +134,7 @@ class PipelineUpdate(Update):
     def change(self, document: Document, position: int | None, is_insert: bool) -> Document:
         changed: Document = next(iter(self.run([document])))
         if "_id" in document and "_id" not in changed:
-            changed = {"_id": document["_id"], **changed}   # a pipeline that leaves _id out keeps it
+            changed = {"_id": document["_id"], **changed}  # a pipeline that leaves _id out keeps it
         return changed
 
 
@@ -139,10 +147,10 @@ def fast_update(update: Any) -> FastUpdate | None:
     """None: it is another kind of update."""
     if type(update) is not dict or len(update) != 1:
         return None
-    (operator, fields), = update.items()
+    ((operator, fields),) = update.items()
     if operator not in _FAST or type(fields) is not dict or len(fields) != 1:
         return None
-    (path, value), = fields.items()
+    ((path, value),) = fields.items()
     if type(value) not in _FAST[operator] or type(path) is not str or "$" in path:
         return None
     steps = path.split(".")
@@ -174,8 +182,9 @@ class FastUpdate(Update):
         value = self._value
         if self._is_sum:
             old: Any = inner.get(last)
-            if type(old) is not type(value) or (type(old) is int and not (
-                    -1 << 31 <= old < 1 << 31 and -1 << 31 <= value < 1 << 31)):     # longs have rules of their own
+            if type(old) is not type(value) or (
+                type(old) is int and not (-1 << 31 <= old < 1 << 31 and -1 << 31 <= value < 1 << 31)
+            ):  # longs have rules of their own
                 return self._by_operators(document, position, is_insert)
             value = old + value
         inner[last] = value
@@ -187,13 +196,14 @@ class FastUpdate(Update):
 
 # -------------------------------------------------------------------- operators
 
+
 class _Step(Struct, frozen=True):
     path: str
     steps: tuple[str, ...]
     operation: Operation
     route: Route
     is_only_insert: bool = False
-    source: tuple[str, ...] | None = None                   # of $rename
+    source: tuple[str, ...] | None = None  # of $rename
 
 
 class OperatorUpdate(Update):
@@ -203,12 +213,16 @@ class OperatorUpdate(Update):
         steps: list[_Step] = []
         for operator, fields in update.items():
             if operator not in OPERATORS and operator != "$rename":
-                raise FailedToParse(f"Unknown modifier: {operator}. Expected a valid update modifier or pipeline-style "
-                                    "update specified as an array")
+                raise FailedToParse(
+                    f"Unknown modifier: {operator}. Expected a valid update modifier or pipeline-style "
+                    "update specified as an array"
+                )
             if not isinstance(fields, Mapping):
-                raise FailedToParse("Modifiers operate on fields but we found type "
-                                    f"{values.type_name(fields)} instead. For example: {{$mod: {{<field>: ...}}}} not "
-                                    f"{{{operator}: {fields!r:.40}}}")
+                raise FailedToParse(
+                    "Modifiers operate on fields but we found type "
+                    f"{values.type_name(fields)} instead. For example: {{$mod: {{<field>: ...}}}} not "
+                    f"{{{operator}: {fields!r:.40}}}"
+                )
             for path, value in fields.items():
                 used.update(self._check_path(path))
                 if operator == "$rename":
@@ -221,8 +235,9 @@ class OperatorUpdate(Update):
                 raise FailedToParse(f"The array filter for identifier '{name}' was not used in the update")
         _check_conflicts([step.steps for step in steps] + [step.source for step in steps if step.source])
         self.steps = sorted(steps, key=lambda step: _path_order(step.steps))
-        self.paths = tuple(path for step in self.steps
-                           for path in ([step.path, ".".join(step.source)] if step.source else [step.path]))
+        self.paths = tuple(
+            path for step in self.steps for path in ([step.path, ".".join(step.source)] if step.source else [step.path])
+        )
         self.needs_position = any("$" in step.steps for step in self.steps)
         self.has_elements = any(name.startswith("$") for step in self.steps for name in step.steps)
 
@@ -247,11 +262,13 @@ class OperatorUpdate(Update):
                         raise BadValue(f"No array filter found for identifier '{name}' in path '{path}'")
                     used.append(name)
             elif step.startswith("$") and step not in ("$", "$id", "$ref", "$db"):
-                raise DollarPrefixedFieldName(f"The dollar ($) prefixed field '{step}' in '{path}' is not valid for "
-                                              "storage.")
+                raise DollarPrefixedFieldName(
+                    f"The dollar ($) prefixed field '{step}' in '{path}' is not valid for storage."
+                )
             if index == 0 and step.startswith("$"):
-                raise BadValue(f"Cannot have positional operator (i.e. '$') element in the first position in path "
-                               f"'{path}'")
+                raise BadValue(
+                    f"Cannot have positional operator (i.e. '$') element in the first position in path '{path}'"
+                )
         if steps.count("$") > 1:
             raise BadValue(f"Too many positional (i.e. '$') elements found in path '{path}'")
         return used
@@ -261,8 +278,10 @@ class OperatorUpdate(Update):
             raise BadValue(f"The 'to' field for $rename must be a string: {source}: {target!r:.60}")
         self._check_path(target)
         if f"{source}.".startswith(f"{target}.") or target.startswith(f"{source}."):
-            raise BadValue(f"The source and target field for $rename must differ, and must not be on the same path: "
-                           f"{source}: \"{target}\"")
+            raise BadValue(
+                f"The source and target field for $rename must differ, and must not be on the same path: "
+                f'{source}: "{target}"'
+            )
         steps = [tuple(path.split(".")) for path in (source, target)]
         for path, path_steps in zip((source, target), steps, strict=True):
             if any(step.startswith("$") for step in path_steps):
@@ -274,7 +293,7 @@ class OperatorUpdate(Update):
         if self.has_elements:
             routes = self._routes(document, position)
         for step, (route, picked) in zip(self.steps, routes, strict=True):
-            if step.is_only_insert and not is_insert:        # it changes nothing, but its arrays must exist
+            if step.is_only_insert and not is_insert:  # it changes nothing, but its arrays must exist
                 Route(route.steps, self.chosen, False, True).change(document, lambda old: old, picked)
             elif step.source is not None:
                 document = self._renamed(document, step.source, step.steps)
@@ -300,13 +319,15 @@ class OperatorUpdate(Update):
     def _renamed(self, document: Document, source: tuple[str, ...], target: tuple[str, ...]) -> Document:
         value = get(document, source)
         if value is MISSING:
-            unchanged: Document = Route(source, {}, False).change(document, lambda old: old)     # PathNotViable
+            unchanged: Document = Route(source, {}, False).change(document, lambda old: old)  # PathNotViable
             return unchanged
         for steps, role in ((source, "source"), (target, "destination")):
             for length in range(1, len(steps)):
                 if isinstance(get(document, steps[:length]), list):
-                    raise BadValue(f"The {role} field cannot be an array element, '{'.'.join(steps)}' in doc has an "
-                                   f"array field called '{steps[length - 1]}'")
+                    raise BadValue(
+                        f"The {role} field cannot be an array element, '{'.'.join(steps)}' in doc has an "
+                        f"array field called '{steps[length - 1]}'"
+                    )
         document = Route(source, {}, False).change(document, lambda _old: MISSING)
         changed: Document = Route(target, {}, True).change(document, lambda _old: value)
         return changed
@@ -325,10 +346,12 @@ def _check_conflicts(paths: Iterable[tuple[str, ...]]) -> None:
     for path in sorted(paths):
         for length in range(1, len(path) + 1):
             if path[:length] in seen or takes_elements.setdefault(
-                    path[:length - 1], path[length - 1].startswith("$[")) != path[length - 1].startswith("$["):
-                at = path[:length] if path[:length] in seen else path[:length - 1]
-                raise ConflictingUpdateOperators(f"Updating the path '{'.'.join(path)}' would create a conflict at "
-                                                 f"'{'.'.join(at)}'")
+                path[: length - 1], path[length - 1].startswith("$[")
+            ) != path[length - 1].startswith("$["):
+                at = path[:length] if path[:length] in seen else path[: length - 1]
+                raise ConflictingUpdateOperators(
+                    f"Updating the path '{'.'.join(path)}' would create a conflict at '{'.'.join(at)}'"
+                )
         seen.add(path)
 
 
@@ -339,12 +362,16 @@ def _compile_array_filters(array_filters: Sequence[Mapping[str, Any]]) -> dict[s
             raise TypeError(f"an array filter must be an instance of dict, not {type(item).__name__}")
         names = _top_names(item)
         if len(names) != 1:
-            raise FailedToParse("Error parsing array filter: Expected a single top-level field name, found "
-                                f"{', '.join(map(repr, sorted(names))) or 'none'}")
-        name, = names
+            raise FailedToParse(
+                "Error parsing array filter: Expected a single top-level field name, found "
+                f"{', '.join(map(repr, sorted(names))) or 'none'}"
+            )
+        (name,) = names
         if not (name[:1].islower() and name.isalnum()):
-            raise BadValue("Error parsing array filter: The top-level field name must be an alphanumeric string "
-                           f"beginning with a lowercase letter, found '{name}'")
+            raise BadValue(
+                "Error parsing array filter: The top-level field name must be an alphanumeric string "
+                f"beginning with a lowercase letter, found '{name}'"
+            )
         if name in chosen:
             raise FailedToParse(f"Found multiple array filters with the same top-level field name {name}")
         chosen[name] = _element_test(name, compile_filter(item))
@@ -368,6 +395,7 @@ def _top_names(filter_: Mapping[str, Any]) -> set[str]:
 
 # -------------------------------------------------------------------- upserts
 
+
 def upsert_start(filter_: Filter, is_replacement: bool) -> Document:
     """The fields whose value a filter determines; for a replacement only _id."""
     document: Document = {}
@@ -379,8 +407,9 @@ def upsert_start(filter_: Filter, is_replacement: bool) -> Document:
         for other in seen:
             length = min(len(other), len(steps))
             if other[:length] == steps[:length]:
-                raise NotSingleValueField("cannot infer query fields to set, path "
-                                          f"'{'.'.join(steps[:length])}' is matched twice")
+                raise NotSingleValueField(
+                    f"cannot infer query fields to set, path '{'.'.join(steps[:length])}' is matched twice"
+                )
         seen.append(steps)
         document = Route(steps, {}, True).change(document, set_(path, value).change)
     if "_id" in document:

@@ -3,6 +3,7 @@ removed.
 
     OPERATORS["$inc"](path, 5)  ->  Operation(change, creates)
 """
+
 from __future__ import annotations
 
 import datetime
@@ -25,8 +26,8 @@ from phantomdb.frontends.document.values import MISSING, order_key, stored
 
 class Operation(Struct, frozen=True):
     change: Change
-    creates: bool = True                 # whether it creates a missing path
-    is_lenient: bool = False             # whether its path may lead into a value without fields
+    creates: bool = True  # whether it creates a missing path
+    is_lenient: bool = False  # whether its path may lead into a value without fields
 
 
 def set_(_path: str, value: Any) -> Operation:
@@ -41,8 +42,10 @@ def unset(_path: str, _value: Any) -> Operation:
 def _number(name: str, path: str, operand: Any) -> Any:
     value = stored(operand)
     if not values.is_number(value):
-        raise TypeMismatch(f"Cannot {'increment' if name == '$inc' else 'multiply'} with non-numeric argument: "
-                           f"{{{path}: {value!r:.80}}}")
+        raise TypeMismatch(
+            f"Cannot {'increment' if name == '$inc' else 'multiply'} with non-numeric argument: "
+            f"{{{path}: {value!r:.80}}}"
+        )
     return value
 
 
@@ -53,14 +56,17 @@ def _arithmetic(name: str, path: str, value: Any, function: Callable[[Any, Any],
         if old is MISSING:
             old = start
         elif not values.is_number(old):
-            raise TypeMismatch(f"Cannot apply {name} to a value of non-numeric type. The field '{path}' is of "
-                               f"non-numeric type {values.type_name(old)}")
+            raise TypeMismatch(
+                f"Cannot apply {name} to a value of non-numeric type. The field '{path}' is of "
+                f"non-numeric type {values.type_name(old)}"
+            )
         if isinstance(old, int) and isinstance(amount, int):
             new = function(old, amount)
             if not -1 << 63 <= new < 1 << 63:
                 raise BadValue(f"Failed to apply {name} operations to current value ((NumberLong){old}) of '{path}'")
             return values.widened(new, old, amount)
         return combine(function, old, amount)
+
     return Operation(change)
 
 
@@ -81,6 +87,7 @@ def _extreme(value: Any, sign: int) -> Operation:
             return new
         other = order_key(old)
         return new if (key < other if sign < 0 else key > other) else old
+
     return Operation(change)
 
 
@@ -99,21 +106,27 @@ def current_date(path: str, value: Any) -> Operation:
             raise BadValue(f"Unrecognized $currentDate option: {next((key for key in value if key != '$type'), '')}")
         kind = value["$type"]
         if kind not in ("date", "timestamp"):
-            raise BadValue("The '$type' string field is required to be 'date' or 'timestamp': "
-                           "{$currentDate: {field : {$type: 'date'}}}")
+            raise BadValue(
+                "The '$type' string field is required to be 'date' or 'timestamp': "
+                "{$currentDate: {field : {$type: 'date'}}}"
+            )
     elif not isinstance(value, bool):
-        raise BadValue(f"{values.type_name(value)} is not valid type for $currentDate. Please use a boolean ('true') "
-                       f"or a $type expression ({{$type: 'timestamp/date'}}) ({path})")
+        raise BadValue(
+            f"{values.type_name(value)} is not valid type for $currentDate. Please use a boolean ('true') "
+            f"or a $type expression ({{$type: 'timestamp/date'}}) ({path})"
+        )
 
     def change(_old: Any) -> Any:
         moment = datetime.datetime.now(datetime.UTC)
         if kind == "timestamp":
-            return Timestamp(int(moment.timestamp()), moment.microsecond + 1)      # two within a second differ
+            return Timestamp(int(moment.timestamp()), moment.microsecond + 1)  # two within a second differ
         return moment.replace(tzinfo=None, microsecond=moment.microsecond // 1000 * 1000)
+
     return Operation(change)
 
 
 # -------------------------------------------------------------------- arrays
+
 
 def _array(name: str, path: str, old: Any) -> list[Any]:
     if old is MISSING:
@@ -134,11 +147,9 @@ def push(path: str, value: Any) -> Operation:
     position, slice_ = value.get("$position"), value.get("$slice")
     index, length = whole(position), whole(slice_)
     if position is not None and index is None:
-        raise BadValue("The value for $position must be an integer value, not of type: "
-                       f"{values.type_name(position)}")
+        raise BadValue(f"The value for $position must be an integer value, not of type: {values.type_name(position)}")
     if slice_ is not None and length is None:
-        raise BadValue(f"The value for $slice must be an integer value but was given type: "
-                       f"{values.type_name(slice_)}")
+        raise BadValue(f"The value for $slice must be an integer value but was given type: {values.type_name(slice_)}")
     order = _push_order(value["$sort"]) if "$sort" in value else None
 
     def change(old: Any) -> Any:
@@ -153,13 +164,15 @@ def push(path: str, value: Any) -> Operation:
         if length is not None:
             array = array[:length] if length >= 0 else array[length:]
         return array
+
     return Operation(change)
 
 
 def _each(name: str, items: Any) -> list[Any]:
     if not isinstance(items, list | tuple):
-        raise BadValue(f"The argument to $each in {name} must be an array but it was of type: "
-                       f"{values.type_name(items)}")
+        raise BadValue(
+            f"The argument to $each in {name} must be an array but it was of type: {values.type_name(items)}"
+        )
     return [stored(item) for item in items]
 
 
@@ -179,8 +192,9 @@ def _push_order(specification: Any) -> Callable[[list[Any]], list[Any]]:
 def add_to_set(path: str, value: Any) -> Operation:
     if isinstance(value, Mapping) and next(iter(value), "") == "$each":
         if len(value) > 1:
-            raise BadValue("Found unexpected fields after $each in $addToSet: "
-                           f"{', '.join(key for key in value if key != '$each')}")
+            raise BadValue(
+                f"Found unexpected fields after $each in $addToSet: {', '.join(key for key in value if key != '$each')}"
+            )
         items = _each("$addToSet", value["$each"])
     else:
         items = [stored(value)]
@@ -195,6 +209,7 @@ def add_to_set(path: str, value: Any) -> Operation:
                 keys.add(key)
                 added.append(item)
         return [*array, *added] if added or old is MISSING else old
+
     return Operation(change)
 
 
@@ -209,6 +224,7 @@ def pop(path: str, value: Any) -> Operation:
         if not isinstance(old, list):
             raise TypeMismatch(f"Path '{path}' contains an element of non-array type '{values.type_name(old)}'")
         return old if not old else old[:-1] if end == 1 else old[1:]
+
     return Operation(change, creates=False)
 
 
@@ -220,6 +236,7 @@ def _removing(name: str, is_gone: Callable[[Any], bool]) -> Operation:
             raise BadValue(f"Cannot apply {name} to a non-array value")
         kept = [item for item in old if not is_gone(item)]
         return kept if len(kept) < len(old) else old
+
     return Operation(change, creates=False)
 
 
@@ -246,34 +263,52 @@ def pull_all(_path: str, value: Any) -> Operation:
 
 # -------------------------------------------------------------------- bits
 
+
 def bit(path: str, value: Any) -> Operation:
     if not isinstance(value, Mapping):
-        raise BadValue("The $bit modifier is not compatible with a "
-                       f"{values.type_name(value)}. You must pass in an embedded document: {{$bit: "
-                       "{field: {and/or/xor: #}}")
+        raise BadValue(
+            "The $bit modifier is not compatible with a "
+            f"{values.type_name(value)}. You must pass in an embedded document: {{$bit: "
+            "{field: {and/or/xor: #}}"
+        )
     if not value:
         raise BadValue(f"You must pass in at least one bitwise operation. The field is: '{path}'")
     for name, operand in value.items():
         if name not in ("and", "or", "xor"):
-            raise BadValue("The $bit modifier only supports 'and', 'or', and 'xor', not "
-                           f"'{name}' which is an unknown operator")
+            raise BadValue(
+                f"The $bit modifier only supports 'and', 'or', and 'xor', not '{name}' which is an unknown operator"
+            )
         if not isinstance(operand, int) or isinstance(operand, bool):
-            raise BadValue("The $bit modifier field must be an Integer(32/64 bit); a "
-                           f"'{values.type_name(operand)}' is not supported here: {{{name}: {operand!r:.40}}}")
+            raise BadValue(
+                "The $bit modifier field must be an Integer(32/64 bit); a "
+                f"'{values.type_name(operand)}' is not supported here: {{{name}: {operand!r:.40}}}"
+            )
 
     def change(old: Any) -> Any:
         new = 0 if old is MISSING else old
         if not isinstance(new, int) or isinstance(new, bool):
-            raise BadValue(f"Cannot apply $bit to a value of non-integral type: '{path}' is of "
-                           f"{values.type_name(old)}")
+            raise BadValue(f"Cannot apply $bit to a value of non-integral type: '{path}' is of {values.type_name(old)}")
         for name, operand in value.items():
             new = new & operand if name == "and" else new | operand if name == "or" else new ^ operand
         return values.widened(new, old, *value.values())
+
     return Operation(change)
 
 
 OPERATORS: dict[str, Callable[[str, Any], Operation]] = {
-    "$set": set_, "$setOnInsert": set_, "$unset": unset, "$inc": inc, "$mul": mul, "$min": min_, "$max": max_,
-    "$currentDate": current_date, "$push": push, "$addToSet": add_to_set, "$pop": pop, "$pull": pull,
-    "$pullAll": pull_all, "$bit": bit}
+    "$set": set_,
+    "$setOnInsert": set_,
+    "$unset": unset,
+    "$inc": inc,
+    "$mul": mul,
+    "$min": min_,
+    "$max": max_,
+    "$currentDate": current_date,
+    "$push": push,
+    "$addToSet": add_to_set,
+    "$pop": pop,
+    "$pull": pull,
+    "$pullAll": pull_all,
+    "$bit": bit,
+}
 UPDATE_OPERATORS: tuple[str, ...] = (*OPERATORS, "$rename")

@@ -5,6 +5,7 @@
 
 After the general path has run such a command, the same bytes around another filter mean the same command.
 """
+
 from __future__ import annotations
 
 import struct
@@ -25,9 +26,9 @@ if TYPE_CHECKING:
     from phantomdb.frontends.document.collection import Collection
     from phantomdb.frontends.document.wire.context import Context
 
-FINDS_MAX = 1000                         # of one connection
+FINDS_MAX = 1000  # of one connection
 FILTER_BYTES_MAX = 2000
-_HEAD = struct.Struct("<4iiBi")          # length, number, that of the request, kind; flags; section; command length
+_HEAD = struct.Struct("<4iiBi")  # length, number, that of the request, kind; flags; section; command length
 _COMMAND_AT = _HEAD.size
 _NAME = b"\x02find\0"
 _FILTER = b"\x03filter\0"
@@ -37,7 +38,7 @@ _END = struct.Struct("<4sd15s2Ic")
 
 class Find(NamedTuple):
     collection: Collection
-    head: bytes                          # the cursor of the answer up to the documents
+    head: bytes  # the cursor of the answer up to the documents
 
 
 def _parts(data: bytes) -> tuple[int, bytes, bytes] | None:
@@ -47,8 +48,15 @@ def _parts(data: bytes) -> tuple[int, bytes, bytes] | None:
     length, number, _, kind, flags, section, size = _HEAD.unpack_from(data)
     at = _COMMAND_AT + len(_NAME)
     start = at + 4 + _INT.unpack_from(data, at)[0] + len(_FILTER)
-    if kind != MESSAGE or flags or section or length != len(data) or size != length - _COMMAND_AT + 4 or not (
-            at < start < length - 5) or not data.startswith(_FILTER, start - len(_FILTER)):
+    if (
+        kind != MESSAGE
+        or flags
+        or section
+        or length != len(data)
+        or size != length - _COMMAND_AT + 4
+        or not (at < start < length - 5)
+        or not data.startswith(_FILTER, start - len(_FILTER))
+    ):
         return None
     stop = start + _INT.unpack_from(data, start)[0]
     if not start + 5 < stop <= min(length, start + FILTER_BYTES_MAX):
@@ -84,6 +92,10 @@ class CachedFinds:
             return None
         time = now(context.session.engine)
         cursor = find.head + _INT.pack(len(element) + 5) + element + b"\0\0"
-        body = b"\x03cursor\0" + _INT.pack(len(cursor) + 4) + cursor + _END.pack(
-            b"\x01ok\0", 1.0, b"\x11operationTime\0", time.inc, time.time, b"\0")
+        body = (
+            b"\x03cursor\0"
+            + _INT.pack(len(cursor) + 4)
+            + cursor
+            + _END.pack(b"\x01ok\0", 1.0, b"\x11operationTime\0", time.inc, time.time, b"\0")
+        )
         return _HEAD.pack(len(body) + _COMMAND_AT, 0, parts[0], MESSAGE, 0, 0, len(body) + 4) + body

@@ -1,4 +1,5 @@
 """Commands that change documents. An error of a single document is a write error in the answer."""
+
 from __future__ import annotations
 
 from collections.abc import Sequence
@@ -39,11 +40,16 @@ def update(context: Context, command: Command) -> dict[str, Any]:
     collection, statements = context.collection(command), _list(command, "updates")
     validates, let, is_ordered = _common(command)
     command.done()
-    if len(statements) == 1 and let is None and is_update(statements[0]["u"]) and not any(
-            value for name, value in statements[0].items() if name not in ("q", "u")):
-        try:                                                 # a single update may take the fast path
-            done = collection.update_one(statements[0]["q"], statements[0]["u"],
-                                         bypass_document_validation=not validates)
+    if (
+        len(statements) == 1
+        and let is None
+        and is_update(statements[0]["u"])
+        and not any(value for name, value in statements[0].items() if name not in ("q", "u"))
+    ):
+        try:  # a single update may take the fast path
+            done = collection.update_one(
+                statements[0]["q"], statements[0]["u"], bypass_document_validation=not validates
+            )
         except DocumentError as error:
             return _failed(0, {"writeErrors": [_write_error(0, error)]}, nModified=0)
         return {"n": done.matched_count, "nModified": done.modified_count, "ok": 1.0}
@@ -73,8 +79,11 @@ def _list(command: Command, name: str) -> list[Any]:
 
 def _common(command: Command) -> tuple[bool, dict[str, Any] | None, bool]:
     """(whether to validate documents, variables, whether to stop at the first error)"""
-    return (not command.take("bypassDocumentValidation", False), command.take_variables(),
-            command.take("ordered", True))
+    return (
+        not command.take("bypassDocumentValidation", False),
+        command.take_variables(),
+        command.take("ordered", True),
+    )
 
 
 def is_update(change: Any) -> bool:
@@ -97,8 +106,13 @@ class _Refused:
         return {}
 
 
-def run(collection: Collection, statements: Sequence[tuple[str, dict[str, Any]]], is_ordered: bool, validates: bool,
-        let: dict[str, Any] | None) -> dict[str, Any]:
+def run(
+    collection: Collection,
+    statements: Sequence[tuple[str, dict[str, Any]]],
+    is_ordered: bool,
+    validates: bool,
+    let: dict[str, Any] | None,
+) -> dict[str, Any]:
     """Runs changes and returns PyMongo's raw result with their errors. `statements`: (kind, fields), where the kind is
     "insert", "update" or "delete"."""
     requests = bulk.Requests(validates, let)
@@ -111,8 +125,11 @@ def run(collection: Collection, statements: Sequence[tuple[str, dict[str, Any]]]
         result = bulk.run(collection._runner, requests.operations, is_ordered, None)
     except BulkWriteError as error:
         return dict(error.details)
-    errors = [_write_error(index, operation.error) for index, operation in enumerate(requests.operations)
-              if isinstance(operation, _Refused)]            # they did not run: the collection does not exist
+    errors = [
+        _write_error(index, operation.error)
+        for index, operation in enumerate(requests.operations)
+        if isinstance(operation, _Refused)
+    ]  # they did not run: the collection does not exist
     result["writeErrors"] = errors[:1] if is_ordered else errors
     return result
 
@@ -125,8 +142,7 @@ def _add_update(requests: bulk.Requests, statement: dict[str, Any]) -> None:
     rest = dict(statement)
     filter_, change = rest.pop("q"), rest.pop("u")
     is_many, upsert = bool(rest.pop("multi", False)), bool(rest.pop("upsert", False))
-    options = {"collation": rest.pop("collation", None), "hint": rest.pop("hint", None),
-               "sort": rest.pop("sort", None)}
+    options = {"collation": rest.pop("collation", None), "hint": rest.pop("hint", None), "sort": rest.pop("sort", None)}
     array_filters = rest.pop("arrayFilters", None)
     _refuse("update", rest)
     if is_update(change):
@@ -156,8 +172,12 @@ _ADD = {"insert": _add_insert, "update": _add_update, "delete": _add_delete}
 
 def _write_error(index: int, error: DocumentError) -> dict[str, Any]:
     details = error.details or {}
-    return {"index": index, "code": error.code, "errmsg": details.get("errmsg") or str(error), **{
-        name: details[name] for name in ("keyPattern", "keyValue", "errInfo") if name in details}}
+    return {
+        "index": index,
+        "code": error.code,
+        "errmsg": details.get("errmsg") or str(error),
+        **{name: details[name] for name in ("keyPattern", "keyValue", "errInfo") if name in details},
+    }
 
 
 def _failed(count: int, result: dict[str, Any], **others: Any) -> dict[str, Any]:
@@ -172,8 +192,13 @@ def find_and_modify(context: Context, command: Command) -> dict[str, Any]:
     collection = context.collection(command)
     filter_, change = command.take("query", {}), command.take("update")
     removes, upsert, gives_new = command.take("remove"), command.take("upsert", False), command.take("new", False)
-    options = {"projection": command.take("fields"), "sort": command.take("sort"), "hint": command.take("hint"),
-               "let": command.take_variables(), "collation": command.take("collation")}
+    options = {
+        "projection": command.take("fields"),
+        "sort": command.take("sort"),
+        "hint": command.take("hint"),
+        "let": command.take_variables(),
+        "collation": command.take("collation"),
+    }
     array_filters, validates = command.take("arrayFilters"), not command.take("bypassDocumentValidation", False)
     command.done()
     if removes:
@@ -183,8 +208,16 @@ def find_and_modify(context: Context, command: Command) -> dict[str, Any]:
         return {"lastErrorObject": {"n": int(document is not None)}, "value": document, "ok": 1.0}
     if change is None:
         raise FailedToParse("Either an update or remove=true must be specified")
-    operation = Update(filter_, change, is_replacement=not is_update(change), upsert=upsert, validates=validates,
-                       array_filters=array_filters, gives_new=bool(gives_new), **options)
+    operation = Update(
+        filter_,
+        change,
+        is_replacement=not is_update(change),
+        upsert=upsert,
+        validates=validates,
+        array_filters=array_filters,
+        gives_new=bool(gives_new),
+        **options,
+    )
     if upsert:
         context.make_database()
     outcome = collection._runner.write(None, operation.run, creates=operation.creates) or Outcome()
@@ -194,5 +227,10 @@ def find_and_modify(context: Context, command: Command) -> dict[str, Any]:
     return {"lastErrorObject": told, "value": outcome.document, "ok": 1.0}
 
 
-COMMANDS = {"insert": insert, "update": update, "delete": delete, "findAndModify": find_and_modify,
-            "findandmodify": find_and_modify}
+COMMANDS = {
+    "insert": insert,
+    "update": update,
+    "delete": delete,
+    "findAndModify": find_and_modify,
+    "findandmodify": find_and_modify,
+}

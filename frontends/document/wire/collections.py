@@ -1,4 +1,5 @@
 """Commands that read the documents of a collection."""
+
 from __future__ import annotations
 
 from collections.abc import Mapping
@@ -13,8 +14,8 @@ from phantomdb.frontends.document.wire.command import Command
 from phantomdb.frontends.document.wire.context import Context
 from phantomdb.frontends.document.wire.cursors import ChangeCursor
 
-_COUNT = {"$group": {"_id": 1, "n": {"$sum": 1}}}            # PyMongo's count_documents()
-_NO_COLLECTION = "aggregate"             # the collection's name if the pipeline begins with $documents
+_COUNT = {"$group": {"_id": 1, "n": {"$sum": 1}}}  # PyMongo's count_documents()
+_NO_COLLECTION = "aggregate"  # the collection's name if the pipeline begins with $documents
 
 
 def find(context: Context, command: Command) -> dict[str, Any]:
@@ -30,9 +31,16 @@ def find(context: Context, command: Command) -> dict[str, Any]:
 
 
 def _find_options(command: Command) -> dict[str, Any]:
-    options = {"projection": command.take("projection"), "skip": command.take("skip"), "limit": command.take("limit"),
-               "sort": command.take("sort"), "hint": command.take("hint"), "let": command.take_variables(),
-               "collation": command.take("collation"), "max_time_ms": command.max_time_ms}
+    options = {
+        "projection": command.take("projection"),
+        "skip": command.take("skip"),
+        "limit": command.take("limit"),
+        "sort": command.take("sort"),
+        "hint": command.take("hint"),
+        "let": command.take_variables(),
+        "collation": command.take("collation"),
+        "max_time_ms": command.max_time_ms,
+    }
     return {name: value for name, value in options.items() if value}
 
 
@@ -55,8 +63,9 @@ def aggregate(context: Context, command: Command) -> dict[str, Any]:
     if is_explained:
         return {**collection.aggregate(pipeline, let=let, hint=hint, collation=collation).explain(), "ok": 1.0}
     if len(pipeline) == 2 and pipeline[1] == _COUNT and "$match" in pipeline[0] and let is None:
-        number = collection.count_documents(pipeline[0]["$match"], hint=hint, collation=collation,
-                                            maxTimeMS=command.max_time_ms)
+        number = collection.count_documents(
+            pipeline[0]["$match"], hint=hint, collation=collation, maxTimeMS=command.max_time_ms
+        )
         return context.first_batch(command, iter([{"_id": 1, "n": number}] if number else []), None)
     documents = collection.aggregate(pipeline, let=let, hint=hint, collation=collation, maxTimeMS=command.max_time_ms)
     return context.first_batch(command, documents, options.get("batchSize"))
@@ -65,9 +74,13 @@ def aggregate(context: Context, command: Command) -> dict[str, Any]:
 def _watch(context: Context, command: Command, pipeline: list[Any], options: dict[str, Any]) -> dict[str, Any]:
     stream_options = dict(pipeline[0]["$changeStream"])
     is_everywhere = bool(stream_options.pop("allChangesForCluster", False))
-    names = {"fullDocument": "full_document", "fullDocumentBeforeChange": "full_document_before_change",
-             "resumeAfter": "resume_after", "startAfter": "start_after",
-             "startAtOperationTime": "start_at_operation_time"}
+    names = {
+        "fullDocument": "full_document",
+        "fullDocumentBeforeChange": "full_document_before_change",
+        "resumeAfter": "resume_after",
+        "startAfter": "start_after",
+        "startAtOperationTime": "start_at_operation_time",
+    }
     if stream_options.pop("showExpandedEvents", False):
         raise CommandNotSupported("show_expanded_events is not supported")
     if unknown := set(stream_options) - set(names):
@@ -80,8 +93,9 @@ def _watch(context: Context, command: Command, pipeline: list[Any], options: dic
     else:
         events = context.documents.watch(pipeline[1:], is_everywhere=is_everywhere, **arguments)
         command.value = "$cmd.aggregate"
-    cursor = ChangeCursor(events, f"{command.database}.{command.value}", context.session.user,
-                          context.session.engine.store.term)
+    cursor = ChangeCursor(
+        events, f"{command.database}.{command.value}", context.session.user, context.session.engine.store.term
+    )
     try:
         batch = cursor.batch(0)
         return context.keep(command, cursor, batch)
@@ -94,16 +108,22 @@ def get_more(context: Context, command: Command) -> dict[str, Any]:
     command.take("collection")
     count = command.take("batchSize")
     command.done()
-    return context.cursors.more(int(command.value), context.session.user, count, command.max_time_ms,
-                                context.session.within)
+    return context.cursors.more(
+        int(command.value), context.session.user, count, command.max_time_ms, context.session.within
+    )
 
 
 def kill_cursors(context: Context, command: Command) -> dict[str, Any]:
     numbers, user = set(command.take("cursors", [])), context.session.user
     command.done()
     killed = context.cursors.kill(lambda number, cursor: number in numbers and cursor.user == user)
-    return {"cursorsKilled": list(map(Int64, killed)), "cursorsNotFound": list(map(Int64, numbers - set(killed))),
-            "cursorsAlive": [], "cursorsUnknown": [], "ok": 1.0}
+    return {
+        "cursorsKilled": list(map(Int64, killed)),
+        "cursorsNotFound": list(map(Int64, numbers - set(killed))),
+        "cursorsAlive": [],
+        "cursorsUnknown": [],
+        "ok": 1.0,
+    }
 
 
 def count(context: Context, command: Command) -> dict[str, Any]:
@@ -112,8 +132,9 @@ def count(context: Context, command: Command) -> dict[str, Any]:
     hint, collation = command.take("hint"), command.take("collation")
     command.done()
     if filter_ or skip or limit or hint or context.session.in_transaction:
-        number = collection.count_documents(filter_, skip=skip, limit=abs(limit), hint=hint, collation=collation,
-                                            maxTimeMS=command.max_time_ms)
+        number = collection.count_documents(
+            filter_, skip=skip, limit=abs(limit), hint=hint, collation=collation, maxTimeMS=command.max_time_ms
+        )
     else:
         number = collection.estimated_document_count(maxTimeMS=command.max_time_ms)
     return {"n": number, "ok": 1.0}
@@ -148,5 +169,12 @@ def explain(context: Context, command: Command) -> dict[str, Any]:
     return {**plan, "ok": 1.0}
 
 
-COMMANDS = {"find": find, "aggregate": aggregate, "getMore": get_more, "killCursors": kill_cursors, "count": count,
-            "distinct": distinct, "explain": explain}
+COMMANDS = {
+    "find": find,
+    "aggregate": aggregate,
+    "getMore": get_more,
+    "killCursors": kill_cursors,
+    "count": count,
+    "distinct": distinct,
+    "explain": explain,
+}

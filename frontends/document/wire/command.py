@@ -1,4 +1,5 @@
 """One command: its name, its database and collection, and its options."""
+
 from __future__ import annotations
 
 from typing import Any
@@ -8,9 +9,21 @@ from phantomdb.frontends.document.errors import CommandNotSupported, FailedToPar
 from phantomdb.frontends.document.expressions.compiler import compile_expression
 
 # Options of sessions and of read and write concerns. Every read sees all acknowledged commits, whatever it asks for.
-_OF_SERVERS = ("lsid", "txnNumber", "autocommit", "startTransaction", "readConcern", "writeConcern", "$readPreference",
-               "$clusterTime", "apiVersion", "apiStrict", "apiDeprecationErrors", "recoveryToken",
-               "bypassEmptyTsReplacement")   # an empty timestamp always stays empty
+_OF_SERVERS = (
+    "lsid",
+    "txnNumber",
+    "autocommit",
+    "startTransaction",
+    "readConcern",
+    "writeConcern",
+    "$readPreference",
+    "$clusterTime",
+    "apiVersion",
+    "apiStrict",
+    "apiDeprecationErrors",
+    "recoveryToken",
+    "bypassEmptyTsReplacement",
+)  # an empty timestamp always stays empty
 
 
 class Command:
@@ -28,18 +41,19 @@ class Command:
         self.is_in_transaction = document.get("autocommit") is False
         self.ends_transaction = self.name in ("commitTransaction", "abortTransaction")
         if (self.is_in_transaction or self.ends_transaction or self.number is not None) and (
-                self.number is None or self.session is None):
+            self.number is None or self.session is None
+        ):
             raise InvalidOptions("a transaction or a retryable write needs an lsid and a txnNumber")
         self.starts_transaction = bool(document.get("startTransaction"))
         self.max_time_ms: int | None = document.pop("maxTimeMS", None) or None
         if document.get("readConcern", {}).get("level") == "snapshot" and not self.is_in_transaction:
             raise CommandNotSupported("sessions with snapshot=True are not supported; a transaction reads one snapshot")
         concern = document.get("writeConcern", {})
-        self.copies: int | str = concern.get("w", 1)         # nodes that must have the write, or "majority"
+        self.copies: int | str = concern.get("w", 1)  # nodes that must have the write, or "majority"
         self.needs_disk = bool(concern.get("j", self.copies == "majority") or concern.get("fsync"))
         self.takes_follower = document.get("$readPreference", {}).get("mode", "primary") != "primary"
-        self.is_find_one = False                             # find with a filter and no other option
-        self.has_begun = False                               # it may have changed something
+        self.is_find_one = False  # find with a filter and no other option
+        self.has_begun = False  # it may have changed something
         self._options = {name: value for name, value in document.items() if name not in _OF_SERVERS}
 
     @property
@@ -59,8 +73,10 @@ class Command:
     def take_variables(self) -> dict[str, Any] | None:
         """The variables of `let`, which are constants or constant expressions."""
         variables = self.take("let")
-        return variables and {name: compile_expression(value)({}) if isinstance(value, dict) else value
-                              for name, value in variables.items()}
+        return variables and {
+            name: compile_expression(value)({}) if isinstance(value, dict) else value
+            for name, value in variables.items()
+        }
 
     def all(self) -> dict[str, Any]:
         """Takes all remaining options."""

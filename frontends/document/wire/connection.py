@@ -1,9 +1,10 @@
 """One client: reads commands and writes answers.
 
-    hello, saslStart    greeting and login, at every node of a cluster
-    a command           runs on the leader, in the session of this connection or of a transaction
-    an error            is an answer with MongoDB's code; it ends the transaction
+hello, saslStart    greeting and login, at every node of a cluster
+a command           runs on the leader, in the session of this connection or of a transaction
+an error            is an answer with MongoDB's code; it ends the transaction
 """
+
 from __future__ import annotations
 
 import time
@@ -34,12 +35,28 @@ if TYPE_CHECKING:
 
 Run = Callable[[Context, Command], Document]
 _COMMANDS: dict[str, Run] = {
-    **collections.COMMANDS, **changes.COMMANDS, **many.COMMANDS, **definitions.COMMANDS, **profile.COMMANDS}
+    **collections.COMMANDS,
+    **changes.COMMANDS,
+    **many.COMMANDS,
+    **definitions.COMMANDS,
+    **profile.COMMANDS,
+}
 _READS = {"find", "count", "distinct", "explain", "listDatabases", "listCollections", "listIndexes", "collStats"}
 _SESSION_ENDS = ("endSessions", "killSessions", "killAllSessions")
 # They read no data, or end something, so they never wait for a turn.
-_CONTROL = {*server.HELLOS, *_SESSION_ENDS, "buildInfo", "buildinfo", "saslStart", "ping", "refreshSessions", "logout",
-            "killCursors", "commitTransaction", "abortTransaction"}
+_CONTROL = {
+    *server.HELLOS,
+    *_SESSION_ENDS,
+    "buildInfo",
+    "buildinfo",
+    "saslStart",
+    "ping",
+    "refreshSessions",
+    "logout",
+    "killCursors",
+    "commitTransaction",
+    "abortTransaction",
+}
 
 
 class DocumentConnection:
@@ -48,9 +65,9 @@ class DocumentConnection:
     def __init__(self, login: Callable[[str | None], Session], node: Node) -> None:
         self.is_open = True
         self._login, self._node, self._received = login, node, bytearray()
-        self._context: Context | None = None                 # None until the login
-        self._credentials: Request | None = None             # the login, for the leader if commands are forwarded
-        self._running = Cancellation()                       # cancels the running command
+        self._context: Context | None = None  # None until the login
+        self._credentials: Request | None = None  # the login, for the leader if commands are forwarded
+        self._running = Cancellation()  # cancels the running command
         self._finds = CachedFinds()
 
     def receive(self, data: bytes) -> bytes:
@@ -72,6 +89,7 @@ class DocumentConnection:
 
     def refusal(self, error: PhantomError) -> bytes:
         """The answer to a message that is too large to be read."""
+
         def refuse() -> bytes:
             raise DocumentTooLarge(str(error))
 
@@ -85,8 +103,10 @@ class DocumentConnection:
         takes a late answer for the server's death. None: pass the bytes to receive()."""
         if self._received:
             return None
-        if self._context is not None and (
-                reply := self._node.admit_at_once(partial(self._finds.answer, self._context, data))) is not None:
+        if (
+            self._context is not None
+            and (reply := self._node.admit_at_once(partial(self._finds.answer, self._context, data))) is not None
+        ):
             return reply
         found = heartbeat(data, server.HELLOS)
         return None if found is None else answer(found[0], server.hello(found[1], self._node.topology()))
@@ -109,12 +129,15 @@ class DocumentConnection:
             is_statement = command.name not in _CONTROL
             reply = self._node.admit(
                 "other" if is_statement and command.name not in _COMMANDS else command.name,
-                partial(self._here_or_at_leader, request, command, document), self._running, is_statement=is_statement)
+                partial(self._here_or_at_leader, request, command, document),
+                self._running,
+                is_statement=is_statement,
+            )
         except (CorruptionError, MemoryError):
             raise
-        except Exception as error:                           # noqa: BLE001 - the client gets it
+        except Exception as error:  # noqa: BLE001 - the client gets it
             reply = answer(request, failure(error, command))
-        self._running = Cancellation()                       # a cursor keeps the command's, and outlives the connection
+        self._running = Cancellation()  # a cursor keeps the command's, and outlives the connection
         return reply if request.is_answered else b""
 
     def _here_or_at_leader(self, request: Request, command: Command, document: Document) -> bytes:
@@ -182,8 +205,11 @@ class DocumentConnection:
 
     def _require_leader(self, context: Context, command: Command) -> None:
         """NotLeader, unless this node leads or a follower may answer. A cursor goes on at the node that has it."""
-        numbers = [command.value] if command.name == "getMore" else (
-            command.peek("cursors") or [] if command.name == "killCursors" else [])
+        numbers = (
+            [command.value]
+            if command.name == "getMore"
+            else (command.peek("cursors") or [] if command.name == "killCursors" else [])
+        )
         if not any(number in context.cursors for number in numbers):
             self._node.require(reads_anywhere=command.takes_follower and _only_reads(command))
 
@@ -192,7 +218,7 @@ class DocumentConnection:
         session.name, session.within = command.database, self._running
         session.statement_timeout_s = None if command.max_time_ms is None else command.max_time_ms / 1000
         command.has_begun = True
-        if command.name == "getMore":                        # it may only be waiting for changes
+        if command.name == "getMore":  # it may only be waiting for changes
             return run(context, command)
         text = f"{command.value}.{command.name}" if isinstance(command.value, str) else command.name
         return session.backend.run(session, "documents", text, run, context, command)
@@ -208,7 +234,7 @@ class DocumentConnection:
         try:
             self._enter(key)
         except PhantomError as error:
-            if error.retry:                                  # the key may be right
+            if error.retry:  # the key may be right
                 raise
             raise AuthenticationFailed(str(error)) from None
         self._credentials = request
@@ -217,7 +243,7 @@ class DocumentConnection:
     def _enter(self, key: str | None) -> Context:
         session = self._login(key)
         self._context = Context(session.another())
-        self._finds = CachedFinds()                          # they have the session of the earlier login
+        self._finds = CachedFinds()  # they have the session of the earlier login
         self._node.on_removal(_shared(self._context).end_user)
         return self._context
 
@@ -228,13 +254,14 @@ class DocumentConnection:
         options = command.all()
 
         def work() -> Document:
-            command.give(options)                            # after a conflict it runs again
+            command.give(options)  # after a conflict it runs again
             return self._start(run, context, command)
 
         return session.write(self._node, context, number, work)
 
-    def _run_inside(self, session: ClientSession, context: Context, command: Command, run: Run, number: int
-                    ) -> Document:
+    def _run_inside(
+        self, session: ClientSession, context: Context, command: Command, run: Run, number: int
+    ) -> Document:
         """Runs a command in a client's transaction, which the first command begins and any error ends."""
         if command.starts_transaction:
             session.begin(self._node, Context(context.session.another()), number)
@@ -269,9 +296,10 @@ class DocumentConnection:
             return (not users or user in users) and (not identities or identity in identities)
 
         _shared(context).sessions.kill(is_meant)
-        context.cursors.kill(lambda _, cursor: cursor.client_session is not None and is_meant(
-            cursor.user, cursor.client_session))
-        if command.name != "endSessions":                    # a client that closes does not wait for an election
+        context.cursors.kill(
+            lambda _, cursor: cursor.client_session is not None and is_meant(cursor.user, cursor.client_session)
+        )
+        if command.name != "endSessions":  # a client that closes does not wait for an election
             self._node.require(reads_anywhere=False)
         return {"ok": 1.0}
 
@@ -283,5 +311,8 @@ def _shared(context: Context) -> Shared:
 def _only_reads(command: Command) -> bool:
     """Whether a follower can answer the command."""
     pipeline: Any = command.peek("pipeline")
-    return command.name in _READS or (command.name == "aggregate" and isinstance(pipeline, list) and not (
-        writes(pipeline) or any("$changeStream" in stage for stage in pipeline[:1])))
+    return command.name in _READS or (
+        command.name == "aggregate"
+        and isinstance(pipeline, list)
+        and not (writes(pipeline) or any("$changeStream" in stage for stage in pipeline[:1]))
+    )

@@ -1,4 +1,5 @@
 """The session in which commands run, and its collections."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -16,7 +17,7 @@ if TYPE_CHECKING:
     from phantomdb.frontends.document.wire.command import Command
     from phantomdb.plugin.sessions import Session
 
-COLLECTIONS_MAX = 1000                   # that a context caches
+COLLECTIONS_MAX = 1000  # that a context caches
 
 
 class Context:
@@ -40,11 +41,19 @@ class Context:
         name = self.session.name
         if self.session.catalog.database(name) is None:
             with without_receipt(self.session):
-                self.session.run(lambda rows: None if rows.catalog.database(name) is not None else self.session.define(
-                    rows, lambda catalog: create_database(catalog, name), least=Role.WRITER))
+                self.session.run(
+                    lambda rows: (
+                        None
+                        if rows.catalog.database(name) is not None
+                        else self.session.define(
+                            rows, lambda catalog: create_database(catalog, name), least=Role.WRITER
+                        )
+                    )
+                )
 
-    def first_batch(self, command: Command, documents: Iterator[Any], count: int | None, *, is_single: bool = False
-                    ) -> dict[str, Any]:
+    def first_batch(
+        self, command: Command, documents: Iterator[Any], count: int | None, *, is_single: bool = False
+    ) -> dict[str, Any]:
         """The answer with the first documents; a cursor keeps the others."""
         close = getattr(documents, "close", lambda: None)
         cursor = OpenCursor(documents, f"{command.database}.{command.value}", self.session.user, close)

@@ -1,4 +1,5 @@
 """Open cursors, which any connection of their user may continue. One that is idle for ten minutes is closed."""
+
 from __future__ import annotations
 
 import secrets
@@ -16,10 +17,10 @@ if TYPE_CHECKING:
     from phantomdb.frontends.document.watching import ChangeStream
     from phantomdb.plugin.sessions import Cancellation, Session, Term
 
-IDLE_S = 600.0                           # after which an idle cursor is closed, as in MongoDB
-LOOK_S = 0.25                            # between two looks of a waiting change stream whether its node still leads
+IDLE_S = 600.0  # after which an idle cursor is closed, as in MongoDB
+LOOK_S = 0.25  # between two looks of a waiting change stream whether its node still leads
 BATCH_BYTES = 16 << 20
-FIRST_BATCH = 101                        # documents
+FIRST_BATCH = 101  # documents
 
 
 class OpenCursor:
@@ -27,12 +28,12 @@ class OpenCursor:
 
     def __init__(self, documents: Iterator[Any], namespace: str, user: str, close: Callable[[], object]) -> None:
         self._documents, self.namespace, self.user, self._close = documents, namespace, user, close
-        self.mutex = threading.Lock()                        # held while a batch is fetched
+        self.mutex = threading.Lock()  # held while a batch is fetched
         self.used_s = time.monotonic()
         self.is_done = False
-        self._waiting: bytes | None = None                   # did not fit into the previous batch
-        self.session: Session | None = None                  # its own, or that of its transaction
-        self.cancellation: Cancellation | None = None        # of the command that opened it; its reads check that
+        self._waiting: bytes | None = None  # did not fit into the previous batch
+        self.session: Session | None = None  # its own, or that of its transaction
+        self.cancellation: Cancellation | None = None  # of the command that opened it; its reads check that
         self.client_session: bytes | None = None
 
     def batch(self, count: int | None, max_time_ms: int | None = None) -> tuple[list[bytes], dict[str, Any]]:
@@ -88,11 +89,16 @@ class ChangeCursor(OpenCursor):
         return events, {"postBatchResumeToken": self._events.resume_token}
 
 
-def batch_answer(cursor: OpenCursor, number: int, batch: tuple[list[bytes], dict[str, Any]], name: str
-                 ) -> dict[str, Any]:
+def batch_answer(
+    cursor: OpenCursor, number: int, batch: tuple[list[bytes], dict[str, Any]], name: str
+) -> dict[str, Any]:
     documents, more = batch
-    return {"cursor": with_array(name, documents, {
-        "id": Int64(0 if cursor.is_done else number), "ns": cursor.namespace, **more}), "ok": 1.0}
+    return {
+        "cursor": with_array(
+            name, documents, {"id": Int64(0 if cursor.is_done else number), "ns": cursor.namespace, **more}
+        ),
+        "ok": 1.0,
+    }
 
 
 class Cursors:
@@ -114,16 +120,17 @@ class Cursors:
     def __contains__(self, number: int) -> bool:
         return number in self._cursors
 
-    def more(self, number: int, user: str, count: int | None, max_time_ms: int | None,
-             running: Cancellation | None = None) -> dict[str, Any]:
+    def more(
+        self, number: int, user: str, count: int | None, max_time_ms: int | None, running: Cancellation | None = None
+    ) -> dict[str, Any]:
         """The next batch of a cursor, for the command that `running` ends. May raise CursorNotFound."""
         cursor = self._cursors.get(number)
         if cursor is None or cursor.user != user:
             raise CursorNotFound(f"cursor id {number} not found")
-        if running is not None and not isinstance(cursor, ChangeCursor):     # its wait is no long work
+        if running is not None and not isinstance(cursor, ChangeCursor):  # its wait is no long work
             running.add(cursor.interrupt)
         with cursor.mutex:
-            if number not in self._cursors:                  # else a cursor that was killed would seem to be complete
+            if number not in self._cursors:  # else a cursor that was killed would seem to be complete
                 raise CursorNotFound(f"cursor id {number} not found")
             try:
                 batch = cursor.batch(count, max_time_ms)
@@ -134,7 +141,7 @@ class Cursors:
             finally:
                 cursor.used_s = time.monotonic()
                 if cursor.is_done or number not in self._cursors:
-                    cursor.close()                           # done, or killed meanwhile
+                    cursor.close()  # done, or killed meanwhile
                     self._cursors.pop(number, None)
 
     def kill(self, is_meant: Callable[[int, OpenCursor], bool]) -> list[int]:
@@ -142,7 +149,7 @@ class Cursors:
         meant = {number: cursor for number, cursor in list(self._cursors.items()) if is_meant(number, cursor)}
         for number, cursor in meant.items():
             self._cursors.pop(number, None)
-            if cursor.mutex.acquire(blocking=False):         # otherwise the fetching thread closes it
+            if cursor.mutex.acquire(blocking=False):  # otherwise the fetching thread closes it
                 try:
                     cursor.close()
                 finally:

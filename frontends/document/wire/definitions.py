@@ -1,4 +1,5 @@
 """Commands about databases, collections and indexes."""
+
 from __future__ import annotations
 
 from typing import Any
@@ -15,7 +16,7 @@ from phantomdb.frontends.document.wire.context import Context
 from phantomdb.plugin.ddl import drop_database, drop_relations
 from phantomdb.plugin.rows import RowTransaction
 
-MAIN = "main"                            # the database that always exists
+MAIN = "main"  # the database that always exists
 
 
 def list_databases(context: Context, command: Command) -> dict[str, Any]:
@@ -24,9 +25,11 @@ def list_databases(context: Context, command: Command) -> dict[str, Any]:
     command.take("authorizedDatabases")
     command.done()
     catalog = context.session.catalog
-    databases = [{"name": database.name} if names_only else {"name": database.name, "empty": False}
-                 for database in catalog.databases() if any(catalog.tables(schema.id)
-                                                            for schema in catalog.schemas(database.id))]
+    databases = [
+        {"name": database.name} if names_only else {"name": database.name, "empty": False}
+        for database in catalog.databases()
+        if any(catalog.tables(schema.id) for schema in catalog.schemas(database.id))
+    ]
     return {"databases": [item for item in databases if wanted.matches(item)], "ok": 1.0}
 
 
@@ -63,10 +66,18 @@ def list_collections(context: Context, command: Command) -> dict[str, Any]:
     command.done()
     described = context.documents.list_collections(None, filter_)
     command.value = "$cmd.listCollections"
-    return context.first_batch(command, iter([
-        {"name": item["name"], "type": item["type"]} if names_only else {
-            **item, "info": {"readOnly": False}, "idIndex": {"v": 2, "key": {"_id": 1}, "name": "_id_"}}
-        for item in described]), options.get("batchSize"))
+    return context.first_batch(
+        command,
+        iter(
+            [
+                {"name": item["name"], "type": item["type"]}
+                if names_only
+                else {**item, "info": {"readOnly": False}, "idIndex": {"v": 2, "key": {"_id": 1}, "name": "_id_"}}
+                for item in described
+            ]
+        ),
+        options.get("batchSize"),
+    )
 
 
 def create(context: Context, command: Command) -> dict[str, Any]:
@@ -78,7 +89,7 @@ def create(context: Context, command: Command) -> dict[str, Any]:
 
 
 def change_collection(context: Context, command: Command) -> dict[str, Any]:
-    command.take("changeStreamPreAndPostImages")             # images are always available
+    command.take("changeStreamPreAndPostImages")  # images are always available
     options = command.all()
     if not options:
         return {"ok": 1.0}
@@ -106,19 +117,25 @@ def shard(context: Context, command: Command) -> dict[str, Any]:
 
 def create_indexes(context: Context, command: Command) -> dict[str, Any]:
     collection, wanted = context.collection(command), command.take("indexes", [])
-    command.take("ignoreUnknownIndexOptions")                # not honoured: an option may change what the index means
+    command.take("ignoreUnknownIndexOptions")  # not honoured: an option may change what the index means
     command.done()
     context.make_database()
     before = len(list(collection.list_indexes()))
     models = []
     for index in wanted:
         options = {name: value for name, value in index.items() if name not in ("key", "v", "ns")}
-        keys = [(name, int(direction) if isinstance(direction, float) and direction.is_integer() else direction)
-                for name, direction in index["key"].items()]  # shells send 1.0
+        keys = [
+            (name, int(direction) if isinstance(direction, float) and direction.is_integer() else direction)
+            for name, direction in index["key"].items()
+        ]  # shells send 1.0
         models.append(IndexModel(keys, **options))
     collection.create_indexes(models)
-    return {"numIndexesBefore": before or 1, "numIndexesAfter": len(list(collection.list_indexes())),
-            "createdCollectionAutomatically": not before, "ok": 1.0}
+    return {
+        "numIndexesBefore": before or 1,
+        "numIndexesAfter": len(list(collection.list_indexes())),
+        "createdCollectionAutomatically": not before,
+        "ok": 1.0,
+    }
 
 
 def drop_indexes(context: Context, command: Command) -> dict[str, Any]:
@@ -141,7 +158,17 @@ def list_indexes(context: Context, command: Command) -> dict[str, Any]:
     return context.first_batch(command, iter(indexes), options.get("batchSize"))
 
 
-COMMANDS = {"listDatabases": list_databases, "drop": drop, "dropDatabase": drop_whole_database,
-            "listCollections": list_collections, "create": create, "collMod": change_collection,
-            "renameCollection": rename, "createIndexes": create_indexes, "dropIndexes": drop_indexes,
-            "deleteIndexes": drop_indexes, "listIndexes": list_indexes, **dict.fromkeys(sharding.COMMANDS, shard)}
+COMMANDS = {
+    "listDatabases": list_databases,
+    "drop": drop,
+    "dropDatabase": drop_whole_database,
+    "listCollections": list_collections,
+    "create": create,
+    "collMod": change_collection,
+    "renameCollection": rename,
+    "createIndexes": create_indexes,
+    "dropIndexes": drop_indexes,
+    "deleteIndexes": drop_indexes,
+    "listIndexes": list_indexes,
+    **dict.fromkeys(sharding.COMMANDS, shard),
+}

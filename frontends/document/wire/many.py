@@ -1,4 +1,5 @@
 """The command bulkWrite: changes in several collections and databases in one call, PyMongo's client.bulk_write()."""
+
 from __future__ import annotations
 
 import itertools
@@ -21,21 +22,35 @@ def bulk_write(context: Context, command: Command) -> dict[str, Any]:
     command.done()
     counts, results = dict.fromkeys(_COUNTS, 0), []
     numbered = list(enumerate(operations))
-    parts = [list(part) for _, part in itertools.groupby(
-        numbered, lambda item: _collection_index(item[1]) if errors_only else item[0])]
+    parts = [
+        list(part)
+        for _, part in itertools.groupby(numbered, lambda item: _collection_index(item[1]) if errors_only else item[0])
+    ]
     error_count = 0
     for part in parts:
         first = part[0][0]
         context.session.name, _, name = names[_collection_index(part[0][1])].partition(".")
         context.make_database()
-        result = run(context.documents.collection(name), [_statement(operation) for _, operation in part], is_ordered,
-                     validates, let)
+        result = run(
+            context.documents.collection(name),
+            [_statement(operation) for _, operation in part],
+            is_ordered,
+            validates,
+            let,
+        )
         totals = {**result, "nDeleted": result["nRemoved"]}
         for count in _COUNTS:
             counts[count] += totals[count]
         errors = result["writeErrors"]
-        results += [{"ok": 0.0, "idx": first + error["index"], "n": 0,
-                     **{key: value for key, value in error.items() if key not in ("index", "op")}} for error in errors]
+        results += [
+            {
+                "ok": 0.0,
+                "idx": first + error["index"],
+                "n": 0,
+                **{key: value for key, value in error.items() if key not in ("index", "op")},
+            }
+            for error in errors
+        ]
         if not errors_only and not errors:
             results.append(_result_of(first, part[0][1], totals))
         error_count += len(errors)

@@ -1,9 +1,10 @@
 """Messages as bytes: OP_MSG, and OP_QUERY, which some clients use for their first hello.
 
-    length, number, number of the request, kind         four int32, little-endian
-    OP_MSG       flags, sections: 0 and a document; 1, a length, a name and documents that belong to the first one
-    OP_QUERY     flags, "admin.$cmd", two int32, a document
+length, number, number of the request, kind         four int32, little-endian
+OP_MSG       flags, sections: 0 and a document; 1, a length, a name and documents that belong to the first one
+OP_QUERY     flags, "admin.$cmd", two int32, a document
 """
+
 from __future__ import annotations
 
 import struct
@@ -18,7 +19,7 @@ from phantomdb.frontends.document.errors import DocumentTooLarge
 from phantomdb.frontends.document.storage.sizes import OPTIONS
 from phantomdb.plugin.errors import CorruptionError, LimitExceeded
 
-MESSAGE_BYTES_MAX = 48_000_000           # as MongoDB has it
+MESSAGE_BYTES_MAX = 48_000_000  # as MongoDB has it
 _BATCH_BYTES_MAX = MESSAGE_BYTES_MAX - 10_000
 _HEARTBEAT_BYTES_MAX = 200
 REPLY, QUERY, MESSAGE = 1, 2004, 2013
@@ -32,8 +33,8 @@ class Request(NamedTuple):
     kind: int
     is_answered: bool
     body: bytes
-    sequences: dict[str, bytes]          # concatenated documents
-    data: bytes                          # all that follows the head
+    sequences: dict[str, bytes]  # concatenated documents
+    data: bytes  # all that follows the head
 
     def message(self) -> bytes:
         """The request as it was received."""
@@ -45,7 +46,7 @@ class Request(NamedTuple):
         for name, data in self.sequences.items():
             document[name] = bson.decode_all(data, OPTIONS)
         if _REFERENCE in self.body or any(_REFERENCE in data for data in self.sequences.values()):
-            return _without_references(document)             # type: ignore[no-any-return]
+            return _without_references(document)  # type: ignore[no-any-return]
         return document
 
 
@@ -76,7 +77,7 @@ def requests(received: bytearray) -> Iterator[Request]:
             raise CorruptionError("the other side does not speak MongoDB's protocol")
         if len(received) < length:
             return
-        data = bytes(memoryview(received)[_HEAD.size:length])
+        data = bytes(memoryview(received)[_HEAD.size : length])
         del received[:length]
         try:
             yield _query(number, data) if kind == QUERY else _message(number, data)
@@ -97,16 +98,16 @@ def heartbeat(data: bytes, names: tuple[str, ...]) -> tuple[Request, str] | None
 
 
 def _query(number: int, data: bytes) -> Request:
-    return Request(number, QUERY, True, data[data.index(0, 4) + 9:], {}, data)
+    return Request(number, QUERY, True, data[data.index(0, 4) + 9 :], {}, data)
 
 
 def _message(number: int, data: bytes) -> Request:
-    flags, = _INT.unpack_from(data)
+    (flags,) = _INT.unpack_from(data)
     at, end = 4, len(data) - (4 if flags & _HAS_CHECKSUM else 0)
     body, sequences = b"", {}
     while at < end:
         section, (size,) = data[at], _INT.unpack_from(data, at + 1)
-        part = data[at + 1:at + 1 + size]
+        part = data[at + 1 : at + 1 + size]
         if len(part) != size or size < 5 or section > 1:
             raise ValueError(f"a section of kind {section} with {size} bytes")
         if section == 0:
@@ -139,22 +140,35 @@ def answer_to_head(received: bytearray, document: dict[str, Any]) -> bytes:
 
 def refused(data: bytes, why: str) -> bytes:
     """Answers to the requests of a client that is not allowed to connect."""
-    return b"".join([answer(request, {"ok": 0.0, "errmsg": why, "code": 13, "codeName": "Unauthorized"})
-                     for request in requests(bytearray(data))])
+    return b"".join(
+        [
+            answer(request, {"ok": 0.0, "errmsg": why, "code": 13, "codeName": "Unauthorized"})
+            for request in requests(bytearray(data))
+        ]
+    )
 
 
 def sendable(document: dict[str, Any]) -> bytes:
     """A document for a batch. DocumentTooLarge: the client would refuse the message, and never learn why."""
-    data = bson.encode({"": document}, codec_options=OPTIONS)[6:-1]      # at the top, PyMongo would move _id first
+    data = bson.encode({"": document}, codec_options=OPTIONS)[6:-1]  # at the top, PyMongo would move _id first
     if len(data) > _BATCH_BYTES_MAX:
-        raise DocumentTooLarge(f"the document with the _id {document.get('_id')!r:.80} has {len(data)} bytes, more "
-                               "than a message holds: leave fields out by a projection, or remove some by an update")
+        raise DocumentTooLarge(
+            f"the document with the _id {document.get('_id')!r:.80} has {len(data)} bytes, more "
+            "than a message holds: leave fields out by a projection, or remove some by an update"
+        )
     return data
 
 
 def with_array(name: str, documents: list[bytes], others: dict[str, Any]) -> RawBSONDocument:
     """The fields of `others`, and `name` with an array of encoded documents."""
     items = b"".join([b"\x03%d\0%b" % (index, document) for index, document in enumerate(documents)])
-    members = (bson.encode(others, codec_options=OPTIONS)[4:-1] + b"\x04" + name.encode() + b"\0"
-               + _INT.pack(len(items) + 5) + items + b"\0")
+    members = (
+        bson.encode(others, codec_options=OPTIONS)[4:-1]
+        + b"\x04"
+        + name.encode()
+        + b"\0"
+        + _INT.pack(len(items) + 5)
+        + items
+        + b"\0"
+    )
     return RawBSONDocument(_INT.pack(len(members) + 5) + members + b"\0")

@@ -1,4 +1,5 @@
 """What a connection asks of the server that it belongs to."""
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -17,7 +18,7 @@ class Topology(NamedTuple):
     leader: str | None
     leads: bool
     term: int
-    majority: int                        # nodes that have a commit when it is acknowledged
+    majority: int  # nodes that have a commit when it is acknowledged
 
 
 class Node(Protocol):
@@ -40,8 +41,14 @@ class Node(Protocol):
     def newest_receipt(self, session: Session, name: bytes) -> int:
         """The number of the session's last committed write or transaction; -1: there is none."""
 
-    def run_once(self, session: Session, name: bytes, number: int, work: Callable[[], Document],
-                 failed: Callable[[BaseException], Document]) -> Document | None:
+    def run_once(
+        self,
+        session: Session,
+        name: bytes,
+        number: int,
+        work: Callable[[], Document],
+        failed: Callable[[BaseException], Document],
+    ) -> Document | None:
         """Runs `work`, or gives the answer that its receipt has. None: it has run, and its answer is not kept."""
 
     def admit(self, name: str, work: Callable[[], bytes], running: Cancellation, *, is_statement: bool) -> bytes:

@@ -3,6 +3,7 @@
 Level 0: none; 1: commands that take longer than `slowms`; 2: all. A restart of the server resets the level. Only an
 administrator sets it. Every role can read the collection, so where there are keys, it has no values of commands.
 """
+
 from __future__ import annotations
 
 import datetime
@@ -21,8 +22,7 @@ COLLECTION = "system.profile"
 KEPT = 1000
 SLOW_MS = 100
 _KINDS = {"find": "query", "getMore": "getmore", "insert": "insert", "update": "update", "delete": "remove"}
-_SHOWN = ("filter", "query", "pipeline", "sort", "projection", "limit", "skip", "hint", "key", "cursors",
-          "comment")
+_SHOWN = ("filter", "query", "pipeline", "sort", "projection", "limit", "skip", "hint", "key", "cursors", "comment")
 
 
 class Profile:
@@ -63,22 +63,31 @@ def set_level(context: Context, command: Command) -> dict[str, Any]:
 def note(context: Context, command: Command, document: dict[str, Any], duration_s: float, hides_values: bool) -> None:
     """Records a command after its run, if the level of its database says so."""
     profile, milliseconds = profiles_of(context).get(command.database), int(duration_s * 1000)
-    if profile is None or command.name == "profile" or not (
-            profile.level == 2 or (profile.level == 1 and milliseconds > profile.slow_ms)):
+    if (
+        profile is None
+        or command.name == "profile"
+        or not (profile.level == 2 or (profile.level == 1 and milliseconds > profile.slow_ms))
+    ):
         return
     name = document.get("collection", command.value) if command.name == "getMore" else command.value
     if hides_values and not isinstance(name, str):
         name = "$cmd"
     shown = {command.name: command.value, **{key: document[key] for key in _SHOWN if key in document}}
-    with profile.mutex, suppress(PhantomError):              # the command is done, even if a follower cannot record it
+    with profile.mutex, suppress(PhantomError):  # the command is done, even if a follower cannot record it
         number, collection = next(profile.numbers), profile.context.documents.collection(COLLECTION)
         profile.context.make_database()
-        if number == 1:                                      # entries of an earlier run of the server
+        if number == 1:  # entries of an earlier run of the server
             collection.delete_many({})
-        collection.insert_one({
-            "_id": number, "op": _KINDS.get(command.name, "command"), "ns": f"{command.database}.{name}",
-            "command": {**_shape(shown), command.name: name} if hides_values else shown, "millis": milliseconds,
-            "ts": datetime.datetime.now(datetime.UTC)})
+        collection.insert_one(
+            {
+                "_id": number,
+                "op": _KINDS.get(command.name, "command"),
+                "ns": f"{command.database}.{name}",
+                "command": {**_shape(shown), command.name: name} if hides_values else shown,
+                "millis": milliseconds,
+                "ts": datetime.datetime.now(datetime.UTC),
+            }
+        )
         collection.delete_one({"_id": number - KEPT})
 
 

@@ -1,4 +1,5 @@
 """Commands about the server itself: its version and capabilities."""
+
 from __future__ import annotations
 
 import datetime
@@ -14,7 +15,7 @@ from phantomdb.frontends.document.wire.node import Topology
 from phantomdb.frontends.document.wire.sessions import IDLE_MINUTES
 from phantomdb.plugin.frontend import __version__
 
-WIRE_VERSION = 25                        # documents have the semantics of MongoDB 8.0
+WIRE_VERSION = 25  # documents have the semantics of MongoDB 8.0
 SET_NAME = "phantomdb"
 HELLOS = ("hello", "isMaster", "ismaster")
 
@@ -23,21 +24,34 @@ def hello(name: str, topology: Topology | None) -> dict[str, Any]:
     """Presents a cluster as a replica set, whose primary drivers follow. A server that stands alone is presented as
     MongoDB's router: drivers send no retryable writes to a standalone, and a replica set has to know its address."""
     now = datetime.datetime.now(datetime.UTC)
-    return {"helloOk": True, "isWritablePrimary" if name == "hello" else "ismaster": not topology or topology.leads,
-            **({"msg": "isdbgrid"} if topology is None else _replica_set(topology, now)),
-            "maxBsonObjectSize": DOCUMENT_BYTES_MAX, "maxMessageSizeBytes": MESSAGE_BYTES_MAX,
-            "maxWriteBatchSize": 100_000, "localTime": now, "logicalSessionTimeoutMinutes": IDLE_MINUTES,
-            "minWireVersion": 0, "maxWireVersion": WIRE_VERSION, "readOnly": False, "ok": 1.0}
+    return {
+        "helloOk": True,
+        "isWritablePrimary" if name == "hello" else "ismaster": not topology or topology.leads,
+        **({"msg": "isdbgrid"} if topology is None else _replica_set(topology, now)),
+        "maxBsonObjectSize": DOCUMENT_BYTES_MAX,
+        "maxMessageSizeBytes": MESSAGE_BYTES_MAX,
+        "maxWriteBatchSize": 100_000,
+        "localTime": now,
+        "logicalSessionTimeoutMinutes": IDLE_MINUTES,
+        "minWireVersion": 0,
+        "maxWireVersion": WIRE_VERSION,
+        "readOnly": False,
+        "ok": 1.0,
+    }
 
 
 def _replica_set(topology: Topology, now: datetime.datetime) -> dict[str, Any]:
     """A follower catches up before each read, so it is never stale; without a leader it cannot read."""
-    fields: dict[str, Any] = {"setName": SET_NAME, "setVersion": 1, "hosts": topology.addresses,
-                              "secondary": topology.leader is not None and not topology.leads,
-                              "lastWrite": {"lastWriteDate": now}}
+    fields: dict[str, Any] = {
+        "setName": SET_NAME,
+        "setVersion": 1,
+        "hosts": topology.addresses,
+        "secondary": topology.leader is not None and not topology.leads,
+        "lastWrite": {"lastWriteDate": now},
+    }
     if topology.leader is not None:
         fields["primary"] = topology.leader
-    if topology.leads:                                       # by it, drivers tell a new leader from a deposed one
+    if topology.leads:  # by it, drivers tell a new leader from a deposed one
         fields["electionId"] = ObjectId(topology.term.to_bytes(12, "big"))
     return fields
 
@@ -51,20 +65,33 @@ def check_write_concern(copies: int | str, topology: Topology | None) -> None:
     if topology is None:
         raise BadValue("cannot use 'w' > 1 when a host is not replicated")
     if copies > topology.majority:
-        raise UnsatisfiableWriteConcern(f"a write is acknowledged when {topology.majority} nodes have it, so 'w' "
-                                        f"cannot be {copies}: use 'majority'")
+        raise UnsatisfiableWriteConcern(
+            f"a write is acknowledged when {topology.majority} nodes have it, so 'w' cannot be {copies}: use 'majority'"
+        )
 
 
 def build_info() -> dict[str, Any]:
-    return {"version": "8.0.0", "versionArray": [8, 0, 0, 0], "modules": [], "phantomdb": __version__, "bits": 64,
-            "maxBsonObjectSize": DOCUMENT_BYTES_MAX, "ok": 1.0}
+    return {
+        "version": "8.0.0",
+        "versionArray": [8, 0, 0, 0],
+        "modules": [],
+        "phantomdb": __version__,
+        "bits": 64,
+        "maxBsonObjectSize": DOCUMENT_BYTES_MAX,
+        "ok": 1.0,
+    }
 
 
 def status(name: str) -> dict[str, Any]:
     """A short answer to the request that tools send when they connect."""
     if name == "serverStatus":
-        return {"version": "8.0.0", "process": "phantomdb", "localTime": datetime.datetime.now(datetime.UTC),
-                "storageEngine": {"name": "phantomdb", "persistent": True}, "ok": 1.0}
+        return {
+            "version": "8.0.0",
+            "process": "phantomdb",
+            "localTime": datetime.datetime.now(datetime.UTC),
+            "storageEngine": {"name": "phantomdb", "persistent": True},
+            "ok": 1.0,
+        }
     if name == "getCmdLineOpts":
         return {"argv": ["phantomdb"], "parsed": {}, "ok": 1.0}
     return {"featureCompatibilityVersion": {"version": "8.0"}, "enableTestCommands": False, "ok": 1.0}

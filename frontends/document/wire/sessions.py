@@ -6,6 +6,7 @@
 
 Memory holds the open transaction. What was committed is told by receipts (node.py), after a restart or an election too.
 """
+
 from __future__ import annotations
 
 import threading
@@ -29,10 +30,10 @@ if TYPE_CHECKING:
     from phantomdb.frontends.document.wire.node import Node
     from phantomdb.plugin.sessions import Cancellation
 
-IDLE_MINUTES = 30                        # after which a session is forgotten, as in MongoDB
-ORPHAN_S = 60.0                          # how long a transaction waits once its last connection has closed
-SESSIONS_MAX = 100_000                   # beyond that, those without a transaction are forgotten early
-WAIT_S = 0.05                            # between two looks whether a waiting command was cancelled
+IDLE_MINUTES = 30  # after which a session is forgotten, as in MongoDB
+ORPHAN_S = 60.0  # how long a transaction waits once its last connection has closed
+SESSIONS_MAX = 100_000  # beyond that, those without a transaction are forgotten early
+WAIT_S = 0.05  # between two looks whether a waiting command was cancelled
 
 
 class Connection(Protocol):
@@ -43,14 +44,14 @@ class ClientSession:
     """Its commands run one at a time, inside turn()."""
 
     def __init__(self, user: str, identity: bytes) -> None:
-        self.name = user.encode() + b"\0" + identity         # of its receipts
+        self.name = user.encode() + b"\0" + identity  # of its receipts
         self.transaction: Context | None = None
-        self._uncount: Callable[[], None] = lambda: None     # takes the transaction off the server's count
+        self._uncount: Callable[[], None] = lambda: None  # takes the transaction off the server's count
         self._mutex = threading.Lock()
-        self._number = -1                                    # the newest one
-        self._is_committed = False                           # the transaction of that number; it may have no receipt
+        self._number = -1  # the newest one
+        self._is_committed = False  # the transaction of that number; it may have no receipt
         self._used_s = time.monotonic()
-        self._connection: Connection | None = None           # the last that used it
+        self._connection: Connection | None = None  # the last that used it
         self._running: Cancellation | None = None
 
     @contextmanager
@@ -70,10 +71,12 @@ class ClientSession:
         """Makes `number` the newest, and returns whether it is committed. May raise TransactionTooOld."""
         if number == self._number and self.transaction is not None:
             return False
-        committed = node.newest_receipt(context.session, self.name)      # another leader may have written it
+        committed = node.newest_receipt(context.session, self.name)  # another leader may have written it
         if number < (newest := max(self._number, committed)):
-            raise TransactionTooOld(f"Cannot start transaction {number} on this session because a newer transaction "
-                                    f"with txnNumber {newest} has already started on it")
+            raise TransactionTooOld(
+                f"Cannot start transaction {number} on this session because a newer transaction "
+                f"with txnNumber {newest} has already started on it"
+            )
         if number > self._number:
             self.abort()
             self._number, self._is_committed = number, False

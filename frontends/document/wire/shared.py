@@ -3,6 +3,7 @@
 A client takes whichever connection is free, and its pool may close any, so neither a cursor nor a transaction belongs
 to one. No message says that a client has died: what it leaves behind expires.
 """
+
 from __future__ import annotations
 
 import threading
@@ -14,7 +15,7 @@ from phantomdb.frontends.document.wire.cursors import Cursors
 from phantomdb.frontends.document.wire.sessions import ClientSessions
 from phantomdb.plugin.errors import PhantomError
 
-EXPIRE_S = 10.0                          # between two looks for what has expired
+EXPIRE_S = 10.0  # between two looks for what has expired
 
 
 class Shared:
@@ -22,7 +23,7 @@ class Shared:
 
     def __init__(self, cursors: Cursors) -> None:
         self.cursors, self.sessions = cursors, ClientSessions()
-        self._mutex = threading.Lock()                       # guards the timer
+        self._mutex = threading.Lock()  # guards the timer
         self._timer: threading.Timer | None = None
 
     def watch(self) -> None:
@@ -47,6 +48,6 @@ def _ring(reference: weakref.ref[Shared]) -> None:
     if (shared := reference()) is not None:
         with shared._mutex:
             shared._timer = None
-        with suppress(PhantomError):                         # the database is closed
+        with suppress(PhantomError):  # the database is closed
             shared.expire(time.monotonic())
         shared.watch()

@@ -7,6 +7,7 @@
 Rows are grouped by the attributes that the request selects below `key` or orders by. The rows of a relation have both
 fields, too: there they are a correlated subquery of the outer row.
 """
+
 from __future__ import annotations
 
 from collections.abc import Sequence
@@ -45,17 +46,26 @@ class Aggregates:
 
     def field(self, entity: Entity, origin: Origin) -> GraphQLField:
         type_ = self._type(entity)
-        return GraphQLField(GraphQLNonNull(type_), self._inputs.where_argument(entity),
-                            extensions={SCHEMA_FIELD: AggregateField(entity, origin, type_, is_grouped=False)})
+        return GraphQLField(
+            GraphQLNonNull(type_),
+            self._inputs.where_argument(entity),
+            extensions={SCHEMA_FIELD: AggregateField(entity, origin, type_, is_grouped=False)},
+        )
 
     def groups_field(self, entity: Entity, origin: Origin) -> GraphQLField:
-        arguments = {**self._inputs.where_argument(entity),
-                     "having": GraphQLArgument(self._inputs.group_where(entity)),
-                     "orderBy": GraphQLArgument(GraphQLList(GraphQLNonNull(self._inputs.group_order(entity)))),
-                     "limit": GraphQLArgument(GraphQLInt), "offset": GraphQLArgument(GraphQLInt)}
+        arguments = {
+            **self._inputs.where_argument(entity),
+            "having": GraphQLArgument(self._inputs.group_where(entity)),
+            "orderBy": GraphQLArgument(GraphQLList(GraphQLNonNull(self._inputs.group_order(entity)))),
+            "limit": GraphQLArgument(GraphQLInt),
+            "offset": GraphQLArgument(GraphQLInt),
+        }
         type_ = self._type(entity, is_grouped=True)
-        return GraphQLField(GraphQLNonNull(GraphQLList(GraphQLNonNull(type_))), arguments,
-                            extensions={SCHEMA_FIELD: AggregateField(entity, origin, type_, is_grouped=True)})
+        return GraphQLField(
+            GraphQLNonNull(GraphQLList(GraphQLNonNull(type_))),
+            arguments,
+            extensions={SCHEMA_FIELD: AggregateField(entity, origin, type_, is_grouped=True)},
+        )
 
     def _type(self, entity: Entity, *, is_grouped: bool = False) -> GraphQLObjectType:
         kind = "Group" if is_grouped else "Aggregate"
@@ -63,15 +73,24 @@ class Aggregates:
         if object_type is None:
             fields = {"count": GraphQLField(GraphQLNonNull(GraphQLInt), description="Rows.")}
             if is_grouped:
-                key = {name: GraphQLField(self._inputs.value_type(item.type))
-                       for name, item in entity.attributes.items()}
-                fields = {"key": GraphQLField(
-                    GraphQLNonNull(GraphQLObjectType(entity.types.of(entity, "GroupKey"), key)),
-                    description="Rows are grouped by the attributes selected here."), **fields}
-            fields |= {name: GraphQLField(GraphQLNonNull(type_)) for name in FUNCTIONS
-                       if (type_ := self._values(entity, name)) is not None}
+                key = {
+                    name: GraphQLField(self._inputs.value_type(item.type)) for name, item in entity.attributes.items()
+                }
+                fields = {
+                    "key": GraphQLField(
+                        GraphQLNonNull(GraphQLObjectType(entity.types.of(entity, "GroupKey"), key)),
+                        description="Rows are grouped by the attributes selected here.",
+                    ),
+                    **fields,
+                }
+            fields |= {
+                name: GraphQLField(GraphQLNonNull(type_))
+                for name in FUNCTIONS
+                if (type_ := self._values(entity, name)) is not None
+            }
             object_type = self._types[kind, entity.relation.id] = GraphQLObjectType(
-                entity.types.of(entity, kind), fields)
+                entity.types.of(entity, kind), fields
+            )
         return object_type
 
     def _values(self, entity: Entity, function: str) -> GraphQLObjectType | None:
@@ -80,8 +99,10 @@ class Aggregates:
         key = kind, entity.relation.id
         if key not in self._types:
             is_count = function == "countDistinct"
-            fields = {name: GraphQLField(GraphQLNonNull(GraphQLInt) if is_count else self._inputs.value_type(type_))
-                      for name, type_ in result_types(function, entity).items()}
+            fields = {
+                name: GraphQLField(GraphQLNonNull(GraphQLInt) if is_count else self._inputs.value_type(type_))
+                for name, type_ in result_types(function, entity).items()
+            }
             self._types[key] = GraphQLObjectType(entity.types.of(entity, kind), fields) if fields else None
         object_type: GraphQLObjectType | None = self._types[key]
         return object_type
@@ -93,8 +114,9 @@ class AggregateField(SchemaField, Struct, frozen=True):
     type: GraphQLObjectType
     is_grouped: bool
 
-    def member(self, selection: Selection, source: RowSource, nodes: Sequence[FieldNode], arguments: Arguments
-               ) -> Member:
+    def member(
+        self, selection: Selection, source: RowSource, nodes: Sequence[FieldNode], arguments: Arguments
+    ) -> Member:
         compiler, builder = selection.compiler, selection.compiler.builder
         target, link = rows_of(source, self.entity, self.origin, arguments)
         groups = Groups(target)
@@ -104,15 +126,20 @@ class AggregateField(SchemaField, Struct, frozen=True):
         order, having = groups.order(arguments.get("orderBy") or ()), groups.having(arguments.get("having"))
         test = builder.both(link, where(target, arguments.get("where")))
         node = target.node()
-        node = plan.Aggregate(node if test is None else plan.Filter(node, test), tuple(groups.keys.values()),
-                              tuple(groups.aggregates.values()))
+        node = plan.Aggregate(
+            node if test is None else plan.Filter(node, test),
+            tuple(groups.keys.values()),
+            tuple(groups.aggregates.values()),
+        )
         if groups.rows.items:
             node = plan.Project(node, (*[plan.Item(column, column) for column in outputs(node)], *groups.rows.items))
         if self.is_grouped:
             node = node if having is None else plan.Filter(node, having)
             node = plan.Sort(node, builder.ordered(order)) if order else node
-            limit, offset = (None if arguments.get(name) is None else value_of(builder, arguments[name], INT)
-                             for name in ("limit", "offset"))
+            limit, offset = (
+                None if arguments.get(name) is None else value_of(builder, arguments[name], INT)
+                for name in ("limit", "offset")
+            )
             node = node if limit is None and offset is None else plan.Limit(node, limit, offset)
         index = selection.output_index(selection.computed(groups.rows.rows(node), "groups"))
         if self.is_grouped:

@@ -10,6 +10,7 @@ Aggregates over a relation can filter and order rows:
     flight(where: {bookingAggregate: {count: {gt: 5}, where: {paid: {eq: true}}}})         EXISTS, over an aggregate
     flight(orderBy: [{bookingAggregate: {sum: {price: DESC}}}])                            a join of the groups
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
@@ -43,14 +44,20 @@ from phantomdb.plugin.values import BOOL, INT, Kind
 class AttributeField(SchemaField, Struct, frozen=True):
     attribute: Attribute
 
-    def member(self, selection: Selection, source: RowSource, nodes: Sequence[FieldNode], arguments: Arguments
-               ) -> Member:
+    def member(
+        self, selection: Selection, source: RowSource, nodes: Sequence[FieldNode], arguments: Arguments
+    ) -> Member:
         item, value, path = self.attribute, source.value(self.attribute), arguments.get("path")
         shape = shape_of(item.type)
         if source.entity.is_collection:
-            shape = identity_shape_of(item.type) if not item.path else shape if value.type.kind is not Kind.ANY else \
-                loose_shape_of(item.type)
-        if path is not None:                                 # into a JSON value
+            shape = (
+                identity_shape_of(item.type)
+                if not item.path
+                else shape
+                if value.type.kind is not Kind.ANY
+                else loose_shape_of(item.type)
+            )
+        if path is not None:  # into a JSON value
             value = at_path(source.builder, value, path)
         return Member(selection.output_index(value), WHOLE_ROW, shape, item.is_nullable or path is not None)
 
@@ -60,8 +67,9 @@ class RowField(SchemaField, Struct, frozen=True):
 
     relation: Relation
 
-    def member(self, selection: Selection, source: RowSource, nodes: Sequence[FieldNode], arguments: Arguments
-               ) -> Member:
+    def member(
+        self, selection: Selection, source: RowSource, nodes: Sequence[FieldNode], arguments: Arguments
+    ) -> Member:
         relation, compiler = self.relation, selection.compiler
         target = selection.join(source, relation)
         presence = selection.output_index(target.value(relation.target_attributes[0]))
@@ -75,8 +83,9 @@ class RowsField(SchemaField, Struct, frozen=True):
     entity: Entity
     origin: Origin = None
 
-    def member(self, selection: Selection, source: RowSource, nodes: Sequence[FieldNode], arguments: Arguments
-               ) -> Member:
+    def member(
+        self, selection: Selection, source: RowSource, nodes: Sequence[FieldNode], arguments: Arguments
+    ) -> Member:
         target, test = rows_of(source, self.entity, self.origin, arguments)
         rows, node, shape = select_rows(Selection(target), nodes, arguments, test)
         index = selection.output_index(selection.computed(rows.rows(node), self.entity.name))
@@ -85,8 +94,9 @@ class RowsField(SchemaField, Struct, frozen=True):
     def root(self, compiler: Compiler, name: str, nodes: Sequence[FieldNode], arguments: Arguments) -> CompiledField:
         source, _ = rows_of(RowSource(compiler, None), self.entity, self.origin, arguments)
         rows, node, shape = select_rows(Selection(source), nodes, arguments, None)
-        return CompiledField(name, nodes, rows.query(node), shape, False, lambda fetched: fetched,
-                             frozenset(compiler.tables))
+        return CompiledField(
+            name, nodes, rows.query(node), shape, False, lambda fetched: fetched, frozenset(compiler.tables)
+        )
 
 
 class KeyField(SchemaField, Struct, frozen=True):
@@ -99,36 +109,57 @@ class KeyField(SchemaField, Struct, frozen=True):
         return row_field(compiler, name, nodes, self.entity, lambda source: key_test(source, self.key, arguments))
 
 
-def row_field(compiler: Compiler, name: str, nodes: Sequence[FieldNode], entity: Entity,
-              test: Callable[[RowSource], plan.Expression | None]) -> CompiledField:
+def row_field(
+    compiler: Compiler,
+    name: str,
+    nodes: Sequence[FieldNode],
+    entity: Entity,
+    test: Callable[[RowSource], plan.Expression | None],
+) -> CompiledField:
     """A root field with the single row that passes the test."""
     rows = Selection(RowSource(compiler, entity))
     shape = compiler.object(rows, rows.source, compiler.schema.object_type(entity), nodes)
     node = rows.node(test(rows.source), (), None, None)
-    return CompiledField(name, nodes, rows.query(node), shape, True, lambda fetched: fetched[0] if fetched else None,
-                         frozenset(compiler.tables))
+    return CompiledField(
+        name,
+        nodes,
+        rows.query(node),
+        shape,
+        True,
+        lambda fetched: fetched[0] if fetched else None,
+        frozenset(compiler.tables),
+    )
 
 
 def key_test(source: RowSource, key: Key, arguments: Arguments) -> plan.Expression:
     """Whether a row has the key in the arguments."""
     builder = source.builder
-    test = builder.both(*(builder.compare("=", source.value(item),
-                                          value_of(builder, arguments[item.name], scalar_of(item.type).type))
-                          for item in key.attributes))
+    test = builder.both(
+        *(
+            builder.compare("=", source.value(item), value_of(builder, arguments[item.name], scalar_of(item.type).type))
+            for item in key.attributes
+        )
+    )
     assert test is not None
     return test
 
 
-def select_rows(rows: Selection, nodes: Sequence[FieldNode], arguments: Arguments, test: plan.Expression | None
-             ) -> tuple[Selection, plan.Node, JsonShape]:
+def select_rows(
+    rows: Selection, nodes: Sequence[FieldNode], arguments: Arguments, test: plan.Expression | None
+) -> tuple[Selection, plan.Node, JsonShape]:
     """(rows, their plan, shape of the list) for the arguments of a list and a `test`."""
     source, compiler = rows.source, rows.compiler
     compiler.meter.add_list(arguments.get("limit"))
     shape = compiler.object(rows, source, compiler.schema.object_type(source.entity), nodes)
     before = Selection(source)
     order = order_of(before, arguments.get("orderBy") or ())
-    node = rows.node(compiler.builder.both(test, where(source, arguments.get("where"))), order,
-                     row_count(compiler, arguments), rows_skipped(compiler, arguments), before)
+    node = rows.node(
+        compiler.builder.both(test, where(source, arguments.get("where"))),
+        order,
+        row_count(compiler, arguments),
+        rows_skipped(compiler, arguments),
+        before,
+    )
     return rows, node, compiler.list_shape(shape)
 
 
@@ -151,6 +182,7 @@ def row_count(compiler: Compiler, arguments: Arguments) -> plan.Expression | Non
 
 # -------------------------------------------------------------------- where
 
+
 def where(source: RowSource, conditions: Mapping[str, Any] | None) -> plan.Expression | None:
     """All conditions of a where; None: there are none."""
     builder = source.builder
@@ -170,12 +202,14 @@ def where(source: RowSource, conditions: Mapping[str, Any] | None) -> plan.Expre
     return builder.both(*terms)
 
 
-def _attribute_condition(source: RowSource, attribute: Attribute, tests: Mapping[str, Any] | None
-                         ) -> plan.Expression | None:
+def _attribute_condition(
+    source: RowSource, attribute: Attribute, tests: Mapping[str, Any] | None
+) -> plan.Expression | None:
     if tests is None or not attribute.members:
         return None if tests is None else condition(source.builder, source.value(attribute), attribute, dict(tests))
-    return source.builder.both(*(_attribute_condition(source, member, tests.get(member.name))
-                                 for member in attribute.members))
+    return source.builder.both(
+        *(_attribute_condition(source, member, tests.get(member.name)) for member in attribute.members)
+    )
 
 
 def _exists(source: RowSource, relation: Relation, tests: Mapping[str, Any]) -> plan.Expression:
@@ -227,14 +261,18 @@ def _require_tests(path: str, attribute: Attribute, tests: Mapping[str, Any] | N
     for name, inner in tests.items():
         if name in members:
             _require_tests(f"{path}.{name}", members[name], inner)
-        elif name == AT and (not inner or any(len(item) == 1 for item in inner)):        # a path alone
+        elif name == AT and (not inner or any(len(item) == 1 for item in inner)):  # a path alone
             raise _missing_condition(f"{path}.{name}")
 
 
 def require_aggregates(name: str, conditions: Mapping[str, Any]) -> None:
     """GraphQLError: an aggregate has no test."""
-    tests = [inner for function, item in conditions.items() if function != "where"
-             for inner in ([item] if function == "count" else (item or {"": None}).values())]
+    tests = [
+        inner
+        for function, item in conditions.items()
+        if function != "where"
+        for inner in ([item] if function == "count" else (item or {"": None}).values())
+    ]
     if not tests or not all(tests):
         raise _missing_condition(name)
 
@@ -244,6 +282,7 @@ def _missing_condition(name: str) -> GraphQLError:
 
 
 # -------------------------------------------------------------------- orderBy
+
 
 def order_of(rows: Selection, order: Sequence[Mapping[str, Any]]) -> list[plan.SortKey]:
     """The keys of orderBy, then the primary key, so that the order of rows is always the same. Joins the other tables
@@ -271,8 +310,9 @@ def order_of(rows: Selection, order: Sequence[Mapping[str, Any]]) -> list[plan.S
     return list(keys.values())
 
 
-def _aggregate_key(rows: Selection, source: RowSource, relation: Relation, order: Mapping[str, Any]
-                   ) -> tuple[plan.Expression, Any]:
+def _aggregate_key(
+    rows: Selection, source: RowSource, relation: Relation, order: Mapping[str, Any]
+) -> tuple[plan.Expression, Any]:
     """(expression, order) for rows that are ordered by an aggregate over a relation."""
     [(function, value)] = order.items()
     name = ""

@@ -9,6 +9,7 @@ A cursor holds the values of a row that the rows are ordered by, the primary key
 values, whether or not the row still exists: (miles, id) < (719, 5). So no page skips or repeats a row that existed all
 the time. A page reads one row more than it returns, to know whether there is a next page.
 """
+
 from __future__ import annotations
 
 import zlib
@@ -57,8 +58,8 @@ from phantomdb.plugin.text import (
 )
 from phantomdb.plugin.values import BIGINT, BOOL, Kind, Type, common_type
 
-DEFAULT_PAGE_ROWS = 100                  # without `first` and `last`
-PAGE_ARGUMENTS = ("first", "last")       # numbers on which a plan depends
+DEFAULT_PAGE_ROWS = 100  # without `first` and `last`
+PAGE_ARGUMENTS = ("first", "last")  # numbers on which a plan depends
 
 
 def _read_cursor(text: Any) -> PackedValues:
@@ -66,12 +67,18 @@ def _read_cursor(text: Any) -> PackedValues:
     return unpack(text, "a cursor of a connection")
 
 
-CURSOR = scalar_type("Cursor", _read_cursor, lambda node, _: _read_cursor(getattr(node, "value", None)),
-                     "A position in a connection.")
-PAGE_INFO = GraphQLObjectType("PageInfo", {
-    "hasNextPage": GraphQLField(GraphQLNonNull(GraphQLBoolean)),
-    "hasPreviousPage": GraphQLField(GraphQLNonNull(GraphQLBoolean)),
-    "startCursor": GraphQLField(CURSOR), "endCursor": GraphQLField(CURSOR)})
+CURSOR = scalar_type(
+    "Cursor", _read_cursor, lambda node, _: _read_cursor(getattr(node, "value", None)), "A position in a connection."
+)
+PAGE_INFO = GraphQLObjectType(
+    "PageInfo",
+    {
+        "hasNextPage": GraphQLField(GraphQLNonNull(GraphQLBoolean)),
+        "hasPreviousPage": GraphQLField(GraphQLNonNull(GraphQLBoolean)),
+        "startCursor": GraphQLField(CURSOR),
+        "endCursor": GraphQLField(CURSOR),
+    },
+)
 
 
 class Connections:
@@ -83,23 +90,35 @@ class Connections:
 
     def field(self, entity: Entity, origin: Origin) -> GraphQLField:
         inputs, type_ = self._schema.inputs, self._type(entity)
-        arguments = {"first": GraphQLArgument(GraphQLInt), "after": GraphQLArgument(CURSOR),
-                     "last": GraphQLArgument(GraphQLInt), "before": GraphQLArgument(CURSOR),
-                     **inputs.where_argument(entity), **inputs.order_argument(entity)}
-        return GraphQLField(GraphQLNonNull(type_), arguments,
-                            extensions={SCHEMA_FIELD: ConnectionField(entity, origin, type_)})
+        arguments = {
+            "first": GraphQLArgument(GraphQLInt),
+            "after": GraphQLArgument(CURSOR),
+            "last": GraphQLArgument(GraphQLInt),
+            "before": GraphQLArgument(CURSOR),
+            **inputs.where_argument(entity),
+            **inputs.order_argument(entity),
+        }
+        return GraphQLField(
+            GraphQLNonNull(type_), arguments, extensions={SCHEMA_FIELD: ConnectionField(entity, origin, type_)}
+        )
 
     def _type(self, entity: Entity) -> GraphQLObjectType:
         object_type = self._types.get(entity.relation.id)
         if object_type is None:
             node = self._schema.object_type(entity)
-            edge = GraphQLObjectType(entity.types.of(entity, "Edge"), {
-                "cursor": GraphQLField(GraphQLNonNull(CURSOR)), "node": GraphQLField(GraphQLNonNull(node))})
-            object_type = self._types[entity.relation.id] = GraphQLObjectType(entity.types.of(entity, "Connection"), {
-                "edges": GraphQLField(GraphQLNonNull(GraphQLList(GraphQLNonNull(edge)))),
-                "nodes": GraphQLField(GraphQLNonNull(GraphQLList(GraphQLNonNull(node)))),
-                "pageInfo": GraphQLField(GraphQLNonNull(PAGE_INFO)),
-                "totalCount": GraphQLField(GraphQLNonNull(GraphQLInt), description="Rows on all pages together.")})
+            edge = GraphQLObjectType(
+                entity.types.of(entity, "Edge"),
+                {"cursor": GraphQLField(GraphQLNonNull(CURSOR)), "node": GraphQLField(GraphQLNonNull(node))},
+            )
+            object_type = self._types[entity.relation.id] = GraphQLObjectType(
+                entity.types.of(entity, "Connection"),
+                {
+                    "edges": GraphQLField(GraphQLNonNull(GraphQLList(GraphQLNonNull(edge)))),
+                    "nodes": GraphQLField(GraphQLNonNull(GraphQLList(GraphQLNonNull(node)))),
+                    "pageInfo": GraphQLField(GraphQLNonNull(PAGE_INFO)),
+                    "totalCount": GraphQLField(GraphQLNonNull(GraphQLInt), description="Rows on all pages together."),
+                },
+            )
         return object_type
 
 
@@ -110,8 +129,9 @@ class ConnectionField(SchemaField, Struct, frozen=True):
     origin: Origin
     type: GraphQLObjectType
 
-    def member(self, selection: Selection, source: RowSource, nodes: Sequence[FieldNode], arguments: Arguments
-               ) -> Member:
+    def member(
+        self, selection: Selection, source: RowSource, nodes: Sequence[FieldNode], arguments: Arguments
+    ) -> Member:
         compiler, builder = selection.compiler, selection.compiler.builder
         size, is_backward = _size(arguments)
         compiler.meter.add_list(size)
@@ -123,8 +143,10 @@ class ConnectionField(SchemaField, Struct, frozen=True):
         test = builder.both(link, where(target, arguments.get("where")))
         total = self._total(selection, source, arguments) if shapes.has_total else -1
         edges = builder.both(
-            test, _after_cursor(target, order, shapes.order_id, arguments.get("after"), is_reversed=False),
-            _after_cursor(target, order, shapes.order_id, arguments.get("before"), is_reversed=True))
+            test,
+            _after_cursor(target, order, shapes.order_id, arguments.get("after"), is_reversed=False),
+            _after_cursor(target, order, shapes.order_id, arguments.get("before"), is_reversed=True),
+        )
         read = [_reversed(key) for key in order] if is_backward else order
         node = rows.node(edges, read, builder.literal(size + 1), None, before)
         index = selection.output_index(selection.computed(rows.rows(node), self.entity.name))
@@ -139,8 +161,9 @@ class ConnectionField(SchemaField, Struct, frozen=True):
         test = builder.both(link, where(target, arguments.get("where")))
         node = target.node()
         count = builder.column(BIGINT, "count")
-        counted = plan.Aggregate(node if test is None else plan.Filter(node, test), (),
-                                 (plan.Item(count, builder.aggregate("count", [])),))
+        counted = plan.Aggregate(
+            node if test is None else plan.Filter(node, test), (), (plan.Item(count, builder.aggregate("count", [])),)
+        )
         return selection.output_index(plan.Subquery(BIGINT, plan.SubqueryKind.SCALAR, counted, (count,)))
 
 
@@ -157,42 +180,62 @@ def _size(arguments: Arguments) -> tuple[int, bool]:
 
 def _page(index: int, total: int, size: int, is_backward: bool, has_cursor: bool) -> Callable[[Any], Any]:
     """A function from the outer row to (rows, has a next page, has a previous page, first row, last row, total)."""
+
     def page(row: Any) -> Any:
         rows = row[index]
         is_more = len(rows) > size
         rows = rows[:size]
         if is_backward:
             rows.reverse()
-        return (rows, has_cursor if is_backward else is_more, is_more if is_backward else has_cursor,
-                rows[0] if rows else None, rows[-1] if rows else None, row[total] if total >= 0 else None)
+        return (
+            rows,
+            has_cursor if is_backward else is_more,
+            is_more if is_backward else has_cursor,
+            rows[0] if rows else None,
+            rows[-1] if rows else None,
+            row[total] if total >= 0 else None,
+        )
+
     return page
 
 
 class _Shapes:
     """The shapes that write the tuple of _page()."""
 
-    def __init__(self, rows: Selection, order: Sequence[plan.SortKey], type_: GraphQLObjectType,
-                 nodes: Sequence[FieldNode]) -> None:
+    def __init__(
+        self, rows: Selection, order: Sequence[plan.SortKey], type_: GraphQLObjectType, nodes: Sequence[FieldNode]
+    ) -> None:
         self._compiler, self._entity, self._nodes = rows.compiler, rows.source.entity, nodes
         self._rows = rows
-        self.order_id = zlib.crc32(repr([
-            (self._entity.relation.id, *_named(key.expression), key.is_descending, key.nulls_first)
-            for key in order]).encode())
+        self.order_id = zlib.crc32(
+            repr(
+                [
+                    (self._entity.relation.id, *_named(key.expression), key.is_descending, key.nulls_first)
+                    for key in order
+                ]
+            ).encode()
+        )
         indexes = [rows.output_index(key.expression) for key in order]
 
         def text(row: Any) -> str:
             return pack(self.order_id, [row[index] for index in indexes])
+
         self._cursor = ValueShape(json_writer.QUOTED, text)
         self._type: Any = type_
         self._fields = self._compiler.collect_subfields(self._type, nodes)
         self.has_total = any(fields[0].name.value == "totalCount" for fields in self._fields.values())
 
     def connection(self) -> JsonShape:
-        return self._object(self._type, self._fields, {
-            "edges": lambda fields: (0, ListShape(self._edge(fields), False), False),
-            "nodes": lambda fields: (0, ListShape(self._node(fields), False), False),
-            "pageInfo": lambda fields: (WHOLE_ROW, self._page_info(fields), False),
-            "totalCount": lambda fields: (5, ValueShape(json_writer.INTEGER), False)})
+        return self._object(
+            self._type,
+            self._fields,
+            {
+                "edges": lambda fields: (0, ListShape(self._edge(fields), False), False),
+                "nodes": lambda fields: (0, ListShape(self._node(fields), False), False),
+                "pageInfo": lambda fields: (WHOLE_ROW, self._page_info(fields), False),
+                "totalCount": lambda fields: (5, ValueShape(json_writer.INTEGER), False),
+            },
+        )
 
     def _object(self, type_: Any, selected: dict[str, list[FieldNode]], known: dict[str, Any]) -> ObjectShape:
         members = []
@@ -205,39 +248,54 @@ class _Shapes:
         return ObjectShape(members)
 
     def _node(self, nodes: Sequence[FieldNode]) -> JsonShape:
-        return self._compiler.object(self._rows, self._rows.source, self._compiler.schema.object_type(self._entity),
-                                     nodes)
+        return self._compiler.object(
+            self._rows, self._rows.source, self._compiler.schema.object_type(self._entity), nodes
+        )
 
     def _edge(self, nodes: Sequence[FieldNode]) -> JsonShape:
         type_ = self._type.fields["edges"].type.of_type.of_type.of_type
-        return self._object(type_, self._compiler.collect_subfields(type_, nodes), {
-            "cursor": lambda fields: (WHOLE_ROW, self._cursor, False),
-            "node": lambda fields: (WHOLE_ROW, self._node(fields), False)})
+        return self._object(
+            type_,
+            self._compiler.collect_subfields(type_, nodes),
+            {
+                "cursor": lambda fields: (WHOLE_ROW, self._cursor, False),
+                "node": lambda fields: (WHOLE_ROW, self._node(fields), False),
+            },
+        )
 
     def _page_info(self, nodes: Sequence[FieldNode]) -> JsonShape:
         boolean = ValueShape(json_writer.BOOLEAN)
-        return self._object(PAGE_INFO, self._compiler.collect_subfields(PAGE_INFO, nodes), {
-            "hasNextPage": lambda fields: (1, boolean, False), "hasPreviousPage": lambda fields: (2, boolean, False),
-            "startCursor": lambda fields: (3, self._cursor, True), "endCursor": lambda fields: (4, self._cursor, True)})
+        return self._object(
+            PAGE_INFO,
+            self._compiler.collect_subfields(PAGE_INFO, nodes),
+            {
+                "hasNextPage": lambda fields: (1, boolean, False),
+                "hasPreviousPage": lambda fields: (2, boolean, False),
+                "startCursor": lambda fields: (3, self._cursor, True),
+                "endCursor": lambda fields: (4, self._cursor, True),
+            },
+        )
 
 
 def _named(expression: plan.Expression) -> tuple[Kind, str]:
     """Kind and name of a column; a field of documents has the same kind whatever type it is read with."""
     if isinstance(expression, plan.Field):
         return Kind.ANY, "" if expression.path else getattr(expression.document, "name", "")
-    if isinstance(expression, plan.Call):                    # coalesce() of a count
+    if isinstance(expression, plan.Call):  # coalesce() of a count
         return _named(expression.arguments[0])
     return expression.type.kind, getattr(expression, "name", "")
 
 
 # -------------------------------------------------------------------- conditions for the rows behind a cursor
 
+
 def _reversed(key: plan.SortKey) -> plan.SortKey:
     return plan.SortKey(key.expression, not key.is_descending, not key.nulls_first)
 
 
-def _after_cursor(source: RowSource, order: Sequence[plan.SortKey], order_id: int, cursor: PackedValues | None, *,
-                  is_reversed: bool) -> plan.Expression | None:
+def _after_cursor(
+    source: RowSource, order: Sequence[plan.SortKey], order_id: int, cursor: PackedValues | None, *, is_reversed: bool
+) -> plan.Expression | None:
     """Whether a row follows the cursor in the order, or with `is_reversed` precedes it."""
     if cursor is None:
         return None
@@ -248,23 +306,31 @@ def _after_cursor(source: RowSource, order: Sequence[plan.SortKey], order_id: in
     ties: list[plan.Expression] = []
     choices: list[plan.Expression] = []
     for key, cursor_value in zip(keys, cursor.values, strict=True):
-        if cursor_value is not None and isinstance(key.expression, plan.Field) and (
-                common_type([key.expression.type, cursor_value[1]]) is None):
+        if (
+            cursor_value is not None
+            and isinstance(key.expression, plan.Field)
+            and (common_type([key.expression.type, cursor_value[1]]) is None)
+        ):
             raise FieldMismatch(key.expression.path)
         value = None if cursor_value is None else _cursor_literal(source, cursor_value)
         if (after := _after(source, key, value)) is not None:
             both = builder.both(*ties, after)
             assert both is not None
             choices.append(both)
-        ties.append(plan.Call(BOOL, "is null", (key.expression,)) if value is None
-                    else builder.compare("=", key.expression, value))
+        ties.append(
+            plan.Call(BOOL, "is null", (key.expression,))
+            if value is None
+            else builder.compare("=", key.expression, value)
+        )
     if len(choices) < 2:
         return choices[0] if choices else plan.FALSE
     first, bound = keys[0], cursor.values[0]
     test: plan.Expression | None = plan.Call(BOOL, "or", tuple(choices))
-    if bound is not None and not _has_nulls_last(source, first):     # so that an index scan can begin there
-        test = builder.both(builder.compare("<=" if first.is_descending else ">=", first.expression,
-                                            _cursor_literal(source, bound)), test)
+    if bound is not None and not _has_nulls_last(source, first):  # so that an index scan can begin there
+        test = builder.both(
+            builder.compare("<=" if first.is_descending else ">=", first.expression, _cursor_literal(source, bound)),
+            test,
+        )
     return test
 
 

@@ -4,6 +4,7 @@ A function that reads is a part of the plan of its root field, like a column or 
 it has the fields of a table (basic.py, connections.py, aggregates.py). A VOLATILE one runs alone. A second query then
 reads what is selected of its rows, so that their relations show what it has changed.
 """
+
 from __future__ import annotations
 
 from collections.abc import Sequence
@@ -37,8 +38,10 @@ from phantomdb.plugin.values import BIGINT, VOID
 def function_arguments(schema: SchemaBase, routine: Routine) -> dict[str, GraphQLArgument]:
     """An argument without a default is required."""
     types = {name: schema.inputs.value_type(item.type) for name, item in routine.arguments.items()}
-    return {name: GraphQLArgument(GraphQLNonNull(types[name]) if item.default is None else types[name])
-            for name, item in routine.arguments.items()}
+    return {
+        name: GraphQLArgument(GraphQLNonNull(types[name]) if item.default is None else types[name])
+        for name, item in routine.arguments.items()
+    }
 
 
 def function_field(schema: SchemaBase, routine: Routine) -> GraphQLField:
@@ -51,8 +54,12 @@ def function_field(schema: SchemaBase, routine: Routine) -> GraphQLField:
         type_ = GraphQLNonNull(GraphQLList(type_)) if is_set else type_
     if is_set and not routine.is_mutation:
         arguments |= {"limit": GraphQLArgument(GraphQLInt), "offset": GraphQLArgument(GraphQLInt)}
-    return GraphQLField(type_, arguments, description=f"The function {routine.function.signature}.", extensions={
-        SCHEMA_FIELD: (VolatileField if routine.is_mutation else FunctionField)(routine)})
+    return GraphQLField(
+        type_,
+        arguments,
+        description=f"The function {routine.function.signature}.",
+        extensions={SCHEMA_FIELD: (VolatileField if routine.is_mutation else FunctionField)(routine)},
+    )
 
 
 def _value_shape(routine: Routine) -> JsonShape:
@@ -73,8 +80,9 @@ class FunctionField(SchemaField, Struct, frozen=True):
 
     routine: Routine
 
-    def member(self, selection: Selection, source: RowSource, nodes: Sequence[FieldNode], arguments: Arguments
-               ) -> Member:
+    def member(
+        self, selection: Selection, source: RowSource, nodes: Sequence[FieldNode], arguments: Arguments
+    ) -> Member:
         routine, compiler = self.routine, selection.compiler
         if routine.entity is not None:
             result = ResultSource(compiler, routine.entity, rows_call(source, routine, arguments))
@@ -83,12 +91,14 @@ class FunctionField(SchemaField, Struct, frozen=True):
             found = rows.rows(rows.node(result.is_present(), (), None, None))
             return Member(selection.output_index(found), WHOLE_ROW, ConvertedShape(_first, shape, True), True)
         if not routine.function.is_set:
-            return Member(selection.output_index(value_call(source, routine, arguments)), WHOLE_ROW,
-                          _value_shape(routine), True)
+            return Member(
+                selection.output_index(value_call(source, routine, arguments)), WHOLE_ROW, _value_shape(routine), True
+            )
         compiler.meter.add_values(arguments.get("limit"))
         call, position = rows_call(source, routine, arguments), compiler.builder.column(BIGINT, "position")
-        node: plan.Node = plan.Sort(plan.TableFunction(call.name, call.arguments, call.columns, position),
-                                    (plan.SortKey(position),))
+        node: plan.Node = plan.Sort(
+            plan.TableFunction(call.name, call.arguments, call.columns, position), (plan.SortKey(position),)
+        )
         count, skipped = row_count(compiler, arguments), rows_skipped(compiler, arguments)
         node = node if count is None and skipped is None else plan.Limit(node, count, skipped)
         values = Selection(source)
@@ -111,7 +121,7 @@ class CompiledCall(Struct, frozen=True):
         executor = run.session.executor
         rows = executor.execute(self.call, run.rows, run.parameters, "").fetchall()
         if self.returned is not None:
-            rows = executor.by_keys(self.returned, run.rows, [*run.parameters, [value for value, in rows]])
+            rows = executor.by_keys(self.returned, run.rows, [*run.parameters, [value for (value,) in rows]])
         return _first(rows) if self.is_nullable else rows
 
 
@@ -122,8 +132,11 @@ class VolatileField(SchemaField, Struct, frozen=True):
         routine, builder, is_set = self.routine, compiler.builder, self.routine.function.is_set
         call = rows_call(RowSource(compiler, None), routine, arguments)
         if routine.entity is None:
-            shape = _values_shape(compiler, routine) if is_set else ConvertedShape(itemgetter(0),
-                                                                                   _value_shape(routine), True)
+            shape = (
+                _values_shape(compiler, routine)
+                if is_set
+                else ConvertedShape(itemgetter(0), _value_shape(routine), True)
+            )
             return CompiledCall(name, nodes, shape, not is_set, plan.Query(call, ("",), call.columns), None)
         value = plan.Item(builder.column(routine.result), builder.row(routine.result, call.columns))
         source = ReturnedSource(compiler, routine.entity, routine.result)
@@ -132,5 +145,11 @@ class VolatileField(SchemaField, Struct, frozen=True):
             compiler.meter.add_list(None)
         shape = compiler.object(rows, source, compiler.schema.object_type(routine.entity), nodes)
         node = rows.node(None if is_set else source.is_present(), list(map(plan.SortKey, source.row_key())), None, None)
-        return CompiledCall(name, nodes, compiler.list_shape(shape) if is_set else shape, not is_set,
-                            plan.Query(plan.Project(call, (value,)), ("",), (value.column,)), rows.query(node))
+        return CompiledCall(
+            name,
+            nodes,
+            compiler.list_shape(shape) if is_set else shape,
+            not is_set,
+            plan.Query(plan.Project(call, (value,)), ("",), (value.column,)),
+            rows.query(node),
+        )

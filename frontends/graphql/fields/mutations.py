@@ -8,6 +8,7 @@
 The input may contain rows of relations: writing.py. All fields of a request are one transaction: if one fails, nothing
 is written, and `data` is null.
 """
+
 from __future__ import annotations
 
 import re
@@ -53,18 +54,31 @@ from phantomdb.plugin.plans import plan
 from phantomdb.plugin.text import JsonShape, ValueShape, json_writer
 from phantomdb.plugin.values import BYTES, array
 
-WRITTEN_ARGUMENTS = ("rows", "set", "inc")   # read when a mutation runs: no plan depends on them
+WRITTEN_ARGUMENTS = ("rows", "set", "inc")  # read when a mutation runs: no plan depends on them
 
 
 def mutations(schema: SchemaBase, entity: Entity) -> list[tuple[int, GraphQLField]]:
     """The fields of Mutation for an entity, in the order of mutation_names(), each with the id of its table or key."""
     fields: list[tuple[int, GraphQLField]] = []
     for number, verb, key in _kinds(entity):
-        type_ = GraphQLNonNull(GraphQLInt) if not entity.row_key else schema.rows_type(entity) if key is None else \
-            schema.object_type(entity)
-        fields.append((number, GraphQLField(
-            type_, _arguments(schema, entity, verb, key), extensions={SCHEMA_FIELD: MutationField(entity, verb, key)},
-            description=None if entity.row_key else "The number of new rows, which this role may not read.")))
+        type_ = (
+            GraphQLNonNull(GraphQLInt)
+            if not entity.row_key
+            else schema.rows_type(entity)
+            if key is None
+            else schema.object_type(entity)
+        )
+        fields.append(
+            (
+                number,
+                GraphQLField(
+                    type_,
+                    _arguments(schema, entity, verb, key),
+                    extensions={SCHEMA_FIELD: MutationField(entity, verb, key)},
+                    description=None if entity.row_key else "The number of new rows, which this role may not read.",
+                ),
+            )
+        )
     return fields
 
 
@@ -76,8 +90,10 @@ def mutation_names(entity: Entity) -> list[tuple[int, str]]:
 
 def _kinds(entity: Entity) -> list[tuple[int, str, Key | None]]:
     verbs = entity.verbs
-    return [*((entity.relation.id, verb, None) for verb in verbs),
-            *((key.index, verb, key) for key in entity.keys for verb in ("update", "delete") if verb in verbs)]
+    return [
+        *((entity.relation.id, verb, None) for verb in verbs),
+        *((key.index, verb, key) for key in entity.keys for verb in ("update", "delete") if verb in verbs),
+    ]
 
 
 def _arguments(schema: SchemaBase, entity: Entity, verb: str, key: Key | None) -> dict[str, GraphQLArgument]:
@@ -92,12 +108,20 @@ def _arguments(schema: SchemaBase, entity: Entity, verb: str, key: Key | None) -
         taken = Names()
         names = {taken.take(_constant(key.name.removeprefix("By"))): key.index for key in entity.upsert_keys}
         by = GraphQLEnumType(entity.types.of(entity, "Key"), names)
-        return {"rows": several(inputs.upsert(entity)),
-                "by": argument(GraphQLNonNull(by), next(iter(names)), "The key that tells whether the row exists.")}
-    wanted = inputs.key_arguments(key) if key is not None else {
-        "where": GraphQLArgument(GraphQLNonNull(inputs.where(entity)), description="{} for all rows.")}
-    return wanted if verb == "delete" else wanted | {
-        name: GraphQLArgument(type_) for name, type_ in inputs.changes(entity).items()}
+        return {
+            "rows": several(inputs.upsert(entity)),
+            "by": argument(GraphQLNonNull(by), next(iter(names)), "The key that tells whether the row exists."),
+        }
+    wanted = (
+        inputs.key_arguments(key)
+        if key is not None
+        else {"where": GraphQLArgument(GraphQLNonNull(inputs.where(entity)), description="{} for all rows.")}
+    )
+    return (
+        wanted
+        if verb == "delete"
+        else wanted | {name: GraphQLArgument(type_) for name, type_ in inputs.changes(entity).items()}
+    )
 
 
 def _constant(name: str) -> str:
@@ -112,11 +136,12 @@ def _require_variables(node: ValueNode, type_: Any, variables: VariableValues) -
         for item in node.values:
             _require_variables(item, type_, variables)
     elif isinstance(node, ObjectValueNode) and isinstance(type_, GraphQLInputObjectType):
-        is_where = type_.name.rstrip(digits).endswith("Where")           # a name that was taken ends with a number
+        is_where = type_.name.rstrip(digits).endswith("Where")  # a name that was taken ends with a number
         for field in node.fields:
             if is_where and isinstance(field.value, VariableNode) and field.value.name.value not in variables.coerced:
-                raise GraphQLError(f"where: ${field.value.name.value} was not given, so more rows would be changed",
-                                   field.value)
+                raise GraphQLError(
+                    f"where: ${field.value.name.value} was not given, so more rows would be changed", field.value
+                )
             _require_variables(field.value, type_.fields[field.name.value].type, variables)
 
 
@@ -161,7 +186,9 @@ class CompiledMutation(Struct, frozen=True):
             if len(rows) < len(set(keys)) and self.schema.rights.has_policies(entity.table):
                 raise InsufficientPrivilege(
                     f'new row violates row-level security policy for table "{entity.table.name}": the role may not '
-                    "read it, so select only __typename", table=entity.table.name)
+                    "read it, so select only __typename",
+                    table=entity.table.name,
+                )
         elif self.schema_field.verb != "delete":
             rows = [()] * len(keys)
         if not entity.row_key:
@@ -194,8 +221,11 @@ class MutationField(SchemaField, Struct, frozen=True):
             rows.output_index(rows.source.column(plan.ROW_KEY))
             if self.verb == "delete":
                 shape = compiler.object(rows, rows.source, type_, nodes)
-            test = where(rows.source, arguments["where"]) if self.key is None else key_test(
-                rows.source, self.key, arguments)
+            test = (
+                where(rows.source, arguments["where"])
+                if self.key is None
+                else key_test(rows.source, self.key, arguments)
+            )
             target = rows.query(rows.node(test, (), None, None))
         if shape is None:
             keys = plan.Parameter(array(BYTES), compiler.parameter_count)
@@ -203,5 +233,13 @@ class MutationField(SchemaField, Struct, frozen=True):
             shape = compiler.object(rows, rows.source, type_, nodes)
             if rows.outputs or not schema.rights.has_policies(self.entity.table):
                 returned = rows.query(rows.node(None, (), None, None))
-        return CompiledMutation(name, nodes, shape if self.key is not None else compiler.list_shape(shape),
-                                self.key is not None, self, schema, target, returned)
+        return CompiledMutation(
+            name,
+            nodes,
+            shape if self.key is not None else compiler.list_shape(shape),
+            self.key is not None,
+            self,
+            schema,
+            target,
+            returned,
+        )

@@ -4,6 +4,7 @@
 
 The id encodes the name of the type and the values of the primary key. Clients should not decode it.
 """
+
 from __future__ import annotations
 
 from collections.abc import Sequence
@@ -39,8 +40,9 @@ from phantomdb.plugin.text import ValueShape, json_writer
 
 
 class NodeIdField(SchemaField):
-    def member(self, selection: Selection, source: RowSource, nodes: Sequence[FieldNode], arguments: Arguments
-               ) -> Member:
+    def member(
+        self, selection: Selection, source: RowSource, nodes: Sequence[FieldNode], arguments: Arguments
+    ) -> Member:
         entity = source.entity
         key = entity.primary_key
         assert key is not None
@@ -48,20 +50,26 @@ class NodeIdField(SchemaField):
 
         def text(row: Any) -> str:
             return pack(entity.type_name, [row[index] for index in indexes])
+
         return Member(WHOLE_ROW, WHOLE_ROW, ValueShape(json_writer.QUOTED, text), False)
 
 
 def id_field() -> GraphQLField:
-    return GraphQLField(GraphQLNonNull(GraphQLID), extensions={SCHEMA_FIELD: NodeIdField()},
-                        description="For Query.node.")
+    return GraphQLField(
+        GraphQLNonNull(GraphQLID), extensions={SCHEMA_FIELD: NodeIdField()}, description="For Query.node."
+    )
 
 
 NODE = GraphQLInterfaceType("Node", {NODE_ID: id_field()}, description="A row with a primary key, or a document.")
 
 
 def node_field() -> GraphQLField:
-    return GraphQLField(NODE, {"id": GraphQLArgument(GraphQLNonNull(GraphQLID))},
-                        extensions={SCHEMA_FIELD: NodeField()}, description=f"The row with this {NODE_ID}.")
+    return GraphQLField(
+        NODE,
+        {"id": GraphQLArgument(GraphQLNonNull(GraphQLID))},
+        extensions={SCHEMA_FIELD: NodeField()},
+        description=f"The row with this {NODE_ID}.",
+    )
 
 
 class NodeField(SchemaField):
@@ -69,7 +77,7 @@ class NodeField(SchemaField):
 
     def root(self, compiler: Compiler, name: str, nodes: Sequence[FieldNode], arguments: Arguments) -> CompiledField:
         argument = arguments["id"]
-        wanted = argument if isinstance(argument, PackedValues) else node_id(argument)   # a variable, or in the text
+        wanted = argument if isinstance(argument, PackedValues) else node_id(argument)  # a variable, or in the text
         entity = next((entity for entity in compiler.schema.entities.values() if entity.type_name == wanted.tag), None)
         key = None if entity is None else entity.primary_key
         if entity is None or key is None or len(key.attributes) != len(wanted.values) or None in wanted.values:
@@ -78,6 +86,12 @@ class NodeField(SchemaField):
 
         def test(source: RowSource) -> plan.Expression | None:
             builder = source.builder
-            return builder.both(*(builder.compare("=", source.value(item), value_of(builder, *value))
-                                  for item, value in pairs if value is not None))
+            return builder.both(
+                *(
+                    builder.compare("=", source.value(item), value_of(builder, *value))
+                    for item, value in pairs
+                    if value is not None
+                )
+            )
+
         return row_field(compiler, name, nodes, entity, test)

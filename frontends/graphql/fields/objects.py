@@ -7,6 +7,7 @@
 
 The plan reads the object as one value; the shape writes only the selected fields.
 """
+
 from __future__ import annotations
 
 from collections.abc import Sequence
@@ -33,9 +34,13 @@ from phantomdb.plugin.values import JSON_NULL
 
 def object_field(entity: Entity, item: Attribute) -> GraphQLField:
     """The field of an attribute with members."""
-    object_type = GraphQLObjectType(entity.types.of(entity, "", item.path), {
-        inner.name: object_field(entity, inner) if inner.members else GraphQLField(output_type(inner.type))
-        for inner in item.members})
+    object_type = GraphQLObjectType(
+        entity.types.of(entity, "", item.path),
+        {
+            inner.name: object_field(entity, inner) if inner.members else GraphQLField(output_type(inner.type))
+            for inner in item.members
+        },
+    )
     return GraphQLField(object_type, extensions={SCHEMA_FIELD: ObjectField(item, object_type)})
 
 
@@ -43,16 +48,21 @@ class ObjectField(SchemaField, Struct, frozen=True):
     attribute: Attribute
     type: GraphQLObjectType
 
-    def member(self, selection: Selection, source: RowSource, nodes: Sequence[FieldNode], arguments: Arguments
-               ) -> Member:
-        return Member(selection.output_index(source.value(self.attribute)), WHOLE_ROW,
-                      _shape(selection.compiler, self.attribute, self.type, nodes), True)
+    def member(
+        self, selection: Selection, source: RowSource, nodes: Sequence[FieldNode], arguments: Arguments
+    ) -> Member:
+        return Member(
+            selection.output_index(source.value(self.attribute)),
+            WHOLE_ROW,
+            _shape(selection.compiler, self.attribute, self.type, nodes),
+            True,
+        )
 
 
 def _shape(compiler: Compiler, item: Attribute, type_: Any, nodes: Sequence[FieldNode]) -> JsonShape:
     known = {inner.name: inner for inner in item.members}
     members: list[tuple[str, int, int, JsonShape, bool]] = []
-    names: list[str] = []                                    # of the selected fields in the document
+    names: list[str] = []  # of the selected fields in the document
     for name, fields in compiler.collect_subfields(type_, nodes).items():
         what = fields[0].name.value
         if what == "__typename":
@@ -60,8 +70,11 @@ def _shape(compiler: Compiler, item: Attribute, type_: Any, nodes: Sequence[Fiel
             continue
         inner = known[what]
         with compiler.meter.field({}):
-            shape = _shape(compiler, inner, type_.fields[what].type, fields) if inner.members else \
-                loose_shape_of(inner.type)
+            shape = (
+                _shape(compiler, inner, type_.fields[what].type, fields)
+                if inner.members
+                else loose_shape_of(inner.type)
+            )
         members.append((name, len(names), WHOLE_ROW, shape, True))
         names.append(inner.path[-1])
 

@@ -17,6 +17,7 @@ The parameters of a computed field are attributes of the row, which the plan the
 arguments in GraphQL, as are all parameters of a root field except `context`. Types come from the annotations. An
 exception is an error of the field; only the text of a GraphQLError or PhantomError leaves the process.
 """
+
 from __future__ import annotations
 
 import datetime
@@ -55,10 +56,17 @@ if TYPE_CHECKING:
     from phantomdb.plugin.sessions import Result, Session
 
 Function = Callable[..., Any]
-CONTEXT = "context"                      # the parameter of a root field that is not an argument in GraphQL
+CONTEXT = "context"  # the parameter of a root field that is not an argument in GraphQL
 
 _TYPES: dict[Any, Type] = {
-    **TYPES_BY_CLASS, int: INT, datetime.datetime: TIMESTAMPTZ, UUID: UUID_TYPE, dict: JSON, Any: JSON, object: JSON}
+    **TYPES_BY_CLASS,
+    int: INT,
+    datetime.datetime: TIMESTAMPTZ,
+    UUID: UUID_TYPE,
+    dict: JSON,
+    Any: JSON,
+    object: JSON,
+}
 
 
 class Context:
@@ -79,7 +87,7 @@ class Resolver(Struct, frozen=True):
     owner: str
     function: Function
     attributes: tuple[str, ...]
-    arguments: Mapping[str, tuple[str, GraphQLArgument]]     # name in GraphQL -> (name of the parameter, argument)
+    arguments: Mapping[str, tuple[str, GraphQLArgument]]  # name in GraphQL -> (name of the parameter, argument)
     type: Type
     is_nullable: bool
     takes_context: bool
@@ -88,8 +96,11 @@ class Resolver(Struct, frozen=True):
     def is_for(self, rights: Rights) -> bool:
         """A root field can do anything, so a role of CREATE ROLE has it only if it is among `roles`, or inherits from
         one that is."""
-        return self.owner not in ("Query", "Mutation") or rights.level is not None or not self.roles.isdisjoint(
-            rights.names)
+        return (
+            self.owner not in ("Query", "Mutation")
+            or rights.level is not None
+            or not self.roles.isdisjoint(rights.names)
+        )
 
     @property
     def name(self) -> str:
@@ -97,9 +108,12 @@ class Resolver(Struct, frozen=True):
 
     def field(self, schema_field: SchemaField) -> GraphQLField:
         type_ = output_type(self.type)
-        return GraphQLField(type_ if self.is_nullable else GraphQLNonNull(type_),
-                            {name: argument for name, (_, argument) in self.arguments.items()},
-                            description=inspect.getdoc(self.function), extensions={SCHEMA_FIELD: schema_field})
+        return GraphQLField(
+            type_ if self.is_nullable else GraphQLNonNull(type_),
+            {name: argument for name, (_, argument) in self.arguments.items()},
+            description=inspect.getdoc(self.function),
+            extensions={SCHEMA_FIELD: schema_field},
+        )
 
     def keywords(self, arguments: Arguments) -> dict[str, Any]:
         """Arguments by the names of their parameters."""
@@ -121,13 +135,24 @@ def resolver(owner: str, function: Function, roles: Iterable[str] = ()) -> Resol
         type_, is_nullable = _type_of(function, hints.get(item.name), item.name)
         argument_type = output_type(type_)
         has_default = item.default is not item.empty
-        arguments[field_name(item.name)] = item.name, argument(
-            argument_type if is_nullable or has_default else GraphQLNonNull(argument_type),
-            item.default if has_default else None)
+        arguments[field_name(item.name)] = (
+            item.name,
+            argument(
+                argument_type if is_nullable or has_default else GraphQLNonNull(argument_type),
+                item.default if has_default else None,
+            ),
+        )
     type_, is_nullable = _type_of(function, hints.get("return"), "return")
-    return Resolver(owner, function, tuple(attributes), arguments, type_, is_nullable,
-                    CONTEXT in inspect.signature(function).parameters,
-                    frozenset([roles] if isinstance(roles, str) else roles))
+    return Resolver(
+        owner,
+        function,
+        tuple(attributes),
+        arguments,
+        type_,
+        is_nullable,
+        CONTEXT in inspect.signature(function).parameters,
+        frozenset([roles] if isinstance(roles, str) else roles),
+    )
 
 
 def _type_of(function: Function, hint: Any, name: str) -> tuple[Type, bool]:
@@ -140,8 +165,10 @@ def _type_of(function: Function, hint: Any, name: str) -> tuple[Type, bool]:
         return array(_type_of(function, get_args(hint)[0], name)[0]), False
     type_ = _TYPES.get(get_origin(hint) or hint)
     if type_ is None:
-        raise InvalidDefinition(f"{function.__name__}: {name} needs an annotation that GraphQL has a type for, such as "
-                                "int, str or list[float]")
+        raise InvalidDefinition(
+            f"{function.__name__}: {name} needs an annotation that GraphQL has a type for, such as "
+            "int, str or list[float]"
+        )
     return type_, hint in (Any, object)
 
 
@@ -155,11 +182,13 @@ class ComputedField(SchemaField, Struct, frozen=True):
     resolver: Resolver
     entity: Entity
 
-    def member(self, selection: Selection, source: RowSource, nodes: Sequence[FieldNode], arguments: Arguments
-               ) -> Member:
+    def member(
+        self, selection: Selection, source: RowSource, nodes: Sequence[FieldNode], arguments: Arguments
+    ) -> Member:
         function, keywords = self.resolver.function, self.resolver.keywords(arguments)
-        indexes = [selection.output_index(source.value(self.entity.attributes[name]))
-                   for name in self.resolver.attributes]
+        indexes = [
+            selection.output_index(source.value(self.entity.attributes[name])) for name in self.resolver.attributes
+        ]
         shape = _shape(self.resolver, lambda row: function(*[row[index] for index in indexes], **keywords))
         return Member(WHOLE_ROW, WHOLE_ROW, shape, self.resolver.is_nullable)
 
@@ -189,10 +218,11 @@ class ResolverField(SchemaField, Struct, frozen=True):
 
     def root(self, compiler: Compiler, name: str, nodes: Sequence[FieldNode], arguments: Arguments) -> CompiledResolver:
         root_type = compiler.schema.graphql.type_map[self.resolver.owner]
-        definition = root_type.fields[nodes[0].name.value]           # type: ignore[attr-defined]
+        definition = root_type.fields[nodes[0].name.value]  # type: ignore[attr-defined]
         resolver = self.resolver
-        return CompiledResolver(name, nodes, _shape(resolver, lambda value: value), resolver.is_nullable, resolver,
-                                definition)
+        return CompiledResolver(
+            name, nodes, _shape(resolver, lambda value: value), resolver.is_nullable, resolver, definition
+        )
 
 
 def computed_field(resolver: Resolver, entity: Entity) -> GraphQLField:

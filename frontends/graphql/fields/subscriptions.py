@@ -10,6 +10,7 @@
 The first two kinds are live queries (core/query/live) with the same plans as queries; _changes is the stream of
 live/hub.py.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
@@ -71,14 +72,23 @@ _NUMBER, _TEXT = ValueShape(json_writer.INTEGER), ValueShape(json_writer.TEXT)
 
 STEP_KIND = GraphQLEnumType("StepKind", dict.fromkeys(("ADDED", "CHANGED", "MOVED", "REMOVED")))
 CHANGE_KIND = GraphQLEnumType("ChangeKind", dict.fromkeys(("INSERTED", "UPDATED", "DELETED", "TRUNCATED")))
-CHANGE = GraphQLObjectType("Change", {
-    "table": GraphQLField(GraphQLNonNull(GraphQLString), description="The name of its field in Query."),
-    "kind": GraphQLField(GraphQLNonNull(CHANGE_KIND)),
-    "old": GraphQLField(_JSON.graphql, description="The row as it was."),
-    "new": GraphQLField(_JSON.graphql, description="The row as it is.")})
-CHANGES = GraphQLObjectType("Changes", {
-    "token": GraphQLField(GraphQLNonNull(_TOKEN.graphql), description="Pass it as `since` to continue from here."),
-    "changes": GraphQLField(GraphQLNonNull(GraphQLList(GraphQLNonNull(CHANGE))))}, description="One commit.")
+CHANGE = GraphQLObjectType(
+    "Change",
+    {
+        "table": GraphQLField(GraphQLNonNull(GraphQLString), description="The name of its field in Query."),
+        "kind": GraphQLField(GraphQLNonNull(CHANGE_KIND)),
+        "old": GraphQLField(_JSON.graphql, description="The row as it was."),
+        "new": GraphQLField(_JSON.graphql, description="The row as it is."),
+    },
+)
+CHANGES = GraphQLObjectType(
+    "Changes",
+    {
+        "token": GraphQLField(GraphQLNonNull(_TOKEN.graphql), description="Pass it as `since` to continue from here."),
+        "changes": GraphQLField(GraphQLNonNull(GraphQLList(GraphQLNonNull(CHANGE)))),
+    },
+    description="One commit.",
+)
 
 
 class SubscribedField:
@@ -86,14 +96,15 @@ class SubscribedField:
 
     name: str
     nodes: Sequence[FieldNode]
-    query: plan.Query | None             # None: _Changes
+    query: plan.Query | None  # None: _Changes
     shape: JsonShape
     is_nullable: bool
-    has_steps = False                    # of a live query, as LiveQuery has it
-    key: int | None = None               # ... and BoundQuery
+    has_steps = False  # of a live query, as LiveQuery has it
+    key: int | None = None  # ... and BoundQuery
 
 
 # -------------------------------------------------------------------- fields of Query
+
 
 class LiveField(SchemaField, Struct, frozen=True):
     """A field of Query as a subscription: a result after each change of its value."""
@@ -113,23 +124,39 @@ class _LiveValue(SubscribedField):
 
 # -------------------------------------------------------------------- steps of a list
 
+
 def steps_field(schema: SchemaBase, entity: Entity, origin: Origin = None) -> GraphQLField:
     step, steps = schema.once(("Deltas", entity.relation.id), lambda: _step_types(schema, entity))
-    return GraphQLField(GraphQLNonNull(steps), schema.inputs.list_arguments(entity),
-                        extensions={SCHEMA_FIELD: StepsField(entity, origin, steps, step)})
+    return GraphQLField(
+        GraphQLNonNull(steps),
+        schema.inputs.list_arguments(entity),
+        extensions={SCHEMA_FIELD: StepsField(entity, origin, steps, step)},
+    )
 
 
 def _step_types(schema: SchemaBase, entity: Entity) -> tuple[GraphQLObjectType, GraphQLObjectType]:
-    step = GraphQLObjectType(entity.types.of(entity, "Delta"), {
-        "kind": GraphQLField(GraphQLNonNull(STEP_KIND)),
-        "place": GraphQLField(GraphQLNonNull(GraphQLInt), description="The row's position after this step, from 0."),
-        "was": GraphQLField(GraphQLInt, description="Its position before this step; null: the row is new."),
-        "row": GraphQLField(schema.object_type(entity), description="The row as it is now; null: removed.")})
-    steps = GraphQLObjectType(entity.types.of(entity, "Deltas"), {
-        "token": GraphQLField(GraphQLNonNull(_TOKEN.graphql), description="The result covers commits up to this one."),
-        "isFirst": GraphQLField(GraphQLNonNull(GraphQLBoolean), description="Begin with an empty list."),
-        "steps": GraphQLField(GraphQLNonNull(GraphQLList(GraphQLNonNull(step))))},
-        description="The changes to apply to the list, in order.")
+    step = GraphQLObjectType(
+        entity.types.of(entity, "Delta"),
+        {
+            "kind": GraphQLField(GraphQLNonNull(STEP_KIND)),
+            "place": GraphQLField(
+                GraphQLNonNull(GraphQLInt), description="The row's position after this step, from 0."
+            ),
+            "was": GraphQLField(GraphQLInt, description="Its position before this step; null: the row is new."),
+            "row": GraphQLField(schema.object_type(entity), description="The row as it is now; null: removed."),
+        },
+    )
+    steps = GraphQLObjectType(
+        entity.types.of(entity, "Deltas"),
+        {
+            "token": GraphQLField(
+                GraphQLNonNull(_TOKEN.graphql), description="The result covers commits up to this one."
+            ),
+            "isFirst": GraphQLField(GraphQLNonNull(GraphQLBoolean), description="Begin with an empty list."),
+            "steps": GraphQLField(GraphQLNonNull(GraphQLList(GraphQLNonNull(step)))),
+        },
+        description="The changes to apply to the list, in order.",
+    )
     return step, steps
 
 
@@ -148,11 +175,32 @@ class StepsField(SchemaField, Struct, frozen=True):
         def row_shape(fields: Sequence[FieldNode]) -> JsonShape:
             return compiler.object(rows, rows.source, type_, fields)
 
-        shape = _object(compiler, self.type, nodes, {
-            "token": (0, _TOKEN.shape), "isFirst": (1, ValueShape(json_writer.BOOLEAN)),
-            "steps": (2, lambda fields: ListShape(_object(compiler, self.step_type, fields, {
-                "kind": (0, ValueShape(json_writer.QUOTED, str.upper)), "place": (1, _NUMBER), "was": (2, _NUMBER),
-                "row": (3, row_shape)}), False))})
+        shape = _object(
+            compiler,
+            self.type,
+            nodes,
+            {
+                "token": (0, _TOKEN.shape),
+                "isFirst": (1, ValueShape(json_writer.BOOLEAN)),
+                "steps": (
+                    2,
+                    lambda fields: ListShape(
+                        _object(
+                            compiler,
+                            self.step_type,
+                            fields,
+                            {
+                                "kind": (0, ValueShape(json_writer.QUOTED, str.upper)),
+                                "place": (1, _NUMBER),
+                                "was": (2, _NUMBER),
+                                "row": (3, row_shape),
+                            },
+                        ),
+                        False,
+                    ),
+                ),
+            },
+        )
         _, node, _ = select_rows(rows, (), arguments, None)
         most = compiler.meter.limits.page_rows
         return _LiveSteps(name, nodes, rows.query(node), ConvertedShape(partial(_steps, most), shape, False), key)
@@ -161,16 +209,18 @@ class StepsField(SchemaField, Struct, frozen=True):
 class _LiveSteps(SubscribedField):
     has_steps, is_nullable = True, False
 
-    def __init__(self, name: str, nodes: Sequence[FieldNode], query: plan.Query, shape: JsonShape,
-                 key: int | None) -> None:
+    def __init__(
+        self, name: str, nodes: Sequence[FieldNode], query: plan.Query, shape: JsonShape, key: int | None
+    ) -> None:
         self.name, self.nodes, self.query, self.shape, self.key = name, nodes, query, shape, key
 
 
 def _steps(most: int | None, update: LiveUpdate) -> tuple[int, bool, list[Any]]:
     """The value that the shape of a steps field writes."""
     if most is not None and update.size > most:
-        raise GraphQLError(f"the list has more than {most} rows: ask for fewer with limit",
-                           extensions={"code": TOO_MANY_ROWS})
+        raise GraphQLError(
+            f"the list has more than {most} rows: ask for fewer with limit", extensions={"code": TOO_MANY_ROWS}
+        )
     if update.rows is None:
         return update.timestamp, False, [tuple(step) for step in update.steps]
     return update.timestamp, True, [("added", index, None, row) for index, row in enumerate(update.rows)]
@@ -178,38 +228,81 @@ def _steps(most: int | None, update: LiveUpdate) -> tuple[int, bool, list[Any]]:
 
 # -------------------------------------------------------------------- changes
 
+
 def changes_field() -> GraphQLField:
-    return GraphQLField(GraphQLNonNull(CHANGES), {
-        "tables": GraphQLArgument(GraphQLList(GraphQLNonNull(GraphQLString)),
-                                  description='Names of their fields in Query, or "schema.table"; null: all. A view '
-                                              "stands for the tables below it."),
-        "since": GraphQLArgument(_TOKEN.graphql, description="The token that was seen last; null: from now on."),
-        "begin": GraphQLArgument(GraphQLBoolean, description="A first result at once, without changes: what is read "
-                                                             "after it misses none."),
-    }, extensions={SCHEMA_FIELD: ChangesField()}, description="Every commit that changes rows, once and in order.")
+    return GraphQLField(
+        GraphQLNonNull(CHANGES),
+        {
+            "tables": GraphQLArgument(
+                GraphQLList(GraphQLNonNull(GraphQLString)),
+                description='Names of their fields in Query, or "schema.table"; null: all. A view '
+                "stands for the tables below it.",
+            ),
+            "since": GraphQLArgument(_TOKEN.graphql, description="The token that was seen last; null: from now on."),
+            "begin": GraphQLArgument(
+                GraphQLBoolean,
+                description="A first result at once, without changes: what is read after it misses none.",
+            ),
+        },
+        extensions={SCHEMA_FIELD: ChangesField()},
+        description="Every commit that changes rows, once and in order.",
+    )
 
 
 class ChangesField(SchemaField):
     def root(self, compiler: Compiler, name: str, nodes: Sequence[FieldNode], arguments: Arguments) -> Any:
         schema = compiler.schema
         rows = _RowWriter()
-        names = {number: entity.name for number, entity in schema.entities.items()
-                 if entity.row_key}
-        shape = _object(compiler, CHANGES, nodes, {
-            "token": (0, _TOKEN.shape), "changes": (1, lambda fields: ListShape(_object(compiler, CHANGE, fields, {
-                "table": (0, ConvertedShape(lambda table: names[table.id], _TEXT, False)),
-                "kind": (WHOLE_ROW, ConvertedShape(_kind, _TEXT, False)),
-                "old": (WHOLE_ROW, ValueShape(json_writer.WRITTEN, lambda change: rows.text(change[0], change[2]))),
-                "new": (WHOLE_ROW, ValueShape(json_writer.WRITTEN, lambda change: rows.text(change[0], change[3]))),
-            }), False))})
-        batch_shape = ConvertedShape(lambda batch: (batch.timestamp, [tuple(change) for change in batch.changes]),
-                                     shape, False)
+        names = {number: entity.name for number, entity in schema.entities.items() if entity.row_key}
+        shape = _object(
+            compiler,
+            CHANGES,
+            nodes,
+            {
+                "token": (0, _TOKEN.shape),
+                "changes": (
+                    1,
+                    lambda fields: ListShape(
+                        _object(
+                            compiler,
+                            CHANGE,
+                            fields,
+                            {
+                                "table": (0, ConvertedShape(lambda table: names[table.id], _TEXT, False)),
+                                "kind": (WHOLE_ROW, ConvertedShape(_kind, _TEXT, False)),
+                                "old": (
+                                    WHOLE_ROW,
+                                    ValueShape(json_writer.WRITTEN, lambda change: rows.text(change[0], change[2])),
+                                ),
+                                "new": (
+                                    WHOLE_ROW,
+                                    ValueShape(json_writer.WRITTEN, lambda change: rows.text(change[0], change[3])),
+                                ),
+                            },
+                        ),
+                        False,
+                    ),
+                ),
+            },
+        )
+        batch_shape = ConvertedShape(
+            lambda batch: (batch.timestamp, [tuple(change) for change in batch.changes]), shape, False
+        )
         known = {entity.name: number for number, entity in schema.entities.items() if entity.attributes}
-        for number in list(known.values()):                     # names of fields have no dot, so these are different
+        for number in list(known.values()):  # names of fields have no dot, so these are different
             relation = schema.catalog.relation(number)
             known[f"{schema.catalog.schema_by_id(relation.schema).name}.{relation.name}"] = number
-        return _Changes(name, nodes, batch_shape, schema.catalog, frozenset(names), known, arguments.get("tables"),
-                        arguments.get("since"), arguments.get("begin"))
+        return _Changes(
+            name,
+            nodes,
+            batch_shape,
+            schema.catalog,
+            frozenset(names),
+            known,
+            arguments.get("tables"),
+            arguments.get("since"),
+            arguments.get("begin"),
+        )
 
 
 def _kind(change: tuple[Any, ...]) -> str:
@@ -233,9 +326,13 @@ class _RowWriter:
         key = table.id, *(index for index, value in enumerate(row) if value is HIDDEN)
         known, shape = self._shapes.get(key, (None, None))
         if known is not table or shape is None:
-            shape = ObjectShape([(name, index, WHOLE_ROW, shape_of(column.type), True) for index, (name, column)
-                                 in enumerate(zip(column_names(table), table.columns, strict=True))
-                                 if row[index] is not HIDDEN])
+            shape = ObjectShape(
+                [
+                    (name, index, WHOLE_ROW, shape_of(column.type), True)
+                    for index, (name, column) in enumerate(zip(column_names(table), table.columns, strict=True))
+                    if row[index] is not HIDDEN
+                ]
+            )
             self._shapes[key] = table, shape
         return json_writer.write(shape, row)[0].decode()
 
@@ -245,8 +342,8 @@ class _Changes(SubscribedField, Struct, frozen=True):
     nodes: Sequence[FieldNode]
     shape: JsonShape
     catalog: Catalog
-    all: frozenset[int]                  # tables
-    known: dict[str, int]                # tables and views by name
+    all: frozenset[int]  # tables
+    known: dict[str, int]  # tables and views by name
     tables: Any
     since: Any
     begin: Any
@@ -254,8 +351,10 @@ class _Changes(SubscribedField, Struct, frozen=True):
     is_nullable: bool = False
 
     def stream(self, session: Session, parameters: Sequence[Any]) -> ChangeStream:
-        tables, since, begin = (parameters[argument.index] if isinstance(argument, Slot) else argument
-                                for argument in (self.tables, self.since, self.begin))
+        tables, since, begin = (
+            parameters[argument.index] if isinstance(argument, Slot) else argument
+            for argument in (self.tables, self.since, self.begin)
+        )
         wanted = self.all if tables is None else frozenset().union(*map(self._tables, tables))
         changes = session.changes(wanted, since)
         if begin:
@@ -267,15 +366,22 @@ class _Changes(SubscribedField, Struct, frozen=True):
             raise GraphQLError(f'there is no table with the field "{name}"')
         tables = self.catalog.tables_below(self.known[name])
         if not tables or not tables <= self.all:
-            raise GraphQLError(f'"{name}" reads no table of this database whose keys the role may read, so its changes '
-                               "cannot be subscribed to")
+            raise GraphQLError(
+                f'"{name}" reads no table of this database whose keys the role may read, so its changes '
+                "cannot be subscribed to"
+            )
         return tables
 
 
 # -------------------------------------------------------------------- shared by all
 
-def _object(compiler: Compiler, type_: GraphQLObjectType, nodes: Sequence[FieldNode],
-            known: dict[str, tuple[int, JsonShape | Callable[[Sequence[FieldNode]], JsonShape]]]) -> ObjectShape:
+
+def _object(
+    compiler: Compiler,
+    type_: GraphQLObjectType,
+    nodes: Sequence[FieldNode],
+    known: dict[str, tuple[int, JsonShape | Callable[[Sequence[FieldNode]], JsonShape]]],
+) -> ObjectShape:
     """`known`: field -> (index of its value, shape or a function from the selected subfields to the shape)."""
     members: list[tuple[str, int, int, JsonShape, bool]] = []
     for name, fields in compiler.collect_subfields(type_, nodes).items():

@@ -8,7 +8,8 @@
 New rows are one statement: it writes the rows that a row refers to first, then the row, then the rows that refer to it,
 fills in the columns between them, and checks constraints at the end. For existing rows, each action on related rows is
 a statement of its own, row by row. Deletions come first, then updates, connections and insertions, so that no new row
-is deleted. """
+is deleted."""
+
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
@@ -33,8 +34,8 @@ from phantomdb.plugin.rows import DEFAULT, RowStatement
 from phantomdb.plugin.values import BIGINT, array, caster
 
 Row = tuple[Any, ...]
-Written = list[tuple[bytes, Row]]        # (row key, row)
-Values = dict[tuple[int, tuple[str, ...]], Any]              # by column and path of the field in it
+Written = list[tuple[bytes, Row]]  # (row key, row)
+Values = dict[tuple[int, tuple[str, ...]], Any]  # by column and path of the field in it
 
 
 class MutationWriter:
@@ -54,7 +55,7 @@ class MutationWriter:
             self._run.session.engine.figures.note(table, count)
         if not self._has_steps:
             return keys
-        layout = self._run.rows.layout(entity.table.id)      # actions on relations may have deleted some
+        layout = self._run.rows.layout(entity.table.id)  # actions on relations may have deleted some
         return [key for key in keys if self._run.rows.get(layout, key) is not None]
 
     def _step(self) -> None:
@@ -88,8 +89,11 @@ class MutationWriter:
             for name, relation in entity.relations.items():
                 below = item.get(name)
                 if below is not None and not relation.refers:
-                    self.insert(self._schema.entities[relation.target], below if relation.is_list else [below],
-                                _link(entity, row, relation))
+                    self.insert(
+                        self._schema.entities[relation.target],
+                        below if relation.is_list else [below],
+                        _link(entity, row, relation),
+                    )
         return written
 
     def upsert(self, entity: Entity, rows: Sequence[Mapping[str, Any]], index: int) -> Written:
@@ -129,11 +133,24 @@ class MutationWriter:
 
     # ---------------------------------------------------------------- existing rows
 
-    def update(self, entity: Entity, keys: Sequence[bytes], changes: Mapping[str, Any],
-               increments: Mapping[str, Any] | None = None) -> list[bytes]:
+    def update(
+        self,
+        entity: Entity,
+        keys: Sequence[bytes],
+        changes: Mapping[str, Any],
+        increments: Mapping[str, Any] | None = None,
+    ) -> list[bytes]:
         """Updates rows and returns their new keys."""
-        if len(keys) > 1 and (name := next((name for name, relation in entity.relations.items() if not relation.refers
-                                            and (changes.get(name) or {}).get("connect")), None)):
+        if len(keys) > 1 and (
+            name := next(
+                (
+                    name
+                    for name, relation in entity.relations.items()
+                    if not relation.refers and (changes.get(name) or {}).get("connect")
+                ),
+                None,
+            )
+        ):
             raise GraphQLError(f"{name}: a row cannot be connected to {len(keys)} rows")
         writer = self._statement.writer(entity.table.id)
         values = self._with_references(entity, changes)
@@ -189,8 +206,9 @@ class MutationWriter:
                 self._step()
                 self.delete(target, self._related(target, relation, entity, old))
 
-    def _write_children(self, target: Entity, relation: Relation, actions: Mapping[str, Any], entity: Entity, row: Row
-                        ) -> None:
+    def _write_children(
+        self, target: Entity, relation: Relation, actions: Mapping[str, Any], entity: Entity, row: Row
+    ) -> None:
         link = _link(entity, row, relation)
         if actions.get("delete") is not None:
             self._step()
@@ -206,8 +224,9 @@ class MutationWriter:
             self._step()
             self.insert(target, actions["insert"], link)
 
-    def _related(self, target: Entity, relation: Relation, entity: Entity, row: Row,
-                 conditions: Mapping[str, Any] | None = None) -> list[bytes]:
+    def _related(
+        self, target: Entity, relation: Relation, entity: Entity, row: Row, conditions: Mapping[str, Any] | None = None
+    ) -> list[bytes]:
         """Keys of the rows that are related to a row and pass a where."""
         values = [_value_of(entity, row, own) for own in relation.attributes]
         return [] if None in values else self._search(target, conditions or {}, relation.target_attributes, values)
@@ -220,8 +239,13 @@ class MutationWriter:
             raise GraphQLError(f"connect takes one row of {entity.name}, and {len(keys)} pass")
         return keys[0], row
 
-    def _search(self, entity: Entity, conditions: Mapping[str, Any], attributes: Sequence[Attribute] = (),
-                values: Sequence[Any] = ()) -> list[bytes]:
+    def _search(
+        self,
+        entity: Entity,
+        conditions: Mapping[str, Any],
+        attributes: Sequence[Attribute] = (),
+        values: Sequence[Any] = (),
+    ) -> list[bytes]:
         """Keys of the rows that pass a where and have the values."""
         parameters, types = list(values), tuple(map(type_of, values))
         test, form = with_slots(conditions, self._schema.inputs.where(entity), parameters)
@@ -233,12 +257,14 @@ class MutationWriter:
             rows = Selection(RowSource(compiler, entity))
             rows.output_index(rows.source.column(plan.ROW_KEY))
             builder = compiler.builder
-            links = [builder.compare("=", rows.source.value(item), value_of(builder, Slot(index), type_))
-                     for index, (item, type_) in enumerate(zip(attributes, types, strict=True))]
+            links = [
+                builder.compare("=", rows.source.value(item), value_of(builder, Slot(index), type_))
+                for index, (item, type_) in enumerate(zip(attributes, types, strict=True))
+            ]
             query = rows.query(rows.node(builder.both(*links, where(rows.source, test)), (), None, None))
             searches.put(key, query)
         result = self._run.session.executor.execute(query, self._run.rows, parameters, "")
-        return [key for key, in result.fetchall()]
+        return [key for (key,) in result.fetchall()]
 
 
 def changes_of(arguments: Mapping[str, Any]) -> tuple[Mapping[str, Any], Mapping[str, Any] | None]:
@@ -259,6 +285,7 @@ def _incremented(entity: Entity, values: Values, increments: Mapping[str, Any]) 
     def change(old: Row) -> list[Any]:
         sums = {(item.column, item.path): _sum(item, _value_of(entity, old, item), step) for item, step in steps}
         return _changed(entity, values | sums)(old)
+
     return change
 
 
@@ -269,8 +296,9 @@ def _sum(item: Attribute, value: Any, step: Any) -> Any:
         raise GraphQLError(f"inc: {item.name} is no number in one of the documents", extensions={"code": OTHER_TYPE})
     types = [BIGINT if isinstance(one, int) else type_of(one) for one in (value, step)]
     plus = resolve("+", types)
-    total = plus.overload.python(*[caster(own, wanted)(one) for own, wanted, one
-                                   in zip(types, plus.arguments, (value, step), strict=True)])
+    total = plus.overload.python(
+        *[caster(own, wanted)(one) for own, wanted, one in zip(types, plus.arguments, (value, step), strict=True)]
+    )
     return total if item.path else caster(plus.result, item.type)(total)
 
 
@@ -287,8 +315,10 @@ def _as_lists(actions: Mapping[str, Any]) -> dict[str, Any]:
 
 def _link(entity: Entity, row: Row, relation: Relation) -> Values:
     """The values of a relation's attributes in rows that refer to `row`."""
-    return {(other.column, other.path): _value_of(entity, row, own)
-            for own, other in zip(relation.attributes, relation.target_attributes, strict=True)}
+    return {
+        (other.column, other.path): _value_of(entity, row, own)
+        for own, other in zip(relation.attributes, relation.target_attributes, strict=True)
+    }
 
 
 def _without(values: Values, places: Sequence[tuple[int, tuple[str, ...]]]) -> Values:
@@ -333,7 +363,7 @@ def _changed(entity: Entity, values: Values) -> Callable[[Row | None], list[Any]
         for index, column in enumerate(columns):
             if (column.id, ()) in values:
                 row[index] = values[column.id, ()]
-        if entity.is_collection:                             # the last column has the document's fields
+        if entity.is_collection:  # the last column has the document's fields
             document = row[-1] if isinstance(row[-1], dict) else {}
             if row[0] is DEFAULT:
                 row[0] = document.get(FLEXIBLE_KEY, DEFAULT)
@@ -342,6 +372,7 @@ def _changed(entity: Entity, values: Values) -> Callable[[Row | None], list[Any]
                     document = _with(document, path, value)
             row[-1] = document
         return row
+
     return change
 
 

@@ -1,4 +1,5 @@
 """Calls of SQL functions in a plan: as a value, and as a source of rows."""
+
 from __future__ import annotations
 
 from collections.abc import Sequence
@@ -14,15 +15,21 @@ from phantomdb.plugin.catalog import Table, leading_arguments
 from phantomdb.plugin.plans import plan
 from phantomdb.plugin.values import BIGINT, BOOL, Type, array, composed, row
 
-Origin = Relation | Routine | None       # of the rows of a field: a relation, a function, or the whole table
+Origin = Relation | Routine | None  # of the rows of a field: a relation, a function, or the whole table
 
 
-def rows_of(outer: RowSource, entity: Entity, origin: Origin, arguments: Arguments
-            ) -> tuple[RowSource, plan.Expression | None]:
+def rows_of(
+    outer: RowSource, entity: Entity, origin: Origin, arguments: Arguments
+) -> tuple[RowSource, plan.Expression | None]:
     """The source of a field's rows, and the condition that links them to the outer row."""
     if isinstance(origin, Routine):
-        return ResultSource(outer.compiler, entity, rows_call(outer, origin, arguments),
-                            is_ordered=bool(arguments.get("orderBy")), is_correlated=origin.owner is not None), None
+        return ResultSource(
+            outer.compiler,
+            entity,
+            rows_call(outer, origin, arguments),
+            is_ordered=bool(arguments.get("orderBy")),
+            is_correlated=origin.owner is not None,
+        ), None
     source = RowSource(outer.compiler, entity)
     return source, None if origin is None else join_condition(outer, source, origin)
 
@@ -34,8 +41,11 @@ def value_call(outer: RowSource, routine: Routine, arguments: Arguments) -> plan
 def rows_call(outer: RowSource, routine: Routine, arguments: Arguments) -> plan.TableFunction:
     """It has a column for each of the result's, or a single one."""
     result = routine.result
-    fields = [("value", result)] if result.composite is None else zip(result.composite.names, result.composite.types,
-                                                                      strict=True)
+    fields = (
+        [("value", result)]
+        if result.composite is None
+        else zip(result.composite.names, result.composite.types, strict=True)
+    )
     columns = tuple([outer.builder.column(type_, name) for name, type_ in fields])
     whole = row(tuple([column.type for column in columns]))
     return plan.TableFunction("routine rows", _arguments(outer, routine, arguments, whole), columns)
@@ -63,24 +73,36 @@ def _whole_row(source: RowSource) -> plan.Expression:
     composite = source.compiler.schema.catalog.composite(entity.relation.id)
     assert composite is not None
     known = {item.column: item for item in entity.attributes.values()}
-    return source.builder.row(composed(composite), [
-        source.value(known[number]) if number in known else plan.Literal(type_, None)
-        for number, type_ in zip(_numbers(entity), composite.types, strict=True)])
+    return source.builder.row(
+        composed(composite),
+        [
+            source.value(known[number]) if number in known else plan.Literal(type_, None)
+            for number, type_ in zip(_numbers(entity), composite.types, strict=True)
+        ],
+    )
 
 
 def _numbers(entity: Entity) -> Sequence[int]:
     """Attribute.column of each column of a row."""
     relation = entity.relation
-    return [column.id for column in relation.columns] if isinstance(relation, Table) else range(
-        len(relation.column_names))
+    return (
+        [column.id for column in relation.columns] if isinstance(relation, Table) else range(len(relation.column_names))
+    )
 
 
 class ResultSource(RowSource):
     """The rows that a function returns, in its order. `rows` has a column for each of the entity's. `is_ordered`: the
     request has an order of its own."""
 
-    def __init__(self, compiler: Compiler, entity: Entity, rows: plan.TableFunction, *, is_ordered: bool = False,
-                 is_correlated: bool = True) -> None:
+    def __init__(
+        self,
+        compiler: Compiler,
+        entity: Entity,
+        rows: plan.TableFunction,
+        *,
+        is_ordered: bool = False,
+        is_correlated: bool = True,
+    ) -> None:
         super().__init__(compiler, entity)
         self._rows, self._is_ordered, self._is_correlated = rows, is_ordered, is_correlated
         self._outputs = dict(zip(_numbers(entity), rows.columns, strict=True))
@@ -98,8 +120,9 @@ class ResultSource(RowSource):
 
     def is_present(self) -> plan.Expression:
         """A function that returns one row gives a row of NULLs for none."""
-        return plan.Call(BOOL, "or", (plan.FALSE, *(plan.Call(BOOL, "is not null", (column,))
-                                                    for column in self._outputs.values())))
+        return plan.Call(
+            BOOL, "or", (plan.FALSE, *(plan.Call(BOOL, "is not null", (column,)) for column in self._outputs.values()))
+        )
 
     def node(self) -> plan.Node:
         rows = self._rows
@@ -119,13 +142,22 @@ class ReturnedSource(ResultSource):
         assert type_.composite is not None
         builder = compiler.builder
         self._value = builder.column(type_, "row")
-        self._unnest = plan.TableFunction("unnest", (plan.Parameter(array(type_), compiler.parameter_count),),
-                                          (self._value,), builder.column(BIGINT, "position"))
+        self._unnest = plan.TableFunction(
+            "unnest",
+            (plan.Parameter(array(type_), compiler.parameter_count),),
+            (self._value,),
+            builder.column(BIGINT, "position"),
+        )
         columns = tuple(map(builder.column, type_.composite.types, type_.composite.names))
         super().__init__(compiler, entity, plan.TableFunction("", (), columns))
         self._position = self._unnest.ordinality
 
     def node(self) -> plan.Node:
         assert self._position is not None
-        return plan.Project(self._unnest, (plan.Item(self._position, self._position),
-                                           *map(plan.Item, self._rows.columns, self.builder.parts(self._value).fields)))
+        return plan.Project(
+            self._unnest,
+            (
+                plan.Item(self._position, self._position),
+                *map(plan.Item, self._rows.columns, self.builder.parts(self._value).fields),
+            ),
+        )

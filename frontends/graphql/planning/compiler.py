@@ -17,6 +17,7 @@ row by key, the vector executor joins whole tables.
 
 Each field of the schema has a SchemaField that compiles it: see the folder fields/.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -54,10 +55,10 @@ if TYPE_CHECKING:
     from phantomdb.plugin.rows import RowTransaction
     from phantomdb.plugin.sessions import Session
 
-SCHEMA_FIELD = "phantomdb"               # in the extensions of each field of the schema
-WHOLE_ROW = -1                           # in place of the index of a column: the row itself
+SCHEMA_FIELD = "phantomdb"  # in the extensions of each field of the schema
+WHOLE_ROW = -1  # in place of the index of a column: the row itself
 
-Fields = dict[str, list[FieldNode]]      # by response key
+Fields = dict[str, list[FieldNode]]  # by response key
 Arguments = Mapping[str, Any]
 
 
@@ -74,7 +75,7 @@ class CompiledField(Struct, frozen=True):
     """A compiled root field. `value` turns the rows of `query` into the value that `shape` writes. `tables`: ids of all
     tables that it reads."""
 
-    name: str                            # response key
+    name: str  # response key
     nodes: Sequence[FieldNode]
     query: plan.Query
     shape: JsonShape
@@ -99,8 +100,9 @@ class Member(NamedTuple):
 class SchemaField:
     """Compiles one field of the schema."""
 
-    def member(self, selection: Selection, source: RowSource, nodes: Sequence[FieldNode], arguments: Arguments
-               ) -> Member:
+    def member(
+        self, selection: Selection, source: RowSource, nodes: Sequence[FieldNode], arguments: Arguments
+    ) -> Member:
         """Adds the columns that the field needs to the selection, for a row of `source`."""
         raise NotImplementedError
 
@@ -112,12 +114,19 @@ class SchemaField:
         member = self.member(selection, source, nodes, arguments)
         node = selection.node(None, (), None, None)
         index = member.position
-        return CompiledField(name, nodes, selection.query(node), member.shape, member.is_nullable,
-                             lambda rows: rows[0] if index == WHOLE_ROW else rows[0][index],
-                             frozenset(compiler.tables))
+        return CompiledField(
+            name,
+            nodes,
+            selection.query(node),
+            member.shape,
+            member.is_nullable,
+            lambda rows: rows[0] if index == WHOLE_ROW else rows[0][index],
+            frozenset(compiler.tables),
+        )
 
 
 # -------------------------------------------------------------------- a table and its rows
+
 
 class RowSource:
     """A table, view or collection in a plan that is being built. `entity` None: the single empty row of a query without
@@ -177,15 +186,17 @@ class RowSource:
             return plan.Scan(relation.id, columns, self.compiler.as_of)
         assert isinstance(relation, View)
         self.compiler.tables.update(relation.depends_on)
-        if self.compiler.schema.rights.is_limited:           # the core decides with whose rights the view reads
+        if self.compiler.schema.rights.is_limited:  # the core decides with whose rights the view reads
             if self.compiler.as_of is not None:
                 raise GraphQLError(f"{self.entity.name} is a view, which only an admin can read with asOf")
             return plan.ViewScan(relation.id, tuple(plan.ScanColumn(item.column, item.stored + 1) for item in columns))
         query = renumbered(relation.query, self.builder.column, lambda: next(self.compiler.common_tables))
         node, as_of = query.plan, self.compiler.as_of
         if as_of is not None:
-            node = transform(node, lambda part: replace(part, as_of=as_of)
-                             if isinstance(part, plan.Scan) and part.as_of is None else part)
+            node = transform(
+                node,
+                lambda part: replace(part, as_of=as_of) if isinstance(part, plan.Scan) and part.as_of is None else part,
+            )
         return plan.Project(node, tuple(plan.Item(item.column, query.columns[item.stored]) for item in columns))
 
 
@@ -194,8 +205,12 @@ S = TypeVar("S", bound=RowSource)
 
 def join_condition(left: RowSource, right: RowSource, relation: Relation) -> plan.Expression:
     """The condition of a relation between two tables."""
-    condition = left.builder.both(*(left.builder.compare("=", right.value(other), left.value(own)) for own, other
-                                    in zip(relation.attributes, relation.target_attributes, strict=True)))
+    condition = left.builder.both(
+        *(
+            left.builder.compare("=", right.value(other), left.value(own))
+            for own, other in zip(relation.attributes, relation.target_attributes, strict=True)
+        )
+    )
     assert condition is not None
     return condition
 
@@ -206,7 +221,7 @@ class Selection(Struct):
     source: RowSource
     joins: list[tuple[RowSource, plan.Expression]] = field(default_factory=list)
     items: list[plan.Item] = field(default_factory=list)
-    outputs: dict[int, plan.Column] = field(default_factory=dict)            # by the column's number, in order
+    outputs: dict[int, plan.Column] = field(default_factory=dict)  # by the column's number, in order
     _joined: dict[tuple[int, str], RowSource] = field(default_factory=dict)  # by id() of the left source, and relation
 
     @property
@@ -245,35 +260,53 @@ class Selection(Struct):
             node = plan.Join(plan.JoinKind.LEFT, node, source.node(), test)
         return node
 
-    def node(self, test: plan.Expression | None, order: Sequence[plan.SortKey], limit: plan.Expression | None,
-             offset: plan.Expression | None, before: Selection | None = None) -> plan.Node:
+    def node(
+        self,
+        test: plan.Expression | None,
+        order: Sequence[plan.SortKey],
+        limit: plan.Expression | None,
+        offset: plan.Expression | None,
+        before: Selection | None = None,
+    ) -> plan.Node:
         """The plan. `before`: the joins that `order` needs; they happen below the limit."""
         if not self.outputs:
             self.output_index(plan.TRUE)
         node = self.source.node()
         if before is not None:
             node = before.with_joins(node)
-        node = node if test is None else plan.Filter(node, test)         # the optimizer moves it to its table
+        node = node if test is None else plan.Filter(node, test)  # the optimizer moves it to its table
         node = plan.Sort(node, self.source.builder.ordered(order)) if order else node
         if limit is not None or offset is not None:
             node = plan.Limit(node, limit, offset)
         node = self.with_joins(node)
         if self.items:
-            keys = [key.expression if isinstance(key.expression, plan.Column) else self.computed(key.expression)
-                    for key in order]
-            order = [plan.SortKey(column, key.is_descending, key.nulls_first)
-                     for column, key in zip(keys, order, strict=True)]
+            keys = [
+                key.expression if isinstance(key.expression, plan.Column) else self.computed(key.expression)
+                for key in order
+            ]
+            order = [
+                plan.SortKey(column, key.is_descending, key.nulls_first)
+                for column, key in zip(keys, order, strict=True)
+            ]
             computed_ids = {item.column.id for item in self.items}
             kept = dict(self.outputs) | {column.id: column for column in keys}
-            node = plan.Project(node, (*(plan.Item(column, column) for column in kept.values()
-                                         if column.id not in computed_ids), *self.items))
-        if order and (self.joins or self.items):             # a join need not keep it; if it does, this costs nothing
+            node = plan.Project(
+                node,
+                (
+                    *(plan.Item(column, column) for column in kept.values() if column.id not in computed_ids),
+                    *self.items,
+                ),
+            )
+        if order and (self.joins or self.items):  # a join need not keep it; if it does, this costs nothing
             node = plan.Sort(node, self.source.builder.ordered(order))
         return node
 
     def query(self, node: plan.Node) -> plan.Query:
-        return plan.Query(self.compiler.inlined(node), tuple(column.name for column in self.outputs.values()),
-                          tuple(self.outputs.values()))
+        return plan.Query(
+            self.compiler.inlined(node),
+            tuple(column.name for column in self.outputs.values()),
+            tuple(self.outputs.values()),
+        )
 
     def rows(self, node: plan.Node) -> plan.Subquery:
         """All rows as one value of the outer row."""
@@ -289,20 +322,27 @@ def _is_a(type_: GraphQLObjectType, name: str) -> bool:
 
 # -------------------------------------------------------------------- an operation
 
+
 class Compiler:
     """Compiles one operation. `variables`: values as get_argument_values() takes them, or a Slot for each value that is
     a parameter of the plan."""
 
-    def __init__(self, schema: SchemaBase, fragments: Mapping[str, FragmentDefinitionNode], variables: VariableValues,
-                 meter: Meter, parameter_count: int = 0) -> None:
+    def __init__(
+        self,
+        schema: SchemaBase,
+        fragments: Mapping[str, FragmentDefinitionNode],
+        variables: VariableValues,
+        meter: Meter,
+        parameter_count: int = 0,
+    ) -> None:
         self.schema, self.fragments, self.variables, self.meter = schema, fragments, variables, meter
-        self.parameter_count = parameter_count               # Slots in use
+        self.parameter_count = parameter_count  # Slots in use
         self.builder = Builder()
-        self.common_tables = count(1 << 20)                  # above the numbers of those in inlined functions
+        self.common_tables = count(1 << 20)  # above the numbers of those in inlined functions
         self.calls_routines = False
-        self.tables: set[int] = set()                        # that the current root field reads
-        self.as_of: plan.Expression | None = None            # ... as of this moment
-        self.reads_types = False                             # whether fields are read with their known types
+        self.tables: set[int] = set()  # that the current root field reads
+        self.as_of: plan.Expression | None = None  # ... as of this moment
+        self.reads_types = False  # whether fields are read with their known types
 
     def collect_fields(self, type_: GraphQLObjectType, sets: Iterable[SelectionSetNode]) -> Fields:
         """The fields of selection sets by response key, with fragments resolved: CollectFields() of the
@@ -350,8 +390,9 @@ class Compiler:
         with self.meter.field(arguments):
             return schema_field.root(self, name, nodes, arguments)
 
-    def object(self, selection: Selection, source: RowSource, type_: GraphQLObjectType, nodes: Sequence[FieldNode]
-               ) -> ObjectShape:
+    def object(
+        self, selection: Selection, source: RowSource, type_: GraphQLObjectType, nodes: Sequence[FieldNode]
+    ) -> ObjectShape:
         """The fields selected of one row of `source`."""
         members: list[tuple[str, int, int, JsonShape, bool]] = []
         for name, fields in self.collect_subfields(type_, nodes).items():
@@ -371,8 +412,9 @@ class Compiler:
         if not self.calls_routines:
             return node
         catalog, audience = self.schema.catalog, self.schema.audience
-        result, used = service("inliner")(node, self.builder, catalog, audience.database, audience.search_path,
-                                          self.schema.rights)
+        result, used = service("inliner")(
+            node, self.builder, catalog, audience.database, audience.search_path, self.schema.rights
+        )
         return node if any(getattr(catalog.get(number), "is_flexible", False) for number in used) else result
 
     def list_shape(self, element: JsonShape, *, has_nulls: bool = False) -> JsonShape:

@@ -7,6 +7,7 @@
 A value in the text is a literal of the plan; the value of a variable is a Slot, a parameter. So a request with other
 values reuses the plan.
 """
+
 from __future__ import annotations
 
 import datetime
@@ -24,7 +25,7 @@ from phantomdb.frontends.graphql.schema.scalars import scalar_of
 from phantomdb.plugin.plans import Builder, plan
 from phantomdb.plugin.values import ANY, BOOL, JSON, TEXT, Kind, Type, array
 
-MANY_ITEMS = 50                          # from this length on a list is one value of the plan, as a variable's list is
+MANY_ITEMS = 50  # from this length on a list is one value of the plan, as a variable's list is
 
 Takes = Literal["value", "list", "one", "boolean", "text", "json", "texts"]
 Expression = plan.Expression
@@ -50,8 +51,11 @@ def value_of(builder: Builder, value: Any, type_: Type) -> Expression:
         return plan.Parameter(type_, value.index, is_untyped=type_.kind is Kind.TEXT)
     if isinstance(value, list) and type_.element is not None:
         items = [value_of(builder, item, type_.element) for item in value]
-        return builder.cast(builder.array(items), type_) if any(isinstance(item, Slot) for item in value) else \
-            plan.Literal(type_, value)
+        return (
+            builder.cast(builder.array(items), type_)
+            if any(isinstance(item, Slot) for item in value)
+            else plan.Literal(type_, value)
+        )
     return builder.literal(value) if isinstance(value, str) and type_.kind is Kind.TEXT else plan.Literal(type_, value)
 
 
@@ -84,13 +88,19 @@ def _json_call(name: str) -> Callable[[Builder, Expression, Expression], Express
 _EQUALITY = {
     "eq": Operator("value", "Equal; null asks for null.", _compare("=")),
     "ne": Operator("value", "Not equal, and not null; null asks for what is not null.", _compare("<>")),
-    "isNull": Operator("boolean", "Whether there is no value.",
-                       lambda builder, value, other: builder.call("=", [plan.Call(BOOL, "is null", (value,)), other])),
+    "isNull": Operator(
+        "boolean",
+        "Whether there is no value.",
+        lambda builder, value, other: builder.call("=", [plan.Call(BOOL, "is null", (value,)), other]),
+    ),
 }
 _LISTS = {
     "in": Operator("list", "Equal to one of these.", _in),
-    "notIn": Operator("list", "Equal to none of these, and not null.",
-                      lambda builder, value, items: builder.negate(_in(builder, value, items))),
+    "notIn": Operator(
+        "list",
+        "Equal to none of these, and not null.",
+        lambda builder, value, items: builder.negate(_in(builder, value, items)),
+    ),
 }
 _ORDER = {
     "lt": Operator("value", "Less.", _compare("<")),
@@ -103,9 +113,10 @@ _ARRAY = {
     "hasAll": Operator("value", "Contains all of these elements.", _call("@>")),
     "hasAny": Operator("value", "Contains one of these elements.", _call("&&")),
 }
-_DOCUMENT_ARRAY = {                      # for a field of documents, which may have any type
-    "has": replace(_ARRAY["has"], build=lambda builder, value, one: builder.call(
-        "has all elements", [value, builder.array([one])])),
+_DOCUMENT_ARRAY = {  # for a field of documents, which may have any type
+    "has": replace(
+        _ARRAY["has"], build=lambda builder, value, one: builder.call("has all elements", [value, builder.array([one])])
+    ),
     "hasAll": replace(_ARRAY["hasAll"], build=_call("has all elements")),
     "hasAny": replace(_ARRAY["hasAny"], build=_call("has any element")),
 }
@@ -123,30 +134,42 @@ _TEXT = {
     "iregex": Operator("text", "As regex, without regard to case.", _call("~*")),
     "startsWith": Operator("text", "Begins with the text.", _call("starts_with")),
     "endsWith": Operator("text", "Ends with the text.", _ends_with),
-    "contains": Operator("text", "Contains the text.", lambda builder, value, part: builder.compare(
-        ">", builder.call("strpos", [value, part]), builder.literal(0))),
+    "contains": Operator(
+        "text",
+        "Contains the text.",
+        lambda builder, value, part: builder.compare(">", builder.call("strpos", [value, part]), builder.literal(0)),
+    ),
 }
 
 
 def _of_one_type(operator: Operator) -> Operator:
     """A comparison of JSON values of one type: 5 is not less than "a", although it sorts before "a"."""
+
     def build(builder: Builder, value: Expression, other: Expression) -> Expression:
         one, two = (builder.call("jsonb_typeof", [item]) for item in (value, other))
         return plan.Call(BOOL, "and", (operator.build(builder, value, other), builder.compare("=", one, two)))
+
     return replace(operator, build=build)
 
 
 # For values in documents: the least value of the type's class, and the least value behind the class, in sort order.
 _CLASSES: dict[Kind, tuple[Any, Any]] = {
-    **dict.fromkeys((Kind.INT, Kind.FLOAT, Kind.DECIMAL), (-math.inf, "")), Kind.TEXT: ("", {}),
-    Kind.TIMESTAMPTZ: (datetime.datetime.min, datetime.time.min)}
+    **dict.fromkeys((Kind.INT, Kind.FLOAT, Kind.DECIMAL), (-math.inf, "")),
+    Kind.TEXT: ("", {}),
+    Kind.TIMESTAMPTZ: (datetime.datetime.min, datetime.time.min),
+}
 
 
 def of_class(builder: Builder, value: Expression, type_: Type) -> Expression:
     """A value of a document, cast to the type; NULL where the document has a value of another class."""
     low, beyond = _CLASSES[type_.kind]
-    test = plan.Call(BOOL, "and", tuple(builder.compare(symbol, value, plan.Literal(ANY, bound))
-                                        for symbol, bound in ((">=", low), ("<", beyond))))
+    test = plan.Call(
+        BOOL,
+        "and",
+        tuple(
+            builder.compare(symbol, value, plan.Literal(ANY, bound)) for symbol, bound in ((">=", low), ("<", beyond))
+        ),
+    )
     return plan.Case(type_, ((test, builder.cast(value, type_)),), plan.Literal(type_, None))
 
 
@@ -160,15 +183,22 @@ def _of_its_class(name: str, kind: Kind) -> Operator:
     symbol, bound = ("<", beyond) if name[0] == "g" else (">=", low)
 
     def build(builder: Builder, value: Expression, other: Expression) -> Expression:
-        return plan.Call(BOOL, "and", (operator.build(builder, value, other),
-                                       builder.compare(symbol, value, plan.Literal(ANY, bound))))
+        return plan.Call(
+            BOOL,
+            "and",
+            (operator.build(builder, value, other), builder.compare(symbol, value, plan.Literal(ANY, bound))),
+        )
+
     return replace(operator, build=build)
 
 
-AT = "at"                                # for a JSON value: conditions on the value at a path in it
+AT = "at"  # for a JSON value: conditions on the value at a path in it
 PATH_OPERATORS = {
-    **_EQUALITY, **_LISTS, **{name: _of_one_type(operator) for name, operator in _ORDER.items()},
-    **{name: operator for name, operator in _TEXT.items() if name != "contains"}}
+    **_EQUALITY,
+    **_LISTS,
+    **{name: _of_one_type(operator) for name, operator in _ORDER.items()},
+    **{name: operator for name, operator in _TEXT.items() if name != "contains"},
+}
 
 
 @cache
@@ -191,13 +221,19 @@ def condition(builder: Builder, value: Expression, attribute: Attribute, tests: 
         operators = {**operators, **_DOCUMENT_ARRAY}
     elif value.type.kind is Kind.ANY and scalar.type.kind in _CLASSES:
         operators = {**operators, **{name: _of_its_class(name, scalar.type.kind) for name in _ORDER}}
-    return builder.both(*(_test(builder, value, name, operators[name], operand, attribute)
-                          for name, operand in tests.items() if name != AT),
-                        *(_at_path(builder, value, item) for item in tests.get(AT) or ()))
+    return builder.both(
+        *(
+            _test(builder, value, name, operators[name], operand, attribute)
+            for name, operand in tests.items()
+            if name != AT
+        ),
+        *(_at_path(builder, value, item) for item in tests.get(AT) or ()),
+    )
 
 
-def combine_conditions(builder: Builder, name: str, operand: Any, test: Callable[[Any], Expression | None]
-                       ) -> Expression | None:
+def combine_conditions(
+    builder: Builder, name: str, operand: Any, test: Callable[[Any], Expression | None]
+) -> Expression | None:
     """The conditions of `and`, `or` or `not` as one; `test` compiles each."""
     if name == "not":
         return builder.negate(test(operand) or plan.TRUE)
@@ -219,15 +255,21 @@ def at_path(builder: Builder, value: Expression, path: Any) -> Expression:
 def _at_path(builder: Builder, value: Expression, tests: dict[str, Any]) -> Expression | None:
     """All tests of the value at a path."""
     inner = at_path(builder, value, tests["path"])
-    return builder.both(*(_test(builder, inner, name, PATH_OPERATORS[name], operand, _ANYTHING)
-                          for name, operand in tests.items() if name != "path"))
+    return builder.both(
+        *(
+            _test(builder, inner, name, PATH_OPERATORS[name], operand, _ANYTHING)
+            for name, operand in tests.items()
+            if name != "path"
+        )
+    )
 
 
 _ANYTHING = Attribute("", JSON, True, 0)
 
 
-def _test(builder: Builder, value: Expression, name: str, operator: Operator, operand: Any, attribute: Attribute
-          ) -> Expression:
+def _test(
+    builder: Builder, value: Expression, name: str, operator: Operator, operand: Any, attribute: Attribute
+) -> Expression:
     if operand is None:
         if name in ("eq", "ne"):
             return plan.Call(BOOL, "is null" if name == "eq" else "is not null", (value,))
@@ -235,8 +277,15 @@ def _test(builder: Builder, value: Expression, name: str, operator: Operator, op
     scalar = scalar_of(attribute.type).type
     if operator.takes == "value" and attribute.type.kind is Kind.ARRAY:
         scalar = array(scalar)
-    type_ = {"value": scalar, "one": scalar_of(attribute.type).type, "list": array(scalar), "boolean": BOOL,
-             "text": TEXT, "json": JSON, "texts": array(TEXT)}[operator.takes]
+    type_ = {
+        "value": scalar,
+        "one": scalar_of(attribute.type).type,
+        "list": array(scalar),
+        "boolean": BOOL,
+        "text": TEXT,
+        "json": JSON,
+        "texts": array(TEXT),
+    }[operator.takes]
     if operator.takes == "text" and (value.type.kind is Kind.ANY or attribute is _ANYTHING):
-        value = builder.cast(builder.cast(value, ANY), TEXT)             # whatever type the document has there
+        value = builder.cast(builder.cast(value, ANY), TEXT)  # whatever type the document has there
     return operator.build(builder, value, value_of(builder, operand, type_))

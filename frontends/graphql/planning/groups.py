@@ -1,5 +1,6 @@
 """The keys and aggregates of a plan's groups: for the fields of aggregates (aggregates.py), and for rows that are
 filtered or ordered by an aggregate over a relation (fields/basic.py)."""
+
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
@@ -40,10 +41,12 @@ class Groups:
         argument = value and self.builder.reversible_rank(value) if function in ("min", "max") else value
         if (function, name) not in self.aggregates:
             arguments = [] if argument is None else [argument]
-            call = self.builder.aggregate("count" if function == "countDistinct" else function, arguments,
-                                          is_distinct=function == "countDistinct")
+            call = self.builder.aggregate(
+                "count" if function == "countDistinct" else function, arguments, is_distinct=function == "countDistinct"
+            )
             self.aggregates[function, name] = plan.Item(
-                self.builder.column(call.type, f"{function} {name}".rstrip()), call)
+                self.builder.column(call.type, f"{function} {name}".rstrip()), call
+            )
         column = self.aggregates[function, name].column
         return column if value is None or argument is value else self.builder.labelled(column, value.type)
 
@@ -114,8 +117,9 @@ class Groups:
             name = ""
             if isinstance(value, dict):
                 [(name, value)] = value.items()
-            column = self.key(self.source.entity.attributes[name]) if function == "key" else (
-                self.aggregate(function, name))
+            column = (
+                self.key(self.source.entity.attributes[name]) if function == "key" else (self.aggregate(function, name))
+            )
             keys.setdefault(column, plan.SortKey(column, *value))
         for key in self.keys.values():
             keys.setdefault(key.column, plan.SortKey(key.column))

@@ -5,6 +5,7 @@
 
 Cursors and ids of nodes are PackedValues: several values in one opaque text.
 """
+
 from __future__ import annotations
 
 import base64

@@ -1,4 +1,5 @@
 """The aggregate functions of the schema, and the attributes that each of them takes."""
+
 from __future__ import annotations
 
 from phantomdb.frontends.graphql.planning.conditions import has_class
@@ -15,8 +16,11 @@ def result_type(function: str, item: Attribute) -> Type | None:
     """The function's result type for an attribute; None: the function does not take its values."""
     if function == "countDistinct":
         return INT
-    if item.type.kind in _UNORDERED or (item.path and not has_class(item.type)) or (
-            function in ("sum", "avg") and not item.type.is_number and item.type.kind is not Kind.INTERVAL):
+    if (
+        item.type.kind in _UNORDERED
+        or (item.path and not has_class(item.type))
+        or (function in ("sum", "avg") and not item.type.is_number and item.type.kind is not Kind.INTERVAL)
+    ):
         return None
     try:
         return resolve(function, [item.type]).result
@@ -26,8 +30,9 @@ def result_type(function: str, item: Attribute) -> Type | None:
 
 def result_types(function: str, entity: Entity) -> dict[str, Type]:
     """The function's result type for each attribute that it takes, by name."""
-    return {name: type_ for name, item in entity.attributes.items()
-            if (type_ := result_type(function, item)) is not None}
+    return {
+        name: type_ for name, item in entity.attributes.items() if (type_ := result_type(function, item)) is not None
+    }
 
 
 def type_kind(function: str) -> str:

@@ -1,5 +1,6 @@
 """The part of a schema that its fields use while they are built, compiled and run. Schema (builder.py) puts the fields
 together into types."""
+
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
@@ -18,7 +19,7 @@ from phantomdb.plugin.frontend import Bounded
 from phantomdb.plugin.plans import plan
 
 T = TypeVar("T")
-CACHED_SEARCHES = 100                    # queries that mutations use to look up rows
+CACHED_SEARCHES = 100  # queries that mutations use to look up rows
 
 
 class Audience(NamedTuple):
@@ -33,15 +34,16 @@ class Audience(NamedTuple):
 class SchemaBase(ABC):
     """`entities`: by id of the table. `graphql`: graphql-core's schema."""
 
-    def __init__(self, catalog: Catalog, audience: Audience, entities: dict[int, Entity], types: TypeNames,
-                 graphql: LazySchema) -> None:
+    def __init__(
+        self, catalog: Catalog, audience: Audience, entities: dict[int, Entity], types: TypeNames, graphql: LazySchema
+    ) -> None:
         self.catalog, self.audience, self.entities, self.types = catalog, audience, entities, types
         self.limits, self.graphql = audience.limits, graphql
         self.rights = rights_of(catalog, audience.role)
         self.inputs = Inputs(catalog, entities, types)
         self.searches: Bounded[Hashable, plan.Query] = Bounded(CACHED_SEARCHES)
         self._made: dict[Hashable, object] = {}
-        self.untyped: set[tuple[str, ...]] = set()           # fields that have another type in some document
+        self.untyped: set[tuple[str, ...]] = set()  # fields that have another type in some document
 
     def once(self, key: Hashable, make: Callable[[], T]) -> T:
         """The same types for all fields that ask with this key."""

@@ -17,6 +17,7 @@
 Types are built when a request names them (lazy.py). Each field has in `extensions[SCHEMA_FIELD]` the object that
 compiles it (compiler.py). graphql-core uses the same schema to parse, validate and answer introspection.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -68,8 +69,8 @@ from phantomdb.plugin.values import TIMESTAMPTZ
 
 _MOMENT = scalar_of(TIMESTAMPTZ).graphql
 _AS_OF = GraphQLArgument(_MOMENT, description="Rows as they were at this moment.")
-_NOBODY = 0                              # the owner of fields that belong to no table
-_PATH = {"path": GraphQLArgument(GraphQLList(GraphQLNonNull(GraphQLString)))}            # to a value inside
+_NOBODY = 0  # the owner of fields that belong to no table
+_PATH = {"path": GraphQLArgument(GraphQLList(GraphQLNonNull(GraphQLString)))}  # to a value inside
 
 
 class _RootNames:
@@ -86,30 +87,37 @@ class _RootNames:
                     self.rows[entity.fields[ending]] = number
             self.rows |= {entity.fields[key.index]: number for key in entity.keys}
         self.deltas = {entity.fields[DELTAS]: number for number, entity in readable.items()}
-        wanted = sorted(((order, number, name) for number, entity in entities.items()
-                         for order, name in mutation_names(entity)), key=lambda item: item[0])
-        names = Names(functions)                             # older tables keep their names, as in Query
+        wanted = sorted(
+            ((order, number, name) for number, entity in entities.items() for order, name in mutation_names(entity)),
+            key=lambda item: item[0],
+        )
+        names = Names(functions)  # older tables keep their names, as in Query
         self.mutations = {names.take(name): number for _, number, name in wanted}
         self.mutations_of: dict[int, list[str]] = {number: [] for number in entities}
         for name, number in self.mutations.items():
             self.mutations_of[number].append(name)
         self._taken_mutations = names
-        self.routines: dict[int, Routine] = {}               # root fields, by id of the function
-        self.computed: dict[int, list[Routine]] = {}         # by id of the entity that has the fields
+        self.routines: dict[int, Routine] = {}  # root fields, by id of the function
+        self.computed: dict[int, list[Routine]] = {}  # by id of the entity that has the fields
 
-    def add_objects(self, catalog: Catalog, audience: Audience, entities: Mapping[int, Entity], types: TypeNames,
-                    queries: Names) -> None:
+    def add_objects(
+        self, catalog: Catalog, audience: Audience, entities: Mapping[int, Entity], types: TypeNames, queries: Names
+    ) -> None:
         """Names enums and functions, in the order of their age. `queries`: the names that Query has so far."""
         found, rights = catalog.database(audience.database), rights_of(catalog, audience.role)
         for schema in [] if found is None else catalog.schemas(found.id):
             for enumeration in sorted(catalog.enumerations(schema.id), key=lambda item: item.id):
                 for kind in ("", "Where", "ListWhere"):
                     enum_name(catalog, types, enumeration, kind)
-        functions = [function for function in functions_of(catalog, audience.database)
-                     if rights.may("execute", function) and rights.may_use(function)]
+        functions = [
+            function
+            for function in functions_of(catalog, audience.database)
+            if rights.may("execute", function) and rights.may_use(function)
+        ]
         readable = {number: entity for number, entity in entities.items() if entity.attributes}
-        for routine in routines(catalog, functions, readable, types, queries, self._taken_mutations) if functions \
-                else ():
+        for routine in (
+            routines(catalog, functions, readable, types, queries, self._taken_mutations) if functions else ()
+        ):
             number = routine.function.id
             if routine.entity is not None:
                 types.of(routine.entity, "")
@@ -118,7 +126,8 @@ class _RootNames:
                 continue
             self.routines[number] = routine
             (self.mutations if routine.is_mutation else self.rows).update(
-                {routine.name + ending: number for ending in routine.endings})
+                {routine.name + ending: number for ending in routine.endings}
+            )
             if routine.endings == ROWS_FIELDS:
                 self.deltas[routine.name + DELTAS] = number
 
@@ -126,29 +135,41 @@ class _RootNames:
 class Schema(SchemaBase):
     """The schema of one catalog."""
 
-    def __init__(self, catalog: Catalog, audience: Audience, known: Callable[[Table], KnownFields],
-                 resolvers: Sequence[Resolver] = (), previous: Schema | None = None) -> None:
+    def __init__(
+        self,
+        catalog: Catalog,
+        audience: Audience,
+        known: Callable[[Table], KnownFields],
+        resolvers: Sequence[Resolver] = (),
+        previous: Schema | None = None,
+    ) -> None:
         """`previous`: an earlier schema with the same resolvers, whose unchanged parts are reused."""
         rights = rights_of(catalog, audience.role)
         self._resolvers = [resolver for resolver in resolvers if resolver.is_for(rights)]
-        self._known: dict[int, KnownFields] = {}             # of collections
+        self._known: dict[int, KnownFields] = {}  # of collections
 
         def remembered(table: Table) -> KnownFields:
             return self._known.setdefault(table.id, known(table))
-        by_id = None if previous is None or previous.catalog is not catalog else renewed_entities(
-            previous._all, previous._known, remembered)
+
+        by_id = (
+            None
+            if previous is None or previous.catalog is not catalog
+            else renewed_entities(previous._all, previous._known, remembered)
+        )
         if by_id is None or previous is None:
             types, queries = TypeNames(), Names((*RESERVED_FIELDS, "_changes", *self._resolver_fields("Query")))
-            by_id = entities(catalog, audience.database, remembered, types, queries,
-                             None if previous is None else previous._all)
+            by_id = entities(
+                catalog, audience.database, remembered, types, queries, None if previous is None else previous._all
+            )
             granted = entities_of(rights, by_id)
             self._names = _RootNames(granted, self._resolver_fields("Mutation"))
             self._names.add_objects(catalog, audience, granted, types, queries)
         else:
             self._names, types, granted = previous._names, previous.types, entities_of(rights, by_id)
-        self._all: dict[int, Entity] = by_id                 # whatever the role
-        super().__init__(catalog, audience, granted, types,
-                         LazySchema([*specified_directives, EXPLAIN], types.owner, common_types))
+        self._all: dict[int, Entity] = by_id  # whatever the role
+        super().__init__(
+            catalog, audience, granted, types, LazySchema([*specified_directives, EXPLAIN], types.owner, common_types)
+        )
         # their known fields may change without a change of the catalog
         self.has_collections = any(entity.is_collection for entity in granted.values())
         self._objects: dict[int, GraphQLObjectType] = {}
@@ -158,11 +179,14 @@ class Schema(SchemaBase):
         if any(entity.primary_key for entity in self.entities.values()):
             names["node"] = _NOBODY
         self.graphql.query_type = self.graphql.root(
-            "Query", {**names, **functions["Query"]} or {"_empty": _NOBODY}, self._query)
+            "Query", {**names, **functions["Query"]} or {"_empty": _NOBODY}, self._query
+        )
         self.graphql.mutation_type = self.graphql.root(
-            "Mutation", {**functions["Mutation"], **self._names.mutations}, self._mutation)
+            "Mutation", {**functions["Mutation"], **self._names.mutations}, self._mutation
+        )
         self.graphql.subscription_type = self.graphql.root(
-            "Subscription", {**names, **self._names.deltas, "_changes": _NOBODY}, self._subscription)
+            "Subscription", {**names, **self._names.deltas, "_changes": _NOBODY}, self._subscription
+        )
 
     def object_type(self, entity: Entity) -> GraphQLObjectType:
         cached = self._objects.get(entity.relation.id)
@@ -183,8 +207,10 @@ class Schema(SchemaBase):
         fields = self._members(entity, None)
         for key in entity.keys:
             fields[entity.fields[key.index]] = GraphQLField(
-                self.object_type(entity), self.inputs.key_arguments(key),
-                extensions={SCHEMA_FIELD: KeyField(entity, key)})
+                self.object_type(entity),
+                self.inputs.key_arguments(key),
+                extensions={SCHEMA_FIELD: KeyField(entity, key)},
+            )
         return fields
 
     def _subscription(self, owner: int) -> dict[str, GraphQLField]:
@@ -201,7 +227,7 @@ class Schema(SchemaBase):
 
     def _query(self, owner: int) -> dict[str, GraphQLField]:
         fields = self._rows(owner)
-        if owner != _NOBODY:                                 # Relay wants `node` to have one argument
+        if owner != _NOBODY:  # Relay wants `node` to have one argument
             has_past = self.rights.may_read_past or not isinstance(self.audience.role, str)
             for field in fields.values() if has_past and owner in self.entities else ():
                 field.args["asOf"] = _AS_OF
@@ -219,14 +245,18 @@ class Schema(SchemaBase):
         return {name: field for name, (_, field) in zip(self._names.mutations_of[owner], fields, strict=True)}
 
     def _resolver_fields(self, owner: str) -> dict[str, GraphQLField]:
-        return {resolver.name: resolver.field(ResolverField(resolver))
-                for resolver in self._resolvers if resolver.owner == owner}
+        return {
+            resolver.name: resolver.field(ResolverField(resolver))
+            for resolver in self._resolvers
+            if resolver.owner == owner
+        }
 
     def _function_fields(self, routine: Routine) -> dict[str, GraphQLField]:
         if routine.entity is None or routine.endings != ROWS_FIELDS:
             return {routine.name: function_field(self, routine)}
-        return {name: self._with_arguments(routine, field)
-                for name, field in self._members(routine.entity, routine).items()}
+        return {
+            name: self._with_arguments(routine, field) for name, field in self._members(routine.entity, routine).items()
+        }
 
     def _with_arguments(self, routine: Routine, field: GraphQLField) -> GraphQLField:
         field.args = function_arguments(self, routine) | field.args
@@ -236,13 +266,19 @@ class Schema(SchemaBase):
     def _members(self, entity: Entity, origin: Origin) -> dict[str, GraphQLField]:
         """The fields with an entity's rows: all rows, or those of a relation or a function."""
         name, connection, aggregate, groups = (
-            entity.fields[ending] if origin is None else origin.name + ending for ending in ROWS_FIELDS)
+            entity.fields[ending] if origin is None else origin.name + ending for ending in ROWS_FIELDS
+        )
         comment = entity.relation.comment if isinstance(entity.relation, Table) else ""
         if not comment and entity.name != entity.base_name:
             comment = f'Rows of "{entity.relation.name}".'
-        fields = {name: GraphQLField(
-            self.rows_type(entity), self.inputs.list_arguments(entity), description=comment or None,
-            extensions={SCHEMA_FIELD: RowsField(entity, origin)})}
+        fields = {
+            name: GraphQLField(
+                self.rows_type(entity),
+                self.inputs.list_arguments(entity),
+                description=comment or None,
+                extensions={SCHEMA_FIELD: RowsField(entity, origin)},
+            )
+        }
         if entity.row_key or isinstance(origin, Routine):
             fields[connection] = self._connections.field(entity, origin)
         fields[aggregate] = self._aggregates.field(entity, origin)
@@ -259,25 +295,33 @@ class Schema(SchemaBase):
                     members[name] = object_field(entity, item)
                     continue
                 type_ = self.inputs.value_type(item.type)
-                has_path = type_ is JSON_SCALAR              # the path may lead to nothing
+                has_path = type_ is JSON_SCALAR  # the path may lead to nothing
                 members[name] = GraphQLField(
-                    type_ if item.is_nullable or has_path else GraphQLNonNull(type_), _PATH if has_path else None,
-                    description=item.comment or None, extensions={SCHEMA_FIELD: AttributeField(item)})
+                    type_ if item.is_nullable or has_path else GraphQLNonNull(type_),
+                    _PATH if has_path else None,
+                    description=item.comment or None,
+                    extensions={SCHEMA_FIELD: AttributeField(item)},
+                )
             for name, relation in entity.relations.items():
                 target = self.entities[relation.target]
                 if relation.is_list:
                     members |= self._members(target, relation)
                 else:
                     type_ = self.object_type(target)
-                    members[name] = GraphQLField(type_ if relation.is_nullable else GraphQLNonNull(type_),
-                                                 extensions={SCHEMA_FIELD: RowField(relation)})
+                    members[name] = GraphQLField(
+                        type_ if relation.is_nullable else GraphQLNonNull(type_),
+                        extensions={SCHEMA_FIELD: RowField(relation)},
+                    )
             for routine in self._names.computed.get(entity.relation.id, ()):
                 members |= self._function_fields(routine)
-            for own in self._resolvers:                      # a resolver replaces a column of the same name
-                if own.owner == entity.type_name and (entity.grants is None
-                                                      or entity.attributes.keys() >= set(own.attributes)):
+            for own in self._resolvers:  # a resolver replaces a column of the same name
+                if own.owner == entity.type_name and (
+                    entity.grants is None or entity.attributes.keys() >= set(own.attributes)
+                ):
                     members[own.name] = computed_field(own, entity)
             return members
+
         comment = entity.relation.comment if isinstance(entity.relation, Table) else ""
-        return GraphQLObjectType(entity.type_name, fields, [NODE] if entity.primary_key else [],
-                                 description=comment or None)
+        return GraphQLObjectType(
+            entity.type_name, fields, [NODE] if entity.primary_key else [], description=comment or None
+        )

@@ -6,6 +6,7 @@ The values are the labels as they are. A type with a label that is no name in Gr
 Release 799e944 showed all of them as String, and its requests stay valid: an enum also takes "low" in quotes, and
 variables of the types String and StringWhere.
 """
+
 from __future__ import annotations
 
 import re
@@ -28,7 +29,7 @@ from graphql import (
 
 from phantomdb.plugin.values import Enumeration
 
-STANDS_FOR = "phantomdb: stands for"     # in the extensions of an enum and of its conditions: the type of texts
+STANDS_FOR = "phantomdb: stands for"  # in the extensions of an enum and of its conditions: the type of texts
 _NAME = re.compile(r"(?!__|(?:true|false|null)\Z)[A-Za-z_][A-Za-z0-9_]*")
 
 
@@ -67,8 +68,11 @@ class _TextsAsLabels:
         for index, usage in enumerate(usages):
             expected, node = get_named_type(usage.type), declared.get(usage.node.name.value)
             text = None if expected is None or node is None else expected.extensions.get(STANDS_FOR)
-            if node is not None and text is not None and text is get_named_type(
-                    type_from_ast(self._context.schema, node)):
+            if (
+                node is not None
+                and text is not None
+                and text is get_named_type(type_from_ast(self._context.schema, node))
+            ):
                 usages[index] = usage._replace(type=_wrapped_as(usage.type, text))
         return usages
 
@@ -81,7 +85,7 @@ def _wrapped_as(model: Any, named: Any) -> Any:
 
 class _VariablesInAllowedPosition(VariablesInAllowedPositionRule):
     def __init__(self, context: ValidationContext) -> None:
-        super().__init__(_TextsAsLabels(context))            # type: ignore[arg-type]
+        super().__init__(_TextsAsLabels(context))  # type: ignore[arg-type]
 
 
 def lenient(rule: type[ASTValidationRule]) -> type[ASTValidationRule]:

@@ -8,6 +8,7 @@ valid request would then be refused for everybody.
 So a type found in many documents is kept, also in the store, as long as the collection exists. A type declared by the
 validator takes precedence.
 """
+
 from __future__ import annotations
 
 from collections.abc import Hashable, Iterable, Sequence
@@ -27,9 +28,9 @@ if TYPE_CHECKING:
     from phantomdb.plugin.rows import RowTransaction
     from phantomdb.plugin.sessions import QueryEngine
 
-MANY_DOCUMENTS = 20                      # in a sample with the field: fewer may be exceptions
+MANY_DOCUMENTS = 20  # in a sample with the field: fewer may be exceptions
 
-KeptTypes = dict[str, tuple[Type, dict[str, Any]]]           # by name: the field's type, and the same for its members
+KeptTypes = dict[str, tuple[Type, dict[str, Any]]]  # by name: the field's type, and the same for its members
 
 
 class _Entry(Struct):
@@ -45,16 +46,25 @@ class FieldTypes:
     def __init__(self, engine: QueryEngine) -> None:
         self._fields, self._catalogs, self._store = engine.fields, engine.tables.catalogs, engine.store
         self._entries: dict[int, _Entry] = {}
-        self._term = self._store.term                        # of the entries: another leader may have kept other types
-        self._version: tuple[Catalog, int, Hashable] | None = None           # (catalog, timestamp, version)
+        self._term = self._store.term  # of the entries: another leader may have kept other types
+        self._version: tuple[Catalog, int, Hashable] | None = None  # (catalog, timestamp, version)
 
     def version(self, catalog: Catalog) -> Hashable:
         """A value that stays equal as long as the schema stays the same."""
         now = self._store.now()
         if self._version is None or self._version[0] is not catalog or self._version[1] != now:
-            self._version = catalog, now, (catalog.version, *(
-                self.of(table).version for table in catalog.objects.values()
-                if isinstance(table, Table) and table.is_flexible))
+            self._version = (
+                catalog,
+                now,
+                (
+                    catalog.version,
+                    *(
+                        self.of(table).version
+                        for table in catalog.objects.values()
+                        if isinstance(table, Table) and table.is_flexible
+                    ),
+                ),
+            )
         return self._version[2]
 
     def of(self, table: Table, rows: RowTransaction | None = None) -> KnownFields:
@@ -69,11 +79,11 @@ class FieldTypes:
             return entry.known
         kept = self._catalogs.shown_fields(table.id) if entry is None else entry.kept
         declared = fields_of_collection(table.validator, ())
-        if rows is not None and rows.transaction.core.write_count:           # it may never be committed
+        if rows is not None and rows.transaction.core.write_count:  # it may never be committed
             return known_fields(_merge(sampled, declared, kept))
         more = _learn(sampled, kept)
         if more != kept:
-            with suppress(PhantomError):                     # a read-only store still has types
+            with suppress(PhantomError):  # a read-only store still has types
                 self._catalogs.save_shown_fields(table.id, more)
         known = known_fields(_merge(sampled, declared, more))
         self._entries[table.id] = _Entry(table, sampled, known, more)
@@ -99,6 +109,11 @@ def _merge(sampled: Iterable[Field], declared: Sequence[Field], kept: KeptTypes)
         field, own = now.get(name) or Field(name, type_), by_validator.get(name)
         if own is not None and own.type != ANY:
             type_ = own.type
-        fields.append(replace(field, type=field.type if type_ == ANY else type_,
-                              fields=tuple(_merge(field.fields, () if own is None else own.fields, inner))))
+        fields.append(
+            replace(
+                field,
+                type=field.type if type_ == ANY else type_,
+                fields=tuple(_merge(field.fields, () if own is None else own.fields, inner)),
+            )
+        )
     return fields

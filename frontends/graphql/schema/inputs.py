@@ -1,15 +1,16 @@
 """Input types of an entity: for where, orderBy, having and the rows of a mutation.
 
-    input FlightWhere  { miles: IntWhere  airline: AirlineWhere  and: [FlightWhere!]  or: [FlightWhere!]  not: ...
-                         bookingAggregate: BookingAggregateWhere }
-    input FlightOrder  @oneOf { miles: SortOrder  airline: AirlineOrder  bookingAggregate: BookingAggregateOrder }
-    input FlightInsert { miles: Int  airline: AirlineInsert  booking: [BookingInsert!] }
-    input FlightSet    { miles: Int  airline: AirlineSetOne  booking: BookingSetMany }
-    input FlightInc    { miles: Int }
-    input AirlineSetOne  @oneOf { insert: AirlineInsert  connect: AirlineWhere  update: AirlineSet  delete: Boolean }
-    input BookingSetMany { insert: [BookingInsert!]  connect: [BookingWhere!]  update: [BookingSetSome!]
-                           delete: BookingWhere }
+input FlightWhere  { miles: IntWhere  airline: AirlineWhere  and: [FlightWhere!]  or: [FlightWhere!]  not: ...
+                     bookingAggregate: BookingAggregateWhere }
+input FlightOrder  @oneOf { miles: SortOrder  airline: AirlineOrder  bookingAggregate: BookingAggregateOrder }
+input FlightInsert { miles: Int  airline: AirlineInsert  booking: [BookingInsert!] }
+input FlightSet    { miles: Int  airline: AirlineSetOne  booking: BookingSetMany }
+input FlightInc    { miles: Int }
+input AirlineSetOne  @oneOf { insert: AirlineInsert  connect: AirlineWhere  update: AirlineSet  delete: Boolean }
+input BookingSetMany { insert: [BookingInsert!]  connect: [BookingWhere!]  update: [BookingSetSome!]
+                       delete: BookingWhere }
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
@@ -41,12 +42,15 @@ from phantomdb.plugin.catalog import Catalog
 from phantomdb.plugin.values import INT, TEXT, Enumeration, Kind, Type
 
 # (is it descending, do NULLs come first)
-SORT_ORDER = GraphQLEnumType("SortOrder", {
-    "ASC": GraphQLEnumValue((False, False), "Smallest first; nulls last."),
-    "DESC": GraphQLEnumValue((True, True), "Largest first; nulls first."),
-    "ASC_NULLS_FIRST": GraphQLEnumValue((False, True)),
-    "DESC_NULLS_LAST": GraphQLEnumValue((True, False)),
-})
+SORT_ORDER = GraphQLEnumType(
+    "SortOrder",
+    {
+        "ASC": GraphQLEnumValue((False, False), "Smallest first; nulls last."),
+        "DESC": GraphQLEnumValue((True, True), "Largest first; nulls first."),
+        "ASC_NULLS_FIRST": GraphQLEnumValue((False, True)),
+        "DESC_NULLS_LAST": GraphQLEnumValue((True, False)),
+    },
+)
 
 
 class Inputs:
@@ -54,13 +58,14 @@ class Inputs:
 
     def __init__(self, catalog: Catalog, entities: Mapping[int, Entity], types: TypeNames) -> None:
         self._catalog, self._entities, self._names = catalog, entities, types
-        self._enums: dict[int, Labels | None] = {}           # by id of the enumeration
+        self._enums: dict[int, Labels | None] = {}  # by id of the enumeration
         self._types_by_name: dict[str, GraphQLInputObjectType] = {}
-        self._group_orders: dict[int, GraphQLInputObjectType] = {}           # by id of the table
-        self._conditions: dict[int, dict[str, GraphQLInputField]] = {}       # on aggregates, by id of the table
+        self._group_orders: dict[int, GraphQLInputObjectType] = {}  # by id of the table
+        self._conditions: dict[int, dict[str, GraphQLInputField]] = {}  # on aggregates, by id of the table
 
-    def _once(self, kind: str, entity: Entity, fields: Any, path: tuple[str, ...] = (), **more: Any
-              ) -> GraphQLInputObjectType:
+    def _once(
+        self, kind: str, entity: Entity, fields: Any, path: tuple[str, ...] = (), **more: Any
+    ) -> GraphQLInputObjectType:
         name = entity.types.of(entity, kind, path)
         if name not in self._types_by_name:
             self._types_by_name[name] = GraphQLInputObjectType(name, fields, **more)
@@ -86,9 +91,15 @@ class Inputs:
         number = type_.enumeration.id
         if number not in self._enums:
             current = self._catalog.get(number)
-            self._enums[number] = None if not isinstance(current, Enumeration) or not has_names(current) else Labels(
-                enum_name(self._catalog, self._names, current, ""), {label: label for label in current.labels},
-                extensions={STANDS_FOR: GraphQLString})
+            self._enums[number] = (
+                None
+                if not isinstance(current, Enumeration) or not has_names(current)
+                else Labels(
+                    enum_name(self._catalog, self._names, current, ""),
+                    {label: label for label in current.labels},
+                    extensions={STANDS_FOR: GraphQLString},
+                )
+            )
         return self._enums[number]
 
     def _value_where(self, type_: Type) -> GraphQLInputObjectType:
@@ -103,7 +114,8 @@ class Inputs:
         name = enum_name(self._catalog, self._names, type_.enumeration, "ListWhere" if is_array else "Where")
         if name not in self._types_by_name:
             self._types_by_name[name] = GraphQLInputObjectType(
-                name, _tests(operators_of(TEXT, is_array), _operands(enum, is_array)), extensions={STANDS_FOR: plain})
+                name, _tests(operators_of(TEXT, is_array), _operands(enum, is_array)), extensions={STANDS_FOR: plain}
+            )
         return self._types_by_name[name]
 
     # ---------------------------------------------------------------- filters and orders of rows
@@ -115,43 +127,83 @@ class Inputs:
         return {"orderBy": GraphQLArgument(GraphQLList(GraphQLNonNull(self.order(entity))))}
 
     def list_arguments(self, entity: Entity) -> dict[str, GraphQLArgument]:
-        return {**self.where_argument(entity), **self.order_argument(entity), "limit": GraphQLArgument(GraphQLInt),
-                "offset": GraphQLArgument(GraphQLInt)}
+        return {
+            **self.where_argument(entity),
+            **self.order_argument(entity),
+            "limit": GraphQLArgument(GraphQLInt),
+            "offset": GraphQLArgument(GraphQLInt),
+        }
 
     def where(self, entity: Entity) -> GraphQLInputObjectType:
         def fields() -> dict[str, GraphQLInputField]:
             own = self.where(entity)
             several = GraphQLList(GraphQLNonNull(own))
-            return {"and": GraphQLInputField(several), "or": GraphQLInputField(several), "not": GraphQLInputField(own),
-                    **{name: GraphQLInputField(self._attribute_where(entity, item))
-                       for name, item in entity.attributes.items()},
-                    **{name: GraphQLInputField(self.where(self._entities[relation.target]))
-                       for name, relation in entity.relations.items()},
-                    **{name + AGGREGATE: GraphQLInputField(self._aggregate_where(self._entities[relation.target]))
-                       for name, relation in entity.relations.items() if relation.is_list}}
+            return {
+                "and": GraphQLInputField(several),
+                "or": GraphQLInputField(several),
+                "not": GraphQLInputField(own),
+                **{
+                    name: GraphQLInputField(self._attribute_where(entity, item))
+                    for name, item in entity.attributes.items()
+                },
+                **{
+                    name: GraphQLInputField(self.where(self._entities[relation.target]))
+                    for name, relation in entity.relations.items()
+                },
+                **{
+                    name + AGGREGATE: GraphQLInputField(self._aggregate_where(self._entities[relation.target]))
+                    for name, relation in entity.relations.items()
+                    if relation.is_list
+                },
+            }
+
         return self._once("Where", entity, fields)
 
     def order(self, entity: Entity) -> GraphQLInputObjectType:
         def fields() -> dict[str, GraphQLInputField]:
-            return {**{name: GraphQLInputField(self._attribute_order(entity, item))
-                       for name, item in entity.attributes.items()},
-                    **{name: GraphQLInputField(self.order(self._entities[relation.target]))
-                       for name, relation in entity.relations.items() if not relation.is_list},
-                    **{name + AGGREGATE: GraphQLInputField(self._aggregate_order(self._entities[relation.target]))
-                       for name, relation in entity.relations.items() if relation.is_list}}
+            return {
+                **{
+                    name: GraphQLInputField(self._attribute_order(entity, item))
+                    for name, item in entity.attributes.items()
+                },
+                **{
+                    name: GraphQLInputField(self.order(self._entities[relation.target]))
+                    for name, relation in entity.relations.items()
+                    if not relation.is_list
+                },
+                **{
+                    name + AGGREGATE: GraphQLInputField(self._aggregate_order(self._entities[relation.target]))
+                    for name, relation in entity.relations.items()
+                    if relation.is_list
+                },
+            }
+
         return self._once("Order", entity, fields, is_one_of=True)
 
     def _attribute_where(self, entity: Entity, item: Attribute) -> GraphQLInputObjectType:
-        return self._value_where(item.type) if not item.members else self._once(
-            "Where", entity,
-            lambda: {inner.name: GraphQLInputField(self._attribute_where(entity, inner)) for inner in item.members},
-            item.path)
+        return (
+            self._value_where(item.type)
+            if not item.members
+            else self._once(
+                "Where",
+                entity,
+                lambda: {inner.name: GraphQLInputField(self._attribute_where(entity, inner)) for inner in item.members},
+                item.path,
+            )
+        )
 
     def _attribute_order(self, entity: Entity, item: Attribute) -> Any:
-        return SORT_ORDER if not item.members else self._once(
-            "Order", entity,
-            lambda: {inner.name: GraphQLInputField(self._attribute_order(entity, inner)) for inner in item.members},
-            item.path, is_one_of=True)
+        return (
+            SORT_ORDER
+            if not item.members
+            else self._once(
+                "Order",
+                entity,
+                lambda: {inner.name: GraphQLInputField(self._attribute_order(entity, inner)) for inner in item.members},
+                item.path,
+                is_one_of=True,
+            )
+        )
 
     # ---------------------------------------------------------------- filters and orders by aggregates
 
@@ -159,34 +211,60 @@ class Inputs:
         def fields() -> dict[str, GraphQLInputField]:
             own = self.group_where(entity)
             several = GraphQLList(GraphQLNonNull(own))
-            return {"and": GraphQLInputField(several), "or": GraphQLInputField(several), "not": GraphQLInputField(own),
-                    **self._aggregate_conditions(entity)}
+            return {
+                "and": GraphQLInputField(several),
+                "or": GraphQLInputField(several),
+                "not": GraphQLInputField(own),
+                **self._aggregate_conditions(entity),
+            }
+
         return self._once("GroupWhere", entity, fields, description="Conditions on groups, as in SQL's HAVING.")
 
     def group_order(self, entity: Entity) -> GraphQLInputObjectType:
         types: dict[tuple[str, ...], GraphQLInputObjectType] = {}
 
         def attributes(function: str, names: tuple[str, ...]) -> GraphQLInputField:
-            if names not in types:                           # most functions take the same attributes
-                types[names] = self._once(f"Group{function[0].upper()}{function[1:]}Order", entity,
-                                          {name: GraphQLInputField(SORT_ORDER) for name in names}, is_one_of=True)
+            if names not in types:  # most functions take the same attributes
+                types[names] = self._once(
+                    f"Group{function[0].upper()}{function[1:]}Order",
+                    entity,
+                    {name: GraphQLInputField(SORT_ORDER) for name in names},
+                    is_one_of=True,
+                )
             return GraphQLInputField(types[names])
 
         if entity.relation.id not in self._group_orders:
-            self._group_orders[entity.relation.id] = self._once("GroupOrder", entity, {
-                "key": attributes("key", tuple(entity.attributes)), "count": GraphQLInputField(SORT_ORDER),
-                **{function: attributes(function, tuple(results)) for function in FUNCTIONS
-                   if (results := result_types(function, entity))}}, is_one_of=True)
+            self._group_orders[entity.relation.id] = self._once(
+                "GroupOrder",
+                entity,
+                {
+                    "key": attributes("key", tuple(entity.attributes)),
+                    "count": GraphQLInputField(SORT_ORDER),
+                    **{
+                        function: attributes(function, tuple(results))
+                        for function in FUNCTIONS
+                        if (results := result_types(function, entity))
+                    },
+                },
+                is_one_of=True,
+            )
         return self._group_orders[entity.relation.id]
 
     def _aggregate_where(self, entity: Entity) -> GraphQLInputObjectType:
-        return self._once("AggregateWhere", entity, lambda: {
-            "where": GraphQLInputField(self.where(entity)), **self._aggregate_conditions(entity)},
-            description="Conditions on the rows of a relation taken together; `where` chooses the rows.")
+        return self._once(
+            "AggregateWhere",
+            entity,
+            lambda: {"where": GraphQLInputField(self.where(entity)), **self._aggregate_conditions(entity)},
+            description="Conditions on the rows of a relation taken together; `where` chooses the rows.",
+        )
 
     def _aggregate_order(self, entity: Entity) -> GraphQLInputObjectType:
-        return self._once("AggregateOrder", entity, lambda: {
-            name: item for name, item in self.group_order(entity).fields.items() if name != "key"}, is_one_of=True)
+        return self._once(
+            "AggregateOrder",
+            entity,
+            lambda: {name: item for name, item in self.group_order(entity).fields.items() if name != "key"},
+            is_one_of=True,
+        )
 
     def _aggregate_conditions(self, entity: Entity) -> dict[str, GraphQLInputField]:
         """Conditions on the count, and on each function's result for each attribute that it takes."""
@@ -194,8 +272,13 @@ class Inputs:
             fields = {"count": GraphQLInputField(self._value_where(INT))}
             for function in FUNCTIONS:
                 if results := result_types(function, entity):
-                    fields[function] = GraphQLInputField(self._once(f"Group{type_kind(function)}Where", entity, {
-                        name: GraphQLInputField(self._value_where(type_)) for name, type_ in results.items()}))
+                    fields[function] = GraphQLInputField(
+                        self._once(
+                            f"Group{type_kind(function)}Where",
+                            entity,
+                            {name: GraphQLInputField(self._value_where(type_)) for name, type_ in results.items()},
+                        )
+                    )
             self._conditions[entity.relation.id] = fields
         return self._conditions[entity.relation.id]
 
@@ -203,23 +286,35 @@ class Inputs:
 
     def insert(self, entity: Entity) -> GraphQLInputObjectType:
         """A new row, with new rows of its relations."""
+
         def fields() -> dict[str, GraphQLInputField]:
-            referring = {item.column for relation in writable_relations(entity).values() if not relation.is_list
-                         for item in relation.attributes}
+            referring = {
+                item.column
+                for relation in writable_relations(entity).values()
+                if not relation.is_list
+                for item in relation.attributes
+            }
             input_fields = {}
             for item in entity.inserted.values():
                 type_ = self.value_type(item.type)
-                is_required = not entity.is_collection and item.column not in referring and not item.is_nullable and (
-                    not _has_default(entity, item))
-                input_fields[item.name] = GraphQLInputField(GraphQLNonNull(type_) if is_required else type_,
-                                                            description=item.comment or None)
+                is_required = (
+                    not entity.is_collection
+                    and item.column not in referring
+                    and not item.is_nullable
+                    and (not _has_default(entity, item))
+                )
+                input_fields[item.name] = GraphQLInputField(
+                    GraphQLNonNull(type_) if is_required else type_, description=item.comment or None
+                )
             for name, relation in writable_relations(entity).items():
                 if "insert" not in self._entities[relation.target].verbs:
                     continue
                 target = self.insert(self._entities[relation.target])
                 input_fields[name] = GraphQLInputField(
-                    GraphQLList(GraphQLNonNull(target)) if relation.is_list else target)
+                    GraphQLList(GraphQLNonNull(target)) if relation.is_list else target
+                )
             return input_fields
+
         return self._once("Insert", entity, fields)
 
     def set(self, entity: Entity) -> GraphQLInputObjectType:
@@ -244,42 +339,74 @@ class Inputs:
     def changes(self, entity: Entity) -> dict[str, Any]:
         """The types of `set` and `inc`. `set` is required where there is no `inc`."""
         increments = self._increments(entity)
-        return {"set": GraphQLNonNull(self.set(entity))} if increments is None else {
-            "set": self.set(entity), "inc": increments}
+        return (
+            {"set": GraphQLNonNull(self.set(entity))}
+            if increments is None
+            else {"set": self.set(entity), "inc": increments}
+        )
 
     def _increments(self, entity: Entity) -> GraphQLInputObjectType | None:
         """What to add to the numbers of a row; None: it has none."""
-        fields = {item.name: GraphQLInputField(output_type(item.type)) for item in entity.updated.values()
-                  if item.type.is_number and item.name in entity.attributes and (item.path or not entity.is_collection)}
+        fields = {
+            item.name: GraphQLInputField(output_type(item.type))
+            for item in entity.updated.values()
+            if item.type.is_number and item.name in entity.attributes and (item.path or not entity.is_collection)
+        }
         return self._once("Inc", entity, fields, description="Added to the values that are there.") if fields else None
 
     def _set_one(self, entity: Entity) -> GraphQLInputObjectType:
         """What to do with the single row of a relation."""
-        return self._once("SetOne", entity, lambda: _actions(entity, {
-            "insert": (lambda: self.insert(entity), "A new row."),
-            "connect": (lambda: self.where(entity), "The one row that passes."),
-            "update": (lambda: self.set(entity), "The related row."),
-            "delete": (lambda: GraphQLBoolean, "The related row.")}), is_one_of=True)
+        return self._once(
+            "SetOne",
+            entity,
+            lambda: _actions(
+                entity,
+                {
+                    "insert": (lambda: self.insert(entity), "A new row."),
+                    "connect": (lambda: self.where(entity), "The one row that passes."),
+                    "update": (lambda: self.set(entity), "The related row."),
+                    "delete": (lambda: GraphQLBoolean, "The related row."),
+                },
+            ),
+            is_one_of=True,
+        )
 
     def _set_many(self, entity: Entity) -> GraphQLInputObjectType:
         """What to do with the rows of a relation."""
+
         def several(type_: Any) -> Any:
             return GraphQLList(GraphQLNonNull(type_))
 
-        some = self._once("SetSome", entity, lambda: {
-            "where": GraphQLInputField(GraphQLNonNull(self.where(entity))),
-            **{name: GraphQLInputField(type_) for name, type_ in self.changes(entity).items()}})
-        return self._once("SetMany", entity, lambda: _actions(entity, {
-            "insert": (lambda: several(self.insert(entity)), "New rows."),
-            "connect": (lambda: several(self.where(entity)), "Each: the one row that passes."),
-            "update": (lambda: several(some), "Those of its rows that pass."),
-            "delete": (lambda: self.where(entity), "Those of its rows that pass; {}: all.")}))
+        some = self._once(
+            "SetSome",
+            entity,
+            lambda: {
+                "where": GraphQLInputField(GraphQLNonNull(self.where(entity))),
+                **{name: GraphQLInputField(type_) for name, type_ in self.changes(entity).items()},
+            },
+        )
+        return self._once(
+            "SetMany",
+            entity,
+            lambda: _actions(
+                entity,
+                {
+                    "insert": (lambda: several(self.insert(entity)), "New rows."),
+                    "connect": (lambda: several(self.where(entity)), "Each: the one row that passes."),
+                    "update": (lambda: several(some), "Those of its rows that pass."),
+                    "delete": (lambda: self.where(entity), "Those of its rows that pass; {}: all."),
+                },
+            ),
+        )
 
 
 def _actions(entity: Entity, all_: Mapping[str, tuple[Callable[[], Any], str]]) -> dict[str, GraphQLInputField]:
     """The fields for those actions on related rows that the role may take. `all_`: (type, description) by verb."""
-    return {verb: GraphQLInputField(type_(), description=description) for verb, (type_, description) in all_.items()
-            if verb in ("connect", *entity.verbs)}
+    return {
+        verb: GraphQLInputField(type_(), description=description)
+        for verb, (type_, description) in all_.items()
+        if verb in ("connect", *entity.verbs)
+    }
 
 
 def enum_name(catalog: Catalog, types: TypeNames, enumeration: Enumeration, kind: str) -> str:
@@ -288,8 +415,11 @@ def enum_name(catalog: Catalog, types: TypeNames, enumeration: Enumeration, kind
 
 def writable_relations(entity: Entity) -> dict[str, Relation]:
     """Relations whose rows a request may write together with a row: all except references to several rows."""
-    return {name: relation for name, relation in entity.relations.items()
-            if relation.is_writable and not (relation.refers and relation.is_list)}
+    return {
+        name: relation
+        for name, relation in entity.relations.items()
+        if relation.is_writable and not (relation.refers and relation.is_list)
+    }
 
 
 def _has_default(entity: Entity, item: Attribute) -> bool:
@@ -299,15 +429,24 @@ def _has_default(entity: Entity, item: Attribute) -> bool:
 
 def common_types() -> list[GraphQLNamedType]:
     """The types that belong to no table."""
-    return [item for scalar in ALL_SCALARS for item in (
-        scalar.graphql, _scalar_where(scalar.type, False), _scalar_where(scalar.type, True))]
+    return [
+        item
+        for scalar in ALL_SCALARS
+        for item in (scalar.graphql, _scalar_where(scalar.type, False), _scalar_where(scalar.type, True))
+    ]
 
 
 def _operands(one: GraphQLScalarType | Labels, is_array: bool) -> dict[str, Any]:
     """The type of an operand, by Operator.takes."""
-    return {"value": GraphQLList(one) if is_array else one, "one": one, "list": GraphQLList(GraphQLNonNull(one)),
-            "boolean": GraphQLBoolean, "text": GraphQLString, "json": JSON_SCALAR,
-            "texts": GraphQLList(GraphQLNonNull(GraphQLString))}
+    return {
+        "value": GraphQLList(one) if is_array else one,
+        "one": one,
+        "list": GraphQLList(GraphQLNonNull(one)),
+        "boolean": GraphQLBoolean,
+        "text": GraphQLString,
+        "json": JSON_SCALAR,
+        "texts": GraphQLList(GraphQLNonNull(GraphQLString)),
+    }
 
 
 @cache
@@ -323,5 +462,7 @@ def _scalar_where(type_: Type, is_array: bool) -> GraphQLInputObjectType:
 
 
 def _tests(operators: Mapping[str, Operator], takes: Mapping[str, Any]) -> dict[str, GraphQLInputField]:
-    return {name: GraphQLInputField(takes[operator.takes], description=operator.description)
-            for name, operator in operators.items()}
+    return {
+        name: GraphQLInputField(takes[operator.takes], description=operator.description)
+        for name, operator in operators.items()
+    }

@@ -7,6 +7,7 @@ build all of them again. Most requests name one or two tables.
     type_map         types built so far;   type_map["Flight"]   the same, for the table that the type belongs to
                      iteration builds all types, in order: introspection, hints at misspelled names
 """
+
 from __future__ import annotations
 
 import threading
@@ -31,11 +32,16 @@ class RootFields(dict[str, Any]):
     """The fields of Query, Mutation or Subscription. `owners`: field name -> id of its table, in order; `make` builds
     all fields of a table."""
 
-    def __init__(self, owners: Mapping[str, int], make: Callable[[int], Fields], mutex: threading.RLock,
-                 collect: Callable[[Fields], None]) -> None:
+    def __init__(
+        self,
+        owners: Mapping[str, int],
+        make: Callable[[int], Fields],
+        mutex: threading.RLock,
+        collect: Callable[[Fields], None],
+    ) -> None:
         super().__init__(dict.fromkeys(owners))
         self._owners, self._make, self._mutex, self._collect = owners, make, mutex, collect
-        self._built: set[int] = set()                        # tables whose fields are built
+        self._built: set[int] = set()  # tables whose fields are built
 
     def make(self, owner: int) -> None:
         """Builds the fields of a table, once."""
@@ -59,7 +65,7 @@ class RootFields(dict[str, Any]):
             raise KeyError(name)
         return field
 
-    def __iter__(self) -> Iterator[str]:                     # without it dict() would copy fields that are not built
+    def __iter__(self) -> Iterator[str]:  # without it dict() would copy fields that are not built
         return super().__iter__()
 
     def _complete(self) -> Fields:
@@ -124,8 +130,12 @@ class _CollectedTypes(TypeSet):
 class LazySchema(GraphQLSchema):
     """`owner_of`: name of a type -> id of its table, if known. `common`: the types that belong to no table."""
 
-    def __init__(self, directives: Sequence[GraphQLDirective], owner_of: Callable[[str], int | None],
-                 common: Callable[[], Sequence[GraphQLNamedType]]) -> None:
+    def __init__(
+        self,
+        directives: Sequence[GraphQLDirective],
+        owner_of: Callable[[str], int | None],
+        common: Callable[[], Sequence[GraphQLNamedType]],
+    ) -> None:
         super().__init__(directives=directives, assume_valid=True)
         self._owner_of, self._common = owner_of, common
         self._mutex, self._collected = threading.RLock(), _CollectedTypes()
@@ -174,12 +184,17 @@ class LazySchema(GraphQLSchema):
         """The schema with all types."""
         with self._mutex:
             if self._whole is None:
-                self._whole = GraphQLSchema(self.query_type, self.mutation_type, self.subscription_type,
-                                            directives=self.directives, assume_valid=True)
+                self._whole = GraphQLSchema(
+                    self.query_type,
+                    self.mutation_type,
+                    self.subscription_type,
+                    directives=self.directives,
+                    assume_valid=True,
+                )
             return self._whole
 
     def get_implementations(self, interface_type: GraphQLInterfaceType) -> InterfaceImplementations:
         return self.whole.get_implementations(interface_type)
 
     def is_sub_type(self, abstract_type: GraphQLAbstractType, maybe_sub_type: Any) -> bool:
-        return abstract_type in maybe_sub_type.interfaces    # there are no unions
+        return abstract_type in maybe_sub_type.interfaces  # there are no unions

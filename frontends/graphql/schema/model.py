@@ -13,6 +13,7 @@ the name of the target "By" the columns (airlineByCode). A relation to many rows
 Derived names may collide: the table member_groups and the groups of member are both memberGroups. The older of the two,
 by its id in the catalog, keeps the name; the other gets a number at its end.
 """
+
 from __future__ import annotations
 
 import itertools
@@ -44,23 +45,70 @@ from phantomdb.plugin.plans import plan
 from phantomdb.plugin.values import ANY, JSON, Composite, Enumeration, Type
 
 # Types of every schema. The type of a table with such a name ends with an underscore.
-RESERVED_TYPES = frozenset({
-    "Query", "Mutation", "Subscription", "Boolean", "Int", "BigInt", "Float", "Decimal", "String", "ID", "Bytes",
-    "Date", "LocalTime", "LocalDateTime", "DateTime", "Duration", "UUID", "JSON", "SortOrder", "PageInfo", "Cursor",
-    "Node", "Change", "Changes", "ChangeKind", "StepKind"})
-RESERVED_FIELDS = frozenset({"node"})    # ... and of Query
+RESERVED_TYPES = frozenset(
+    {
+        "Query",
+        "Mutation",
+        "Subscription",
+        "Boolean",
+        "Int",
+        "BigInt",
+        "Float",
+        "Decimal",
+        "String",
+        "ID",
+        "Bytes",
+        "Date",
+        "LocalTime",
+        "LocalDateTime",
+        "DateTime",
+        "Duration",
+        "UUID",
+        "JSON",
+        "SortOrder",
+        "PageInfo",
+        "Cursor",
+        "Node",
+        "Change",
+        "Changes",
+        "ChangeKind",
+        "StepKind",
+    }
+)
+RESERVED_FIELDS = frozenset({"node"})  # ... and of Query
 # Endings after the name of an entity or relation: of its fields with rows; of a field of Subscription; of its types.
 AGGREGATE = "Aggregate"
 ROWS_FIELDS = ("", "Connection", AGGREGATE, "Groups")
 DELTAS = "Deltas"
-_TYPES = ("", "Aggregate", "Avg", "Connection", "CountDistinct", "Delta", "Deltas", "Edge", "Extreme", "Group",
-          "GroupKey", "GroupOrder", "GroupWhere", "Insert", "Key", "Order", "Set", "SetMany", "SetOne", "SetSome",
-          "Sum", "Where")
+_TYPES = (
+    "",
+    "Aggregate",
+    "Avg",
+    "Connection",
+    "CountDistinct",
+    "Delta",
+    "Deltas",
+    "Edge",
+    "Extreme",
+    "Group",
+    "GroupKey",
+    "GroupOrder",
+    "GroupWhere",
+    "Insert",
+    "Key",
+    "Order",
+    "Set",
+    "SetMany",
+    "SetOne",
+    "SetSome",
+    "Sum",
+    "Where",
+)
 # Named later, in turn, so that they take no name of those above.
 _LATER_TYPES = ("AggregateOrder", "AggregateWhere"), ("Inc", "Upsert")
-NODE_ID = "_nodeId"                      # of each row with a primary key: see nodes.py
-DOCUMENT = "_doc"                        # of a collection: the whole document
-CONNECTIVES = ("and", "or", "not")       # of a where, beside its attributes
+NODE_ID = "_nodeId"  # of each row with a primary key: see nodes.py
+DOCUMENT = "_doc"  # of a collection: the whole document
+CONNECTIVES = ("and", "or", "not")  # of a where, beside its attributes
 RESERVED_ATTRIBUTES = (*CONNECTIVES, NODE_ID)
 
 
@@ -86,8 +134,8 @@ class Relation(Struct, frozen=True):
     target_attributes: tuple[Attribute, ...]
     is_list: bool
     is_nullable: bool
-    refers: bool                         # whether the reference leads from this entity to the target
-    is_writable: bool = True             # whether mutations may contain its rows
+    refers: bool  # whether the reference leads from this entity to the target
+    is_writable: bool = True  # whether mutations may contain its rows
 
 
 class Record(Struct, frozen=True):
@@ -122,7 +170,8 @@ class TypeNames:
     def __init__(self) -> None:
         # name -> (id of the entity, kind, path); None for the names of scalars
         self._owners: dict[str, Any] = dict.fromkeys(
-            name + ending for name in RESERVED_TYPES | {"JSONPath"} for ending in ("", "Where", "ListWhere"))
+            name + ending for name in RESERVED_TYPES | {"JSONPath"} for ending in ("", "Where", "ListWhere")
+        )
         self._names: dict[Any, str] = {}
 
     def claim(self, entity: Entity, kinds: Iterable[str]) -> None:
@@ -198,8 +247,9 @@ class Entity(Struct, eq=False):
         """The columns that always order the rows. A view has none, nor has a table whose key the role may not read:
         an order or a cursor would tell it."""
         table = self.relation
-        if not isinstance(table, Table) or (self.grants is not None and not (
-                self.attributes and (table.has_hidden_key or self.primary_key))):
+        if not isinstance(table, Table) or (
+            self.grants is not None and not (self.attributes and (table.has_hidden_key or self.primary_key))
+        ):
             return ()
         return tuple(number or plan.ROW_KEY for number in table.primary_key)
 
@@ -229,8 +279,16 @@ class Entity(Struct, eq=False):
         if not isinstance(self.relation, Table):
             return []
         inserts, updates = self.grants is None or bool(self.inserted), self.grants is None or bool(self.updated)
-        return [verb for verb, has in (("insert", inserts), ("update", updates), ("delete", self.may_delete),
-                                       ("upsert", inserts and updates and self.upsert_keys)) if has]
+        return [
+            verb
+            for verb, has in (
+                ("insert", inserts),
+                ("update", updates),
+                ("delete", self.may_delete),
+                ("upsert", inserts and updates and self.upsert_keys),
+            )
+            if has
+        ]
 
     @property
     def upsert_keys(self) -> list[Key]:
@@ -245,8 +303,14 @@ class Entity(Struct, eq=False):
         """The attribute of a column, or of a field in it; a new attribute for a field that no document is known to
         have."""
         path = tuple(map(str, location.path))
-        attribute = next((item for item in self.attributes.values()
-                          if item.column == location.column and item.path == path and item.name != DOCUMENT), None)
+        attribute = next(
+            (
+                item
+                for item in self.attributes.values()
+                if item.column == location.column and item.path == path and item.name != DOCUMENT
+            ),
+            None,
+        )
         return attribute or Attribute(field_name("_".join(path)), ANY, True, location.column, path)
 
     def add_key(self, items: tuple[Attribute, ...], index: int) -> None:
@@ -260,8 +324,14 @@ def full_name(catalog: Catalog, item: Table | View | Function | Composite | Enum
     return item.name if schema == DEFAULT_SCHEMA else f"{schema}_{item.name}"
 
 
-def entities(catalog: Catalog, database: str, known: Callable[[Table], KnownFields], types: TypeNames, names: Names,
-             before: Mapping[int, Entity] | None = None) -> dict[int, Entity]:
+def entities(
+    catalog: Catalog,
+    database: str,
+    known: Callable[[Table], KnownFields],
+    types: TypeNames,
+    names: Names,
+    before: Mapping[int, Entity] | None = None,
+) -> dict[int, Entity]:
     """All tables, views and collections of a database, by id. Their names are taken from `types`, and from `names`,
     those of Query's fields. `before`: the entities of another catalog, whose attributes serve for equal tables."""
     by_id: dict[int, Entity] = {}
@@ -286,8 +356,9 @@ def entities(catalog: Catalog, database: str, known: Callable[[Table], KnownFiel
     return by_id
 
 
-def renewed_entities(by_id: Mapping[int, Entity], before: Mapping[int, KnownFields],
-                     known: Callable[[Table], KnownFields]) -> dict[int, Entity] | None:
+def renewed_entities(
+    by_id: Mapping[int, Entity], before: Mapping[int, KnownFields], known: Callable[[Table], KnownFields]
+) -> dict[int, Entity] | None:
     """The entities, with new ones for collections whose known fields have changed since `before`. None: build all
     again, because one of these has relations."""
     result = dict(by_id)
@@ -334,8 +405,13 @@ def _add_columns(entity: Entity) -> None:
         entity.attributes[name] = Attribute(name, column.type, is_nullable, column.id, (), column.comment)
     keys = {} if table.has_hidden_key else {table.primary_key: table.id}
     for index in table.indexes:
-        if index.is_unique and index.state is IndexState.PUBLIC and index.predicate is None and not (
-                index.is_multi_key) and all(part.column is not None and not part.path for part in index.columns):
+        if (
+            index.is_unique
+            and index.state is IndexState.PUBLIC
+            and index.predicate is None
+            and not (index.is_multi_key)
+            and all(part.column is not None and not part.path for part in index.columns)
+        ):
             keys.setdefault(tuple(part.column or 0 for part in index.columns), index.id)
     for columns, number in keys.items():
         entity.add_key(tuple(entity.at(Place(column)) for column in columns), number)
@@ -355,8 +431,13 @@ def _add_fields(entity: Entity, known: KnownFields) -> None:
             entity.keys.append(Key("ById", (entity.attributes[FLEXIBLE_KEY],), table.id))
         elif (name := _known_name(names, item)) is not None:
             entity.attributes[name] = Attribute(
-                name, item.type, True, fields.id, (item.name,),
-                members=_members(fields.id, (item.name,), item, declared.get(item.name)))
+                name,
+                item.type,
+                True,
+                fields.id,
+                (item.name,),
+                members=_members(fields.id, (item.name,), item, declared.get(item.name)),
+            )
     entity.attributes[DOCUMENT] = Attribute(DOCUMENT, fields.type, False, fields.id)
 
 
@@ -374,10 +455,20 @@ def _members(column: int, path: tuple[str, ...], known: Field, declared: Field |
     if declared is None or declared.type != JSON or not declared.fields:
         return ()
     inner, names = {item.name: item for item in declared.fields}, Names()
-    return tuple([
-        Attribute(name, item.type, True, column, (*path, item.name),
-                  members=_members(column, (*path, item.name), item, inner.get(item.name)))
-        for item in known.fields or declared.fields if (name := _known_name(names, item)) is not None])
+    return tuple(
+        [
+            Attribute(
+                name,
+                item.type,
+                True,
+                column,
+                (*path, item.name),
+                members=_members(column, (*path, item.name), item, inner.get(item.name)),
+            )
+            for item in known.fields or declared.fields
+            if (name := _known_name(names, item)) is not None
+        ]
+    )
 
 
 def _by(items: Iterable[Attribute]) -> str:
@@ -398,10 +489,14 @@ def _add_relations(catalog: Catalog, by_id: dict[int, Entity]) -> None:
         if not name or not names[reference.table.id].is_free(name, endings):
             name = other.base_name + _by(ends)
         name = names[reference.table.id].take(name, endings)
-        is_nullable = not reference.is_enforced or any(item.is_nullable for item in ends) or any(
-            key.is_deferrable for key in reference.table.foreign_keys if key.name == reference.name)
-        entity.relations[name] = Relation(name, reference.target.id, ends, others, not reference.is_unique, is_nullable,
-                                          True)
+        is_nullable = (
+            not reference.is_enforced
+            or any(item.is_nullable for item in ends)
+            or any(key.is_deferrable for key in reference.table.foreign_keys if key.name == reference.name)
+        )
+        entity.relations[name] = Relation(
+            name, reference.target.id, ends, others, not reference.is_unique, is_nullable, True
+        )
     counts = Counter((one.table.id, one.target.id) for one in known)
     for reference in known:
         entity, other = by_id[reference.target.id], by_id[reference.table.id]
@@ -415,8 +510,9 @@ def _add_relations(catalog: Catalog, by_id: dict[int, Entity]) -> None:
     _add_relations_of_views(catalog, known, by_id, names)
 
 
-def _add_relations_of_views(catalog: Catalog, known: Sequence[Reference], by_id: dict[int, Entity],
-                            names: Mapping[int, Names]) -> None:
+def _add_relations_of_views(
+    catalog: Catalog, known: Sequence[Reference], by_id: dict[int, Entity], names: Mapping[int, Names]
+) -> None:
     """They are named after those of tables, and so take no name of these."""
     relations = [entity.relation for _, entity in sorted(by_id.items()) if not isinstance(entity.relation, Record)]
     references = list(references_of_views(catalog, known, relations))
@@ -429,8 +525,11 @@ def _add_relations_of_views(catalog: Catalog, known: Sequence[Reference], by_id:
             endings, taken = ("",) if far.is_unique else ROWS_FIELDS, names[own.relation]
             is_table = isinstance(other.relation, Table) and other.relation.materialized is None
             name = _stem(ends) if refers and is_table else other.base_name
-            if not name or not taken.is_free(name, endings) or (
-                    name == other.base_name and counts[source.relation, target.relation] > 1):
+            if (
+                not name
+                or not taken.is_free(name, endings)
+                or (name == other.base_name and counts[source.relation, target.relation] > 1)
+            ):
                 name = other.base_name + _by(ends if refers else others)
             name = taken.take(name, endings)
             entity.relations[name] = Relation(name, far.relation, ends, others, not far.is_unique, True, refers, False)

@@ -7,7 +7,8 @@
     ціна             field  tsina            type  Tsina
 
 GraphQL allows the letters A to Z only. Others lose their accent, or separate words like a blank; a name that consists
-of others is transliterated into Latin letters. Names makes names unique. """
+of others is transliterated into Latin letters. Names makes names unique."""
+
 from __future__ import annotations
 
 import itertools
@@ -16,7 +17,7 @@ import unicodedata
 from collections.abc import Iterable, Iterator
 from functools import lru_cache
 
-_REMEMBERED = 1 << 14                    # names: each change of the catalog asks for all of them again
+_REMEMBERED = 1 << 14  # names: each change of the catalog asks for all of them again
 _WORDS = re.compile(r"[A-Za-z0-9]+")
 
 
@@ -34,8 +35,9 @@ def spelled(name: str) -> str:
     if name.isascii():
         return _camel_case(name, _WORDS.findall(name))
     from anyascii import anyascii
+
     latin = anyascii(name)
-    if not name[0].isascii() and not name[0].isupper():      # a character without case may become "Shang"
+    if not name[0].isascii() and not name[0].isupper():  # a character without case may become "Shang"
         latin = latin[:1].lower() + latin[1:]
     return _camel_case(latin, _WORDS.findall(latin))
 
@@ -65,7 +67,7 @@ class Names:
 
     def take(self, wanted: str, endings: Iterable[str] = ("",), *, other: str = "") -> str:
         """The first free name of `wanted`, `other`, and `wanted` with a number."""
-        if wanted not in self._taken and endings == ("",):   # nearly always
+        if wanted not in self._taken and endings == ("",):  # nearly always
             self._taken.add(wanted)
             return wanted
         numbered: Iterator[str] = (f"{wanted}{number}" for number in itertools.count(2))

@@ -6,6 +6,7 @@
 
 Functions are named after everything else, so a new one never takes a name from a table. functions.py compiles them.
 """
+
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
@@ -57,12 +58,25 @@ def functions_of(catalog: Catalog, database: str) -> list[Function]:
     """The functions that can be called for a result, the oldest first."""
     found = catalog.database(database)
     schemas = [] if found is None else catalog.schemas(found.id)
-    return sorted([function for schema in schemas for function in catalog.functions(schema.id)
-                   if not (function.is_trigger or function.is_procedure)], key=lambda function: function.id)
+    return sorted(
+        [
+            function
+            for schema in schemas
+            for function in catalog.functions(schema.id)
+            if not (function.is_trigger or function.is_procedure)
+        ],
+        key=lambda function: function.id,
+    )
 
 
-def routines(catalog: Catalog, functions: list[Function], entities: Mapping[int, Entity], types: TypeNames,
-             queries: Names, mutations: Names) -> Iterator[Routine]:
+def routines(
+    catalog: Catalog,
+    functions: list[Function],
+    entities: Mapping[int, Entity],
+    types: TypeNames,
+    queries: Names,
+    mutations: Names,
+) -> Iterator[Routine]:
     """`queries`, `mutations`: the names of the root fields so far. A function is left out if it takes or returns rows
     that have no type here."""
     records: dict[int, Entity] = {}
@@ -70,10 +84,12 @@ def routines(catalog: Catalog, functions: list[Function], entities: Mapping[int,
     for function in functions:
         try:
             signature = signature_of(function, catalog)
-        except UndefinedObject:                              # its table is gone
+        except UndefinedObject:  # its table is gone
             continue
-        parameters = [FunctionParameter(item.name, type_, item.default)
-                      for item, type_ in zip(function.parameters, signature.arguments, strict=True)]
+        parameters = [
+            FunctionParameter(item.name, type_, item.default)
+            for item, type_ in zip(function.parameters, signature.arguments, strict=True)
+        ]
         first = parameters[0].type.composite if parameters else None
         owner = None if first is None or function.volatility == "volatile" else entities.get(first.id)
         if owner is not None:
@@ -83,8 +99,11 @@ def routines(catalog: Catalog, functions: list[Function], entities: Mapping[int,
         entity, row = None, signature.result.composite
         if row is not None:
             is_relation = bool(row.id) and not isinstance(catalog.get(row.id), Composite)
-            entity = entities.get(row.id) if is_relation else records.setdefault(
-                row.id or function.id, _record(catalog, function, row, types))
+            entity = (
+                entities.get(row.id)
+                if is_relation
+                else records.setdefault(row.id or function.id, _record(catalog, function, row, types))
+            )
             if entity is None or entity.is_collection:
                 continue
         wanted = full_name(catalog, function)
@@ -92,12 +111,18 @@ def routines(catalog: Catalog, functions: list[Function], entities: Mapping[int,
         if owner is not None:
             wanted = function.name.removeprefix(f"{owner.relation.name}_") or function.name
             if owner.relation.id not in members:
-                members[owner.relation.id] = Names((*RESERVED_ATTRIBUTES, *owner.attributes, *(
-                    name + ending for name in owner.relations for ending in ROWS_FIELDS)))
+                members[owner.relation.id] = Names(
+                    (
+                        *RESERVED_ATTRIBUTES,
+                        *owner.attributes,
+                        *(name + ending for name in owner.relations for ending in ROWS_FIELDS),
+                    )
+                )
             names = members[owner.relation.id]
         has_list = function.is_set and function.volatility != "volatile"
-        name = names.take(field_name(wanted), (*ROWS_FIELDS, DELTAS) if has_list and entity else ("",),
-                          other=spelled(wanted))
+        name = names.take(
+            field_name(wanted), (*ROWS_FIELDS, DELTAS) if has_list and entity else ("",), other=spelled(wanted)
+        )
         yield Routine(name, function, owner, _arguments(parameters, has_list), signature.result, entity)
 
 

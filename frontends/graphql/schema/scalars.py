@@ -19,6 +19,7 @@
 
 Where a response has a string, a request may also have a number, and a Python program may pass the Python value.
 """
+
 from __future__ import annotations
 
 import base64
@@ -81,8 +82,14 @@ class Scalar(Struct, frozen=True):
     shape: JsonShape
 
 
-def _scalar(name: str, type_: Type, description: str, classes: tuple[type, ...], url: str | None = None,
-            from_number: bool = False) -> GraphQLScalarType:
+def _scalar(
+    name: str,
+    type_: Type,
+    description: str,
+    classes: tuple[type, ...],
+    url: str | None = None,
+    from_number: bool = False,
+) -> GraphQLScalarType:
     """A scalar whose text core reads. `classes`: Python classes whose values are used as they are."""
     read = caster(TEXT, type_)
 
@@ -133,8 +140,9 @@ def _duration(value: Interval) -> str:
     date += f"{value.days}D" if value.days else ""
     seconds, fraction = divmod(abs(value.microseconds), 1_000_000)
     sign = "-" if value.microseconds < 0 else ""
-    clock = "".join(f"{sign}{count}{unit}" for count, unit in ((seconds // 3600, "H"), (seconds // 60 % 60, "M"))
-                    if count)
+    clock = "".join(
+        f"{sign}{count}{unit}" for count, unit in ((seconds // 3600, "H"), (seconds // 60 % 60, "M")) if count
+    )
     if seconds % 60 or fraction or not (date or clock):
         clock += f"{sign}{seconds % 60}{f'.{fraction:06}'.rstrip('0') if fraction else ''}S"
     return f"P{date}{'T' if clock else ''}{clock}"
@@ -144,7 +152,7 @@ def _foreign(value: Any) -> Any:
     """JSON for values that only documents have, such as ObjectIds."""
     if value is JSON_NULL:
         return None
-    if isinstance(value, int):                               # a long
+    if isinstance(value, int):  # a long
         return int(value)
     return value.pattern if hasattr(value, "pattern") else str(value)
 
@@ -155,7 +163,7 @@ _ENCODER = msgspec.json.Encoder(enc_hook=_foreign, decimal_format="number")
 def _document(value: Any) -> str:
     try:
         return _ENCODER.encode(value).decode()
-    except OverflowError:                                    # an integer of more than 64 bits
+    except OverflowError:  # an integer of more than 64 bits
         return write_json(value)
 
 
@@ -165,31 +173,44 @@ def _json_value(value: Any) -> Any:
 
 _BIG_INT = _scalar("BigInt", BIGINT, "A whole number of 64 bits, written as a string.", (int,), from_number=True)
 _DECIMAL = _scalar("Decimal", NUMERIC, "An exact decimal number, written as a string.", (Decimal,), from_number=True)
-_BYTES = scalar_type("Bytes", _read_base64, lambda node, _: _read_base64(getattr(node, "value", None)),
-                     "Bytes, in base64.")
+_BYTES = scalar_type(
+    "Bytes", _read_base64, lambda node, _: _read_base64(getattr(node, "value", None)), "Bytes, in base64."
+)
 _DATE = _scalar("Date", DATE, "A day: 2013-01-31.", (datetime.date,))
 _TIME = _scalar("LocalTime", TIME, "A time of day: 05:15:00.", (datetime.time,))
-_TIMESTAMP = _scalar("LocalDateTime", TIMESTAMP, "A day and time without a zone: 2013-01-31T05:15:00.",
-                     (datetime.datetime,))
-_MOMENT = _scalar("DateTime", TIMESTAMPTZ, "A moment: 2013-01-31T10:15:00+00:00.", (datetime.datetime,),
-                  "https://scalars.graphql.org/andimarek/date-time.html")
+_TIMESTAMP = _scalar(
+    "LocalDateTime", TIMESTAMP, "A day and time without a zone: 2013-01-31T05:15:00.", (datetime.datetime,)
+)
+_MOMENT = _scalar(
+    "DateTime",
+    TIMESTAMPTZ,
+    "A moment: 2013-01-31T10:15:00+00:00.",
+    (datetime.datetime,),
+    "https://scalars.graphql.org/andimarek/date-time.html",
+)
 _DURATION = _scalar("Duration", INTERVAL, "A span of time as ISO 8601 writes it: P1Y2M3DT4H5M6S.", (Interval,))
 _UUID = _scalar("UUID", UUID_TYPE, "A UUID.", (UUID,), "https://tools.ietf.org/html/rfc4122")
-JSON_SCALAR = scalar_type("JSON", _json_value, lambda node, variables: _json_value(
-    value_from_ast_untyped(node, variables)), "Any JSON value.")
+JSON_SCALAR = scalar_type(
+    "JSON", _json_value, lambda node, variables: _json_value(value_from_ast_untyped(node, variables)), "Any JSON value."
+)
 
 
 def _read_object_id(value: Any) -> Any:
     from bson import ObjectId
     from bson.errors import InvalidId
+
     try:
         return ObjectId(value)
     except (InvalidId, TypeError):
         raise GraphQLError("an ObjectId is 24 hexadecimal digits") from None
 
 
-_OBJECT_ID = scalar_type("ObjectId", _read_object_id, lambda node, _: _read_object_id(getattr(node, "value", None)),
-                         "An ObjectId of a document.")
+_OBJECT_ID = scalar_type(
+    "ObjectId",
+    _read_object_id,
+    lambda node, _: _read_object_id(getattr(node, "value", None)),
+    "An ObjectId of a document.",
+)
 
 
 def _quoted(function: Callable[[Any], str]) -> JsonShape:
@@ -260,8 +281,15 @@ def identity_shape_of(type_: Type) -> JsonShape:
     if function is None:
         return loose_shape_of(type_)
     classes = _CLASSES.get(type_.kind, ())
-    return _quoted(lambda value: function(value) if isinstance(value, classes) else value if isinstance(value, str) else
-                   _document(value).strip('"'))
+    return _quoted(
+        lambda value: (
+            function(value)
+            if isinstance(value, classes)
+            else value
+            if isinstance(value, str)
+            else _document(value).strip('"')
+        )
+    )
 
 
 def _list_or_error(value: Any) -> list[Any] | None:
@@ -295,18 +323,35 @@ def _coercer(scalar: Scalar) -> Callable[[Any], Any]:
                 return Decimal(str(value))
             if kind is Kind.INT and value == int(value):
                 return int(value)
-        raise GraphQLError(f"{scalar.graphql.name} cannot represent a {type(value).__name__}",
-                           extensions={"code": OTHER_TYPE})
+        raise GraphQLError(
+            f"{scalar.graphql.name} cannot represent a {type(value).__name__}", extensions={"code": OTHER_TYPE}
+        )
+
     return coerce
 
 
 # Types of an _id whose values are texts in JSON.
 _TEXTS: dict[Kind, Callable[[Any], str]] = {
-    Kind.INT: str, Kind.TEXT: str, Kind.OBJECT_ID: str, Kind.UUID: str, Kind.DECIMAL: lambda value: f"{value:f}",
-    Kind.TIMESTAMPTZ: lambda value: value.isoformat()}
+    Kind.INT: str,
+    Kind.TEXT: str,
+    Kind.OBJECT_ID: str,
+    Kind.UUID: str,
+    Kind.DECIMAL: lambda value: f"{value:f}",
+    Kind.TIMESTAMPTZ: lambda value: value.isoformat(),
+}
 
-OTHER_TYPE = "other_type"                # a document's value does not have the known type of its field
+OTHER_TYPE = "other_type"  # a document's value does not have the known type of its field
 _CLASSES: dict[Kind, tuple[type, ...]] = {
-    Kind.BOOL: (bool,), Kind.INT: (int,), Kind.FLOAT: (float,), Kind.DECIMAL: (Decimal,), Kind.TEXT: (str,),
-    Kind.BYTES: (bytes,), Kind.DATE: (datetime.date,), Kind.TIME: (datetime.time,), Kind.UUID: (UUID,),
-    Kind.TIMESTAMP: (datetime.datetime,), Kind.TIMESTAMPTZ: (datetime.datetime,), Kind.INTERVAL: (Interval,)}
+    Kind.BOOL: (bool,),
+    Kind.INT: (int,),
+    Kind.FLOAT: (float,),
+    Kind.DECIMAL: (Decimal,),
+    Kind.TEXT: (str,),
+    Kind.BYTES: (bytes,),
+    Kind.DATE: (datetime.date,),
+    Kind.TIME: (datetime.time,),
+    Kind.UUID: (UUID,),
+    Kind.TIMESTAMP: (datetime.datetime,),
+    Kind.TIMESTAMPTZ: (datetime.datetime,),
+    Kind.INTERVAL: (Interval,),
+}

@@ -6,6 +6,7 @@
 
 A column counts if the view passes it on unchanged, also through joins, groups and other views. PostgREST does the same.
 """
+
 from __future__ import annotations
 
 from collections import defaultdict
@@ -32,8 +33,9 @@ class _Origin(NamedTuple):
     column: int
 
 
-def references_of_views(catalog: Catalog, declared: Iterable[Reference], relations: Iterable[Table | View]
-                        ) -> Iterator[tuple[End, End]]:
+def references_of_views(
+    catalog: Catalog, declared: Iterable[Reference], relations: Iterable[Table | View]
+) -> Iterator[tuple[End, End]]:
     """(the columns that refer, those that they refer to), of which at least one side is a view among `relations`, or a
     materialized one."""
     by_table: dict[int, list[_ViewColumns]] = defaultdict(list)
@@ -45,8 +47,10 @@ def references_of_views(catalog: Catalog, declared: Iterable[Reference], relatio
 
     def ends(table: Table, places: Sequence[Place]) -> list[End]:
         columns = tuple([place.column for place in places])
-        return [End(table.id, columns, is_unique(table, places)),
-                *(end for view in by_table.get(table.id, ()) for end in view.ends(table.id, columns))]
+        return [
+            End(table.id, columns, is_unique(table, places)),
+            *(end for view in by_table.get(table.id, ()) for end in view.ends(table.id, columns)),
+        ]
 
     for one in declared if by_table else ():
         if not any(place.path for place in (*one.places, *one.target_places)):
@@ -61,9 +65,10 @@ class _ViewColumns:
         view = relation if isinstance(relation, View) else relation.materialized
         assert view is not None
         self._catalog, self._id, self._query = catalog, relation.id, view.query
-        self._numbers = range(len(view.column_names)) if isinstance(relation, View) else [
-            column.id for column in relation.columns]
-        self._sources: dict[int, _Origin | int] = {}         # by id of a column: its origin, or the one it repeats
+        self._numbers = (
+            range(len(view.column_names)) if isinstance(relation, View) else [column.id for column in relation.columns]
+        )
+        self._sources: dict[int, _Origin | int] = {}  # by id of a column: its origin, or the one it repeats
         self._common: dict[int, plan.CommonTable] = {}
         for part in walk(view.query.plan):
             self._note(part)
@@ -75,13 +80,17 @@ class _ViewColumns:
             case plan.Scan():
                 self._sources |= {item.column.id: _Origin(id(part), part.table, item.stored) for item in part.columns}
             case plan.Project(items=items) | plan.Aggregate(keys=items, sets=None):
-                self._sources |= {item.column.id: item.expression.id for item in items
-                                  if isinstance(item.expression, plan.Column) and item.expression != item.column}
+                self._sources |= {
+                    item.column.id: item.expression.id
+                    for item in items
+                    if isinstance(item.expression, plan.Column) and item.expression != item.column
+                }
             case plan.With():
                 self._common |= {table.id: table for table in part.tables if table.recursive is None}
             case plan.CommonScan() if part.table in self._common:
-                self._sources |= {own.id: other.id for own, other
-                                  in zip(part.columns, self._common[part.table].outputs, strict=False)}
+                self._sources |= {
+                    own.id: other.id for own, other in zip(part.columns, self._common[part.table].outputs, strict=False)
+                }
 
     def _origin(self, column: int) -> _Origin | None:
         source = self._sources.get(column)
@@ -95,19 +104,29 @@ class _ViewColumns:
             wanted = [_Origin(scan, table, column) for column in columns]
             if all(origin in self._origins for origin in wanted):
                 positions = [self._origins.index(origin) for origin in wanted]
-                yield End(self._id, tuple([self._numbers[position] for position in positions]), self._is_unique(
-                    self._query.plan, {self._query.columns[position].id for position in positions}))
+                yield End(
+                    self._id,
+                    tuple([self._numbers[position] for position in positions]),
+                    self._is_unique(self._query.plan, {self._query.columns[position].id for position in positions}),
+                )
 
     def _is_unique(self, node: plan.Node, columns: Collection[int]) -> bool:
         """Whether it is certain that no two rows of the node have the same values in these outputs."""
         match node:
             case plan.Scan():
-                return is_unique(self._catalog.table(node.table),
-                                 [Place(item.stored) for item in node.columns if item.column.id in columns])
+                return is_unique(
+                    self._catalog.table(node.table),
+                    [Place(item.stored) for item in node.columns if item.column.id in columns],
+                )
             case plan.Project():
-                return self._is_unique(node.input, {item.expression.id for item in node.items if
-                                                    item.column.id in columns and isinstance(item.expression,
-                                                                                             plan.Column)})
+                return self._is_unique(
+                    node.input,
+                    {
+                        item.expression.id
+                        for item in node.items
+                        if item.column.id in columns and isinstance(item.expression, plan.Column)
+                    },
+                )
             case plan.Aggregate(sets=None):
                 return self._determine(columns, [item.column for item in node.keys])
             case plan.Distinct():
@@ -115,12 +134,19 @@ class _ViewColumns:
             case plan.Filter() | plan.Sort() | plan.Limit() | plan.Window() | plan.With():
                 return self._is_unique(node.input, columns)
             case plan.CommonScan() if node.table in self._common:
-                return self._is_unique(self._common[node.table].plan, {
-                    other.id for own, other in zip(node.columns, self._common[node.table].outputs, strict=False)
-                    if own.id in columns})
+                return self._is_unique(
+                    self._common[node.table].plan,
+                    {
+                        other.id
+                        for own, other in zip(node.columns, self._common[node.table].outputs, strict=False)
+                        if own.id in columns
+                    },
+                )
             case plan.Join():
-                return any(self._is_unique(one, columns) and self._is_unique(other, _joined_by(other, node.condition))
-                           for one, other in ((node.left, node.right), (node.right, node.left)))
+                return any(
+                    self._is_unique(one, columns) and self._is_unique(other, _joined_by(other, node.condition))
+                    for one, other in ((node.left, node.right), (node.right, node.left))
+                )
         return False
 
     def _determine(self, columns: Collection[int], keys: Sequence[plan.Expression]) -> bool:
@@ -130,13 +156,18 @@ class _ViewColumns:
         def follows(key: plan.Column) -> bool:
             origin = self._origin(key.id)
             return origin is not None and is_unique(
-                self._catalog.table(origin.table), [Place(one.column) for one in known if one.scan == origin.scan])
+                self._catalog.table(origin.table), [Place(one.column) for one in known if one.scan == origin.scan]
+            )
+
         return all(isinstance(key, plan.Column) and (key.id in columns or follows(key)) for key in keys)
 
 
 def _joined_by(side: plan.Node, condition: plan.Expression | None) -> set[int]:
     """The outputs of one side of a join that have to equal a column of the other."""
     own = {column.id for column in outputs(side)}
-    pairs = [{argument.id for argument in term.arguments if isinstance(argument, plan.Column)}
-             for term in conjuncts(condition) if isinstance(term, plan.Call) and term.name == "="]
+    pairs = [
+        {argument.id for argument in term.arguments if isinstance(argument, plan.Column)}
+        for term in conjuncts(condition)
+        if isinstance(term, plan.Call) and term.name == "="
+    ]
     return {column for pair in pairs if len(pair) == 2 and not pair <= own for column in pair & own}

@@ -1,4 +1,5 @@
 """Known statements, from the client's bytes to those of the answer."""
+
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager
 from typing import Any, TypeAlias
@@ -16,8 +17,18 @@ class Known:
     reader: ValueReader | None
     portal_of: Callable[[Result], object]
     """The unnamed portal for a result of which Execute has taken only a part."""
-    def __init__(self, run: _Run, run_at_once: _Run | None, is_change: bool, places: tuple[int, ...],
-                 writer: RowWriter | None, head: bytes, tag: bytes, needs_context: bool, epoch: int) -> None: ...
+    def __init__(
+        self,
+        run: _Run,
+        run_at_once: _Run | None,
+        is_change: bool,
+        places: tuple[int, ...],
+        writer: RowWriter | None,
+        head: bytes,
+        tag: bytes,
+        needs_context: bool,
+        epoch: int,
+    ) -> None: ...
     @property
     def epoch(self) -> int:
         """It is valid while FastQueries has the same."""
@@ -39,9 +50,16 @@ class FastQueries:
     parsed: dict[bytes, Any]
     texts: dict[str, Known]
     shapes: dict[str, Known]
-    def __init__(self, session: Session, named: dict[str, Any], portals: dict[str, Any], prepared_class: type,
-                 lift: Callable[[str], object], context: Callable[[], AbstractContextManager[None]],
-                 commit_after: Callable[[Callable[[], Result | None]], Result | None]) -> None: ...
+    def __init__(
+        self,
+        session: Session,
+        named: dict[str, Any],
+        portals: dict[str, Any],
+        prepared_class: type,
+        lift: Callable[[str], object],
+        context: Callable[[], AbstractContextManager[None]],
+        commit_after: Callable[[Callable[[], Result | None]], Result | None],
+    ) -> None: ...
     @property
     def epoch(self) -> int:
         """Counts the calls of forget()."""

@@ -1,4 +1,5 @@
 """Values in the messages of PostgreSQL's protocol."""
+
 from collections.abc import Callable
 from typing import Any, TypeAlias
 

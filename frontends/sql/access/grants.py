@@ -1,4 +1,5 @@
 """GRANT and REVOKE on objects, and ALTER DEFAULT PRIVILEGES."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -23,8 +24,13 @@ from phantomdb.plugin.errors import (
     WrongObjectType,
 )
 
-_CLASSES = {"OBJECT_TABLE": "table", "OBJECT_SEQUENCE": "sequence", "OBJECT_SCHEMA": "schema",
-            "OBJECT_DATABASE": "database", **dict.fromkeys(KINDS, "function")}
+_CLASSES = {
+    "OBJECT_TABLE": "table",
+    "OBJECT_SEQUENCE": "sequence",
+    "OBJECT_SCHEMA": "schema",
+    "OBJECT_DATABASE": "database",
+    **dict.fromkeys(KINDS, "function"),
+}
 _FOR_DEFINITIONS = ("OBJECT_TYPE", "OBJECT_DOMAIN", "OBJECT_LANGUAGE")
 _KNOWN = {privilege for privileges in PRIVILEGES.values() for privilege in privileges}
 
@@ -41,8 +47,15 @@ def bind_grant(work: Work, node: Node) -> None:
     roles = _roles(work, node)
     for item in _objects(work, node) if node["objtype"] not in _FOR_DEFINITIONS else ():
         privileges = list(_privileges(work, node, class_of(item), item))
-        add(work, partial(with_grants, number=item.id, are_granted=is_grant,
-                          grants=[Grant(role, *privilege) for role in roles for privilege in privileges]))
+        add(
+            work,
+            partial(
+                with_grants,
+                number=item.id,
+                are_granted=is_grant,
+                grants=[Grant(role, *privilege) for role in roles for privilege in privileges],
+            ),
+        )
         if is_grant and roles and isinstance(item, Table | View):
             _warn_of_hidden_rows(work, item)
 
@@ -59,17 +72,30 @@ def bind_default_privileges(work: Work, node: Node) -> None:
         if kind == "schema":
             raise InvalidGrantOperation("cannot use IN SCHEMA clause when using GRANT/REVOKE ON SCHEMAS")
         schemas = [work.names.schema(name).id for name in names_of(chosen["schemas"]["arg"]["List"]["items"])]
-    add(work, partial(with_default_grants, database=work.names.database.id, are_granted="is_grant" in action, defaults=[
-        DefaultGrant(kind, Grant(role, *privilege), schema) for schema in schemas for role in roles
-        for privilege in _privileges(work, action, kind, None)]))
+    add(
+        work,
+        partial(
+            with_default_grants,
+            database=work.names.database.id,
+            are_granted="is_grant" in action,
+            defaults=[
+                DefaultGrant(kind, Grant(role, *privilege), schema)
+                for schema in schemas
+                for role in roles
+                for privilege in _privileges(work, action, kind, None)
+            ],
+        ),
+    )
 
 
 def _roles(work: Work, node: Node) -> list[str]:
     """The roles whose grants change."""
     kind, roles = node["objtype"], grantees(work, node["grantees"])
     if kind in _FOR_DEFINITIONS:
-        work.notice(f"privileges on a {kind.removeprefix('OBJECT_').lower()} have no effect here: they are for "
-                    "definitions, which only the admin changes")
+        work.notice(
+            f"privileges on a {kind.removeprefix('OBJECT_').lower()} have no effect here: they are for "
+            "definitions, which only the admin changes"
+        )
     elif kind not in _CLASSES:
         raise FeatureNotSupported(f"privileges on {kind.removeprefix('OBJECT_').replace('_', ' ')} are not supported")
     if "grant_option" in node and "is_grant" in node:
@@ -83,11 +109,17 @@ def _objects(work: Work, node: Node) -> Iterator[Securable]:
         if node["targtype"] == "ACL_TARGET_ALL_IN_SCHEMA":
             schema = names.schema(text_of(item)).id
             if kind in KINDS:
-                yield from (function for function in catalog.functions(schema)
-                            if kind == "OBJECT_ROUTINE" or function.is_procedure is (kind == "OBJECT_PROCEDURE"))
+                yield from (
+                    function
+                    for function in catalog.functions(schema)
+                    if kind == "OBJECT_ROUTINE" or function.is_procedure is (kind == "OBJECT_PROCEDURE")
+                )
             else:
-                yield from (relation for relation in catalog.relations(schema)
-                            if isinstance(relation, Sequence) is (kind == "OBJECT_SEQUENCE"))
+                yield from (
+                    relation
+                    for relation in catalog.relations(schema)
+                    if isinstance(relation, Sequence) is (kind == "OBJECT_SEQUENCE")
+                )
         elif kind in KINDS:
             yield existing_function(work, item["ObjectWithArgs"], kind)
         elif kind == "OBJECT_SCHEMA":
@@ -116,8 +148,9 @@ def _privileges(work: Work, node: Node, kind: str, item: Securable | None) -> It
             if kind == "sequence" and privilege in PRIVILEGES[_CLASSES[node["objtype"]]] and item is not None:
                 work.notice(f'sequence "{item.name}" only supports USAGE, SELECT, and UPDATE privileges')
                 continue
-            raise InvalidGrantOperation(f"invalid privilege type {privilege.upper()} for "
-                                        f"{'column' if 'cols' in named else kind}")
+            raise InvalidGrantOperation(
+                f"invalid privilege type {privilege.upper()} for {'column' if 'cols' in named else kind}"
+            )
         for column in [_column(item, name) for name in names_of(named["cols"])] if "cols" in named else [0]:
             yield from ((one, column) for one in ([privilege] if privilege else allowed))
 
@@ -126,8 +159,11 @@ def _column(item: Securable | None, name: str) -> int:
     if not isinstance(item, Table | View):
         raise InvalidGrantOperation("column privileges are only valid for relations")
     if isinstance(item, Table) and item.is_flexible:
-        raise FeatureNotSupported(f'privileges on the fields of collection "{item.name}" are not supported; grant a '
-                                  "view that has those fields", table=item.name)
+        raise FeatureNotSupported(
+            f'privileges on the fields of collection "{item.name}" are not supported; grant a '
+            "view that has those fields",
+            table=item.name,
+        )
     names = item.column_names if isinstance(item, View) else [column.name for column in item.columns]
     if name not in names:
         raise UndefinedColumn(f'column "{name}" of relation "{item.name}" does not exist', table=item.name, column=name)
@@ -139,8 +175,14 @@ def _warn_of_hidden_rows(work: Work, item: Table | View) -> None:
     if view is None or view.is_invoker:
         return
     catalog = work.names.catalog
-    below = sorted(table.name for relation in view.depends_on for number in catalog.tables_below(relation)
-                   if (table := catalog.table(number)).has_row_security)
+    below = sorted(
+        table.name
+        for relation in view.depends_on
+        for number in catalog.tables_below(relation)
+        if (table := catalog.table(number)).has_row_security
+    )
     if below:
-        work.notice(f'"{item.name}" shows the rows that the policies of "{below[0]}" hide, since it reads as the owner'
-                    + ("; ALTER VIEW ... SET (security_invoker) applies them" if item is view else ""))
+        work.notice(
+            f'"{item.name}" shows the rows that the policies of "{below[0]}" hide, since it reads as the owner'
+            + ("; ALTER VIEW ... SET (security_invoker) applies them" if item is view else "")
+        )

@@ -1,4 +1,5 @@
 """CREATE, ALTER and DROP POLICY."""
+
 from __future__ import annotations
 
 from typing import Any
@@ -23,14 +24,15 @@ from phantomdb.plugin.errors import DuplicateObject, SyntaxFailure, UndefinedObj
 from phantomdb.plugin.plans import ROUTINE, Builder, facts, plan, transform, walk
 
 _POLICY = Clause("policy expressions")
-_OF_SUBQUERIES = 1 << 24                 # added to the numbers of their columns, so that none is the id of a stored one
+_OF_SUBQUERIES = 1 << 24  # added to the numbers of their columns, so that none is the id of a stored one
 
 
 def bind_create_policy(work: Work, node: Node) -> None:
     table = _table(work, QualifiedName.of(node["table"]))
     name = _free_name(table, node["policy_name"])
-    policy = _with_clauses(work, table, Policy(name, node["cmd_name"], (), is_restrictive="permissive" not in node),
-                           node)
+    policy = _with_clauses(
+        work, table, Policy(name, node["cmd_name"], (), is_restrictive="permissive" not in node), node
+    )
     add(work, lambda catalog: catalog.with_object(replace(table, policies=(*table.policies, policy))))
 
 
@@ -81,8 +83,9 @@ def _policy(table: Table, name: str) -> Policy:
 
 def _replace(work: Work, table: Table, old: Policy, new: Policy) -> None:
     def change(catalog: Catalog) -> Catalog:
-        return catalog.with_object(replace(table, policies=tuple([new if item is old else item
-                                                                  for item in table.policies])))
+        return catalog.with_object(
+            replace(table, policies=tuple([new if item is old else item for item in table.policies]))
+        )
 
     add(work, change)
 
@@ -100,9 +103,19 @@ def _with_clauses(work: Work, table: Table, policy: Policy, node: Node) -> Polic
         policy = replace(policy, using=_condition(work, table, node["qual"], "USING"))
     if "with_check" in node:
         policy = replace(policy, check=_condition(work, table, node["with_check"], "CHECK"))
-    return replace(policy, depends_on=tuple(sorted({
-        part.table if isinstance(part, plan.Scan) else part.view for stored in conditions_of(policy)
-        for part in walk(stored.bound) if isinstance(part, plan.Scan | plan.ViewScan)})))
+    return replace(
+        policy,
+        depends_on=tuple(
+            sorted(
+                {
+                    part.table if isinstance(part, plan.Scan) else part.view
+                    for stored in conditions_of(policy)
+                    for part in walk(stored.bound)
+                    if isinstance(part, plan.Scan | plan.ViewScan)
+                }
+            )
+        ),
+    )
 
 
 def _condition(work: Work, table: Table, node: Node, word: str) -> StoredExpression:

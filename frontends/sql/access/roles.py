@@ -1,4 +1,5 @@
 """CREATE, ALTER and DROP ROLE; GRANT and REVOKE of roles; DROP OWNED and REASSIGN OWNED."""
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -27,8 +28,12 @@ from phantomdb.plugin.catalog import Catalog
 from phantomdb.plugin.ddl import Change
 from phantomdb.plugin.errors import FeatureNotSupported, UndefinedObject
 
-_ATTRIBUTES = {"inherit": "inherits", "bypassrls": "bypasses_policies", "isreplication": "reads_past",
-               "canlogin": "can_log_in"}
+_ATTRIBUTES = {
+    "inherit": "inherits",
+    "bypassrls": "bypasses_policies",
+    "isreplication": "reads_past",
+    "canlogin": "can_log_in",
+}
 _OF_THE_ADMIN = {"superuser": "SUPERUSER", "createdb": "CREATEDB", "createrole": "CREATEROLE"}
 _OF_PASSWORDS = {"password": "PASSWORD", "validUntil": "VALID UNTIL"}
 
@@ -70,21 +75,27 @@ def bind_alter_role(work: Work, node: Node) -> None:
 
 
 def _bind_options(work: Work, name: str, chosen: dict[str, Node], *, adds: bool) -> None:
-    attributes: dict[str, Any] = {_ATTRIBUTES[option]: option_flag(value) for option, value in chosen.items()
-                                  if option in _ATTRIBUTES}
+    attributes: dict[str, Any] = {
+        _ATTRIBUTES[option]: option_flag(value) for option, value in chosen.items() if option in _ATTRIBUTES
+    }
     if attributes:
         add(work, lambda catalog: catalog.with_object(replace(role_definition(catalog, name), **attributes)))
     for option, value in chosen.items():
         position = value.get("location")
         if option in _OF_THE_ADMIN and option_flag(value):
-            raise FeatureNotSupported(f"{_OF_THE_ADMIN[option]} is not supported: only the role admin changes "
-                                      "definitions", position=position)
+            raise FeatureNotSupported(
+                f"{_OF_THE_ADMIN[option]} is not supported: only the role admin changes definitions", position=position
+            )
         if option in _OF_PASSWORDS and "arg" in value:
-            raise FeatureNotSupported(f"{_OF_PASSWORDS[option]} is not supported: users log in by keys and tokens; see "
-                                      f"phantomdb keys add --role {name}", position=position)
+            raise FeatureNotSupported(
+                f"{_OF_PASSWORDS[option]} is not supported: users log in by keys and tokens; see "
+                f"phantomdb keys add --role {name}",
+                position=position,
+            )
         if option == "connectionlimit" and option_text(value) != "-1":
-            raise FeatureNotSupported("CONNECTION LIMIT is not supported: the options of the server limit each key",
-                                      position=position)
+            raise FeatureNotSupported(
+                "CONNECTION LIMIT is not supported: the options of the server limit each key", position=position
+            )
         if option == "adminmembers":
             raise _admin_option(position)
         for other in map(name_of, value["arg"]["List"]["items"]) if option in ("addroleto", "rolemembers") else ():
@@ -100,17 +111,23 @@ def bind_grant_role(work: Work, node: Node) -> None:
     is_grant = "is_grant" in node
     work.definition.tag = "GRANT ROLE" if is_grant else "REVOKE ROLE"
     for option, value in options(node.get("opt", ())).items():
-        if option == "admin" and not is_grant:               # REVOKE ADMIN OPTION FOR: nobody has it
+        if option == "admin" and not is_grant:  # REVOKE ADMIN OPTION FOR: nobody has it
             return
         if option == "admin" and option_flag(value):
             raise _admin_option(value.get("location"))
         if option != "admin" and not (is_grant and option_flag(value)):
-            raise FeatureNotSupported(f"{option.upper()} FALSE of one membership is not supported; a role can have "
-                                      "NOINHERIT", position=value.get("location"))
+            raise FeatureNotSupported(
+                f"{option.upper()} FALSE of one membership is not supported; a role can have NOINHERIT",
+                position=value.get("location"),
+            )
     for granted in node["granted_roles"]:
         for member in map(name_of, node["grantee_roles"]):
-            add(work, partial(add_member if is_grant else remove_member,
-                              role=granted["AccessPriv"]["priv_name"], member=member))
+            add(
+                work,
+                partial(
+                    add_member if is_grant else remove_member, role=granted["AccessPriv"]["priv_name"], member=member
+                ),
+            )
 
 
 def bind_drop_role(work: Work, node: Node) -> None:

@@ -5,6 +5,7 @@ The modules for clauses and kinds of expressions (from_clause.py, calls.py, rows
 classes. `QueryBinder` (queries.py) and `ExpressionBinder` (expressions.py) implement them, and dispatch to those
 modules.
 """
+
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
@@ -31,19 +32,20 @@ class BaseQueryBinder(ABC):
     """The state that all queries of one statement share. `as_of`: its moments, by the locations of the tables'
     names."""
 
-    def __init__(self, builder: Builder, names: Names, as_of: dict[int, Node] | None = None, *,
-                 may_have_steps: bool = False) -> None:
+    def __init__(
+        self, builder: Builder, names: Names, as_of: dict[int, Node] | None = None, *, may_have_steps: bool = False
+    ) -> None:
         self.builder, self.names = builder, names
-        self.may_have_steps = may_have_steps                 # False in definitions
-        self.steps: list[plan.Step] = []                     # they run before the statement (steps.py)
+        self.may_have_steps = may_have_steps  # False in definitions
+        self.steps: list[plan.Step] = []  # they run before the statement (steps.py)
         self.as_of = dict(as_of or {})
-        self.past: dict[int, Names] = {}                     # by the locations of AS OF: names at that moment
-        self.common: list[dict[str, CommonTable]] = []       # WITH, innermost last
+        self.past: dict[int, Names] = {}  # by the locations of AS OF: names at that moment
+        self.common: list[dict[str, CommonTable]] = []  # WITH, innermost last
         self.untyped: dict[int, plan.Literal | plan.Parameter] = {}  # output columns that were quoted literals
-        self.asks_system_columns = False                     # the text names ctid or xmax
-        self.variables: Variables | None = None              # of the routine that the statement belongs to
-        self.calls_routines = False                          # it may call a user's function
-        self.configuration: Configuration | None = None      # the session's settings, for definitions
+        self.asks_system_columns = False  # the text names ctid or xmax
+        self.variables: Variables | None = None  # of the routine that the statement belongs to
+        self.calls_routines = False  # it may call a user's function
+        self.configuration: Configuration | None = None  # the session's settings, for definitions
         self.set_calls: list[list[plan.TableFunction]] = []  # set-returning calls of the SELECT lists being bound
         self._last_table = 0
 
@@ -86,11 +88,13 @@ class BaseQueryBinder(ABC):
     def require_moments_used(self) -> None:
         """At the end of a statement: each AS OF has found its table."""
         for location in self.as_of:
-            raise FeatureNotSupported("AS OF SYSTEM TIME here; it stands behind the name of a table that is read",
-                                      position=location)
+            raise FeatureNotSupported(
+                "AS OF SYSTEM TIME here; it stands behind the name of a table that is read", position=location
+            )
 
-    def converted(self, query: plan.Query, types: Sequence[Type], kept: Sequence[plan.Column] = ()
-                  ) -> tuple[plan.Node, tuple[plan.Column, ...]]:
+    def converted(
+        self, query: plan.Query, types: Sequence[Type], kept: Sequence[plan.Column] = ()
+    ) -> tuple[plan.Node, tuple[plan.Column, ...]]:
         """The query's plan with its columns as `types`, and those of `kept` as they are."""
         items, columns = [plan.Item(column, column) for column in kept], list[plan.Column]()
         changed = False
@@ -119,8 +123,9 @@ class BaseQueryBinder(ABC):
 class BaseExpressionBinder(ABC):
     """The scope and the clause in which expressions are bound. `windows`: WINDOW name AS (...)."""
 
-    def __init__(self, queries: BaseQueryBinder, scope: Scope, clause: Clause, windows: dict[str, Node] | None = None
-                 ) -> None:
+    def __init__(
+        self, queries: BaseQueryBinder, scope: Scope, clause: Clause, windows: dict[str, Node] | None = None
+    ) -> None:
         self.queries, self.scope, self.clause = queries, scope, clause
         self.builder: Builder = queries.builder
         self.windows = windows or {}
@@ -138,7 +143,7 @@ class BaseExpressionBinder(ABC):
     def condition(self, node: Node, where: str = "") -> plan.Expression:
         """`where`: the word that takes it, if not the clause."""
         value = self.bind(node)
-        if value.type is BOOL:                               # a location takes a walk over the whole node
+        if value.type is BOOL:  # a location takes a walk over the whole node
             return value
         return self.builder.condition(value, where or self.clause.name, location_of(node))
 
@@ -157,5 +162,8 @@ class BaseExpressionBinder(ABC):
                 raise FeatureNotSupported(f"ORDER BY ... USING {operator}", position=body.get("location"))
             is_descending = operator == ">"
         nulls = body["sortby_nulls"]
-        return plan.SortKey(expression, is_descending,
-                            is_descending if nulls == "SORTBY_NULLS_DEFAULT" else nulls == "SORTBY_NULLS_FIRST")
+        return plan.SortKey(
+            expression,
+            is_descending,
+            is_descending if nulls == "SORTBY_NULLS_DEFAULT" else nulls == "SORTBY_NULLS_FIRST",
+        )

@@ -1,7 +1,8 @@
 """Calls in expressions: functions, aggregates, windows, and calls that PostgreSQL's grammar spells with keywords.
 
-    extract(year FROM d)    count(DISTINCT a) FILTER (WHERE b)    sum(x) OVER (PARTITION BY y)    current_date
+extract(year FROM d)    count(DISTINCT a) FILTER (WHERE b)    sum(x) OVER (PARTITION BY y)    current_date
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
@@ -42,8 +43,12 @@ _PARAMETERS = {"make_interval": ("years", "months", "weeks", "days", "hours", "m
 _IN_ORDER = {"array_agg", "string_agg"}
 _OF_AN_ORDER = {"mode", "percentile_cont", "percentile_disc"}
 _JSON_LISTS = {"json_agg", "jsonb_agg"}
-_JSON_KINDS = {"JS_TYPE_ANY": "is json", "JS_TYPE_OBJECT": "is json object", "JS_TYPE_ARRAY": "is json array",
-               "JS_TYPE_SCALAR": "is json scalar"}
+_JSON_KINDS = {
+    "JS_TYPE_ANY": "is json",
+    "JS_TYPE_OBJECT": "is json object",
+    "JS_TYPE_ARRAY": "is json array",
+    "JS_TYPE_SCALAR": "is json scalar",
+}
 
 
 def bind_call(binder: BaseExpressionBinder, body: Node) -> plan.Expression:
@@ -84,7 +89,7 @@ def bind_call(binder: BaseExpressionBinder, body: Node) -> plan.Expression:
         values = binder.bind_all(arguments)
         return catalog_types.of_call(binder.builder, name, values, bind_set_call(binder, name, values, position))
     if kind is None and len(arguments) == 1 and (type_ := type_named(name)) is not None:
-        return binder.builder.cast(binder.bind(arguments[0]), type_, position=position)      # date(x) is x::date
+        return binder.builder.cast(binder.bind(arguments[0]), type_, position=position)  # date(x) is x::date
     if name == "pg_typeof" and len(arguments) == 1 and "sval" in arguments[0].get("A_Const", ()):
         return plan.Literal(TEXT, "unknown")
     if any("NamedArgExpr" in argument for argument in arguments):
@@ -101,7 +106,7 @@ def _spelled(binder: BaseExpressionBinder, name: str, arguments: list[Node], pos
         return builder.call(name, [plan.Literal(TEXT, field.lower()), binder.bind(arguments[1])], position)
     if name == "timezone" and len(arguments) == 2:
         zone, value = binder.bind_all(arguments)
-        if is_untyped(value):                                # PostgreSQL prefers this type
+        if is_untyped(value):  # PostgreSQL prefers this type
             value = builder.cast(value, TIMESTAMPTZ)
         return builder.call("at time zone", [value, zone], position)
     return builder.call("strpos" if name == "position" else name, binder.bind_all(arguments), position)
@@ -119,37 +124,47 @@ def _by_name(binder: BaseExpressionBinder, name: str, arguments: Sequence[Node])
             raise SyntaxFailure("positional argument cannot follow named argument", position=location_of(argument))
         parameter = named["name"] if named else known[index] if index < len(known) else ""
         if parameter not in known or parameter in values:
-            raise UndefinedFunction(f"function {name} has no such argument, or has it twice",
-                                    position=location_of(argument))
+            raise UndefinedFunction(
+                f"function {name} has no such argument, or has it twice", position=location_of(argument)
+            )
         values[parameter] = binder.bind(named["arg"] if named else argument)
     return [values.get(parameter, binder.builder.literal(0)) for parameter in known]
 
 
 # -------------------------------------------------------------------- aggregates and windows
 
-def _aggregate(binder: BaseExpressionBinder, name: str, arguments: list[Node], body: Node, clause: c.Clause
-               ) -> plan.AggregateCall:
+
+def _aggregate(
+    binder: BaseExpressionBinder, name: str, arguments: list[Node], body: Node, clause: c.Clause
+) -> plan.AggregateCall:
     """count(*), sum(DISTINCT x), array_agg(x ORDER BY y), percentile_cont(p) WITHIN GROUP (ORDER BY x)."""
     inner = binder.within(clause)
     keys = [inner.sort_key(item) for item in body.get("agg_order", ())]
     values = [RowBinder(inner).aggregated(name, argument, bool(body.get("agg_distinct"))) for argument in arguments]
     condition = binder.within(c.ARGUMENT).condition(body["agg_filter"]) if "agg_filter" in body else None
-    if condition is not None and not facts(condition).traits & VOLATILE:     # asked twice, it might answer otherwise
+    if condition is not None and not facts(condition).traits & VOLATILE:  # asked twice, it might answer otherwise
         values = [_where(condition, value) for value in values]
         keys = [replace(key, expression=_where(condition, key.expression)) for key in keys]
     if body.get("agg_distinct") and any(key.expression not in values for key in keys):
-        raise InvalidColumnReference("in an aggregate with DISTINCT, ORDER BY expressions must appear in argument list",
-                                     position=location_of(body["agg_order"]))
+        raise InvalidColumnReference(
+            "in an aggregate with DISTINCT, ORDER BY expressions must appear in argument list",
+            position=location_of(body["agg_order"]),
+        )
     if name in ("min", "max"):
         values = list(map(binder.builder.reversible_rank, values))
-    if body.get("agg_within_group"):                         # its sort keys are arguments
+    if body.get("agg_within_group"):  # its sort keys are arguments
         values += [key.expression for key in keys]
     if body.get("agg_distinct") and not keys and name in _IN_ORDER:
         keys = [plan.SortKey(binder.builder.resolve_type(values[0]))]
-    is_by_text = body.get("agg_distinct")                    # it can sort only by its values: see _in_order()
-    return binder.builder.aggregate(name, values, is_distinct=body.get("agg_distinct", False),
-                                    order_by=keys if is_by_text else binder.builder.ordered(keys), condition=condition,
-                                    position=body.get("location"))
+    is_by_text = body.get("agg_distinct")  # it can sort only by its values: see _in_order()
+    return binder.builder.aggregate(
+        name,
+        values,
+        is_distinct=body.get("agg_distinct", False),
+        order_by=keys if is_by_text else binder.builder.ordered(keys),
+        condition=condition,
+        position=body.get("location"),
+    )
 
 
 def _in_order(binder: BaseExpressionBinder, call: plan.AggregateCall) -> plan.Expression:
@@ -157,8 +172,9 @@ def _in_order(binder: BaseExpressionBinder, call: plan.AggregateCall) -> plan.Ex
     key = call.order_by[0] if call.is_distinct and call.order_by else None
     if key is None or binder.builder.rank(key.expression) is key.expression:
         return call
-    return plan.Call(call.type, "sorted by rank", (call, plan.Literal(BOOL, key.is_descending),
-                                                   plan.Literal(BOOL, key.nulls_first)))
+    return plan.Call(
+        call.type, "sorted by rank", (call, plan.Literal(BOOL, key.is_descending), plan.Literal(BOOL, key.nulls_first))
+    )
 
 
 def _where(condition: plan.Expression, value: plan.Expression) -> plan.Expression:
@@ -173,7 +189,11 @@ def _labelled(binder: BaseExpressionBinder, call: plan.AggregateCall, value: pla
     """The least or greatest label, if `call` computes its rank."""
     argument = call.arguments[0] if call.name in ("min", "max") else None
     if not isinstance(argument, plan.Call) or argument.name not in (
-            "enum rank", "clock rank", "address rank", "rank and text"):
+        "enum rank",
+        "clock rank",
+        "address rank",
+        "rank and text",
+    ):
         return value
     return binder.builder.labelled(value, argument.arguments[0].type)
 
@@ -194,8 +214,9 @@ def _of_its_level(binder: BaseExpressionBinder, call: plan.AggregateCall, positi
     return call
 
 
-def _over(binder: BaseExpressionBinder, kind: FunctionKind | None, name: str, arguments: list[Node], body: Node
-          ) -> plan.Expression:
+def _over(
+    binder: BaseExpressionBinder, kind: FunctionKind | None, name: str, arguments: list[Node], body: Node
+) -> plan.Expression:
     position = body.get("location")
     if not binder.clause.windows:
         raise WindowingError(f"window functions are not allowed in {binder.clause.name}", position=position)
@@ -207,13 +228,15 @@ def _over(binder: BaseExpressionBinder, kind: FunctionKind | None, name: str, ar
 
 # -------------------------------------------------------------------- nodes of their own
 
+
 def bind_coalesce(binder: BaseExpressionBinder, body: Node) -> plan.Expression:
     return binder.builder.call("coalesce", binder.bind_all(body["args"]), body.get("location"))
 
 
 def bind_greatest(binder: BaseExpressionBinder, body: Node) -> plan.Expression:
-    return binder.builder.call(body["op"].removeprefix("IS_").lower(), binder.bind_all(body["args"]),
-                               body.get("location"))
+    return binder.builder.call(
+        body["op"].removeprefix("IS_").lower(), binder.bind_all(body["args"]), body.get("location")
+    )
 
 
 def bind_value_function(binder: BaseExpressionBinder, body: Node) -> plan.Expression:
@@ -236,5 +259,10 @@ def bind_is_json(binder: BaseExpressionBinder, body: Node) -> plan.Expression:
 
 
 CALLS: dict[str, Callable[[BaseExpressionBinder, Node], plan.Expression]] = {
-    "FuncCall": bind_call, "CoalesceExpr": bind_coalesce, "MinMaxExpr": bind_greatest, "GroupingFunc": bind_grouping,
-    "SQLValueFunction": bind_value_function, "JsonIsPredicate": bind_is_json}
+    "FuncCall": bind_call,
+    "CoalesceExpr": bind_coalesce,
+    "MinMaxExpr": bind_greatest,
+    "GroupingFunc": bind_grouping,
+    "SQLValueFunction": bind_value_function,
+    "JsonIsPredicate": bind_is_json,
+}

@@ -1,9 +1,10 @@
 """Where types that are aliases of others differ from them (Type.alias).
 
-    int2vector, oidvector    arrays that count from 0, also after a cast to smallint[], and whose text is "1 2 3"
-    name                     name[0] is its first character
-    json                     the type of the results of json_agg() and its like
+int2vector, oidvector    arrays that count from 0, also after a cast to smallint[], and whose text is "1 2 3"
+name                     name[0] is its first character
+json                     the type of the results of json_agg() and its like
 """
+
 from __future__ import annotations
 
 from msgspec.structs import replace
@@ -12,7 +13,7 @@ from phantomdb.plugin.plans import Builder, plan
 from phantomdb.plugin.values import INT, JSON, OBJECT_NAMES, TEXT, VECTORS, Kind, Type
 
 PLAIN_JSON = replace(JSON, alias="json")
-_FROM_ZERO = "from zero"                 # the alias of an array that was a vector
+_FROM_ZERO = "from zero"  # the alias of an array that was a vector
 _POSITIONS = {"array_lower", "array_upper", "array_position", "generate_subscripts"}
 
 
@@ -32,7 +33,7 @@ def converted(builder: Builder, value: plan.Expression, target: Type, position: 
     source = value.type
     if source.alias in VECTORS and target.kind is Kind.TEXT:
         value = builder.call("array_to_string", [value, plan.Literal(TEXT, " ")])
-    elif source.alias == "regtype" and target.kind is Kind.INT:          # of pg_typeof()
+    elif source.alias == "regtype" and target.kind is Kind.INT:  # of pg_typeof()
         value = builder.cast(value, Type(Kind.TEXT, form="regtype"))
     elif counts_from_zero(source) and target.element is not None:
         target = replace(target, alias=_FROM_ZERO)
@@ -46,6 +47,9 @@ def of_call(builder: Builder, name: str, arguments: list[plan.Expression], value
         return builder.call("-", [value, builder.literal(1)])
     if name.removeprefix("to_") in OBJECT_NAMES and value.type.kind is Kind.INT:
         return builder.cast(value, Type(Kind.TEXT, form=name.removeprefix("to_")))
-    is_json = name.startswith("json_") or name.endswith("to_json") or (
-        name in ("->", "#>") and arguments[0].type.alias == "json")
+    is_json = (
+        name.startswith("json_")
+        or name.endswith("to_json")
+        or (name in ("->", "#>") and arguments[0].type.alias == "json")
+    )
     return replace(value, type=PLAIN_JSON) if is_json and value.type.kind is Kind.JSON else value

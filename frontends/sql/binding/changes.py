@@ -1,4 +1,5 @@
 """INSERT, UPDATE, DELETE and MERGE to plans."""
+
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
@@ -35,7 +36,7 @@ from phantomdb.plugin.plans import plan
 from phantomdb.plugin.values import BIGINT, BYTES, JSON
 
 _SYSTEM, _USER = "OVERRIDING_SYSTEM_VALUE", "OVERRIDING_USER_VALUE"
-_VALUES_ONLY = {"valuesLists", "limitOption", "op"}          # of a SelectStmt that is nothing but rows
+_VALUES_ONLY = {"valuesLists", "limitOption", "op"}  # of a SelectStmt that is nothing but rows
 
 
 class ChangeBinder:
@@ -44,15 +45,18 @@ class ChangeBinder:
     def __init__(self, queries: BaseQueryBinder) -> None:
         self.queries, self.builder = queries, queries.builder
         self.fields = FieldTargets(queries.builder, queries.names.fields)
-        self._alias = ""                                     # of the table that is changed
+        self._alias = ""  # of the table that is changed
         self._overriding = ""
-        self._view: UpdatableView | None = None              # that the statement names instead of a table
+        self._view: UpdatableView | None = None  # that the statement names instead of a table
 
     def bind(self, node: Node) -> plan.Change:
         kind, body = part(node)
         methods: dict[str, Callable[[Node], plan.Change]] = {
-            "InsertStmt": self._insert, "UpdateStmt": self._update, "DeleteStmt": self._delete,
-            "MergeStmt": self._merge}
+            "InsertStmt": self._insert,
+            "UpdateStmt": self._update,
+            "DeleteStmt": self._delete,
+            "MergeStmt": self._merge,
+        }
         tables, depth = self.queries.common_tables(body.get("withClause"), None)
         try:
             change = methods[kind](body)
@@ -99,9 +103,12 @@ class ChangeBinder:
             return (table.column(name) if len(path) == 1 else None) or self.fields.column(path)
         column = table.column(name)
         if column is None:
-            raise UndefinedColumn(f'column "{name}" of relation "{table.name}" does not exist'
-                                  f"{meant(name, (column.name for column in table.columns))}", column=name,
-                                  position=target.get("location"))
+            raise UndefinedColumn(
+                f'column "{name}" of relation "{table.name}" does not exist'
+                f"{meant(name, (column.name for column in table.columns))}",
+                column=name,
+                position=target.get("location"),
+            )
         return column
 
     def _assigned(self, table: Table, column: Column, value: plan.Expression, position: int | None) -> plan.Expression:
@@ -118,30 +125,47 @@ class ChangeBinder:
         table, alias = self._target(relation)
         named = "cols" in body
         if table.is_flexible and not named and "selectStmt" in body:
-            raise SyntaxFailure(f'INSERT INTO "{table.name}" (_id, name, ...) or (_doc): a collection has no order of '
-                                "columns to go by", position=position)
+            raise SyntaxFailure(
+                f'INSERT INTO "{table.name}" (_id, name, ...) or (_doc): a collection has no order of columns to go by',
+                position=position,
+            )
         if named:
             columns = self._named_columns(table, body["cols"])
         else:
-            columns = list(table.columns) if self._view is None else list(map(self._view.column,
-                                                                              self._view.view.column_names))
+            columns = (
+                list(table.columns)
+                if self._view is None
+                else list(map(self._view.column, self._view.view.column_names))
+            )
         source, values = self._insert_source(body, table, columns, named)
         assignments = []
         for column, value in zip(columns, values, strict=False):
             if self._is_default(column, value):
                 continue
-            assigned = value if isinstance(value, plan.Default) else self._assigned(
-                table, column, self.queries.untyped.get(value.id, value) if isinstance(value, plan.Column) else value,
-                position)
+            assigned = (
+                value
+                if isinstance(value, plan.Default)
+                else self._assigned(
+                    table,
+                    column,
+                    self.queries.untyped.get(value.id, value) if isinstance(value, plan.Column) else value,
+                    position,
+                )
+            )
             assignments.append(plan.Assignment(column.id, assigned))
         if table.is_flexible:
             assignments = list(self.fields.folded(table, assignments, None))
         elif any("indirection" in target["ResTarget"] for target in body.get("cols", ())):
             assignments = self._with_parts(table, body["cols"], assignments)
         conflict = body.get("onConflictClause")
-        return plan.Insert(table.id, source, tuple(assignments),
-                           None if conflict is None else self._on_conflict(conflict, table, alias),
-                           self._returning(body, table, alias, Scope()), self._view_checks())
+        return plan.Insert(
+            table.id,
+            source,
+            tuple(assignments),
+            None if conflict is None else self._on_conflict(conflict, table, alias),
+            self._returning(body, table, alias, Scope()),
+            self._view_checks(),
+        )
 
     def _named_columns(self, table: Table, targets: Sequence[Node]) -> list[Column]:
         bodies = [target["ResTarget"] for target in targets]
@@ -149,19 +173,25 @@ class ChangeBinder:
         steps = [() if table.is_flexible else body.get("indirection", ()) for body in bodies]
         for index, column in enumerate(columns):
             if (first := columns.index(column)) < index and not (steps[first] and steps[index]):
-                raise DuplicateColumn(f'column "{column.name}" specified more than once',
-                                      position=location_of(targets[index]), column=column.name)
-        return [replace(column, type=type_of_part(column.type, own)) if own else column
-                for column, own in zip(columns, steps, strict=True)]
+                raise DuplicateColumn(
+                    f'column "{column.name}" specified more than once',
+                    position=location_of(targets[index]),
+                    column=column.name,
+                )
+        return [
+            replace(column, type=type_of_part(column.type, own)) if own else column
+            for column, own in zip(columns, steps, strict=True)
+        ]
 
-    def _with_parts(self, table: Table, targets: Sequence[Node], assignments: list[plan.Assignment]
-                    ) -> list[plan.Assignment]:
+    def _with_parts(
+        self, table: Table, targets: Sequence[Node], assignments: list[plan.Assignment]
+    ) -> list[plan.Assignment]:
         """INSERT INTO t (tags[1], tags[2]): one assignment for each column, whose other parts are NULL."""
         binder, left = ExpressionBinder(self.queries, Scope(), c.VALUES), list(assignments)
         values: dict[int, plan.Expression] = {}
         for target in (item["ResTarget"] for item in targets):
             column = self._column(table, target)
-            if not left or left[0].target != column.id:      # it is generated
+            if not left or left[0].target != column.id:  # it is generated
                 continue
             value = left.pop(0).expression
             if "indirection" in target:
@@ -183,27 +213,32 @@ class ChangeBinder:
         if column.identity and self._overriding == _USER:
             return True
         hint = "; OVERRIDING SYSTEM VALUE allows it" if column.identity else ""
-        raise GeneratedColumn(f'cannot insert a non-DEFAULT value into column "{column.name}"{hint}',
-                              column=column.name)
+        raise GeneratedColumn(
+            f'cannot insert a non-DEFAULT value into column "{column.name}"{hint}', column=column.name
+        )
 
-    def _insert_source(self, body: Node, table: Table, columns: list[Column], named: bool
-                       ) -> tuple[plan.Node, Sequence[plan.Expression]]:
+    def _insert_source(
+        self, body: Node, table: Table, columns: list[Column], named: bool
+    ) -> tuple[plan.Node, Sequence[plan.Expression]]:
         """(plan, one expression for each column that gets a value)."""
-        if "selectStmt" not in body:                         # DEFAULT VALUES
+        if "selectStmt" not in body:  # DEFAULT VALUES
             return plan.Values((), ((),)), []
         query = body["selectStmt"]["SelectStmt"]
         if "valuesLists" in query and query.keys() <= _VALUES_ONLY:
             return self._insert_values([row["List"]["items"] for row in query["valuesLists"]], table, columns, named)
         for item in query.get("withClause", {}).get("ctes", ()):
             if "SelectStmt" not in item["CommonTableExpr"]["ctequery"]:
-                raise FeatureNotSupported("WITH clause containing a data-modifying statement must be at the top level",
-                                          position=location_of(item))
+                raise FeatureNotSupported(
+                    "WITH clause containing a data-modifying statement must be at the top level",
+                    position=location_of(item),
+                )
         bound = self.queries.bind(body["selectStmt"])
         self._require_count(len(bound.columns), columns, named, location_of(query))
         return bound.plan, bound.columns
 
-    def _insert_values(self, lists: list[list[Node]], table: Table, columns: list[Column], named: bool
-                       ) -> tuple[plan.Node, Sequence[plan.Expression]]:
+    def _insert_values(
+        self, lists: list[list[Node]], table: Table, columns: list[Column], named: bool
+    ) -> tuple[plan.Node, Sequence[plan.Expression]]:
         binder = ExpressionBinder(self.queries, Scope(), c.VALUES)
         lists = [binder.rows.spread(items) for items in lists]
         width = len(lists[0])
@@ -212,8 +247,9 @@ class ChangeBinder:
         for items in lists:
             if len(items) != width:
                 raise SyntaxFailure("VALUES lists must all be the same length", position=location_of(items))
-            rows.append([self._inserted(table, column, item, binder)
-                         for column, item in zip(columns, items, strict=False)])
+            rows.append(
+                [self._inserted(table, column, item, binder) for column, item in zip(columns, items, strict=False)]
+            )
         values: list[plan.Expression] = []
         kept: list[int] = []
         for index, column in enumerate(columns[:width]):
@@ -230,7 +266,7 @@ class ChangeBinder:
         if "SetToDefault" in item:
             return plan.Default(column.type)
         value = binder.bind(item)
-        if self._is_default(column, value):                  # OVERRIDING USER VALUE
+        if self._is_default(column, value):  # OVERRIDING USER VALUE
             return plan.Default(column.type)
         return self._assigned(table, column, value, location_of(item))
 
@@ -248,14 +284,19 @@ class ChangeBinder:
         if body["action"] == "ONCONFLICT_NOTHING":
             return plan.OnConflict(index)
         if index is None:
-            raise SyntaxFailure("ON CONFLICT DO UPDATE requires inference specification or constraint name",
-                                position=body.get("location"))
+            raise SyntaxFailure(
+                "ON CONFLICT DO UPDATE requires inference specification or constraint name",
+                position=body.get("location"),
+            )
         existing, proposed = (self._stored(table, name) for name in (alias, "excluded"))
         # a name without a qualifier means the existing row
         scope = Scope([*existing.scope.relations, *proposed.scope.relations], columns=existing.scope.columns)
         assignments = self._assignments(body["targetList"], table, ExpressionBinder(self.queries, scope, c.SET))
-        condition = ExpressionBinder(self.queries, scope, c.WHERE).condition(body["whereClause"]) \
-            if "whereClause" in body else None
+        condition = (
+            ExpressionBinder(self.queries, scope, c.WHERE).condition(body["whereClause"])
+            if "whereClause" in body
+            else None
+        )
         assert isinstance(existing.plan, plan.Scan) and isinstance(proposed.plan, plan.Scan)
         return plan.OnConflict(index, assignments, existing.plan.columns, proposed.plan.columns, condition)
 
@@ -274,11 +315,19 @@ class ChangeBinder:
         if wanted == set(table.primary_key):
             return table.id
         for index in table.indexes:
-            if index.is_unique and _parts(index) == wanted and (index.predicate is None or "whereClause" in body or (
-                    self._view is not None and index.partition == self._view.view.id)):
+            if (
+                index.is_unique
+                and _parts(index) == wanted
+                and (
+                    index.predicate is None
+                    or "whereClause" in body
+                    or (self._view is not None and index.partition == self._view.view.id)
+                )
+            ):
                 return index.id
-        raise InvalidColumnReference("there is no unique or exclusion constraint matching the ON CONFLICT "
-                                     "specification", position=position)
+        raise InvalidColumnReference(
+            "there is no unique or exclusion constraint matching the ON CONFLICT specification", position=position
+        )
 
     def _indexed(self, table: Table, body: Node) -> int | plan.Expression:
         """A column, or an expression as indexes keep it."""
@@ -298,9 +347,12 @@ class ChangeBinder:
         item.plan = scan = plan.Scan(table.id, (*item.plan.columns, plan.ScanColumn(key, plan.ROW_KEY)))
         if self._view is not None and not self.queries.names.keeps_views:
             item.plan = self._view.restricted(item.plan, scan)
-        if not body["relation"].get("inh") and table.partitioning is not None and (
-                self._view is None or (self._view.view.partition and self._view.view.partition.partitioning)):
-            item.plan = plan.Filter(item.plan, plan.FALSE)   # ONLY: its rows are those of its partitions
+        if (
+            not body["relation"].get("inh")
+            and table.partitioning is not None
+            and (self._view is None or (self._view.view.partition and self._view.view.partition.partitioning))
+        ):
+            item.plan = plan.Filter(item.plan, plan.FALSE)  # ONLY: its rows are those of its partitions
         item = FromBinder(self.queries, None, body).beside(item, others)
         if "whereClause" in body:
             condition = ExpressionBinder(self.queries, item.scope, c.WHERE).condition(body["whereClause"])
@@ -311,18 +363,20 @@ class ChangeBinder:
         table, alias = self._target(body["relation"])
         item, key = self._source(table, alias, body.get("fromClause", ()), body)
         assignments = self._assignments(body["targetList"], table, ExpressionBinder(self.queries, item.scope, c.SET))
-        return plan.Update(table.id, item.plan, key, assignments, self._returning(body, table, alias, item.scope),
-                           self._view_checks())
+        return plan.Update(
+            table.id, item.plan, key, assignments, self._returning(body, table, alias, item.scope), self._view_checks()
+        )
 
     def _delete(self, body: Node) -> plan.Delete:
         table, alias = self._target(body["relation"])
         item, key = self._source(table, alias, body.get("usingClause", ()), body)
         return plan.Delete(table.id, item.plan, key, self._returning(body, table, alias, item.scope))
 
-    def _assignments(self, targets: Sequence[Node], table: Table, binder: ExpressionBinder
-                     ) -> tuple[plan.Assignment, ...]:
+    def _assignments(
+        self, targets: Sequence[Node], table: Table, binder: ExpressionBinder
+    ) -> tuple[plan.Assignment, ...]:
         expressions: dict[int, plan.Expression] = {}
-        row: list[Node | plan.Expression] = []               # of (a, b) = ..., which the parser repeats for each column
+        row: list[Node | plan.Expression] = []  # of (a, b) = ..., which the parser repeats for each column
         for target in targets:
             body = target["ResTarget"]
             value: Node | plan.Expression = body["val"]
@@ -339,8 +393,9 @@ class ChangeBinder:
                 expressions[column.id] = plan.Default(column.type)
                 continue
             if column.generated is not None or column.identity == "always":
-                raise GeneratedColumn(f'column "{column.name}" can only be updated to DEFAULT', column=column.name,
-                                      position=position)
+                raise GeneratedColumn(
+                    f'column "{column.name}" can only be updated to DEFAULT', column=column.name, position=position
+                )
             bound = binder.bind(value) if isinstance(value, dict) else value
             if steps:
                 before = expressions.get(column.id) or binder.scope.find(column.name, self._alias)
@@ -383,8 +438,10 @@ class ChangeBinder:
         others = [relation for relation in scope.relations if relation.table != table.id or relation.alias != alias]
         binder = ExpressionBinder(self.queries, Scope([*stored.scope.relations, *others]), c.RETURNING)
         pairs = [pair for target in body["returningList"] for pair in select_item(target, binder)]
-        items = [plan.Item(self.builder.column(value.type, name), value)
-                 for name, value in ((name, self.builder.resolve_type(value)) for name, value in pairs)]
+        items = [
+            plan.Item(self.builder.column(value.type, name), value)
+            for name, value in ((name, self.builder.resolve_type(value)) for name, value in pairs)
+        ]
         return plan.Returning(tuple(name for name, _ in pairs), tuple(items), columns)
 
     # ---------------------------------------------------------------- MERGE
@@ -392,8 +449,12 @@ class ChangeBinder:
     def _merge(self, body: Node) -> plan.Merge:
         table, alias = self._target(body["relation"])
         if self._view is not None:
-            raise FeatureNotSupported("MERGE into a view", position=body["relation"]["RangeVar"].get("location")
-                                      if "RangeVar" in body["relation"] else body["relation"].get("location"))
+            raise FeatureNotSupported(
+                "MERGE into a view",
+                position=body["relation"]["RangeVar"].get("location")
+                if "RangeVar" in body["relation"]
+                else body["relation"].get("location"),
+            )
         binder = FromBinder(self.queries, None, body)
         source = binder.item(body["sourceRelation"], Scope())
         target = binder.stored(table, alias)
@@ -403,8 +464,7 @@ class ChangeBinder:
         scope = Scope([*source.scope.relations, *target.scope.relations])
         condition = ExpressionBinder(self.queries, scope, c.ON).condition(body["joinCondition"])
         joined = plan.Join(plan.JoinKind.LEFT, source.plan, target.plan, condition)
-        clauses = [self._when(item["MergeWhenClause"], table, scope, source.scope)
-                   for item in body["mergeWhenClauses"]]
+        clauses = [self._when(item["MergeWhenClause"], table, scope, source.scope) for item in body["mergeWhenClauses"]]
         if "returningList" in body:
             raise FeatureNotSupported("RETURNING in MERGE", position=location_of(body["returningList"]))
         return plan.Merge(table.id, joined, key, tuple(clauses))
@@ -414,8 +474,9 @@ class ChangeBinder:
             raise FeatureNotSupported("WHEN NOT MATCHED BY SOURCE", position=location_of(body))
         is_matched = body["matchKind"] == "MERGE_WHEN_MATCHED"
         scope = both if is_matched else source
-        condition = ExpressionBinder(self.queries, scope, c.MERGE).condition(body["condition"]) \
-            if "condition" in body else None
+        condition = (
+            ExpressionBinder(self.queries, scope, c.MERGE).condition(body["condition"]) if "condition" in body else None
+        )
         action = plan.MergeAction(body["commandType"].removeprefix("CMD_").lower())
         binder = ExpressionBinder(self.queries, scope, c.SET)
         assignments: tuple[plan.Assignment, ...] = ()

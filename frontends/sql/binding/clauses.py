@@ -1,4 +1,5 @@
 """The clause that an expression is part of, and what it may contain there."""
+
 from __future__ import annotations
 
 from msgspec import Struct

@@ -8,6 +8,7 @@
 A known field has a type, as a column has. Documents need not keep to it: a statement that meets a value of another type
 is bound again with a type that accepts it (Builder.field_type).
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
@@ -36,7 +37,7 @@ class CollectionFields:
         """The type of a field as a column; the path of _id is ()."""
         field = None if self._is_kept else self._of(table).find(*(path or (FLEXIBLE_KEY,)))
         if field is not None and field.type == ANY and not path:
-            self.are_decisive = True                         # the first document may give _id another type
+            self.are_decisive = True  # the first document may give _id another type
         return ANY if field is None else column_type(field.type)
 
     def names(self, table: Table) -> list[str]:
@@ -52,24 +53,29 @@ class CollectionFields:
         return fields
 
 
-def columns(fields: CollectionFields, builder: Builder, table: Table, key: plan.Column, document: plan.Column
-            ) -> list[tuple[str, plan.Expression]]:
+def columns(
+    fields: CollectionFields, builder: Builder, table: Table, key: plan.Column, document: plan.Column
+) -> list[tuple[str, plan.Expression]]:
     """The columns that `*` stands for."""
-    return [(FLEXIBLE_KEY, field(fields, builder, table, key, ())),
-            *((name, field(fields, builder, table, document, (name,))) for name in fields.names(table)),
-            (DOCUMENT_COLUMN, builder.call("whole document", [key, document]))]
+    return [
+        (FLEXIBLE_KEY, field(fields, builder, table, key, ())),
+        *((name, field(fields, builder, table, document, (name,))) for name in fields.names(table)),
+        (DOCUMENT_COLUMN, builder.call("whole document", [key, document])),
+    ]
 
 
-def field(fields: CollectionFields, builder: Builder, table: Table, document: plan.Column, path: Path
-          ) -> plan.Expression:
+def field(
+    fields: CollectionFields, builder: Builder, table: Table, document: plan.Column, path: Path
+) -> plan.Expression:
     """One field. For _id the path is (), and `document` is its own column."""
-    if path == (FLEXIBLE_FIELDS,):                           # the column that stores the document
+    if path == (FLEXIBLE_FIELDS,):  # the column that stores the document
         return document
     type_ = builder.field_type(path, fields.type_of(table, path))
     return plan.Field(type_, document, path) if path or type_ != ANY else document
 
 
 # -------------------------------------------------------------------- changes
+
 
 class FieldTargets:
     """Fields that a statement sets, each as a column with a number of its own below zero."""
@@ -89,10 +95,14 @@ class FieldTargets:
         documents."""
         builder, path = self._builder, self._paths[column.id]
         if path == (DOCUMENT_COLUMN,):
-            return builder.call("read document", [value]) if is_untyped(value) else builder.assign(
-                value, JSON, column.name, position)
+            return (
+                builder.call("read document", [value])
+                if is_untyped(value)
+                else builder.assign(value, JSON, column.name, position)
+            )
         if isinstance(value, plan.Literal) and value.type.kind is Kind.JSON:
             from phantomdb.plugin.documents import floats
+
             return plan.Literal(ANY, floats(value.value))
         is_text = isinstance(value, plan.Literal) and is_untyped(value)
         if is_text or (value.type.kind is Kind.DECIMAL and not _has_numerics(value)):
@@ -103,12 +113,13 @@ class FieldTargets:
             elif is_text and known.kind not in (Kind.ANY, Kind.JSON):
                 try:
                     value = builder.cast(value, known, is_explicit=False)
-                except QueryError:                           # the field may hold a text, too
+                except QueryError:  # the field may hold a text, too
                     pass
         return builder.assign(value, ANY, column.name, position)
 
-    def folded(self, table: Table, assignments: Iterable[plan.Assignment], document: plan.Expression | None
-               ) -> tuple[plan.Assignment, ...]:
+    def folded(
+        self, table: Table, assignments: Iterable[plan.Assignment], document: plan.Expression | None
+    ) -> tuple[plan.Assignment, ...]:
         """Turns assignments to fields into one assignment to the column of the document. `document`: its current value;
         None: a new document."""
         plain: list[plan.Assignment] = []
@@ -124,12 +135,14 @@ class FieldTargets:
                 plain.append(plan.Assignment(table.columns[0].id, self._builder.call("document id", [whole])))
                 base = self._builder.call("document fields", [whole])
             else:
-                if any(path[:len(other)] == other[:len(path)] for other in paths):
+                if any(path[: len(other)] == other[: len(path)] for other in paths):
                     raise DuplicateColumn(f'"{".".join(path)}" and another path set one field', column=".".join(path))
                 paths.append(path)
                 value = assignment.expression
-                pairs += [plan.Literal(array(TEXT), list(path)),
-                          plan.Literal(ANY, None) if isinstance(value, plan.Default) else value]
+                pairs += [
+                    plan.Literal(array(TEXT), list(path)),
+                    plan.Literal(ANY, None) if isinstance(value, plan.Default) else value,
+                ]
         if pairs:
             base = self._builder.call("set fields", [base, *pairs])
         if base is not document and not any(item.target == table.columns[1].id for item in plain):
@@ -139,8 +152,10 @@ class FieldTargets:
 
 def _has_numerics(value: plan.Expression) -> bool:
     """Whether a part of it is a real numeric, and not just a literal with a fraction."""
-    return any(isinstance(part, (plan.Parameter, plan.Column, plan.Field, plan.Cast)) and part.type.kind is Kind.DECIMAL
-               for part in walk(value))
+    return any(
+        isinstance(part, (plan.Parameter, plan.Column, plan.Field, plan.Cast)) and part.type.kind is Kind.DECIMAL
+        for part in walk(value)
+    )
 
 
 def path_of(target: Node, alias: str) -> Path:

@@ -1,4 +1,5 @@
 """Values that are computed once for each row, before the step that uses them in several places."""
+
 from __future__ import annotations
 
 from phantomdb.plugin.plans import Builder, outputs, plan
@@ -21,5 +22,10 @@ class ComputedColumns:
     def below(self, tree: plan.Node) -> plan.Node:
         if not self._columns:
             return tree
-        return plan.Project(tree, (*[plan.Item(column, column) for column in outputs(tree)],
-                                   *[plan.Item(column, expression) for expression, column in self._columns.items()]))
+        return plan.Project(
+            tree,
+            (
+                *[plan.Item(column, column) for column in outputs(tree)],
+                *[plan.Item(column, expression) for expression, column in self._columns.items()],
+            ),
+        )

@@ -1,4 +1,5 @@
 """Finds the type that a name in SQL means."""
+
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
@@ -24,29 +25,63 @@ if TYPE_CHECKING:
 
 # PostgreSQL's own names, to which its parser maps those of the standard; then names from other databases.
 _BY_NAME: dict[str, Type] = {
-    "bool": v.BOOL, "int2": v.SMALLINT, "int4": v.INT, "int8": v.BIGINT, "float4": v.REAL, "float8": v.DOUBLE,
-    "numeric": v.NUMERIC, "text": v.TEXT, "varchar": Type(Kind.TEXT, alias="varchar"),
+    "bool": v.BOOL,
+    "int2": v.SMALLINT,
+    "int4": v.INT,
+    "int8": v.BIGINT,
+    "float4": v.REAL,
+    "float8": v.DOUBLE,
+    "numeric": v.NUMERIC,
+    "text": v.TEXT,
+    "varchar": Type(Kind.TEXT, alias="varchar"),
     "bpchar": Type(Kind.TEXT, is_padded=True),
-    "name": replace(v.NAME, length=63), "char": Type(Kind.TEXT, length=1, alias="char"),
-    "bytea": v.BYTES, "date": v.DATE, "time": v.TIME, "timestamp": v.TIMESTAMP,
-    "timestamptz": v.TIMESTAMPTZ, "interval": v.INTERVAL, "uuid": v.UUID_TYPE, "jsonb": v.JSON,
-    "json": replace(v.JSON, alias="json"), "timetz": v.TIMETZ, "bit": v.BIT, "varbit": v.VARBIT, "inet": v.INET,
+    "name": replace(v.NAME, length=63),
+    "char": Type(Kind.TEXT, length=1, alias="char"),
+    "bytea": v.BYTES,
+    "date": v.DATE,
+    "time": v.TIME,
+    "timestamp": v.TIMESTAMP,
+    "timestamptz": v.TIMESTAMPTZ,
+    "interval": v.INTERVAL,
+    "uuid": v.UUID_TYPE,
+    "jsonb": v.JSON,
+    "json": replace(v.JSON, alias="json"),
+    "timetz": v.TIMETZ,
+    "bit": v.BIT,
+    "varbit": v.VARBIT,
+    "inet": v.INET,
     "cidr": v.CIDR,
     "macaddr": v.MACADDR,
-    "oid": v.OID, **{form: Type(Kind.TEXT, form=form) for form in v.OBJECT_NAMES}, "money": v.decimal(19, 2),
-    "smallserial": v.SMALLINT, "serial2": v.SMALLINT, "serial": v.INT, "serial4": v.INT, "bigserial": v.BIGINT,
+    "oid": v.OID,
+    **{form: Type(Kind.TEXT, form=form) for form in v.OBJECT_NAMES},
+    "money": v.decimal(19, 2),
+    "smallserial": v.SMALLINT,
+    "serial2": v.SMALLINT,
+    "serial": v.INT,
+    "serial4": v.INT,
+    "bigserial": v.BIGINT,
     "serial8": v.BIGINT,
-    "jsonpath": v.TEXT, "string": v.TEXT, "nvarchar": v.TEXT, "double": v.DOUBLE, "datetime": v.TIMESTAMP,
-    "blob": v.BYTES, "binary": v.BYTES, "varbinary": v.BYTES, "tinyint": v.SMALLINT, "mediumint": v.INT,
+    "jsonpath": v.TEXT,
+    "string": v.TEXT,
+    "nvarchar": v.TEXT,
+    "double": v.DOUBLE,
+    "datetime": v.TIMESTAMP,
+    "blob": v.BYTES,
+    "binary": v.BYTES,
+    "varbinary": v.BYTES,
+    "tinyint": v.SMALLINT,
+    "mediumint": v.INT,
 }
 _SERIALS = {"smallserial", "serial2", "serial", "serial4", "bigserial", "serial8"}
 _MOMENTS = {"time", "timetz", "timestamp", "timestamptz"}
 _BITS = {"bit", "varbit"}
 _TEXTS = {"text", "varchar", "nvarchar", "bpchar"}
-_KNOWN_TO_POSTGRESQL = frozenset("""
+_KNOWN_TO_POSTGRESQL = frozenset(
+    """
     aclitem box char circle cstring float int4range int8range line lseg macaddr8 numrange path
     pg_lsn point polygon tsquery tsrange tstzrange daterange tsvector xid xml regconfig regdictionary vector halfvec
-    sparsevec""".split())
+    sparsevec""".split()
+)
 
 
 def name_of_type(type_name: Node) -> str:
@@ -73,7 +108,7 @@ def type_of(type_name: Node, names: Names | None = None) -> Type:
     if type_name.get("setof"):
         raise FeatureNotSupported("SETOF", position=type_name.get("location"))
     type_ = _element(type_name, names)
-    for _ in type_name.get("arrayBounds", ()):               # lengths of arrays have no effect, as in PostgreSQL
+    for _ in type_name.get("arrayBounds", ()):  # lengths of arrays have no effect, as in PostgreSQL
         type_ = v.array(type_)
     return type_
 
@@ -93,24 +128,29 @@ def _element(type_name: Node, names: Names | None) -> Type:
     modifiers = modifiers_of(type_name)
     if name == "interval" and last_field(modifiers, position) != "second":
         raise FeatureNotSupported("interval with only some fields; all have months to microseconds", position=position)
-    if name in _MOMENTS and modifiers and modifiers[-1] < 6:              # six digits are the default
+    if name in _MOMENTS and modifiers and modifiers[-1] < 6:  # six digits are the default
         return replace(_BY_NAME[name], precision=modifiers[-1])
     if name in _BITS and (modifiers or name == "bit"):
         length = modifiers[0] if modifiers else 1
         if not 1 <= length <= v.MAX_TEXT_LENGTH:
-            raise InvalidParameterValue(f"length of a bit string must be from 1 to {v.MAX_TEXT_LENGTH}",
-                                        position=position)
+            raise InvalidParameterValue(
+                f"length of a bit string must be from 1 to {v.MAX_TEXT_LENGTH}", position=position
+            )
         return replace(_BY_NAME[name], length=length)
     if name == "numeric" and modifiers:
         precision, scale = modifiers[0], modifiers[1] if len(modifiers) > 1 else 0
         if not 1 <= precision <= v.MAX_DECIMAL_PRECISION or not 0 <= scale <= precision:
-            raise InvalidParameterValue(f"numeric({precision},{scale}): precision must be from 1 to "
-                                        f"{v.MAX_DECIMAL_PRECISION}, scale from 0 to precision", position=position)
+            raise InvalidParameterValue(
+                f"numeric({precision},{scale}): precision must be from 1 to "
+                f"{v.MAX_DECIMAL_PRECISION}, scale from 0 to precision",
+                position=position,
+            )
         return v.decimal(precision, scale)
     if name in _TEXTS and modifiers:
         if not 1 <= modifiers[0] <= v.MAX_TEXT_LENGTH:
-            raise InvalidParameterValue(f"length of a text type must be from 1 to {v.MAX_TEXT_LENGTH}",
-                                        position=position)
+            raise InvalidParameterValue(
+                f"length of a text type must be from 1 to {v.MAX_TEXT_LENGTH}", position=position
+            )
         return v.char(modifiers[0]) if name == "bpchar" else v.varchar(modifiers[0])
     if name in _BY_NAME:
         return _BY_NAME[name]
@@ -118,8 +158,9 @@ def _element(type_name: Node, names: Names | None) -> Type:
         return v.enumerated(enumeration)
     if names is not None and (domain := names.domain(names_of(type_name["names"]), position)) is not None:
         if "arrayBounds" in type_name and domain.checks:
-            raise FeatureNotSupported(f"arrays of domain {name} are not supported: its conditions would not be tested",
-                                      position=position)
+            raise FeatureNotSupported(
+                f"arrays of domain {name} are not supported: its conditions would not be tested", position=position
+            )
         return domain.type
     if names is not None and (composite := names.composite(names_of(type_name["names"]), position)) is not None:
         return v.composed(composite)
@@ -137,10 +178,14 @@ def stored_type(type_name: Node, names: Names) -> Type:
         inner = inner.element
     if inner.composite is not None:
         from phantomdb.plugin.catalog import obstacle_to_storing
+
         if (reason := obstacle_to_storing(names.catalog, inner.composite)) is not None:
-            raise FeatureNotSupported(f"columns of the composite type {inner} are not supported, since {reason}; use a "
-                                      "column for each field, or jsonb", position=type_name.get("location"))
-    if inner.form in v.OBJECT_NAMES:                         # a name would be out of date after a RENAME
+            raise FeatureNotSupported(
+                f"columns of the composite type {inner} are not supported, since {reason}; use a "
+                "column for each field, or jsonb",
+                position=type_name.get("location"),
+            )
+    if inner.form in v.OBJECT_NAMES:  # a name would be out of date after a RENAME
         return v.OID if inner is type_ else v.array(v.OID)
     return type_
 

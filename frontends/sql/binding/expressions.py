@@ -3,6 +3,7 @@
 Aggregates and window calls stay in the tree at first (plan.AggregateCall, plan.WindowCall); queries.py replaces them by
 columns. `Clause` says whether they are allowed. calls.py binds calls.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
@@ -44,9 +45,15 @@ from phantomdb.plugin.values import (
 
 _PREFIXES = {"-": "negate"}
 _MATCHES = {"AEXPR_LIKE": "like", "AEXPR_ILIKE": "ilike", "AEXPR_SIMILAR": "similar to"}
-_ESCAPED = {sign + operator: (kind, function) for sign in ("", "!") for operator, kind, function in (
-    ("~~", "AEXPR_LIKE", "like_escape"), ("~~*", "AEXPR_ILIKE", "like_escape"),
-    ("~", "AEXPR_SIMILAR", "similar_to_escape"))}
+_ESCAPED = {
+    sign + operator: (kind, function)
+    for sign in ("", "!")
+    for operator, kind, function in (
+        ("~~", "AEXPR_LIKE", "like_escape"),
+        ("~~*", "AEXPR_ILIKE", "like_escape"),
+        ("~", "AEXPR_SIMILAR", "similar_to_escape"),
+    )
+}
 _EXACT = (Kind.INT, Kind.DECIMAL)
 _COLLATIONS = ("C", "POSIX", "default", "ucs_basic")
 
@@ -62,8 +69,9 @@ class ExpressionBinder(BaseExpressionBinder):
         kind, body = part(node)
         method = _METHODS.get(kind)
         try:
-            if method is None:                               # a statement without calls does not load their code
+            if method is None:  # a statement without calls does not load their code
                 from phantomdb.frontends.sql.binding.calls import CALLS
+
                 method = CALLS.get(kind)
             if method is None:
                 raise FeatureNotSupported(f"{_UNSUPPORTED.get(kind, kind)} is not supported")
@@ -143,12 +151,18 @@ class ExpressionBinder(BaseExpressionBinder):
             if operator == "+":
                 return self.bind(right)
             return self.builder.call(_PREFIXES.get(operator, operator), [self.bind(right)], position)
-        if left is None and operator in _ESCAPED and names_of(right.get("FuncCall", {}).get("funcname", []))[-1:] == [
-                _ESCAPED[operator][1]]:                      # as dumps write LIKE ... ESCAPE and SIMILAR TO
+        if (
+            left is None
+            and operator in _ESCAPED
+            and names_of(right.get("FuncCall", {}).get("funcname", []))[-1:] == [_ESCAPED[operator][1]]
+        ):  # as dumps write LIKE ... ESCAPE and SIMILAR TO
             return self._match(body | {"kind": _ESCAPED[operator][0]})
         if left is None:
-            if operator in COMPARISONS and parts_of(body["lexpr"]) is not None and (
-                    parts_of(right) is not None or subquery_of(right) is not None):
+            if (
+                operator in COMPARISONS
+                and parts_of(body["lexpr"]) is not None
+                and (parts_of(right) is not None or subquery_of(right) is not None)
+            ):
                 return self.rows.comparison(operator, body["lexpr"], right)
             left = self.bind(body["lexpr"])
         other = self.bind(right)
@@ -164,8 +178,11 @@ class ExpressionBinder(BaseExpressionBinder):
         value, items = self.bind(body["lexpr"]), self.bind(body["rexpr"])
         if is_untyped(items):
             items = self.builder.cast(items, array(self.builder.resolve_type(value).type))
-        if (items.type.element or items.type).element is not None and value.type.element is None and not (
-                isinstance(value, plan.Literal) and str(value.value).startswith("{")):
+        if (
+            (items.type.element or items.type).element is not None
+            and value.type.element is None
+            and not (isinstance(value, plan.Literal) and str(value.value).startswith("{"))
+        ):
             items = self.builder.call("all elements", [items])
         if is_untyped(value) and items.type.element is not None:
             value = self.builder.cast(value, items.type.element)
@@ -194,8 +211,9 @@ class ExpressionBinder(BaseExpressionBinder):
         if left.type.composite is not None and right.type.composite is not None:
             differ = self.rows.differ(left, right)
             return self.builder.negate(differ) if is_negated else differ
-        return self.builder.call("is not distinct from" if is_negated else "is distinct from", [left, right],
-                                 body.get("location"))
+        return self.builder.call(
+            "is not distinct from" if is_negated else "is distinct from", [left, right], body.get("location")
+        )
 
     def _nullif(self, body: Node) -> plan.Expression:
         return self.builder.call("nullif", [self.bind(body["lexpr"]), self.bind(body["rexpr"])], body.get("location"))
@@ -205,10 +223,13 @@ class ExpressionBinder(BaseExpressionBinder):
         pattern = body["rexpr"]
         patterns = [pattern]
         if "FuncCall" in pattern and names_of(pattern["FuncCall"]["funcname"])[-1] in (
-                "like_escape", "similar_to_escape"):
+            "like_escape",
+            "similar_to_escape",
+        ):
             patterns = pattern["FuncCall"]["args"]
-        call = self.builder.call(_MATCHES[body["kind"]], self.bind_all([body["lexpr"], *patterns]),
-                                 body.get("location"))
+        call = self.builder.call(
+            _MATCHES[body["kind"]], self.bind_all([body["lexpr"], *patterns]), body.get("location")
+        )
         return self.builder.negate(call) if names_of(body["name"])[-1].startswith("!") else call
 
     def _between(self, body: Node) -> plan.Expression:
@@ -226,10 +247,14 @@ class ExpressionBinder(BaseExpressionBinder):
                 inside = plan.Call(BOOL, "or", (inside, self._inside(value, last, first, position)))
         return self.builder.negate(inside) if kind.startswith("AEXPR_NOT") else inside
 
-    def _inside(self, value: plan.Expression, low: plan.Expression, high: plan.Expression, position: int | None
-                ) -> plan.Expression:
-        return plan.Call(BOOL, "and", (self.builder.compare(">=", value, low, position),
-                                       self.builder.compare("<=", value, high, position)))
+    def _inside(
+        self, value: plan.Expression, low: plan.Expression, high: plan.Expression, position: int | None
+    ) -> plan.Expression:
+        return plan.Call(
+            BOOL,
+            "and",
+            (self.builder.compare(">=", value, low, position), self.builder.compare("<=", value, high, position)),
+        )
 
     def _both_rows(self, row: Node, low: Node, high: Node) -> plan.Expression:
         return plan.Call(BOOL, "and", (self.rows.comparison(">=", row, low), self.rows.comparison("<=", row, high)))
@@ -241,12 +266,17 @@ class ExpressionBinder(BaseExpressionBinder):
             inside = self.rows.among(operand, items)
         else:
             value, *others = self.bind(operand), *self.bind_all(items)
-            if len(others) == 1 and isinstance(others[0], plan.Parameter) and others[0].type.kind is Kind.ARRAY and (
-                    value.type.kind is not Kind.ARRAY):
+            if (
+                len(others) == 1
+                and isinstance(others[0], plan.Parameter)
+                and others[0].type.kind is Kind.ARRAY
+                and (value.type.kind is not Kind.ARRAY)
+            ):
                 inside = self._in_list(value, others[0], position)
             elif value.type.composite is not None:
-                inside = plan.Call(BOOL, "or", tuple([self.rows.compared_whole("=", value, other, position)
-                                                      for other in others]))
+                inside = plan.Call(
+                    BOOL, "or", tuple([self.rows.compared_whole("=", value, other, position) for other in others])
+                )
             else:
                 unified = self.builder.unify([value, *self._listed(value, others)], "IN", position)
                 inside = plan.Call(BOOL, "in", tuple(map(self.builder.equated, unified)))
@@ -284,9 +314,17 @@ class ExpressionBinder(BaseExpressionBinder):
         target = type_of(type_name, self.queries.names)
         if "A_ArrayExpr" not in argument:
             value = self.bind(argument)
-        elif target.element is not None and target.element.composite is not None:        # each row by its own types
-            return plan.Call(target, "array", tuple([self.builder.cast(self.bind(node), target.element)
-                                                     for node in argument["A_ArrayExpr"].get("elements", ())]))
+        elif target.element is not None and target.element.composite is not None:  # each row by its own types
+            return plan.Call(
+                target,
+                "array",
+                tuple(
+                    [
+                        self.builder.cast(self.bind(node), target.element)
+                        for node in argument["A_ArrayExpr"].get("elements", ())
+                    ]
+                ),
+            )
         else:
             value = self._items(argument["A_ArrayExpr"], has_type=True)
         if target.composite is not None and "RowExpr" in argument:
@@ -298,14 +336,21 @@ class ExpressionBinder(BaseExpressionBinder):
 
     def _as_domain(self, value: plan.Expression, domain: Domain) -> plan.Expression:
         """`value`, which has the domain's base type, checked against the conditions of the domain."""
+
         def substituted(part: object) -> object:
             return value if isinstance(part, plan.Column) and part.id == VALUE_ID else part
 
-        conditions = [(f'value for domain {domain.name} violates check constraint "{check.name}"',
-                       transform(check.condition.bound, substituted)) for check in domain.checks]
+        conditions = [
+            (
+                f'value for domain {domain.name} violates check constraint "{check.name}"',
+                transform(check.condition.bound, substituted),
+            )
+            for check in domain.checks
+        ]
         if not domain.is_nullable:
-            conditions.append((f"domain {domain.name} does not allow null values",
-                               plan.Call(BOOL, "is not null", (value,))))
+            conditions.append(
+                (f"domain {domain.name} does not allow null values", plan.Call(BOOL, "is not null", (value,)))
+            )
         for message, condition in conditions:
             value = self.builder.call("under condition", [value, condition, self.builder.literal(message)])
         return value
@@ -318,8 +363,10 @@ class ExpressionBinder(BaseExpressionBinder):
         nodes = body.get("elements", ())
         if not nodes and not has_type:
             raise IndeterminateDatatype("cannot determine type of empty array", position=body.get("location"))
-        items = [self._items(node["A_ArrayExpr"], has_type=has_type) if "A_ArrayExpr" in node else self.bind(node)
-                 for node in nodes]
+        items = [
+            self._items(node["A_ArrayExpr"], has_type=has_type) if "A_ArrayExpr" in node else self.bind(node)
+            for node in nodes
+        ]
         return self.builder.array(items, body.get("location"))
 
     def _case(self, body: Node) -> plan.Expression:
@@ -332,8 +379,9 @@ class ExpressionBinder(BaseExpressionBinder):
                 condition = self.condition(branch["expr"], "CASE WHEN")
             else:
                 compared.append(self.bind(branch["expr"]))
-                condition = self.builder.compare("=", self.bind(body["arg"]) if branches else subject, compared[-1],
-                                                 branch.get("location"))
+                condition = self.builder.compare(
+                    "=", self.bind(body["arg"]) if branches else subject, compared[-1], branch.get("location")
+                )
             branches.append((condition, self.bind(branch["result"])))
         default = body.get("defresult")
         values = [item["CaseWhen"]["result"] for item in body["args"]] + ([] if default is None else [default])
@@ -351,7 +399,7 @@ class ExpressionBinder(BaseExpressionBinder):
         """a[1], a[1:2], (a).b"""
         first = body["indirection"][0]
         relation = self.rows.whole(body["arg"]) if "String" in first else None
-        if relation is not None and relation.document is not None:       # any field of a collection
+        if relation is not None and relation.document is not None:  # any field of a collection
             value = self.scope.resolve([relation.alias, text_of(first)], body["arg"]["ColumnRef"].get("location"))
             assert isinstance(value, plan.Expression)
             return self.subscripted(value, body["indirection"][1:])
@@ -362,8 +410,11 @@ class ExpressionBinder(BaseExpressionBinder):
         return self.subscripted(self.bind(body["arg"]), body["indirection"])
 
     def subscripted(self, value: plan.Expression, steps: Sequence[Node]) -> plan.Expression:
-        if len(steps) > 1 and value.type.kind is Kind.ARRAY and any(
-                step.get("A_Indices", {}).get("is_slice") for step in steps):
+        if (
+            len(steps) > 1
+            and value.type.kind is Kind.ARRAY
+            and any(step.get("A_Indices", {}).get("is_slice") for step in steps)
+        ):
             return self._slices(value, steps)
         for step in steps:
             kind, body = part(step)
@@ -387,16 +438,20 @@ class ExpressionBinder(BaseExpressionBinder):
                 raise FeatureNotSupported("fields of composite values are not supported")
             for name, open_bound in (("lidx", 1), ("uidx", (1 << 31) - 1)):
                 bound = step["A_Indices"].get(name)
-                bounds.append(self.builder.literal(open_bound) if bound is None else
-                              self.builder.cast(self.bind(bound), INT))
+                bounds.append(
+                    self.builder.literal(open_bound) if bound is None else self.builder.cast(self.bind(bound), INT)
+                )
         return self.builder.call("slices", [value, self.builder.array(bounds)])
 
     def _subscript(self, value: plan.Expression, body: Node) -> plan.Expression:
         if value.type.kind is Kind.ANY:
             value = self.builder.cast(value, JSON)
-        if body.get("is_slice"):                             # a missing bound is that of the array
-            bounds = [catalog_types.position_in(self.builder, value.type, self.builder.cast(self.bind(body[name]), INT))
-                      for name in ("lidx", "uidx") if name in body]
+        if body.get("is_slice"):  # a missing bound is that of the array
+            bounds = [
+                catalog_types.position_in(self.builder, value.type, self.builder.cast(self.bind(body[name]), INT))
+                for name in ("lidx", "uidx")
+                if name in body
+            ]
             name = "slice" if len(bounds) == 2 else "slice from" if "lidx" in body else "slice to"
             return self.builder.call(name, [value, *bounds]) if bounds else value
         index = catalog_types.position_in(self.builder, value.type, self.bind(body["uidx"]))
@@ -412,13 +467,16 @@ class ExpressionBinder(BaseExpressionBinder):
             if kind == "EXPR_SUBLINK":
                 return step_value(self.queries, query, is_array=False)
             if kind == "ANY_SUBLINK" and parts_of(body["testexpr"]) is None:
-                return self.builder.call("= any", [
-                    self.bind(body["testexpr"]), step_value(self.queries, query, is_array=True)],
-                    body.get("location"))
+                return self.builder.call(
+                    "= any",
+                    [self.bind(body["testexpr"]), step_value(self.queries, query, is_array=True)],
+                    body.get("location"),
+                )
         if kind in ("ANY_SUBLINK", "ALL_SUBLINK"):
             operator = names_of(body["operName"])[-1] if "operName" in body else "="
-            return self.rows.subquery_comparison(_LIKES.get(operator, operator), kind[:3].lower(), body["testexpr"],
-                                                 query)
+            return self.rows.subquery_comparison(
+                _LIKES.get(operator, operator), kind[:3].lower(), body["testexpr"], query
+            )
         bound = self.queries.subquery(query, self)
         if kind == "EXISTS_SUBLINK":
             return plan.Subquery(BOOL, plan.SubqueryKind.EXISTS, bound.plan, bound.columns)
@@ -433,22 +491,36 @@ class ExpressionBinder(BaseExpressionBinder):
 _LIKES = {"~~": "like", "~~*": "ilike", "!~~": "not like", "!~~*": "not ilike"}
 _Method = Callable[[ExpressionBinder, Node], plan.Expression]
 _OPERATIONS: dict[str, _Method] = {
-    "AEXPR_OP": ExpressionBinder._operator, "AEXPR_OP_ANY": ExpressionBinder._any,
-    "AEXPR_OP_ALL": ExpressionBinder._any, "AEXPR_DISTINCT": ExpressionBinder._distinct,
-    "AEXPR_NOT_DISTINCT": ExpressionBinder._distinct, "AEXPR_NULLIF": ExpressionBinder._nullif,
-    "AEXPR_IN": ExpressionBinder._in, "AEXPR_LIKE": ExpressionBinder._match, "AEXPR_ILIKE": ExpressionBinder._match,
-    "AEXPR_SIMILAR": ExpressionBinder._match, "AEXPR_BETWEEN": ExpressionBinder._between,
-    "AEXPR_NOT_BETWEEN": ExpressionBinder._between, "AEXPR_BETWEEN_SYM": ExpressionBinder._between,
-    "AEXPR_NOT_BETWEEN_SYM": ExpressionBinder._between}
+    "AEXPR_OP": ExpressionBinder._operator,
+    "AEXPR_OP_ANY": ExpressionBinder._any,
+    "AEXPR_OP_ALL": ExpressionBinder._any,
+    "AEXPR_DISTINCT": ExpressionBinder._distinct,
+    "AEXPR_NOT_DISTINCT": ExpressionBinder._distinct,
+    "AEXPR_NULLIF": ExpressionBinder._nullif,
+    "AEXPR_IN": ExpressionBinder._in,
+    "AEXPR_LIKE": ExpressionBinder._match,
+    "AEXPR_ILIKE": ExpressionBinder._match,
+    "AEXPR_SIMILAR": ExpressionBinder._match,
+    "AEXPR_BETWEEN": ExpressionBinder._between,
+    "AEXPR_NOT_BETWEEN": ExpressionBinder._between,
+    "AEXPR_BETWEEN_SYM": ExpressionBinder._between,
+    "AEXPR_NOT_BETWEEN_SYM": ExpressionBinder._between,
+}
 _METHODS: dict[str, _Method] = {
-    "A_Const": ExpressionBinder._constant, "ParamRef": ExpressionBinder._parameter,
-    "ColumnRef": ExpressionBinder._column, "SetToDefault": ExpressionBinder._default,
-    "A_Expr": ExpressionBinder._operation, "BoolExpr": ExpressionBinder._logic,
-    "NullTest": ExpressionBinder._null_test, "BooleanTest": ExpressionBinder._boolean_test,
-    "CollateClause": ExpressionBinder._collate, "TypeCast": ExpressionBinder._cast,
-    "A_ArrayExpr": ExpressionBinder._array, "CaseExpr": ExpressionBinder._case,
-    "A_Indirection": ExpressionBinder._indirection, "SubLink": ExpressionBinder._subquery,
-    "RowExpr": ExpressionBinder._row}
-_UNSUPPORTED = {
-    "CurrentOfExpr": "WHERE CURRENT OF", "XmlExpr": "XML",
-    "MergeSupportFunc": "merge_action()"}
+    "A_Const": ExpressionBinder._constant,
+    "ParamRef": ExpressionBinder._parameter,
+    "ColumnRef": ExpressionBinder._column,
+    "SetToDefault": ExpressionBinder._default,
+    "A_Expr": ExpressionBinder._operation,
+    "BoolExpr": ExpressionBinder._logic,
+    "NullTest": ExpressionBinder._null_test,
+    "BooleanTest": ExpressionBinder._boolean_test,
+    "CollateClause": ExpressionBinder._collate,
+    "TypeCast": ExpressionBinder._cast,
+    "A_ArrayExpr": ExpressionBinder._array,
+    "CaseExpr": ExpressionBinder._case,
+    "A_Indirection": ExpressionBinder._indirection,
+    "SubLink": ExpressionBinder._subquery,
+    "RowExpr": ExpressionBinder._row,
+}
+_UNSUPPORTED = {"CurrentOfExpr": "WHERE CURRENT OF", "XmlExpr": "XML", "MergeSupportFunc": "merge_action()"}

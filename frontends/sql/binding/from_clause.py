@@ -1,4 +1,5 @@
 """FROM: tables, subqueries, functions and the joins between them."""
+
 from __future__ import annotations
 
 from collections.abc import Sequence
@@ -33,8 +34,12 @@ from phantomdb.plugin.plans import ROUTINE, FunctionKind, facts, outputs, plan, 
 from phantomdb.plugin.sessions import context
 from phantomdb.plugin.values import BIGINT, BYTES, DOUBLE, OID, Kind
 
-_JOINS = {"JOIN_INNER": plan.JoinKind.INNER, "JOIN_LEFT": plan.JoinKind.LEFT, "JOIN_RIGHT": plan.JoinKind.RIGHT,
-          "JOIN_FULL": plan.JoinKind.FULL}
+_JOINS = {
+    "JOIN_INNER": plan.JoinKind.INNER,
+    "JOIN_LEFT": plan.JoinKind.LEFT,
+    "JOIN_RIGHT": plan.JoinKind.RIGHT,
+    "JOIN_FULL": plan.JoinKind.FULL,
+}
 # Functions whose column has a name of its own.
 _WITH_VALUE = {"jsonb_array_elements", "jsonb_array_elements_text", "json_array_elements", "json_array_elements_text"}
 _PG_SCHEMAS = ("information_schema", "pg_catalog")
@@ -84,19 +89,27 @@ class FromBinder:
         if kind is plan.JoinKind.INNER and not names and "quals" not in body:
             kind = plan.JoinKind.CROSS
         item = self._join(left, right, kind, body.get("quals"), body["rarg"], names)
-        if "alias" in body:                                  # the alias hides the names inside
+        if "alias" in body:  # the alias hides the names inside
             item.scope = Scope([Relation("", item.scope.columns)], self.outer)
             self._rename(item, body["alias"])
         return item
 
-    def _join(self, left: FromItem, right: FromItem, kind: plan.JoinKind, condition: Node | None, node: Node,
-              names: list[str] | None = None) -> FromItem:
+    def _join(
+        self,
+        left: FromItem,
+        right: FromItem,
+        kind: plan.JoinKind,
+        condition: Node | None,
+        node: Node,
+        names: list[str] | None = None,
+    ) -> FromItem:
         """`node`: the item on the right."""
         taken = {(relation.alias, relation.schema) for relation in left.scope.relations if relation.alias}
         for relation in right.scope.relations:
             if (relation.alias, relation.schema) in taken:
-                raise DuplicateAlias(f'table name "{relation.alias}" specified more than once',
-                                     position=location_of(node))
+                raise DuplicateAlias(
+                    f'table name "{relation.alias}" specified more than once', position=location_of(node)
+                )
         relations = [*left.scope.relations, *right.scope.relations]
         columns = left.scope.columns + right.scope.columns
         bound: plan.Expression | None = None
@@ -111,8 +124,11 @@ class FromBinder:
         is_lateral = _may_look_left(node)
         if is_lateral and kind not in (plan.JoinKind.CROSS, plan.JoinKind.INNER, plan.JoinKind.LEFT):
             if not facts(right.plan).columns.isdisjoint([column.id for column in outputs(left.plan)]):
-                raise InvalidColumnReference("invalid reference to FROM-clause entry: the combining JOIN type must be "
-                                             "INNER or LEFT for a LATERAL reference", position=location_of(node))
+                raise InvalidColumnReference(
+                    "invalid reference to FROM-clause entry: the combining JOIN type must be "
+                    "INNER or LEFT for a LATERAL reference",
+                    position=location_of(node),
+                )
             is_lateral = False
         first, second = left.plan, right.plan
         if kind in (plan.JoinKind.RIGHT, plan.JoinKind.FULL):
@@ -121,8 +137,9 @@ class FromBinder:
             second = optional(self.queries, second, right.scope.relations, self._statement)
         return FromItem(plan.Join(kind, first, second, bound, is_lateral), scope)
 
-    def _using(self, left: FromItem, right: FromItem, kind: plan.JoinKind, names: list[str], node: Node
-               ) -> tuple[plan.Expression | None, NamedColumns]:
+    def _using(
+        self, left: FromItem, right: FromItem, kind: plan.JoinKind, names: list[str], node: Node
+    ) -> tuple[plan.Expression | None, NamedColumns]:
         """The condition of USING (names), and the column of the join that each of them becomes."""
         position = location_of(node)
         tests: list[plan.Expression] = []
@@ -131,8 +148,11 @@ class FromBinder:
             sides: list[plan.Expression] = []
             for item, word in ((left, "left"), (right, "right")):
                 if not item.scope.named(name):
-                    raise UndefinedColumn(f'column "{name}" specified in USING clause does not exist in {word} table',
-                                          position=position, column=name)
+                    raise UndefinedColumn(
+                        f'column "{name}" specified in USING clause does not exist in {word} table',
+                        position=position,
+                        column=name,
+                    )
                 column = item.scope.find(name, position=position)
                 assert isinstance(column, plan.Expression)
                 sides.append(column)
@@ -161,15 +181,17 @@ class FromBinder:
                 outer.clause = c.FROM
             query = self.queries.bind(body["subquery"], outer)
             query = self.queries.resolve_types(query)
-            item = FromItem(query.plan, Scope([Relation("", list(zip(query.names, query.columns, strict=True)))],
-                                              self.outer))
+            item = FromItem(
+                query.plan, Scope([Relation("", list(zip(query.names, query.columns, strict=True)))], self.outer)
+            )
             return self._rename(item, body.get("alias"))
         if kind == "RangeFunction":
             return self._function(body, before)
         if kind == "RangeTableSample" and "repeatable" not in body:
             return self._sample(body, before)
-        raise FeatureNotSupported("TABLESAMPLE" if kind == "RangeTableSample" else f"{kind} in FROM",
-                                  position=location_of(node))
+        raise FeatureNotSupported(
+            "TABLESAMPLE" if kind == "RangeTableSample" else f"{kind} in FROM", position=location_of(node)
+        )
 
     def _table(self, body: Node) -> FromItem:
         """A relation by its name; with AS OF SYSTEM TIME, as defined at that moment."""
@@ -181,7 +203,7 @@ class FromBinder:
         finally:
             queries.names = now
         if then is not now and isinstance(item.plan, plan.Scan) and now.catalog.get(item.plan.table) is None:
-            table = then.catalog.table(item.plan.table)      # dropped since, so that only its last rules are left
+            table = then.catalog.table(item.plan.table)  # dropped since, so that only its last rules are left
             if table.has_row_security and (role := context.current().role) is not Role.ADMIN:
                 raise InsufficientPrivilege(f'permission denied: the policies of "{table.name}" hid rows from {role}')
         return item
@@ -191,13 +213,13 @@ class FromBinder:
         alias = body.get("alias", {}).get("aliasname", "")
         database = body.get("catalogname")
         if database and database != self.queries.names.database.name:
-            raise FeatureNotSupported(f"cross-database references are not implemented: {database}.{schema}.{name}",
-                                      position=position)
+            raise FeatureNotSupported(
+                f"cross-database references are not implemented: {database}.{schema}.{name}", position=position
+            )
         moment = bind_moment(self.queries, position)
         if not schema and (common := self.queries.common_table(name)) is not None:
             item = self._common(common, name)
-        elif schema in _PG_SCHEMAS or (
-                not schema and self.queries.names.find(name) is None and name.startswith("pg_")):
+        elif schema in _PG_SCHEMAS or (not schema and self.queries.names.find(name) is None and name.startswith("pg_")):
             item = self._virtual(name, schema, position)
         else:
             if isinstance(sequence := self.queries.names.find(name, schema, position), SequenceObject):
@@ -232,10 +254,16 @@ class FromBinder:
     def stored(self, table: Table, alias: str, as_of: plan.Expression | None = None) -> FromItem:
         """All columns of a table; the optimizer drops unused ones."""
         columns = [self.builder.column(column.type, column.name) for column in table.columns]
-        scanned = tuple(plan.ScanColumn(column, stored.id)
-                        for column, stored in zip(columns, table.columns, strict=True))
-        relation = Relation(alias, [(column.name, column) for column in columns], self._schema(table, alias), table.id,
-                            {item.column.id: item.stored for item in scanned})
+        scanned = tuple(
+            plan.ScanColumn(column, stored.id) for column, stored in zip(columns, table.columns, strict=True)
+        )
+        relation = Relation(
+            alias,
+            [(column.name, column) for column in columns],
+            self._schema(table, alias),
+            table.id,
+            {item.column.id: item.stored for item in scanned},
+        )
         if self.queries.asks_system_columns:
             key = self.builder.column(BYTES, "ctid")
             scanned = (*scanned, plan.ScanColumn(key, plan.ROW_KEY))
@@ -243,12 +271,15 @@ class FromBinder:
         if table.is_flexible:
             fields, (key, document) = self.queries.names.fields, columns
             relation.columns = collections.columns(fields, self.builder, table, key, document)
-            relation.document, relation.field = document, partial(
-                collections.field, fields, self.builder, table, document)
+            relation.document, relation.field = (
+                document,
+                partial(collections.field, fields, self.builder, table, document),
+            )
         return FromItem(plan.Scan(table.id, scanned, as_of), Scope([relation], self.outer))
 
     def _table_oid(self, relation: Table | View, columns: Sequence[plan.Expression]) -> tuple[str, plan.Expression]:
         from phantomdb.frontends.sql.partitions.rows import table_oid
+
         return "tableoid", table_oid(self.queries.names.catalog, relation.id, columns)
 
     def _schema(self, relation: Table | View, alias: str) -> str:
@@ -258,13 +289,19 @@ class FromBinder:
     def _view(self, view: View) -> FromItem:
         if self.queries.names.keeps_views:
             columns = tuple(map(self.builder.column, view.column_types, view.column_names))
-            query = plan.Query(plan.ViewScan(view.id, tuple([
-                plan.ScanColumn(column, position) for position, column in enumerate(columns, 1)])), (), columns)
+            query = plan.Query(
+                plan.ViewScan(
+                    view.id, tuple([plan.ScanColumn(column, position) for position, column in enumerate(columns, 1)])
+                ),
+                (),
+                columns,
+            )
         else:
             self.queries.calls_routines |= bool(facts(view.query.plan).traits & ROUTINE)
             query = renumbered(view.query, self.builder.column, self.queries.new_table)
-        relation = Relation(view.name, list(zip(view.column_names, query.columns, strict=True)),
-                            self._schema(view, view.name))
+        relation = Relation(
+            view.name, list(zip(view.column_names, query.columns, strict=True)), self._schema(view, view.name)
+        )
         return FromItem(query.plan, Scope([relation], self.outer))
 
     def _sequence(self, sequence: SequenceObject, alias: str) -> FromItem:
@@ -275,11 +312,13 @@ class FromBinder:
     def _virtual(self, name: str, schema: str, position: int | None) -> FromItem:
         table = self.queries.names.virtual(name, schema)
         if table is None:
-            raise UndefinedTable(f'relation "{schema + "." if schema else ""}{name}" does not exist', position=position,
-                                 table=name)
+            raise UndefinedTable(
+                f'relation "{schema + "." if schema else ""}{name}" does not exist', position=position, table=name
+            )
         columns = [(column, self.builder.column(type_, column)) for column, type_ in table.columns]
-        node = plan.VirtualTable(table.name, tuple(plan.ScanColumn(column, index)
-                                                   for index, (_, column) in enumerate(columns)))
+        node = plan.VirtualTable(
+            table.name, tuple(plan.ScanColumn(column, index) for index, (_, column) in enumerate(columns))
+        )
         relation = Relation(name, list(columns), schema, system=[("tableoid", plan.Literal(OID, table.oid))])
         return FromItem(node, Scope([relation], self.outer))
 
@@ -303,13 +342,19 @@ class FromBinder:
         arguments: list[Node] = call["FuncCall"].get("args", []) if is_call else []
         alias = body.get("alias", {}).get("aliasname", "") or name
         if name in record_sets.POPULATING and len(arguments) == 2:
-            tree, named = record_sets.populated(self.builder, name, binder.bind(arguments[0]),
-                                                binder.bind(arguments[1]), location_of(body))
+            tree, named = record_sets.populated(
+                self.builder, name, binder.bind(arguments[0]), binder.bind(arguments[1]), location_of(body)
+            )
             return self._rename(FromItem(tree, Scope([Relation(alias, named)], self.outer)), body.get("alias"))
         if definitions or "coldeflist" in body:
             tree, named = record_sets.bind(
-                self.builder, self.queries.names, name, binder.bind_all(arguments),
-                body.get("coldeflist") or definitions["List"]["items"], location_of(body))
+                self.builder,
+                self.queries.names,
+                name,
+                binder.bind_all(arguments),
+                body.get("coldeflist") or definitions["List"]["items"],
+                location_of(body),
+            )
             return self._rename(FromItem(tree, Scope([Relation(alias, named)], self.outer)), body.get("alias"))
         if is_call and (rows := bind_rows(binder, call["FuncCall"], alias)) is not None:
             tree, named = rows
@@ -317,8 +362,9 @@ class FromBinder:
             if body.get("ordinality"):
                 tree = replace(tree, ordinality=(number := self.builder.column(BIGINT, "ordinality")))
                 named.append(("ordinality", number))
-            return self._rename(FromItem(tree, Scope([Relation(alias, named, is_value=is_value)], self.outer)),
-                                body.get("alias"))
+            return self._rename(
+                FromItem(tree, Scope([Relation(alias, named, is_value=is_value)], self.outer)), body.get("alias")
+            )
         kind = self.builder.kind_of(name, len(arguments)) if is_call else FunctionKind.SCALAR
         ordinality = None
         if kind is FunctionKind.TABLE:
@@ -328,28 +374,31 @@ class FromBinder:
                 tree = replace(tree, ordinality=ordinality)
         elif kind is None and is_call:
             raise UndefinedFunction(f"function {name} does not exist", position=location_of(call))
-        elif kind is FunctionKind.SCALAR and not body.get("ordinality"):         # a table of one row
+        elif kind is FunctionKind.SCALAR and not body.get("ordinality"):  # a table of one row
             value = binder.bind_typed(call)
             columns, shown = [self.builder.column(value.type, name)], [alias]
             row = plan.Project(plan.Values((), ((),)), (plan.Item(columns[0], value),))
-            return self._rename(FromItem(row, Scope([Relation(alias, [(alias, columns[0])])], self.outer)),
-                                body.get("alias"))
+            return self._rename(
+                FromItem(row, Scope([Relation(alias, [(alias, columns[0])])], self.outer)), body.get("alias")
+            )
         else:
             raise FeatureNotSupported(f"{name} in FROM", position=location_of(call))
         named = [*zip(shown, columns, strict=True)]
         if name == "generate_subscripts" and catalog_types.counts_from_zero(tree.arguments[0].type):
             named = [(shown[0], catalog_types.of_call(self.builder, name, [*tree.arguments], columns[0]))]
         is_value = len(named) == 1 and ordinality is None
-        if len(columns) == 1 and (composite := columns[0].type.composite) is not None:       # unnest() of rows
+        if len(columns) == 1 and (composite := columns[0].type.composite) is not None:  # unnest() of rows
             named, is_value = [*zip(composite.names, self.builder.parts(columns[0]).fields, strict=True)], False
         relation = Relation(alias, named, is_value=is_value)
         if ordinality is not None:
             named.append(("ordinality", ordinality))
         return self._rename(FromItem(tree, Scope([relation], self.outer)), body.get("alias"))
 
-    def _table_function(self, name: str, arguments: list[plan.Expression], alias: str, position: int | None
-                        ) -> tuple[plan.TableFunction, list[plan.Column], list[str]]:
+    def _table_function(
+        self, name: str, arguments: list[plan.Expression], alias: str, position: int | None
+    ) -> tuple[plan.TableFunction, list[plan.Column], list[str]]:
         from phantomdb.plugin.plans import resolve
+
         if name == "unnest" and len(arguments) > 1:
             types = [argument.type.element for argument in arguments]
             if any(argument.type.kind is not Kind.ARRAY for argument in arguments):
@@ -374,8 +423,10 @@ class FromBinder:
         relation, names = item.scope.relations[0], [text_of(name) for name in alias.get("colnames", ())]
         relation.alias, relation.schema = alias["aliasname"], ""
         if len(names) > len(relation.columns):
-            raise InvalidColumnReference(f'table "{relation.alias}" has {len(relation.columns)} columns available but '
-                                         f"{len(names)} columns specified")
+            raise InvalidColumnReference(
+                f'table "{relation.alias}" has {len(relation.columns)} columns available but '
+                f"{len(names)} columns specified"
+            )
         for index, name in enumerate(names):
             relation.columns[index] = (name, relation.columns[index][1])
         return item
@@ -398,5 +449,9 @@ def _may_look_left(node: Node) -> bool:
 
 def read_as_of(tree: plan.Node, moment: plan.Expression) -> plan.Node:
     """A view as of a moment reads all its tables as of that moment."""
-    return transform(tree, lambda part: replace(part, as_of=moment)
-                     if isinstance(part, plan.Scan | plan.ViewScan) and part.as_of is None else part)
+    return transform(
+        tree,
+        lambda part: (
+            replace(part, as_of=moment) if isinstance(part, plan.Scan | plan.ViewScan) and part.as_of is None else part
+        ),
+    )

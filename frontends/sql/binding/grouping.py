@@ -9,6 +9,7 @@
 An expression that equals a key becomes the column of that key. Any other column of the input is an error, unless its
 table is grouped by its whole primary key: it depends on that key, and becomes a key as well.
 """
+
 from __future__ import annotations
 
 from itertools import product
@@ -35,8 +36,15 @@ MAX_CUBE = 12
 class Grouping:
     """The grouping of one SELECT."""
 
-    def __init__(self, queries: BaseQueryBinder, source: FromItem, clause: list[Node], is_distinct: bool,
-                 items: list[tuple[str, plan.Expression]], having: plan.Expression | None) -> None:
+    def __init__(
+        self,
+        queries: BaseQueryBinder,
+        source: FromItem,
+        clause: list[Node],
+        is_distinct: bool,
+        items: list[tuple[str, plan.Expression]],
+        having: plan.Expression | None,
+    ) -> None:
         self.queries, self.builder, self.source, self.having = queries, queries.builder, source, having
         self.clause, self.is_distinct, self.items = clause, is_distinct, items
         self.keys: list[plan.Item] = []
@@ -44,7 +52,7 @@ class Grouping:
         self.grouping_calls: dict[tuple[int, ...], plan.Column] = {}
         self.sets: list[tuple[int, ...]] | None = None
         self._own = source.scope.numbers()
-        self._outer: set[int] = set()                        # columns of the queries around this one
+        self._outer: set[int] = set()  # columns of the queries around this one
         outer = source.scope.outer
         while outer is not None:
             self._outer |= outer.numbers()
@@ -76,9 +84,13 @@ class Grouping:
         self._require_grouped((parts, having))
         computed = ComputedColumns(self.builder)
         calls = [plan.Item(column, _with_one_value(call, computed)) for call, column in self.aggregates.items()]
-        tree = plan.Aggregate(computed.below(tree), tuple(self.keys), tuple(calls),
-                              None if self.sets is None else tuple(self.sets),
-                              tuple((column, positions) for positions, column in self.grouping_calls.items()))
+        tree = plan.Aggregate(
+            computed.below(tree),
+            tuple(self.keys),
+            tuple(calls),
+            None if self.sets is None else tuple(self.sets),
+            tuple((column, positions) for positions, column in self.grouping_calls.items()),
+        )
         return (plan.Filter(tree, having) if having is not None else tree), parts
 
     def _constant_key(self, value: Any) -> Any:
@@ -126,8 +138,10 @@ class Grouping:
             return [sum(members[:count], ()) for count in range(len(members), -1, -1)]
         if len(members) > MAX_CUBE:
             raise StatementTooComplex(f"CUBE is limited to {MAX_CUBE} elements", position=body.get("location"))
-        return [sum((member for bit, member in enumerate(members) if mask >> (len(members) - 1 - bit) & 1), ())
-                for mask in range((1 << len(members)) - 1, -1, -1)]
+        return [
+            sum((member for bit, member in enumerate(members) if mask >> (len(members) - 1 - bit) & 1), ())
+            for mask in range((1 << len(members)) - 1, -1, -1)
+        ]
 
     def _members(self, node: Node) -> tuple[int, ...]:
         """(a, b) are two keys; ROW(a, b) would be one."""
@@ -170,7 +184,7 @@ class Grouping:
                 return item.column
         if isinstance(part, plan.AggregateCall):
             if not self._is_own(part, inside):
-                return None if inside else part              # it belongs to an inner or an outer query
+                return None if inside else part  # it belongs to an inner or an outer query
             if self._has_aggregate([part.arguments, part.order_by, part.condition]):
                 raise GroupingError("aggregate function calls cannot be nested")
             if part not in self.aggregates:
@@ -181,11 +195,22 @@ class Grouping:
         if isinstance(part, plan.WindowCall):
             # sum(x) OVER (...) is not an aggregate of this level, but its arguments may contain some
             call = part.call
-            rebuilt = plan.AggregateCall(call.type, call.name, substitute(call.arguments, self._replace),
-                                         call.is_distinct, substitute(call.order_by, self._replace),
-                                         None if call.condition is None else substitute(call.condition, self._replace))
-            return plan.WindowCall(part.type, rebuilt, substitute(part.partition_by, self._replace),
-                                   substitute(part.order_by, self._replace), part.frame, part.ignore_nulls)
+            rebuilt = plan.AggregateCall(
+                call.type,
+                call.name,
+                substitute(call.arguments, self._replace),
+                call.is_distinct,
+                substitute(call.order_by, self._replace),
+                None if call.condition is None else substitute(call.condition, self._replace),
+            )
+            return plan.WindowCall(
+                part.type,
+                rebuilt,
+                substitute(part.partition_by, self._replace),
+                substitute(part.order_by, self._replace),
+                part.frame,
+                part.ignore_nulls,
+            )
         if isinstance(part, plan.Call) and part.name == "grouping":
             return self._grouping_call(part)
         return None
@@ -236,8 +261,11 @@ class Grouping:
             table = self.queries.names.catalog.table(relation.table)
             by_source = {source: number for number, source in relation.sources.items()}
             if not table.has_hidden_key and all(by_source.get(key) in grouped for key in table.primary_key):
-                used = {part.id: part for part in walk((tuple(tuple(part) for part in parts), self.having))
-                        if isinstance(part, plan.Column) and part.id in relation.sources and part.id not in grouped}
+                used = {
+                    part.id: part
+                    for part in walk((tuple(tuple(part) for part in parts), self.having))
+                    if isinstance(part, plan.Column) and part.id in relation.sources and part.id not in grouped
+                }
                 for column in used.values():
                     self.keys.append(plan.Item(self.builder.column(column.type, column.name), column))
 
@@ -246,14 +274,19 @@ class Grouping:
         for inner in walk(_tuples(parts)):
             if isinstance(inner, plan.Field) and isinstance(inner.document, plan.Column) and inner.document.id in own:
                 name = ".".join(inner.path) or inner.document.name
-                raise GroupingError(f'field "{name}" must appear in the GROUP BY clause or be used in an aggregate '
-                                    "function", column=name)
+                raise GroupingError(
+                    f'field "{name}" must appear in the GROUP BY clause or be used in an aggregate function',
+                    column=name,
+                )
             if isinstance(inner, plan.Column) and inner.id in own:
-                relation = next((r.alias for r in self.source.scope.relations
-                                 if any(value == inner for _, value in r.columns)), "")
+                relation = next(
+                    (r.alias for r in self.source.scope.relations if any(value == inner for _, value in r.columns)), ""
+                )
                 shown = f"{relation}.{inner.name}" if relation else inner.name
-                raise GroupingError(f'column "{shown}" must appear in the GROUP BY clause or be used in an aggregate '
-                                    "function", column=inner.name)
+                raise GroupingError(
+                    f'column "{shown}" must appear in the GROUP BY clause or be used in an aggregate function',
+                    column=inner.name,
+                )
 
 
 def _is_same(key: plan.Expression, other: plan.Expression) -> bool:
@@ -265,8 +298,14 @@ def _is_same(key: plan.Expression, other: plan.Expression) -> bool:
 
 def _numbered_alike(expression: plan.Expression) -> plan.Expression:
     outer, numbers = facts(expression).columns, dict[int, int]()
-    return transform(expression, lambda part: plan.Column(part.type, numbers.setdefault(part.id, -len(numbers)))
-                     if isinstance(part, plan.Column) and part.id not in outer else part)
+    return transform(
+        expression,
+        lambda part: (
+            plan.Column(part.type, numbers.setdefault(part.id, -len(numbers)))
+            if isinstance(part, plan.Column) and part.id not in outer
+            else part
+        ),
+    )
 
 
 def _key_itself(expression: plan.Expression) -> plan.Expression:
@@ -278,8 +317,11 @@ def _with_one_value(call: plan.AggregateCall, computed: ComputedColumns) -> plan
     """DISTINCT sorts its values: computing them once makes the sorted and the aggregated ones the same."""
     if not call.is_distinct or not call.order_by:
         return call
-    return replace(call, arguments=tuple(map(computed.column, call.arguments)), order_by=tuple([
-        replace(key, expression=computed.column(key.expression)) for key in call.order_by]))
+    return replace(
+        call,
+        arguments=tuple(map(computed.column, call.arguments)),
+        order_by=tuple([replace(key, expression=computed.column(key.expression)) for key in call.order_by]),
+    )
 
 
 def _tuples(parts: Any) -> Any:

@@ -1,8 +1,9 @@
 """rank(3) WITHIN GROUP (ORDER BY x): the rank that a value would have among the rows, found by counting.
 
-    rank         1 + the rows before it              percent_rank   the share of the rows that are before it
-    dense_rank   1 + the different rows before it    cume_dist      the share of all rows, it included, not after it
+rank         1 + the rows before it              percent_rank   the share of the rows that are before it
+dense_rank   1 + the different rows before it    cume_dist      the share of all rows, it included, not after it
 """
+
 from __future__ import annotations
 
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
@@ -18,8 +19,9 @@ def bind_hypothetical(binder: BaseExpressionBinder, name: str, arguments: list[N
     """Binds the nodes that the parser would make of an expression with these counts."""
     keys = [item["SortBy"] for item in body["agg_order"]]
     if len(keys) != len(arguments):
-        raise UndefinedFunction(f"{name} takes as many arguments as ORDER BY has, {len(keys)}",
-                                position=body.get("location"))
+        raise UndefinedFunction(
+            f"{name} takes as many arguments as ORDER BY has, {len(keys)}", position=body.get("location")
+        )
     pairs = list(zip(keys, arguments, strict=True))
     condition = [body["agg_filter"]] if "agg_filter" in body else []
     before = _call("count", agg_star=True, agg_filter=_all(*condition, _before(pairs)))
@@ -28,12 +30,24 @@ def bind_hypothetical(binder: BaseExpressionBinder, name: str, arguments: list[N
         return binder.bind(_operator("+", before, _ONE))
     if name == "dense_rank":
         row = {"RowExpr": {"args": [key["node"] for key in keys], "row_format": "COERCE_EXPLICIT_CALL"}}
-        return binder.bind(_operator("+", _call("count", args=[row], agg_distinct=True, agg_filter=_all(
-            *condition, _before(pairs))), _ONE))
+        return binder.bind(
+            _operator(
+                "+", _call("count", args=[row], agg_distinct=True, agg_filter=_all(*condition, _before(pairs))), _ONE
+            )
+        )
     if name == "percent_rank":
-        part = _operator("/", _as_float(before), {"A_Expr": {
-            "kind": "AEXPR_NULLIF", "name": [{"String": {"sval": "="}}], "lexpr": total,
-            "rexpr": {"A_Const": {"ival": {}}}}})
+        part = _operator(
+            "/",
+            _as_float(before),
+            {
+                "A_Expr": {
+                    "kind": "AEXPR_NULLIF",
+                    "name": [{"String": {"sval": "="}}],
+                    "lexpr": total,
+                    "rexpr": {"A_Const": {"ival": {}}},
+                }
+            },
+        )
         return binder.bind({"CoalesceExpr": {"args": [part, {"A_Const": {"ival": {}}}]}})
     same = _all(*(_comparison("AEXPR_NOT_DISTINCT", "=", key["node"], value) for key, value in pairs))
     not_after = _call("count", agg_star=True, agg_filter=_all(*condition, _any(_before(pairs), same)))
@@ -44,17 +58,23 @@ def _before(pairs: list[tuple[Node, Node]]) -> Node:
     """Whether a row stands before the values."""
     (key, value), *rest = pairs
     is_descending = key["sortby_dir"] == "SORTBY_DESC"
-    nulls_first = is_descending if key["sortby_nulls"] == "SORTBY_NULLS_DEFAULT" else (
-        key["sortby_nulls"] == "SORTBY_NULLS_FIRST")
+    nulls_first = (
+        is_descending
+        if key["sortby_nulls"] == "SORTBY_NULLS_DEFAULT"
+        else (key["sortby_nulls"] == "SORTBY_NULLS_FIRST")
+    )
     first, last = (key["node"], value) if nulls_first else (value, key["node"])
-    is_before = _any(_operator(">" if is_descending else "<", key["node"], value),
-                     _all(_null_test("IS_NULL", first), _null_test("IS_NOT_NULL", last)))
+    is_before = _any(
+        _operator(">" if is_descending else "<", key["node"], value),
+        _all(_null_test("IS_NULL", first), _null_test("IS_NOT_NULL", last)),
+    )
     if not rest:
         return is_before
     return _any(is_before, _all(_comparison("AEXPR_NOT_DISTINCT", "=", key["node"], value), _before(rest)))
 
 
 # -------------------------------------------------------------------- nodes as the parser makes them
+
 
 def _call(name: str, **options: object) -> Node:
     return {"FuncCall": {"funcname": [{"String": {"sval": name}}], "funcformat": "COERCE_EXPLICIT_CALL", **options}}

@@ -2,6 +2,7 @@
 
 The last field names what a number without a unit means, and cuts off what is smaller.
 """
+
 from __future__ import annotations
 
 import re
@@ -15,7 +16,7 @@ from phantomdb.plugin.values import INTERVAL, TEXT
 # PostgreSQL's bits of the fields, the smaller field first: its parser gives their sum.
 _FIELDS = {1 << 12: "second", 1 << 11: "minute", 1 << 10: "hour", 1 << 3: "day", 1 << 1: "month", 1 << 2: "year"}
 _MINUTE_TO_SECOND = 1 << 11 | 1 << 12
-_ALL = 0x7FFF                                                # interval(3) has all fields
+_ALL = 0x7FFF  # interval(3) has all fields
 
 
 def last_field(modifiers: list[int], position: int | None = None) -> str:
@@ -25,8 +26,9 @@ def last_field(modifiers: list[int], position: int | None = None) -> str:
     return next((name for bit, name in _FIELDS.items() if modifiers and modifiers[0] & bit), "second")
 
 
-def with_fields(binder: BaseExpressionBinder, argument: Node, modifiers: list[int], position: int | None
-                ) -> plan.Expression:
+def with_fields(
+    binder: BaseExpressionBinder, argument: Node, modifiers: list[int], position: int | None
+) -> plan.Expression:
     """The argument of a cast to an interval of some fields."""
     field = last_field(modifiers, position)
     text = argument.get("A_Const", {}).get("sval")

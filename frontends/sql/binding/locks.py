@@ -1,4 +1,5 @@
 """FOR UPDATE and FOR SHARE: which rows of which tables of FROM they mean (changes/locking.py takes the locks)."""
+
 from __future__ import annotations
 
 from collections.abc import Iterable
@@ -16,8 +17,11 @@ if TYPE_CHECKING:
     from phantomdb.frontends.sql.binding.from_clause import FromItem
     from phantomdb.plugin.plans import Builder
 
-_WAITS = {"LockWaitBlock": plan.LockWait.WAIT, "LockWaitError": plan.LockWait.NOWAIT,
-          "LockWaitSkip": plan.LockWait.SKIP}
+_WAITS = {
+    "LockWaitBlock": plan.LockWait.WAIT,
+    "LockWaitError": plan.LockWait.NOWAIT,
+    "LockWaitSkip": plan.LockWait.SKIP,
+}
 
 
 def bind_locks(builder: Builder, clauses: list[Node], source: FromItem) -> plan.RowLocks | None:
@@ -34,8 +38,10 @@ def bind_locks(builder: Builder, clauses: list[Node], source: FromItem) -> plan.
         named = [table["RangeVar"] for table in clause.get("lockedRels", ())]
         for table in named:
             if table["relname"] not in stored:
-                raise UndefinedTable(f'relation "{table["relname"]}" in FOR UPDATE clause not found in FROM clause',
-                                     position=table.get("location"))
+                raise UndefinedTable(
+                    f'relation "{table["relname"]}" in FOR UPDATE clause not found in FROM clause',
+                    position=table.get("location"),
+                )
         for alias in [table["relname"] for table in named] or stored:
             shared[alias] = clause["strength"] in ("LCS_FORSHARE", "LCS_FORKEYSHARE") and shared.get(alias, True)
     if any("lockedRels" not in clause for clause in clauses):
@@ -45,8 +51,9 @@ def bind_locks(builder: Builder, clauses: list[Node], source: FromItem) -> plan.
     def with_key(part: Any) -> Any:
         if not isinstance(part, plan.Scan):
             return part
-        alias = next((alias for alias in shared if part.columns
-                      and part.columns[0].column.id in stored[alias].sources), None)
+        alias = next(
+            (alias for alias in shared if part.columns and part.columns[0].column.id in stored[alias].sources), None
+        )
         if alias is None:
             return part
         if part.as_of is not None:
@@ -67,6 +74,8 @@ def _require_all_stored(node: plan.Node, stored: Iterable[Relation]) -> None:
         part = waiting.pop()
         if isinstance(part, plan.Join):
             waiting += [part.left, part.right]
-        elif any(isinstance(inner, plan.Scan | plan.ViewScan) and inner.columns
-                 and inner.columns[0].column.id not in known for inner in walk(part)):
+        elif any(
+            isinstance(inner, plan.Scan | plan.ViewScan) and inner.columns and inner.columns[0].column.id not in known
+            for inner in walk(part)
+        ):
             raise FeatureNotSupported("FOR UPDATE of a view or a subquery; name the tables: FOR UPDATE OF")

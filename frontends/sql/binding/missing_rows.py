@@ -3,6 +3,7 @@
 A column that cannot be NULL shows the difference. A relation without one gets a constant column below the join, but
 only if the statement takes it as a whole row, since that column limits the planner.
 """
+
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
@@ -18,8 +19,9 @@ if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax.parse import Node
 
 
-def optional(queries: BaseQueryBinder, side: plan.Node, relations: Sequence[Relation], statement: Node | None
-             ) -> plan.Node:
+def optional(
+    queries: BaseQueryBinder, side: plan.Node, relations: Sequence[Relation], statement: Node | None
+) -> plan.Node:
     """Sets `presence` for the relations on a side that an outer join may lack, and returns the plan of that side."""
     unclear = []
     for relation in relations:

@@ -1,4 +1,5 @@
 """Names of relations: which table, view or virtual table a statement means, and which it has used."""
+
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
@@ -28,8 +29,9 @@ class Names:
     """Looks names up in one catalog, for one session. `fields`: of its collections. `used`: ids of what a statement
     depends on."""
 
-    def __init__(self, catalog: Catalog, database: str, search_path: Sequence[str],
-                 fields: CollectionFields | None = None) -> None:
+    def __init__(
+        self, catalog: Catalog, database: str, search_path: Sequence[str], fields: CollectionFields | None = None
+    ) -> None:
         self.fields = fields or CollectionFields()
         self.catalog, self.search_path = catalog, tuple(search_path)
         entry = catalog.database(database)
@@ -37,8 +39,8 @@ class Names:
             raise UndefinedSchema(f'database "{database}" does not exist')
         self.database = entry
         self.used: set[int] = set()
-        self.rights: Rights | None = None                    # of a role that rules may concern, outside of definitions
-        self.keeps_views = False                             # views become plan.ViewScan
+        self.rights: Rights | None = None  # of a role that rules may concern, outside of definitions
+        self.keeps_views = False  # views become plan.ViewScan
 
     def schema(self, name: str, position: int | None = None) -> Schema:
         schema = self.catalog.schema(self.database.id, name)
@@ -122,6 +124,7 @@ class Names:
     def virtual(self, name: str, schema: str) -> Any:
         """A table of information_schema or pg_catalog; pg_catalog is searched without being named."""
         from phantomdb.plugin.postgres import find_system_table as find
+
         return find(schema or "pg_catalog", name)
 
 
@@ -129,8 +132,10 @@ def require_populated(catalog: Catalog, relations: Iterable[int]) -> None:
     """NotInThatState: a relation is a materialized view WITH NO DATA, or a view over one."""
     for table in (catalog.table(number) for relation in relations for number in catalog.tables_below(relation)):
         if not table.is_populated:
-            raise NotInThatState(f'materialized view "{table.name}" has not been populated; use REFRESH MATERIALIZED '
-                                 "VIEW", table=table.name)
+            raise NotInThatState(
+                f'materialized view "{table.name}" has not been populated; use REFRESH MATERIALIZED VIEW',
+                table=table.name,
+            )
 
 
 def table_of(names: Names, relation: Node) -> Table:

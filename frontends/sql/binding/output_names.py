@@ -1,4 +1,5 @@
 """The names that columns of a result have when the query gives them none: PostgreSQL's rules."""
+
 from __future__ import annotations
 
 from phantomdb.frontends.sql.binding.datatypes import name_of_type

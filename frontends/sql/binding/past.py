@@ -1,5 +1,6 @@
 """AS OF SYSTEM TIME: what names meant at the moments that a statement asks for. Tables may have had other definitions
 then, or may be gone now."""
+
 from __future__ import annotations
 
 from collections.abc import Sequence
@@ -19,11 +20,13 @@ if TYPE_CHECKING:
     from phantomdb.plugin.sessions import Session
 
 
-def catalogs(session: Session, statement: Statement, types: Sequence[Type], values: Sequence[Any]
-             ) -> dict[int, Catalog]:
+def catalogs(
+    session: Session, statement: Statement, types: Sequence[Type], values: Sequence[Any]
+) -> dict[int, Catalog]:
     """The catalogs by the locations of AS OF. `types` and `values`: of the statement's parameters. May raise
     SnapshotTooOld."""
     from phantomdb.plugin.rows import past_timestamp
+
     now = utc_now() if session.all_rows is None else session.all_rows.now
     queries = QueryBinder(Builder(types), Names(session.catalog, session.name, session.search_path), statement.as_of)
     by_location: dict[int, Catalog] = {}

@@ -6,6 +6,7 @@
 The clauses are bound in this order, but all expressions of one level first keep their aggregates in place; when all
 are known, `Grouping` puts columns of the Aggregate where the aggregates and the grouped expressions stand.
 """
+
 from __future__ import annotations
 
 from collections.abc import Sequence
@@ -36,8 +37,11 @@ from phantomdb.plugin.errors import (
 from phantomdb.plugin.plans import is_untyped, outputs, plan, type_of_all
 from phantomdb.plugin.values import BIGINT, NUMERIC, Kind, Type
 
-_SET_KINDS = {"SETOP_UNION": plan.SetKind.UNION, "SETOP_INTERSECT": plan.SetKind.INTERSECT,
-              "SETOP_EXCEPT": plan.SetKind.EXCEPT}
+_SET_KINDS = {
+    "SETOP_UNION": plan.SetKind.UNION,
+    "SETOP_INTERSECT": plan.SetKind.INTERSECT,
+    "SETOP_EXCEPT": plan.SetKind.EXCEPT,
+}
 _MODIFIERS = ("sortClause", "limitCount", "limitOffset", "withClause", "lockingClause")
 _MATERIALIZED = {"CTEMaterializeAlways": True, "CTEMaterializeNever": False}
 
@@ -53,6 +57,7 @@ class QueryBinder(BaseQueryBinder):
 
     def change(self, node: Node) -> plan.Change:
         from phantomdb.frontends.sql.binding.changes import ChangeBinder
+
         return ChangeBinder(self).bind(node)
 
     def _query(self, body: Node, outer: Scope | None, *, may_lock: bool = False) -> plan.Query:
@@ -84,6 +89,7 @@ class QueryBinder(BaseQueryBinder):
                 if clause is None or not clause.get("recursive") or not _is_recursive(body["ctequery"], name):
                     raise SyntaxFailure("WITH query is not recursive", position=position)
                 from phantomdb.frontends.sql.binding.search_cycle import with_search_columns
+
                 body = with_search_columns(body)
             if any(name in known for known in self.common[depth:]):
                 raise DuplicateAlias(f'WITH query name "{name}" specified more than once', position=position)
@@ -97,8 +103,9 @@ class QueryBinder(BaseQueryBinder):
                     self.common.append({name: (number, self._named_columns(names, own, position), types)})
                     continue
                 bound = self.bind(query, outer)
-                table = plan.CommonTable(number, bound.plan, bound.columns,
-                                         is_materialized=_MATERIALIZED.get(body["ctematerialized"]))
+                table = plan.CommonTable(
+                    number, bound.plan, bound.columns, is_materialized=_MATERIALIZED.get(body["ctematerialized"])
+                )
                 shown = self._named_columns(names, bound.names, position)
             self.common.append({name: (number, shown, tuple(column.type for column in table.outputs))})
             tables.append(table)
@@ -108,19 +115,25 @@ class QueryBinder(BaseQueryBinder):
     def _named_columns(names: list[str], own: Sequence[str], position: int | None) -> tuple[str, ...]:
         if len(names) > len(own):
             raise InvalidColumnReference(f"{len(names)} column names for {len(own)} columns", position=position)
-        return tuple(names) + tuple(own[len(names):])
+        return tuple(names) + tuple(own[len(names) :])
 
-    def _recursive_table(self, number: int, name: str, names: list[str], body: Node, outer: Scope | None, item: Node
-                         ) -> tuple[plan.CommonTable, tuple[str, ...]]:
+    def _recursive_table(
+        self, number: int, name: str, names: list[str], body: Node, outer: Scope | None, item: Node
+    ) -> tuple[plan.CommonTable, tuple[str, ...]]:
         position = item.get("location")
         if any(name in body for name in _MODIFIERS):
             raise FeatureNotSupported("ORDER BY, LIMIT and OFFSET in a recursive query", position=position)
         first = self.resolve_types(self._query(body["larg"], outer))
-        if any(_has_digits(column.type) for column in first.columns):        # later rows may have more
-            items = [plan.Item(self.builder.column(NUMERIC, column.name), plan.Cast(NUMERIC, column))
-                     if _has_digits(column.type) else plan.Item(column, column) for column in first.columns]
-            first = replace(first, plan=plan.Project(first.plan, tuple(items)),
-                            columns=tuple(item.column for item in items))
+        if any(_has_digits(column.type) for column in first.columns):  # later rows may have more
+            items = [
+                plan.Item(self.builder.column(NUMERIC, column.name), plan.Cast(NUMERIC, column))
+                if _has_digits(column.type)
+                else plan.Item(column, column)
+                for column in first.columns
+            ]
+            first = replace(
+                first, plan=plan.Project(first.plan, tuple(items)), columns=tuple(item.column for item in items)
+            )
         shown = self._named_columns(names, first.names, position)
         self.common.append({name: (number, shown, tuple(column.type for column in first.columns))})
         try:
@@ -132,11 +145,21 @@ class QueryBinder(BaseQueryBinder):
         for index, (a, b) in enumerate(zip(first.columns, step.columns, strict=True), 1):
             unified = self.builder.unify([a, b], "UNION")[0].type
             if unified != a.type and unified.kind is not a.type.kind:
-                raise DatatypeMismatch(f'recursive query "{name}" column {index} has type {a.type} in non-recursive '
-                                       f"term but type {unified} overall", position=position)
+                raise DatatypeMismatch(
+                    f'recursive query "{name}" column {index} has type {a.type} in non-recursive '
+                    f"term but type {unified} overall",
+                    position=position,
+                )
         step_plan, step_columns = self.converted(step, [column.type for column in first.columns])
-        return plan.CommonTable(number, first.plan, first.columns, step_plan, step_columns, bool(body.get("all")),
-                                _MATERIALIZED.get(item["ctematerialized"])), shown
+        return plan.CommonTable(
+            number,
+            first.plan,
+            first.columns,
+            step_plan,
+            step_columns,
+            bool(body.get("all")),
+            _MATERIALIZED.get(item["ctematerialized"]),
+        ), shown
 
     # ---------------------------------------------------------------- set operations, VALUES
 
@@ -148,10 +171,10 @@ class QueryBinder(BaseQueryBinder):
             arms.append(arms[-1]["larg"])
         queries = [self._query(arms[-1]["larg"], outer), *(self._query(arm["rarg"], outer) for arm in reversed(arms))]
         is_free = kind is not plan.SetKind.EXCEPT and len({bool(arm.get("all")) for arm in arms}) == 1
-        if is_free:                                          # their order has no effect: pairs make a flat tree
+        if is_free:  # their order has no effect: pairs make a flat tree
             while len(queries) > 1:
                 pairs = zip(queries[::2], queries[1::2], strict=False)
-                queries = [self._combined(kind, body, a, b) for a, b in pairs] + queries[len(queries) & ~1:]
+                queries = [self._combined(kind, body, a, b) for a, b in pairs] + queries[len(queries) & ~1 :]
             return queries[0]
         left = queries[0]
         for arm, right in zip(reversed(arms), queries[1:], strict=True):
@@ -161,19 +184,23 @@ class QueryBinder(BaseQueryBinder):
     def _combined(self, kind: plan.SetKind, body: Node, left: plan.Query, right: plan.Query) -> plan.Query:
         word = kind.value.upper()
         if len(left.columns) != len(right.columns):
-            raise SyntaxFailure(f"each {word} query must have the same number of columns",
-                                position=location_of(body["rarg"]))
+            raise SyntaxFailure(
+                f"each {word} query must have the same number of columns", position=location_of(body["rarg"])
+            )
         try:
-            types = [type_of_all(self.builder.unify([self.untyped.get(a.id, a), self.untyped.get(b.id, b)], word))
-                     for a, b in zip(left.columns, right.columns, strict=True)]
-        except QueryError as error:                          # only then, as finding the location walks the node
+            types = [
+                type_of_all(self.builder.unify([self.untyped.get(a.id, a), self.untyped.get(b.id, b)], word))
+                for a, b in zip(left.columns, right.columns, strict=True)
+            ]
+        except QueryError as error:  # only then, as finding the location walks the node
             error.position = error.position or location_of(body["rarg"])
             raise
         left_plan, left_columns = self.converted(left, types)
         right_plan, right_columns = self.converted(right, types)
         columns = tuple(self.builder.column(type_, name) for type_, name in zip(types, left.names, strict=True))
-        operation = plan.SetOperation(kind, bool(body.get("all")), left_plan, right_plan, columns, left_columns,
-                                      right_columns)
+        operation = plan.SetOperation(
+            kind, bool(body.get("all")), left_plan, right_plan, columns, left_columns, right_columns
+        )
         return plan.Query(operation, left.names, columns)
 
     def _values(self, body: Node, outer: Scope | None) -> plan.Query:
@@ -186,11 +213,17 @@ class QueryBinder(BaseQueryBinder):
         if len({len(row) for row in rows}) != 1:
             raise SyntaxFailure("VALUES lists must all be the same length", position=position)
         unified = [self.builder.unify(column, "VALUES", position) for column in zip(*rows, strict=True)]
-        columns = tuple([self.builder.column(type_of_all(items), f"column{number}")
-                         for number, items in enumerate(unified, 1)])
+        columns = tuple(
+            [self.builder.column(type_of_all(items), f"column{number}") for number, items in enumerate(unified, 1)]
+        )
         if len(rows) == 1:
-            self.untyped.update({column.id: item for column, item in zip(columns, rows[0], strict=True)
-                                 if is_untyped(item) and isinstance(item, (plan.Literal, plan.Parameter))})
+            self.untyped.update(
+                {
+                    column.id: item
+                    for column, item in zip(columns, rows[0], strict=True)
+                    if is_untyped(item) and isinstance(item, (plan.Literal, plan.Parameter))
+                }
+            )
         node = plan.Values(columns, tuple(zip(*unified, strict=True)))
         return plan.Query(node, tuple(column.name for column in columns), columns)
 
@@ -214,28 +247,45 @@ class QueryBinder(BaseQueryBinder):
             having = ExpressionBinder(self, source.scope, c.HAVING, windows).condition(body["havingClause"])
         order = self._order(body.get("sortClause", ()), binder, items)
         distinct = body.get("distinctClause")
-        distinct_on = [self.builder.resolve_type(value)
-                       if (value := referenced_item(node, items, "DISTINCT ON")) is not None
-                       else binder.bind_typed(node) for node in distinct or () if node]
+        distinct_on = [
+            self.builder.resolve_type(value)
+            if (value := referenced_item(node, items, "DISTINCT ON")) is not None
+            else binder.bind_typed(node)
+            for node in distinct or ()
+            if node
+        ]
         grouping = Grouping(self, source, body.get("groupClause", []), bool(body.get("groupDistinct")), items, having)
         values = [value for _, value in items]
         ungrouped = tree
         tree = grouping.bound(tree, self.set_calls[-1])
         functions = self.set_calls.pop()
         tree, (values, order, distinct_on, function_arguments) = grouping.apply(
-            tree, (values, order, distinct_on, tuple(function.arguments for function in functions)))
+            tree, (values, order, distinct_on, tuple(function.arguments for function in functions))
+        )
         tree, (values, order, distinct_on, function_arguments) = extract_windows(
-            self.builder, tree, (values, order, distinct_on, function_arguments))
-        called = [plan.TableFunction(function.name, arguments, function.columns)
-                  for function, arguments in zip(functions, function_arguments, strict=True)]
+            self.builder, tree, (values, order, distinct_on, function_arguments)
+        )
+        called = [
+            plan.TableFunction(function.name, arguments, function.columns)
+            for function, arguments in zip(functions, function_arguments, strict=True)
+        ]
         if called:
             tree = plan.Join(plan.JoinKind.CROSS, tree, in_step(called), is_lateral=True)
         if locks is not None and (tree is not ungrouped or distinct is not None):
-            raise FeatureNotSupported("FOR UPDATE beside DISTINCT, GROUP BY, HAVING, aggregates, windows or "
-                                      "set-returning functions", position=location_of(body))
+            raise FeatureNotSupported(
+                "FOR UPDATE beside DISTINCT, GROUP BY, HAVING, aggregates, windows or set-returning functions",
+                position=location_of(body),
+            )
         names = tuple(name for name, _ in items)
-        tree, columns = self._finish(tree, names, values, order, distinct is not None, distinct_on,
-                                     [lock.key for lock in locks.rows] if locks is not None else [])
+        tree, columns = self._finish(
+            tree,
+            names,
+            values,
+            order,
+            distinct is not None,
+            distinct_on,
+            [lock.key for lock in locks.rows] if locks is not None else [],
+        )
         return self._limited(plan.Query(tree, names, columns, locks), body)
 
     def _order(self, nodes: Sequence[Node], binder: ExpressionBinder, items: NamedColumns) -> list[plan.SortKey]:
@@ -245,9 +295,16 @@ class QueryBinder(BaseQueryBinder):
             keys.append(binder.sort_key(node, None if value is None else self.builder.resolve_type(value)))
         return keys
 
-    def _finish(self, tree: plan.Node, names: Sequence[str], values: Sequence[plan.Expression],
-                order: Sequence[plan.SortKey], is_distinct: bool, distinct_on: Sequence[plan.Expression],
-                kept: Sequence[plan.Column]) -> tuple[plan.Node, tuple[plan.Column, ...]]:
+    def _finish(
+        self,
+        tree: plan.Node,
+        names: Sequence[str],
+        values: Sequence[plan.Expression],
+        order: Sequence[plan.SortKey],
+        is_distinct: bool,
+        distinct_on: Sequence[plan.Expression],
+        kept: Sequence[plan.Column],
+    ) -> tuple[plan.Node, tuple[plan.Column, ...]]:
         """Project, Distinct and Sort. `kept`: columns of the input that stay in the output."""
         items: list[plan.Item] = []
         columns: list[plan.Column] = []
@@ -266,18 +323,20 @@ class QueryBinder(BaseQueryBinder):
                 return expression
             if expression not in by_expression:
                 if is_distinct and not distinct_on:
-                    raise InvalidColumnReference(f"for SELECT DISTINCT, {clause} expressions must appear in select "
-                                                 "list")
+                    raise InvalidColumnReference(
+                        f"for SELECT DISTINCT, {clause} expressions must appear in select list"
+                    )
                 by_expression[expression] = self.builder.column(expression.type)
                 hidden.append(plan.Item(by_expression[expression], expression))
             return by_expression[expression]
 
-        keys = [plan.SortKey(column_of(key.expression, "ORDER BY"), key.is_descending, key.nulls_first)
-                for key in order]
+        keys = [
+            plan.SortKey(column_of(key.expression, "ORDER BY"), key.is_descending, key.nulls_first) for key in order
+        ]
         on = [column_of(expression, "DISTINCT ON") for expression in distinct_on]
         tree = plan.Project(tree, tuple(items + hidden))
         if on:
-            leading = [key.expression for key in keys[:len(set(on))]]
+            leading = [key.expression for key in keys[: len(set(on))]]
             if keys and set(leading) - set(on):
                 raise InvalidColumnReference("SELECT DISTINCT ON expressions must match initial ORDER BY expressions")
             tree = plan.Distinct(tree, tuple(outputs(tree)), tuple(on), self.builder.ordered(keys))
@@ -306,16 +365,18 @@ class QueryBinder(BaseQueryBinder):
             return query
         with_ties = body["limitOption"] == "LIMIT_OPTION_WITH_TIES"
         if with_ties and not isinstance(query.plan, plan.Sort):
-            raise SyntaxFailure("WITH TIES cannot be specified without ORDER BY clause",
-                                position=location_of(body["limitCount"]))
+            raise SyntaxFailure(
+                "WITH TIES cannot be specified without ORDER BY clause", position=location_of(body["limitCount"])
+            )
         return replace(query, plan=plan.Limit(query.plan, count, skipped, with_ties))
 
     def _row_count(self, node: Node | None) -> plan.Expression | None:
         """None: LIMIT ALL, or nothing is said."""
         if node is None or "isnull" in node.get("A_Const", ()):
             return None
-        return self.builder.cast(ExpressionBinder(self, Scope(), c.LIMIT).bind(node), BIGINT, is_explicit=False,
-                                 position=location_of(node))
+        return self.builder.cast(
+            ExpressionBinder(self, Scope(), c.LIMIT).bind(node), BIGINT, is_explicit=False, position=location_of(node)
+        )
 
 
 def _has_digits(type_: Type) -> bool:

@@ -5,6 +5,7 @@
 
 In place of NULL may stand a row, whose fields are kept where the document has no member of their name.
 """
+
 from __future__ import annotations
 
 from collections.abc import Sequence
@@ -29,36 +30,50 @@ TYPING_SEVERAL = {"jsonb_to_recordset", "json_to_recordset"}
 TYPING = TYPING_SEVERAL | {"jsonb_to_record", "json_to_record"}
 
 
-def bind(builder: Builder, names: Names, function: str, arguments: list[plan.Expression], definitions: list[Node],
-         position: int | None) -> tuple[plan.Node, NamedColumns]:
+def bind(
+    builder: Builder,
+    names: Names,
+    function: str,
+    arguments: list[plan.Expression],
+    definitions: list[Node],
+    position: int | None,
+) -> tuple[plan.Node, NamedColumns]:
     """The rows of the function, with the columns that are defined after it. FeatureNotSupported: it takes none."""
     if function not in TYPING and builder.kind_of(function, len(arguments)) is None:
         raise UndefinedFunction(f"function {function} does not exist", position=position)
     if function not in TYPING or len(arguments) != 1:
         raise FeatureNotSupported(f"a list of column definitions behind {function}", position=position)
-    columns = [(definition["ColumnDef"]["colname"], type_of(definition["ColumnDef"]["typeName"], names))
-               for definition in definitions]
+    columns = [
+        (definition["ColumnDef"]["colname"], type_of(definition["ColumnDef"]["typeName"], names))
+        for definition in definitions
+    ]
     return _members(builder, arguments[0], columns, function in TYPING_SEVERAL, position)
 
 
-def populated(builder: Builder, function: str, base: plan.Expression, document: plan.Expression, position: int | None
-              ) -> tuple[plan.Node, NamedColumns]:
+def populated(
+    builder: Builder, function: str, base: plan.Expression, document: plan.Expression, position: int | None
+) -> tuple[plan.Node, NamedColumns]:
     """The rows of the type of `base`, whose fields fill in for members that are missing."""
     row = _row_type(function, base, position)
-    return _members(builder, document, list(zip(row.names, row.types, strict=True)), function in POPULATING_SEVERAL,
-                    position, base)
+    return _members(
+        builder, document, list(zip(row.names, row.types, strict=True)), function in POPULATING_SEVERAL, position, base
+    )
 
 
-def populated_value(binder: BaseExpressionBinder, function: str, arguments: list[Node], position: int | None
-                    ) -> plan.Expression:
+def populated_value(
+    binder: BaseExpressionBinder, function: str, arguments: list[Node], position: int | None
+) -> plan.Expression:
     """The same in an expression: a row."""
     builder, (base, source) = binder.builder, binder.bind_all(arguments)
     row, document = _row_type(function, base, position), builder.cast(source, JSON, position=position)
     if function in POPULATING_SEVERAL:
         document = bind_set_call(binder, "jsonb_array_elements", [document], position)
     is_null = plan.Call(BOOL, "and", (builder.parts(base).is_null, plan.Call(BOOL, "is null", (document,))))
-    return builder.row(base.type, [_field(builder, document, name, type_, base)
-                                   for name, type_ in zip(row.names, row.types, strict=True)], is_null)
+    return builder.row(
+        base.type,
+        [_field(builder, document, name, type_, base) for name, type_ in zip(row.names, row.types, strict=True)],
+        is_null,
+    )
 
 
 def _row_type(function: str, base: plan.Expression, position: int | None) -> Composite:
@@ -67,8 +82,9 @@ def _row_type(function: str, base: plan.Expression, position: int | None) -> Com
     return base.type.composite
 
 
-def _field(builder: Builder, document: plan.Expression, name: str, type_: Type, base: plan.Expression | None
-           ) -> plan.Expression:
+def _field(
+    builder: Builder, document: plan.Expression, name: str, type_: Type, base: plan.Expression | None
+) -> plan.Expression:
     member = _member(builder, document, name, type_)
     if base is None or base == plan.Literal(base.type, None):
         return member
@@ -76,14 +92,24 @@ def _field(builder: Builder, document: plan.Expression, name: str, type_: Type, 
     return plan.Case(type_, ((is_there, member),), builder.cast(builder.field(base, name), type_))
 
 
-def _members(builder: Builder, source: plan.Expression, columns: Sequence[tuple[str, Type]], are_several: bool,
-             position: int | None, base: plan.Expression | None = None) -> tuple[plan.Node, NamedColumns]:
+def _members(
+    builder: Builder,
+    source: plan.Expression,
+    columns: Sequence[tuple[str, Type]],
+    are_several: bool,
+    position: int | None,
+    base: plan.Expression | None = None,
+) -> tuple[plan.Node, NamedColumns]:
     document = builder.column(JSON, "value")
     source = builder.cast(source, JSON, position=position)
-    rows: plan.Node = plan.TableFunction("jsonb_array_elements", (source,), (document,)) if are_several else \
-        plan.Project(plan.Values((), ((),)), (plan.Item(document, source),))
-    items = [plan.Item(builder.column(type_, name), _field(builder, document, name, type_, base))
-             for name, type_ in columns]
+    rows: plan.Node = (
+        plan.TableFunction("jsonb_array_elements", (source,), (document,))
+        if are_several
+        else plan.Project(plan.Values((), ((),)), (plan.Item(document, source),))
+    )
+    items = [
+        plan.Item(builder.column(type_, name), _field(builder, document, name, type_, base)) for name, type_ in columns
+    ]
     return plan.Project(rows, tuple(items)), [(item.column.name, item.column) for item in items]
 
 
@@ -102,7 +128,8 @@ def _member(builder: Builder, document: plan.Expression, name: str, type_: Type)
     text = builder.column(TEXT, name)
     item = plan.Item(builder.column(type_.element, name), builder.cast(text, type_.element))
     is_array = builder.compare("=", builder.call("jsonb_typeof", [member]), plan.Literal(TEXT, "array"))
-    there = builder.case([(is_array, member)], None)         # the subquery may be computed for all rows
+    there = builder.case([(is_array, member)], None)  # the subquery may be computed for all rows
     elements = plan.Project(plan.TableFunction("jsonb_array_elements_text", (there,), (text,)), (item,))
-    return builder.case([(is_array, plan.Subquery(array(type_.element), plan.SubqueryKind.ARRAY, elements,
-                                                  (item.column,)))], None)
+    return builder.case(
+        [(is_array, plan.Subquery(array(type_.element), plan.SubqueryKind.ARRAY, elements, (item.column,)))], None
+    )

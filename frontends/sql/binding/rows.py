@@ -3,6 +3,7 @@
 Two rows that are written out are compared part by part. Any other row is one value of a composite type
 (core/values/records.py), whose NULL fields are equal to each other.
 """
+
 from __future__ import annotations
 
 from collections.abc import Sequence
@@ -14,7 +15,7 @@ from phantomdb.plugin.errors import CannotCoerce, DatatypeMismatch, SyntaxFailur
 from phantomdb.plugin.plans import plan
 from phantomdb.plugin.values import BOOL, TEXT, Type, composed, record
 
-MANY_ROWS = 50                           # of a list: fewer are compared one by one
+MANY_ROWS = 50  # of a list: fewer are compared one by one
 _UNEQUAL = "unequal number of entries in row expressions"
 
 
@@ -30,13 +31,16 @@ class RowBinder:
         values = row if row is not None else [self.binder.bind(left)]
         bound = self.binder.queries.subquery(query, self.binder)
         if len(bound.columns) != len(values):
-            raise SyntaxFailure(f"subquery has too {'many' if len(bound.columns) > len(values) else 'few'} columns",
-                                position=location_of(query))
+            raise SyntaxFailure(
+                f"subquery has too {'many' if len(bound.columns) > len(values) else 'few'} columns",
+                position=location_of(query),
+            )
         node, outputs, lefts = bound.plan, [], []
         items = []
         for value, column in zip(values, bound.columns, strict=True):
-            compared = self.builder.compare(operator, value, self.binder.queries.untyped.get(column.id, column),
-                                            location_of(left))
+            compared = self.builder.compare(
+                operator, value, self.binder.queries.untyped.get(column.id, column), location_of(left)
+            )
             first, second = compared.arguments
             lefts.append(first)
             if second is not column:
@@ -55,25 +59,41 @@ class RowBinder:
     def among(self, row: Node, items: Sequence[Node]) -> plan.Expression:
         """Whether a row is one of a list: (a, b) IN ((1, 2), (3, 4))."""
         left, parts = self.values(row) or [], [parts_of(item) for item in items]
-        if len(items) == 1 or any(part is None or len(part) != len(left) or not all(map(_is_constant, part))
-                                  for part in parts):
+        if len(items) == 1 or any(
+            part is None or len(part) != len(left) or not all(map(_is_constant, part)) for part in parts
+        ):
             tests = [self.comparison("=", row, item) for item in items]
             return tests[0] if len(tests) == 1 else plan.Call(BOOL, "or", tuple(tests))
         rows = [self.binder.bind_all(part) for part in parts if part is not None]
-        unified = [self.builder.unify([value, *others], "IN", location_of(row))
-                   for value, others in zip(left, zip(*rows, strict=True), strict=True)]
+        unified = [
+            self.builder.unify([value, *others], "IN", location_of(row))
+            for value, others in zip(left, zip(*rows, strict=True), strict=True)
+        ]
         unified = [list(map(self.builder.equated, values)) for values in unified]
         lefts = tuple(values[0] for values in unified)
         candidates = zip(*(values[1:] for values in unified), strict=True)
         test: plan.Expression
         if len(items) < MANY_ROWS:
-            test = plan.Call(BOOL, "or", tuple(plan.Call(BOOL, "and", tuple(
-                self.builder.compare("=", *pair, location_of(row)) for pair in zip(lefts, values, strict=True)))
-                for values in candidates))
-        else:                                                # looked up as the rows of VALUES are
+            test = plan.Call(
+                BOOL,
+                "or",
+                tuple(
+                    plan.Call(
+                        BOOL,
+                        "and",
+                        tuple(
+                            self.builder.compare("=", *pair, location_of(row))
+                            for pair in zip(lefts, values, strict=True)
+                        ),
+                    )
+                    for values in candidates
+                ),
+            )
+        else:  # looked up as the rows of VALUES are
             columns = tuple(self.builder.column(value.type, f"column{number}") for number, value in enumerate(lefts, 1))
-            test = plan.Subquery(BOOL, plan.SubqueryKind.ANY, plan.Values(columns, tuple(candidates)), columns, "=",
-                                 lefts)
+            test = plan.Subquery(
+                BOOL, plan.SubqueryKind.ANY, plan.Values(columns, tuple(candidates)), columns, "=", lefts
+            )
         if not isinstance(lefts[0], plan.Column):
             return test
         # Redundant, but a key or an index can serve it.
@@ -82,7 +102,7 @@ class RowBinder:
     def whole(self, node: Node) -> Relation | None:
         """The relation of FROM that is named in place of a value."""
         fields = node["ColumnRef"]["fields"] if "ColumnRef" in node else []
-        if len(fields) == 2 and "A_Star" in fields[1]:       # t.*
+        if len(fields) == 2 and "A_Star" in fields[1]:  # t.*
             fields = fields[:1]
         if len(fields) != 1 or "String" not in fields[0]:
             return None
@@ -125,16 +145,21 @@ class RowBinder:
             if not _has_star(node) or (composite := self.binder.bind(node).type.composite) is None:
                 spread.append(node)
             else:
-                spread += [{"A_Indirection": {"arg": node, "indirection": [{"String": {"sval": name}}]}}
-                           for name in composite.names]
+                spread += [
+                    {"A_Indirection": {"arg": node, "indirection": [{"String": {"sval": name}}]}}
+                    for name in composite.names
+                ]
         return spread
 
     def of_star(self, names: list[str], position: int | None) -> plan.Expression:
         """t.* where a single value is expected."""
         relation = self.binder.scope.relation(names[-2], "".join(names[-3:-2]), position) if len(names) > 1 else None
         if relation is None:
-            raise UndefinedTable(f'missing FROM-clause entry for table "{names[-2]}"', position=position) \
-                if len(names) > 1 else SyntaxFailure("* is not allowed here", position=position)
+            raise (
+                UndefinedTable(f'missing FROM-clause entry for table "{names[-2]}"', position=position)
+                if len(names) > 1
+                else SyntaxFailure("* is not allowed here", position=position)
+            )
         return self.of_relation(relation)
 
     def of_relation(self, relation: Relation) -> plan.Expression:
@@ -154,18 +179,28 @@ class RowBinder:
     def constructed(self, nodes: Sequence[Node]) -> plan.Expression:
         """ROW(a, b), whose fields are f1, f2, ..."""
         values = self._parts(nodes)
-        return self.builder.row(record([f"f{number}" for number in range(1, len(values) + 1)],
-                                       [self.builder.resolve_type(value).type for value in values]), values)
+        return self.builder.row(
+            record(
+                [f"f{number}" for number in range(1, len(values) + 1)],
+                [self.builder.resolve_type(value).type for value in values],
+            ),
+            values,
+        )
 
     def as_type(self, row: plan.Expression, type_: Type, position: int | None) -> plan.Expression:
         """ROW(a, b)::type. May raise CannotCoerce."""
         assert type_.composite is not None
         fields, types = self.builder.parts(row).fields, type_.composite.types
         if len(fields) != len(types):
-            raise CannotCoerce(f"cannot cast type record to {type_}", position=position,
-                               detail=f"Input has too {'many' if len(fields) > len(types) else 'few'} columns.")
-        return self.builder.row(type_, [self.builder.cast(field, target, position=position)
-                                        for field, target in zip(fields, types, strict=True)])
+            raise CannotCoerce(
+                f"cannot cast type record to {type_}",
+                position=position,
+                detail=f"Input has too {'many' if len(fields) > len(types) else 'few'} columns.",
+            )
+        return self.builder.row(
+            type_,
+            [self.builder.cast(field, target, position=position) for field, target in zip(fields, types, strict=True)],
+        )
 
     def of_subquery(self, query: Node, count: int) -> list[plan.Expression]:
         """(SELECT a, b, ...) as one scalar subquery for each column; it is bound anew for each, so that each has
@@ -174,8 +209,10 @@ class RowBinder:
         for index in range(count):
             bound = self.binder.queries.resolve_types(self.binder.queries.subquery(query, self.binder))
             if len(bound.columns) != count:
-                raise SyntaxFailure(f"subquery has too {'many' if len(bound.columns) > count else 'few'} columns",
-                                    position=location_of(query))
+                raise SyntaxFailure(
+                    f"subquery has too {'many' if len(bound.columns) > count else 'few'} columns",
+                    position=location_of(query),
+                )
             column = bound.columns[index]
             scalars.append(plan.Subquery(column.type, plan.SubqueryKind.SCALAR, bound.plan, (column,)))
         return scalars
@@ -202,13 +239,14 @@ class RowBinder:
             result = plan.Call(BOOL, "or", (builder.compare(strict, a, b), tail))
         return result
 
-    def compared_whole(self, operator: str, left: plan.Expression, right: plan.Expression, position: int | None
-                       ) -> plan.Expression:
+    def compared_whole(
+        self, operator: str, left: plan.Expression, right: plan.Expression, position: int | None
+    ) -> plan.Expression:
         """Compares values of composite types. A NULL field equals another one, and comes after all values."""
         builder = self.builder
         if left.type.composite is None or right.type.composite is None:
             left, right = builder.operands(operator, [left, right], position)
-        if left.type.composite is None:                      # beside a field of a collection
+        if left.type.composite is None:  # beside a field of a collection
             return builder.compare(operator, left, right, position)
         one, other = builder.parts(left), builder.parts(right)
         if len(one.fields) != len(other.fields):
@@ -219,15 +257,29 @@ class RowBinder:
             differ = self._any_differs(pairs)
             result = differ if operator == "<>" else builder.negate(differ)
         elif pairs:
-            result = builder.case([(self._any_differs([(a, b)]), builder.call("coalesce", [
-                builder.compare(operator[0], a, b), self.test([b if operator[0] == "<" else a], False)]))
-                for a, b in pairs], result)
+            result = builder.case(
+                [
+                    (
+                        self._any_differs([(a, b)]),
+                        builder.call(
+                            "coalesce",
+                            [builder.compare(operator[0], a, b), self.test([b if operator[0] == "<" else a], False)],
+                        ),
+                    )
+                    for a, b in pairs
+                ],
+                result,
+            )
         missing = plan.Call(BOOL, "or", (one.is_null, other.is_null))
         return plan.Case(BOOL, ((missing, plan.Literal(BOOL, None)),), result)
 
     def _any_differs(self, pairs: Sequence[tuple[plan.Expression, plan.Expression]]) -> plan.Expression:
-        tests = [self.differ(a, b) if a.type.composite and b.type.composite else
-                 self.builder.call("is distinct from", [a, b]) for a, b in pairs]
+        tests = [
+            self.differ(a, b)
+            if a.type.composite and b.type.composite
+            else self.builder.call("is distinct from", [a, b])
+            for a, b in pairs
+        ]
         return plan.Call(BOOL, "or", tuple(tests)) if tests else plan.FALSE
 
     def test(self, values: Sequence[plan.Expression], is_negated: bool) -> plan.Expression:
@@ -251,8 +303,11 @@ class RowBinder:
             return None
         fields, is_null = self.builder.parts(row)
         document = self._object(list(zip(row.type.composite.names, fields, strict=True)))
-        return document if is_null == plan.FALSE else self.builder.case(
-            [(is_null, plan.Literal(document.type, None))], document)
+        return (
+            document
+            if is_null == plan.FALSE
+            else self.builder.case([(is_null, plan.Literal(document.type, None))], document)
+        )
 
     def _object(self, named: Sequence[tuple[str, plan.Expression]]) -> plan.Expression:
         arguments: list[plan.Expression] = []
@@ -266,9 +321,10 @@ class RowBinder:
             row = self.as_json(node)
             return self.binder.bind(node) if row is None else row
         if name == "count":
-            if (parts := parts_of(node)) is not None:        # a row is never NULL, and equal if its parts are
-                return self.builder.call("jsonb_build_array", [self.builder.resolve_type(value)
-                                                               for value in self._parts(parts)])
+            if (parts := parts_of(node)) is not None:  # a row is never NULL, and equal if its parts are
+                return self.builder.call(
+                    "jsonb_build_array", [self.builder.resolve_type(value) for value in self._parts(parts)]
+                )
             relation = self.whole(node)
             if relation is not None and not is_distinct:
                 missing = self._is_missing(relation)

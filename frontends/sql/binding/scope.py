@@ -5,7 +5,8 @@
     Scope  relations: x(a, b, k), u(k, c)    columns: k, a, b, c    outer: the scope a subquery stands in
 
 `columns` are what `*` stands for, in order. A name without a qualifier must be that of one of them, or else of one in
-the next outer scope. """
+the next outer scope."""
+
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
@@ -29,15 +30,15 @@ class Relation(Struct):
     """An item of FROM. `table`: the catalog's table behind it, None for all else."""
 
     alias: str
-    columns: NamedColumns                                    # USING with FULL JOIN makes a coalesce() of a column
+    columns: NamedColumns  # USING with FULL JOIN makes a coalesce() of a column
     schema: str = ""
     table: int | None = None
-    sources: dict[int, int] = attribute(default_factory=dict)    # number of the plan's column -> stored column
-    is_value: bool = False                                   # of a function: its name means the one column as well
-    document: plan.Column | None = None                      # of a collection: the column that has the fields
-    field: Callable[[tuple[str, ...]], plan.Expression] | None = None            # ... and what a path of them means
-    system: NamedColumns = attribute(default_factory=list)   # ctid and the like: found by their names alone
-    presence: list[plan.Expression] = attribute(default_factory=list)    # all NULL where an outer join lacks the row
+    sources: dict[int, int] = attribute(default_factory=dict)  # number of the plan's column -> stored column
+    is_value: bool = False  # of a function: its name means the one column as well
+    document: plan.Column | None = None  # of a collection: the column that has the fields
+    field: Callable[[tuple[str, ...]], plan.Expression] | None = None  # ... and what a path of them means
+    system: NamedColumns = attribute(default_factory=list)  # ctid and the like: found by their names alone
+    presence: list[plan.Expression] = attribute(default_factory=list)  # all NULL where an outer join lacks the row
 
 
 class Scope:
@@ -45,10 +46,11 @@ class Scope:
 
     __slots__ = ("_by_name", "_columns", "clause", "outer", "relations")
 
-    def __init__(self, relations: Iterable[Relation] = (), outer: Scope | None = None,
-                 columns: NamedColumns | None = None) -> None:
+    def __init__(
+        self, relations: Iterable[Relation] = (), outer: Scope | None = None, columns: NamedColumns | None = None
+    ) -> None:
         self.relations, self.outer, self._columns = list(relations), outer, columns
-        self.clause: Clause | None = None                    # that contains the subquery being bound
+        self.clause: Clause | None = None  # that contains the subquery being bound
         self._by_name: dict[str, list[plan.Expression]] | None = None
 
     @property
@@ -73,8 +75,9 @@ class Scope:
         """The relation of that name, in this scope or an outer one."""
         scope: Scope | None = self
         while scope is not None:
-            named = [relation for relation in scope.relations
-                     if relation.alias == alias and schema in ("", relation.schema)]
+            named = [
+                relation for relation in scope.relations if relation.alias == alias and schema in ("", relation.schema)
+            ]
             if len(named) > 1:
                 raise AmbiguousAlias(f'table reference "{alias}" is ambiguous', position=position, table=alias)
             if named:
@@ -126,8 +129,9 @@ class Scope:
         relation = self.relation(name)
         return None if relation is None or relation.is_value else relation
 
-    def find(self, name: str, qualifier: str = "", schema: str = "", position: int | None = None
-             ) -> plan.Expression | Relation:
+    def find(
+        self, name: str, qualifier: str = "", schema: str = "", position: int | None = None
+    ) -> plan.Expression | Relation:
         """The column `name`; or the relation, if a relation has that name (a whole row)."""
         if qualifier:
             return self._qualified(name, qualifier, schema, position)
@@ -158,16 +162,20 @@ class Scope:
     def _qualified(self, name: str, qualifier: str, schema: str, position: int | None) -> plan.Expression:
         relation = self.relation(qualifier, schema, position)
         if relation is None:
-            raise UndefinedTable(f'missing FROM-clause entry for table "{qualifier}"', position=position,
-                                 table=qualifier)
+            raise UndefinedTable(
+                f'missing FROM-clause entry for table "{qualifier}"', position=position, table=qualifier
+            )
         columns = [column for known, column in relation.columns if known == name] or [
-            column for known, column in relation.system if known == name]
+            column for known, column in relation.system if known == name
+        ]
         if len(columns) > 1:
             raise AmbiguousColumn(f'column reference "{name}" is ambiguous', position=position, column=name)
         if not columns:
-            raise UndefinedColumn(f"column {qualifier}.{name} does not exist"
-                                  f"{meant(name, (known for known, _ in relation.columns))}", position=position,
-                                  column=name)
+            raise UndefinedColumn(
+                f"column {qualifier}.{name} does not exist{meant(name, (known for known, _ in relation.columns))}",
+                position=position,
+                column=name,
+            )
         return columns[0]
 
     def _hint(self, name: str) -> str:
@@ -199,6 +207,9 @@ class Variables(ABC):
         if bind is None or self.conflict == "variable" or not scope.has(names):
             return bind and bind()
         if self.conflict == "error":
-            raise AmbiguousColumn(f'column reference "{".".join(names)}" is ambiguous', column=names[-1],
-                                  detail="It could refer to either a PL/pgSQL variable or a table column.")
+            raise AmbiguousColumn(
+                f'column reference "{".".join(names)}" is ambiguous',
+                column=names[-1],
+                detail="It could refer to either a PL/pgSQL variable or a table column.",
+            )
         return None

@@ -5,7 +5,8 @@
         CYCLE id SET is_cycle USING path            the query ends at a row that is on its own path
 
 A query that adds the columns wraps each part of the recursive one. With several columns, or BREADTH FIRST, the items of
-a path are JSON arrays, where PostgreSQL has records: both sort in the same order. """
+a path are JSON arrays, where PostgreSQL has records: both sort in the same order."""
+
 from __future__ import annotations
 
 from collections.abc import Sequence
@@ -16,7 +17,7 @@ from phantomdb.frontends.sql.syntax.parse import Node, Statement, names_of
 from phantomdb.plugin.errors import FeatureNotSupported, SyntaxFailure
 from phantomdb.plugin.text import quote_ident
 
-_OLD = "before "                         # prefix of the columns of the previous row on the path
+_OLD = "before "  # prefix of the columns of the previous row on the path
 
 
 def with_search_columns(item: Node) -> Node:
@@ -41,19 +42,23 @@ def with_search_columns(item: Node) -> Node:
         old = quote_ident(_OLD + path)
         yes, no = _constant(clause["cycle_mark_value"]), _constant(clause["cycle_mark_default"])
         first |= {mark: no, path: f"ARRAY[{_item(by)}]"}
-        following |= {mark: f"CASE WHEN {_item(by)} = ANY ({old}) THEN {yes} ELSE {no} END",
-                      path: f"{old} || {_item(by)}"}
+        following |= {
+            mark: f"CASE WHEN {_item(by)} = ANY ({old}) THEN {yes} ELSE {no} END",
+            path: f"{old} || {_item(by)}",
+        }
         ends = f"{{r}}.{quote_ident(mark)} IS DISTINCT FROM {yes}"
     if taken := [name for name in first if name in names]:
-        raise SyntaxFailure(f'column name "{taken[0]}" already used in WITH query column list',
-                            position=item.get("location"))
+        raise SyntaxFailure(
+            f'column name "{taken[0]}" already used in WITH query column list', position=item.get("location")
+        )
     shown = ", ".join(map(quote_ident, names))
     left = _parsed(f"SELECT {shown}, {_targets(first)} FROM (SELECT 1) AS part ({shown})")
     left["fromClause"][0]["RangeSubselect"]["subquery"] = {"SelectStmt": body["larg"]}
     olds = ", ".join(quote_ident(_OLD + name) for name in first)
     right = _parsed(f"SELECT {shown}, {_targets(following)} FROM (SELECT 1) AS part ({shown}, {olds})")
     right["fromClause"][0]["RangeSubselect"]["subquery"] = {
-        "SelectStmt": _with_columns_before(body["rarg"], item["ctename"], list(first), ends, item.get("location"))}
+        "SelectStmt": _with_columns_before(body["rarg"], item["ctename"], list(first), ends, item.get("location"))
+    }
     table = {name: value for name, value in item.items() if name not in ("search_clause", "cycle_clause")}
     if "aliascolnames" in item:
         table["aliascolnames"] = [*item["aliascolnames"], *({"String": {"sval": name}} for name in first)]
@@ -72,7 +77,7 @@ def _column_names(item: Node, query: Node) -> list[str]:
     count = len(query["valuesLists"][0]["List"]["items"]) if "valuesLists" in query else 0
     names += [f"column{number}" for number in range(1, count + 1)]
     aliases = names_of(item.get("aliascolnames", []))
-    return [*aliases, *names[len(aliases):]]
+    return [*aliases, *names[len(aliases) :]]
 
 
 def _named(clause: Node, key: str, names: Sequence[str]) -> list[str]:

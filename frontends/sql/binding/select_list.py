@@ -1,4 +1,5 @@
 """The items of a SELECT list or of RETURNING, and references to them by number or name."""
+
 from __future__ import annotations
 
 from collections.abc import Sequence
@@ -18,13 +19,18 @@ def select_item(target: Node, binder: BaseExpressionBinder) -> NamedColumns:
     body = target["ResTarget"]
     node = body["val"]
     steps: Sequence[Node] = node["A_Indirection"]["indirection"] if "A_Indirection" in node else ()
-    if len(steps) == 1 and "A_Star" in steps[0] and (
-            columns := record_columns(binder, node["A_Indirection"]["arg"])) is not None:
+    if (
+        len(steps) == 1
+        and "A_Star" in steps[0]
+        and (columns := record_columns(binder, node["A_Indirection"]["arg"])) is not None
+    ):
         return columns
     fields = node["ColumnRef"]["fields"] if "ColumnRef" in node else ()
     if (row := RowBinder(binder).starred(node)) is not None and row.type.composite is not None:
-        return [(name, binder.builder.resolve_type(field))
-                for name, field in zip(row.type.composite.names, binder.builder.parts(row).fields, strict=True)]
+        return [
+            (name, binder.builder.resolve_type(field))
+            for name, field in zip(row.type.composite.names, binder.builder.parts(row).fields, strict=True)
+        ]
     if not fields or "A_Star" not in fields[-1]:
         return [(body["name"] if "name" in body else output_name(node), binder.bind(node))]
     position = node["ColumnRef"].get("location")
@@ -48,8 +54,9 @@ def referenced_item(node: Node, items: NamedColumns, clause: str) -> plan.Expres
         if number is None:
             raise SyntaxFailure(f"non-integer constant in {clause}", position=body.get("location"))
         if not 1 <= number <= len(items):
-            raise InvalidColumnReference(f"{clause} position {number} is not in select list",
-                                         position=body.get("location"))
+            raise InvalidColumnReference(
+                f"{clause} position {number} is not in select list", position=body.get("location")
+            )
         return items[number - 1][1]
     if kind == "ColumnRef" and len(body["fields"]) == 1:
         name = text_of(body["fields"][0]) if "String" in body["fields"][0] else "*"

@@ -1,4 +1,5 @@
 """Set-returning functions in a SELECT list. Each call becomes a column, and queries.py joins the functions to FROM."""
+
 from __future__ import annotations
 
 from phantomdb.frontends.sql.binding import clauses as c
@@ -10,13 +11,15 @@ from phantomdb.plugin.plans import FunctionKind, plan, resolve
 from phantomdb.plugin.values import array, record
 
 
-def bind_set_call(binder: BaseExpressionBinder, name: str, arguments: list[plan.Expression], position: int | None
-                  ) -> plan.Expression:
+def bind_set_call(
+    binder: BaseExpressionBinder, name: str, arguments: list[plan.Expression], position: int | None
+) -> plan.Expression:
     """SELECT unnest(a): a lateral join with the function. GROUP BY unnest(a) means the same call."""
     call = binder.builder.call(name, arguments, position)
     fields = resolve(name, [argument.type for argument in call.arguments]).overload.columns or ((name, call.type),)
-    function = plan.TableFunction(name, call.arguments, tuple([binder.builder.column(type_, field)
-                                                               for field, type_ in fields]))
+    function = plan.TableFunction(
+        name, call.arguments, tuple([binder.builder.column(type_, field) for field, type_ in fields])
+    )
     columns = joined_call(binder, function, position).columns
     return columns[0] if len(columns) == 1 else binder.builder.row(record(*zip(*fields, strict=True)), columns)
 
@@ -47,7 +50,7 @@ def record_columns(binder: BaseExpressionBinder, node: Node) -> NamedColumns | N
     columns = resolve(name, [argument.type for argument in call.arguments]).overload.columns
     if not columns:
         return None
-    for earlier in set_calls[-1]:                            # (f(a)).x and (f(a)).y share their rows
+    for earlier in set_calls[-1]:  # (f(a)).x and (f(a)).y share their rows
         if (earlier.name, earlier.arguments) == (name, call.arguments):
             return [(column.name, column) for column in earlier.columns]
     results = tuple([binder.builder.column(type_, column) for column, type_ in columns])
@@ -61,7 +64,10 @@ def in_step(functions: list[plan.TableFunction]) -> plan.TableFunction:
     if len(functions) == 1:
         return functions[0]
     columns = tuple(column for function in functions for column in function.columns)
-    arrays = tuple(plan.Subquery(array(column.type), plan.SubqueryKind.ARRAY, function, (column,))
-                   for function in functions for column in function.columns)
+    arrays = tuple(
+        plan.Subquery(array(column.type), plan.SubqueryKind.ARRAY, function, (column,))
+        for function in functions
+        for column in function.columns
+    )
     # two functions give each column: the one in the subquery, and unnest
     return plan.TableFunction("unnest", arrays, columns)

@@ -1,4 +1,5 @@
 """Steps that run before their statement: changes in WITH, and subqueries FOR UPDATE (changes/steps.py)."""
+
 from __future__ import annotations
 
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder, CommonTable

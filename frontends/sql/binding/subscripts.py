@@ -1,4 +1,5 @@
 """SET tags[2] = 'x', doc['a'] = '1', price.amount = 3: the current value of the column with one part changed."""
+
 from __future__ import annotations
 
 from collections.abc import Sequence
@@ -22,8 +23,9 @@ def type_of_part(whole: Type, steps: Sequence[Node]) -> Type:
     return whole if is_slice or whole.element is None else whole.element
 
 
-def with_subscripts(binder: BaseExpressionBinder, before: plan.Expression, steps: Sequence[Node],
-                    value: plan.Expression, name: str) -> plan.Expression:
+def with_subscripts(
+    binder: BaseExpressionBinder, before: plan.Expression, steps: Sequence[Node], value: plan.Expression, name: str
+) -> plan.Expression:
     """`before` with `value` at the subscripts and fields `steps` of column `name`. FeatureNotSupported,
     UndefinedColumn: it has no such part."""
     builder, composite = binder.builder, before.type.composite
@@ -32,10 +34,16 @@ def with_subscripts(binder: BaseExpressionBinder, before: plan.Expression, steps
     if composite is not None and "String" in steps[0]:
         field = text_of(steps[0])
         changed = with_subscripts(binder, builder.field(before, field), steps[1:], value, name)
-        return builder.row(before.type, [changed if other == field else builder.field(before, other)
-                                         for other in composite.names])
-    if before.type.element is not None and len(steps) > 1 and "String" in steps[1] and "A_Indices" in steps[0] and (
-            not steps[0]["A_Indices"].get("is_slice")):
+        return builder.row(
+            before.type, [changed if other == field else builder.field(before, other) for other in composite.names]
+        )
+    if (
+        before.type.element is not None
+        and len(steps) > 1
+        and "String" in steps[1]
+        and "A_Indices" in steps[0]
+        and (not steps[0]["A_Indices"].get("is_slice"))
+    ):
         element = builder.call("subscript", [before, builder.cast(binder.bind(steps[0]["A_Indices"]["uidx"]), INT)])
         value, steps = with_subscripts(binder, element, steps[1:], value, name), steps[:1]
     if any("A_Indices" not in step for step in steps):
@@ -47,8 +55,11 @@ def with_subscripts(binder: BaseExpressionBinder, before: plan.Expression, steps
     if before.type.element is None or len(subscripts) > 1:
         raise FeatureNotSupported(f'more than one subscript of column "{name}", or one of what has no elements')
     (subscript,) = subscripts
-    high = builder.cast(binder.bind(subscript["uidx"]), INT) if "uidx" in subscript else \
-        builder.call("cardinality", [before])
+    high = (
+        builder.cast(binder.bind(subscript["uidx"]), INT)
+        if "uidx" in subscript
+        else builder.call("cardinality", [before])
+    )
     if not subscript.get("is_slice"):
         return builder.call("with element", [before, high, builder.assign(value, before.type.element, name)])
     low = builder.cast(binder.bind(subscript["lidx"]) if "lidx" in subscript else builder.literal(1), INT)

@@ -1,8 +1,9 @@
 """INSERT, UPDATE and DELETE of a view over one table: they change the rows of the table that the view shows.
 
-    CREATE VIEW cheap AS SELECT id, price FROM item WHERE price < 5
-    UPDATE cheap SET price = 1        ->  UPDATE item SET price = 1 WHERE price < 5
+CREATE VIEW cheap AS SELECT id, price FROM item WHERE price < 5
+UPDATE cheap SET price = 1        ->  UPDATE item SET price = 1 WHERE price < 5
 """
+
 from __future__ import annotations
 
 from msgspec import Struct
@@ -29,13 +30,15 @@ class UpdatableView(Struct, frozen=True):
     def column(self, name: str, position: int | None = None) -> Column:
         """The table's column behind one of the view. UndefinedColumn; FeatureNotSupported: it is computed."""
         if name not in self.view.column_names:
-            raise UndefinedColumn(f'column "{name}" of relation "{self.view.name}" does not exist', column=name,
-                                  position=position)
+            raise UndefinedColumn(
+                f'column "{name}" of relation "{self.view.name}" does not exist', column=name, position=position
+            )
         value = self.columns[self.view.column_names.index(name)]
         source = next((item.source for item in self.scan.columns if item.column == value), None)
         if not isinstance(source, int) or source <= 0:
-            raise FeatureNotSupported(f'column "{name}" of view "{self.view.name}" is computed: it takes no value',
-                                      position=position)
+            raise FeatureNotSupported(
+                f'column "{name}" of view "{self.view.name}" is computed: it takes no value', position=position
+            )
         return self.table.column_by_id(source)
 
     def checks(self) -> tuple[plan.ViewCheck, ...]:
@@ -75,14 +78,23 @@ def _checks(catalog: Catalog, view: View, is_asked: bool) -> tuple[plan.ViewChec
     if not is_cascaded and not view.check_option:
         return checks
     inherited = set() if below is None else set(_stored_conditions(catalog, below))
-    return (*checks, *(plan.ViewCheck(view.name, condition) for condition in _stored_conditions(catalog, view)
-                       if condition not in inherited))
+    return (
+        *checks,
+        *(
+            plan.ViewCheck(view.name, condition)
+            for condition in _stored_conditions(catalog, view)
+            if condition not in inherited
+        ),
+    )
 
 
 def _stored_conditions(catalog: Catalog, view: View) -> list[plan.Expression]:
     """All conditions of a view, over the columns of its table by their ids."""
     of = updatable(catalog, view)
-    stored = {item.column.id: replace(item.column, id=item.source) for item in of.scan.columns
-              if isinstance(item.source, int)}
-    return [transform(condition, lambda part: stored.get(part.id, part) if isinstance(part, plan.Column) else part)
-            for condition in reversed(of.conditions)]
+    stored = {
+        item.column.id: replace(item.column, id=item.source) for item in of.scan.columns if isinstance(item.source, int)
+    }
+    return [
+        transform(condition, lambda part: stored.get(part.id, part) if isinstance(part, plan.Column) else part)
+        for condition in reversed(of.conditions)
+    ]

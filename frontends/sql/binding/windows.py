@@ -1,5 +1,6 @@
 """Windows: OVER, named windows, and frames (ROWS, RANGE or GROUPS BETWEEN two bounds), with PostgreSQL's rules of what
 fits together."""
+
 from __future__ import annotations
 
 from collections.abc import Sequence
@@ -25,10 +26,18 @@ _NUMBERS = (Kind.INT, Kind.FLOAT, Kind.DECIMAL)
 # Bits of PostgreSQL's frameOptions (its parsenodes.h).
 _IS_SPELLED_OUT = 0x1
 _UNITS = {0x2: plan.FrameUnit.RANGE, 0x4: plan.FrameUnit.ROWS, 0x8: plan.FrameUnit.GROUPS}
-_STARTS = {0x20: plan.BoundKind.UNBOUNDED_PRECEDING, 0x200: plan.BoundKind.CURRENT_ROW, 0x800: plan.BoundKind.PRECEDING,
-           0x2000: plan.BoundKind.FOLLOWING}
-_STOPS = {0x100: plan.BoundKind.UNBOUNDED_FOLLOWING, 0x400: plan.BoundKind.CURRENT_ROW,
-          0x1000: plan.BoundKind.PRECEDING, 0x4000: plan.BoundKind.FOLLOWING}
+_STARTS = {
+    0x20: plan.BoundKind.UNBOUNDED_PRECEDING,
+    0x200: plan.BoundKind.CURRENT_ROW,
+    0x800: plan.BoundKind.PRECEDING,
+    0x2000: plan.BoundKind.FOLLOWING,
+}
+_STOPS = {
+    0x100: plan.BoundKind.UNBOUNDED_FOLLOWING,
+    0x400: plan.BoundKind.CURRENT_ROW,
+    0x1000: plan.BoundKind.PRECEDING,
+    0x4000: plan.BoundKind.FOLLOWING,
+}
 _EXCLUDED = {0x8000: "current row", 0x10000: "group", 0x20000: "ties"}
 
 
@@ -75,8 +84,9 @@ def _frame(binder: BaseExpressionBinder, window: Node, keys: Sequence[plan.SortK
     if unit is plan.FrameUnit.GROUPS and not keys:
         raise WindowingError("GROUPS mode requires an ORDER BY clause", position=position)
     if unit is plan.FrameUnit.RANGE and len(keys) != 1 and offsets != [None, None]:
-        raise WindowingError("RANGE with offset PRECEDING/FOLLOWING requires exactly one ORDER BY column",
-                             position=position)
+        raise WindowingError(
+            "RANGE with offset PRECEDING/FOLLOWING requires exactly one ORDER BY column", position=position
+        )
 
     def offset(expression: plan.Expression | None) -> plan.Expression | None:
         if expression is None:
@@ -90,14 +100,23 @@ def _frame(binder: BaseExpressionBinder, window: Node, keys: Sequence[plan.SortK
             elif type_.kind in _NUMBERS and is_untyped(expression):
                 expression = builder.cast(expression, without_parameters(type_))
             elif type_.kind not in _NUMBERS or expression.type.kind not in _NUMBERS:
-                raise FeatureNotSupported("RANGE with offset PRECEDING/FOLLOWING is not supported for column type "
-                                          f"{type_} and offset type {expression.type}", position=position)
+                raise FeatureNotSupported(
+                    "RANGE with offset PRECEDING/FOLLOWING is not supported for column type "
+                    f"{type_} and offset type {expression.type}",
+                    position=position,
+                )
         if isinstance(expression, plan.Literal) and isinstance(expression.value, int) and expression.value < 0:
             raise InvalidPrecedingOrFollowingSize("frame offset must not be negative", position=position)
         return expression
 
-    return plan.Frame(unit, start, offset(offsets[0]), stop, offset(offsets[1]),
-                      next((word for bit, word in _EXCLUDED.items() if bits & bit), ""))
+    return plan.Frame(
+        unit,
+        start,
+        offset(offsets[0]),
+        stop,
+        offset(offsets[1]),
+        next((word for bit, word in _EXCLUDED.items() if bits & bit), ""),
+    )
 
 
 def extract_windows(builder: Builder, tree: plan.Node, parts: Any) -> tuple[plan.Node, Any]:
@@ -114,9 +133,18 @@ def extract_windows(builder: Builder, tree: plan.Node, parts: Any) -> tuple[plan
     parts = tuple(type(part)(substitute(tuple(part), extract)) for part in parts)
     if not calls:
         return tree, parts
-    computed = ComputedColumns(builder)                      # partitions and sort keys, each computed once
-    items = tuple([plan.Item(column, replace(
-        call, partition_by=tuple(map(computed.column, call.partition_by)),
-        order_by=tuple([replace(key, expression=computed.column(key.expression)) for key in call.order_by])))
-        for call, column in calls.items()])
+    computed = ComputedColumns(builder)  # partitions and sort keys, each computed once
+    items = tuple(
+        [
+            plan.Item(
+                column,
+                replace(
+                    call,
+                    partition_by=tuple(map(computed.column, call.partition_by)),
+                    order_by=tuple([replace(key, expression=computed.column(key.expression)) for key in call.order_by]),
+                ),
+            )
+            for call, column in calls.items()
+        ]
+    )
     return plan.Window(computed.below(tree), items), parts

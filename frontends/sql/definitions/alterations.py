@@ -3,6 +3,7 @@
 The actions of one ALTER TABLE run in PostgreSQL's order: first those that drop, then columns and their properties, then
 keys, and last the constraints that may need them.
 """
+
 from __future__ import annotations
 
 import re
@@ -106,11 +107,13 @@ def find(work: Work, name: QualifiedName, if_exists: bool, kind: str = "relation
 
 
 def _wrong_type(name: QualifiedName, kind: str) -> WrongObjectType:
-    return WrongObjectType(f'"{name.name}" is not a {kind.removeprefix("OBJECT_").lower()}', position=name.position,
-                           table=name.name)
+    return WrongObjectType(
+        f'"{name.name}" is not a {kind.removeprefix("OBJECT_").lower()}', position=name.position, table=name.name
+    )
 
 
 # -------------------------------------------------------------------- actions of ALTER TABLE
+
 
 def _action(work: Work, table: int, command: Node) -> list[_Ranked]:
     only(work, command, "subtype", "name", "def", "behavior", "missing_ok")
@@ -134,9 +137,13 @@ def _unsupported(command: Node, kind: str) -> FeatureNotSupported:
 
 def _add_constraint(work: Work, table: int, node: Node) -> _Ranked:
     if "indexname" in node:
-        return _KEY, lambda catalog: ddl.add_key_by_index(catalog, table, node["indexname"], bind_key(
-            work, {name: value for name, value in node.items() if name != "indexname"}))
-    is_for_new_rows = node.get("skip_validation", False)     # NOT VALID: VALIDATE checks the existing ones
+        return _KEY, lambda catalog: ddl.add_key_by_index(
+            catalog,
+            table,
+            node["indexname"],
+            bind_key(work, {name: value for name, value in node.items() if name != "indexname"}),
+        )
+    is_for_new_rows = node.get("skip_validation", False)  # NOT VALID: VALIDATE checks the existing ones
 
     def apply(catalog: Catalog) -> Change:
         bound = bind_constraint(work, work.names_in(catalog), node, x.Columns.of(catalog.table(table)))
@@ -168,8 +175,10 @@ def _add_column(work: Work, table: int, command: Node) -> list[_Ranked]:
     def unless_there(rank: int, add: _Apply) -> _Ranked:
         return rank, lambda catalog: Change(catalog) if was_there else add(catalog)
 
-    return [(_ADD_COLUMN, apply),
-            *(unless_there(*_add_constraint(work, table, item)) for item in own_constraints(node))]
+    return [
+        (_ADD_COLUMN, apply),
+        *(unless_there(*_add_constraint(work, table, item)) for item in own_constraints(node)),
+    ]
 
 
 def _drop(work: Work, table: int, command: Node) -> list[_Ranked]:
@@ -199,8 +208,7 @@ def _default(work: Work, table: int, command: Node) -> list[_Ranked]:
         of = catalog.table(table)
         written = Written.behind_word(work.statement, command["def"])
         bound = x.default(work.queries, written, column_of(of, name).type, name, x.Columns.of(of))
-        return filled.with_sequences(work.names, table,
-                                     Change(ddl.set_default(catalog, table, name, bound)))
+        return filled.with_sequences(work.names, table, Change(ddl.set_default(catalog, table, name, bound)))
 
     return [(_CONSTRAINT, apply)]
 
@@ -212,8 +220,9 @@ def _validate(_work: Work, table: int, command: Node) -> list[_Ranked]:
     def apply(catalog: Catalog) -> Change:
         of = catalog.table(table)
         if name not in constraint_names(of):
-            raise UndefinedObject(f'constraint "{name}" of relation "{of.name}" does not exist', table=of.name,
-                                  constraint=name)
+            raise UndefinedObject(
+                f'constraint "{name}" of relation "{of.name}" does not exist', table=of.name, constraint=name
+            )
         catalog = ddl.set_validity(catalog, table, name, True)
         if any(check.name == name for check in of.checks):
             return Change(catalog, (ValidateCheck(table, name),))
@@ -233,9 +242,21 @@ def _alter_constraint(_work: Work, table: int, command: Node) -> list[_Ranked]:
         if all(key.name != node["conname"] for key in of.foreign_keys):
             kind = WrongObjectType if node["conname"] in constraint_names(of) else UndefinedObject
             raise kind(f'relation "{of.name}" has no foreign key "{node["conname"]}"', table=of.name)
-        return Change(catalog.with_object(replace(of, foreign_keys=tuple([
-            replace(key, is_deferrable=is_deferred or "deferrable" in node, is_deferred=is_deferred)
-            if key.name == node["conname"] else key for key in of.foreign_keys]))))
+        return Change(
+            catalog.with_object(
+                replace(
+                    of,
+                    foreign_keys=tuple(
+                        [
+                            replace(key, is_deferrable=is_deferred or "deferrable" in node, is_deferred=is_deferred)
+                            if key.name == node["conname"]
+                            else key
+                            for key in of.foreign_keys
+                        ]
+                    ),
+                )
+            )
+        )
 
     return [(_OTHER, apply)]
 
@@ -255,50 +276,96 @@ def _enable_triggers(work: Work, table: int, command: Node) -> list[_Ranked]:
     """ENABLE and DISABLE TRIGGER name, ALL or USER."""
     if command["subtype"] == "AT_DisableTrigAll":
         work.notice("foreign keys are still checked: they are no triggers here")
-    return [(_OTHER, partial(ddl.enable_triggers, table=table, name=command.get("name"),
-                             is_enabled=command["subtype"].startswith("AT_Enable")))]
+    return [
+        (
+            _OTHER,
+            partial(
+                ddl.enable_triggers,
+                table=table,
+                name=command.get("name"),
+                is_enabled=command["subtype"].startswith("AT_Enable"),
+            ),
+        )
+    ]
 
 
 def _row_security(_work: Work, table: int, command: Node) -> list[_Ranked]:
     """ENABLE, DISABLE, FORCE and NO FORCE ROW LEVEL SECURITY."""
+
     def apply(catalog: Catalog) -> Change:
         of, action = catalog.table(table), command["subtype"]
         if of.materialized is not None:
             raise WrongObjectType(f'"{of.name}" is a materialized view, which has no row security', table=of.name)
-        return Change(catalog.with_object(
-            replace(of, forces_row_security=action == "AT_ForceRowSecurity") if "Force" in action else
-            replace(of, has_row_security=action == "AT_EnableRowSecurity")))
+        return Change(
+            catalog.with_object(
+                replace(of, forces_row_security=action == "AT_ForceRowSecurity")
+                if "Force" in action
+                else replace(of, has_row_security=action == "AT_EnableRowSecurity")
+            )
+        )
 
     return [(_OTHER, apply)]
 
 
 # How PostgreSQL stores a table, and who owns it: the admin owns all.
 _WITHOUT_EFFECT = {
-    "AT_ChangeOwner", "AT_ClusterOn", "AT_DropCluster", "AT_ReplicaIdentity", "AT_ResetOptions", "AT_SetAccessMethod",
-    "AT_SetCompression", "AT_SetLogged", "AT_SetOptions", "AT_SetStatistics", "AT_SetStorage", "AT_SetTableSpace",
-    "AT_SetUnLogged"}
+    "AT_ChangeOwner",
+    "AT_ClusterOn",
+    "AT_DropCluster",
+    "AT_ReplicaIdentity",
+    "AT_ResetOptions",
+    "AT_SetAccessMethod",
+    "AT_SetCompression",
+    "AT_SetLogged",
+    "AT_SetOptions",
+    "AT_SetStatistics",
+    "AT_SetStorage",
+    "AT_SetTableSpace",
+    "AT_SetUnLogged",
+}
 _ACTIONS: Mapping[str, Callable[[Work, int, Node], list[_Ranked]]] = {
-    "AT_AddColumn": _add_column, "AT_DropColumn": _drop, "AT_DropConstraint": _drop, "AT_ColumnDefault": _default,
+    "AT_AddColumn": _add_column,
+    "AT_DropColumn": _drop,
+    "AT_DropConstraint": _drop,
+    "AT_ColumnDefault": _default,
     "AT_AddIdentity": lambda work, table, command: [(_CONSTRAINT, filled.add_identity(work, table, command))],
     "AT_SetIdentity": lambda work, table, command: [(_CONSTRAINT, filled.set_identity(work, table, command))],
     "AT_DropIdentity": lambda work, table, command: [(_DROP, filled.drop_filling(work, table, command))],
     "AT_DropExpression": lambda work, table, command: [(_DROP, filled.drop_filling(work, table, command))],
     "AT_AddConstraint": lambda work, table, command: [_add_constraint(work, table, command["def"]["Constraint"])],
     "AT_SetNotNull": lambda _, table, command: [
-        (_COLUMN, lambda catalog: ddl.set_not_null(catalog, table, command["name"]))],
+        (_COLUMN, lambda catalog: ddl.set_not_null(catalog, table, command["name"]))
+    ],
     "AT_DropNotNull": lambda _, table, command: [
-        (_DROP, lambda catalog: Change(ddl.drop_not_null(catalog, table, command["name"])))],
+        (_DROP, lambda catalog: Change(ddl.drop_not_null(catalog, table, command["name"])))
+    ],
     "AT_AlterColumnType": lambda work, table, command: [
-        (_TYPE, lambda catalog: change_type(work, catalog, table, command["name"], command["def"]["ColumnDef"]))],
-    **dict.fromkeys(("AT_EnableTrig", "AT_EnableAlwaysTrig", "AT_EnableTrigAll", "AT_EnableTrigUser", "AT_DisableTrig",
-                     "AT_DisableTrigAll", "AT_DisableTrigUser"), _enable_triggers),
+        (_TYPE, lambda catalog: change_type(work, catalog, table, command["name"], command["def"]["ColumnDef"]))
+    ],
+    **dict.fromkeys(
+        (
+            "AT_EnableTrig",
+            "AT_EnableAlwaysTrig",
+            "AT_EnableTrigAll",
+            "AT_EnableTrigUser",
+            "AT_DisableTrig",
+            "AT_DisableTrigAll",
+            "AT_DisableTrigUser",
+        ),
+        _enable_triggers,
+    ),
     "AT_AlterConstraint": _alter_constraint,
-    **dict.fromkeys(("AT_EnableRowSecurity", "AT_DisableRowSecurity", "AT_ForceRowSecurity", "AT_NoForceRowSecurity"),
-                    _row_security),
-    "AT_ValidateConstraint": _validate, "AT_SetRelOptions": _options, "AT_ResetRelOptions": _options}
+    **dict.fromkeys(
+        ("AT_EnableRowSecurity", "AT_DisableRowSecurity", "AT_ForceRowSecurity", "AT_NoForceRowSecurity"), _row_security
+    ),
+    "AT_ValidateConstraint": _validate,
+    "AT_SetRelOptions": _options,
+    "AT_ResetRelOptions": _options,
+}
 
 
 # -------------------------------------------------------------------- RENAME
+
 
 def bind_rename(work: Work, node: Node) -> None:
     """RenameStmt."""
@@ -356,21 +423,37 @@ def _rename_column(catalog: Catalog, table: int, old: str, new: str) -> Catalog:
     def renamed(stored: StoredExpression) -> StoredExpression:
         return with_renamed_column(stored, old, new) if column in columns_of(stored) else stored
 
-    return catalog.with_object(replace(
-        of, columns=tuple(replace(item, generated=item.generated and renamed(item.generated)) for item in of.columns),
-        policies=tuple(with_conditions(policy, renamed) for policy in of.policies),
-        checks=tuple(replace(check, condition=renamed(check.condition)) for check in of.checks),
-        indexes=tuple(replace(index, predicate=index.predicate and renamed(index.predicate), columns=tuple(
-            replace(part, expression=part.expression and renamed(part.expression)) for part in index.columns))
-            for index in of.indexes)))
+    return catalog.with_object(
+        replace(
+            of,
+            columns=tuple(replace(item, generated=item.generated and renamed(item.generated)) for item in of.columns),
+            policies=tuple(with_conditions(policy, renamed) for policy in of.policies),
+            checks=tuple(replace(check, condition=renamed(check.condition)) for check in of.checks),
+            indexes=tuple(
+                replace(
+                    index,
+                    predicate=index.predicate and renamed(index.predicate),
+                    columns=tuple(
+                        replace(part, expression=part.expression and renamed(part.expression)) for part in index.columns
+                    ),
+                )
+                for index in of.indexes
+            ),
+        )
+    )
 
 
 # ALTER TABLE renames views and sequences, too, as in PostgreSQL.
 _RENAMED: dict[str, type | tuple[type, ...]] = {
-    "OBJECT_TABLE": (Table, View, Sequence), "OBJECT_VIEW": View, "OBJECT_MATVIEW": Table, "OBJECT_SEQUENCE": Sequence}
+    "OBJECT_TABLE": (Table, View, Sequence),
+    "OBJECT_VIEW": View,
+    "OBJECT_MATVIEW": Table,
+    "OBJECT_SEQUENCE": Sequence,
+}
 
 
 # -------------------------------------------------------------------- indexes
+
 
 def _alter_index(work: Work, name: QualifiedName, if_exists: bool, commands: list[Node]) -> None:
     table = find_index(work, name, if_exists)
@@ -407,6 +490,7 @@ def find_index(work: Work, name: QualifiedName, if_exists: bool) -> Table | None
 
 
 # -------------------------------------------------------------------- sequences
+
 
 def bind_alter_sequence(work: Work, node: Node) -> None:
     """AlterSeqStmt."""

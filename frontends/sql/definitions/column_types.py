@@ -2,7 +2,8 @@
 
 The statement rewrites all rows in its transaction, unless the new type holds every value of the old one in the same
 form (a longer varchar, bigint for integer, ...). It binds the default, checks and indexes of the column again over the
-new type. It fails if a view or a generated column uses the column. """
+new type. It fails if a view or a generated column uses the column."""
+
 from __future__ import annotations
 
 from msgspec.structs import replace
@@ -37,23 +38,38 @@ def change_type(work: Work, catalog: Catalog, table: int, name: str, node: Node)
     only(work, node, "typeName", "collClause", "raw_default")
     collation = check_collation(node.get("collClause", {}).get("collname", []), node.get("location"))
     if is_serial(node["typeName"]):
-        raise UndefinedObject(f'type "{name_of_type(node["typeName"])}" does not exist',
-                              position=node["typeName"].get("location"))
+        raise UndefinedObject(
+            f'type "{name_of_type(node["typeName"])}" does not exist', position=node["typeName"].get("location")
+        )
     of, queries, type_ = catalog.table(table), work.queries, stored_type(node["typeName"], work.names)
     domain, column = domain_of(node["typeName"], work.names), column_of(of, name)
     require_free_column(catalog, table, name, "alter")
     if trigger := next((trigger for trigger in of.triggers if uses_column(trigger, column.id)), None):
-        raise DependentObjects(f"cannot alter type of a column used in a trigger definition: {trigger.name}; drop it "
-                               "first, and create it again")
+        raise DependentObjects(
+            f"cannot alter type of a column used in a trigger definition: {trigger.name}; drop it "
+            "first, and create it again"
+        )
     is_moved = column.domain != (None if domain is None else domain.id)
-    if is_moved:                                             # the new domain's conditions replace the old one's
-        of = replace(without_domain_checks(of, column), columns=tuple([
-            replace(other, domain=None if domain is None else domain.id) if other is column else other
-            for other in of.columns]))
+    if is_moved:  # the new domain's conditions replace the old one's
+        of = replace(
+            without_domain_checks(of, column),
+            columns=tuple(
+                [
+                    replace(other, domain=None if domain is None else domain.id) if other is column else other
+                    for other in of.columns
+                ]
+            ),
+        )
         catalog, column = catalog.with_object(of), column_of(of, name)
-    after = replace(of, columns=tuple(replace(other, type=type_, default=_default(queries, other, type_),
-                                              collation=collation) if other is column else other
-                                      for other in of.columns))
+    after = replace(
+        of,
+        columns=tuple(
+            replace(other, type=type_, default=_default(queries, other, type_), collation=collation)
+            if other is column
+            else other
+            for other in of.columns
+        ),
+    )
     columns = x.Columns.of(after)
 
     def names_it(expression: StoredExpression | None) -> bool:
@@ -70,7 +86,7 @@ def change_type(work: Work, catalog: Catalog, table: int, name: str, node: Node)
         return replace(part, expression=x.indexed(queries, Written.stored(part.expression), columns))
 
     def rebound_index(index: Index) -> Index:
-        if index.partition is not None:                      # core refuses if its expressions use the column
+        if index.partition is not None:  # core refuses if its expressions use the column
             return index
         predicate = index.predicate
         if predicate is not None and names_it(predicate):
@@ -78,10 +94,11 @@ def change_type(work: Work, catalog: Catalog, table: int, name: str, node: Node)
         return replace(index, columns=tuple(map(rebound_part, index.columns)), predicate=predicate)
 
     try:
-        after = replace(after, checks=tuple(map(rebound_check, of.checks)),
-                        indexes=tuple(map(rebound_index, of.indexes)))
+        after = replace(
+            after, checks=tuple(map(rebound_check, of.checks)), indexes=tuple(map(rebound_index, of.indexes))
+        )
     except QueryError as error:
-        error.position = None                                # it points into their text
+        error.position = None  # it points into their text
         raise
     using = Written.behind_word(work.statement, node["raw_default"]) if "raw_default" in node else None
     change = ddl.change_type(catalog, after, column, _conversion(queries, of, column, type_, using))
@@ -97,12 +114,14 @@ def _default(queries: BaseQueryBinder, column: Column, type_: Type) -> StoredExp
     try:
         return column.default.changed(lambda bound: queries.builder.assign(bound, type_, column.name))
     except QueryError:
-        raise DatatypeMismatch(f'default for column "{column.name}" cannot be cast automatically to type {type_}',
-                               column=column.name) from None
+        raise DatatypeMismatch(
+            f'default for column "{column.name}" cannot be cast automatically to type {type_}', column=column.name
+        ) from None
 
 
-def _conversion(queries: BaseQueryBinder, table: Table, column: Column, type_: Type, using: Written | None
-                ) -> StoredExpression:
+def _conversion(
+    queries: BaseQueryBinder, table: Table, column: Column, type_: Type, using: Written | None
+) -> StoredExpression:
     """The new value of the column, over the old columns of the row."""
     builder = queries.builder
     if using is not None:
@@ -111,5 +130,7 @@ def _conversion(queries: BaseQueryBinder, table: Table, column: Column, type_: T
     try:
         return StoredExpression("", builder.assign(x.plan_column(column), type_, column.name))
     except DatatypeMismatch:
-        raise DatatypeMismatch(f'column "{column.name}" cannot be cast automatically to type {type_}; add USING '
-                               f"{column.name}::{type_}", column=column.name) from None
+        raise DatatypeMismatch(
+            f'column "{column.name}" cannot be cast automatically to type {type_}; add USING {column.name}::{type_}',
+            column=column.name,
+        ) from None

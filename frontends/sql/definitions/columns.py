@@ -2,6 +2,7 @@
 
 A constraint of a column means the same as one of the table that names the column: `own_constraints` converts it.
 """
+
 from __future__ import annotations
 
 from typing import Any
@@ -29,11 +30,20 @@ from phantomdb.plugin.errors import FeatureNotSupported, SyntaxFailure
 
 _COLLATIONS = {"C", "POSIX", "default", "ucs_basic"}
 IDENTITIES = {"a": "always", "d": "by default"}
-_ACTIONS = {"a": Action.NO_ACTION, "r": Action.RESTRICT, "c": Action.CASCADE, "n": Action.SET_NULL,
-            "d": Action.SET_DEFAULT}
+_ACTIONS = {
+    "a": Action.NO_ACTION,
+    "r": Action.RESTRICT,
+    "c": Action.CASCADE,
+    "n": Action.SET_NULL,
+    "d": Action.SET_DEFAULT,
+}
 # They follow a constraint of a column as nodes of their own; in one of the table they are fields.
-_TIMINGS = {"CONSTR_ATTR_DEFERRABLE": ("deferrable", True), "CONSTR_ATTR_NOT_DEFERRABLE": ("deferrable", False),
-            "CONSTR_ATTR_DEFERRED": ("initdeferred", True), "CONSTR_ATTR_IMMEDIATE": ("initdeferred", False)}
+_TIMINGS = {
+    "CONSTR_ATTR_DEFERRABLE": ("deferrable", True),
+    "CONSTR_ATTR_NOT_DEFERRABLE": ("deferrable", False),
+    "CONSTR_ATTR_DEFERRED": ("initdeferred", True),
+    "CONSTR_ATTR_IMMEDIATE": ("initdeferred", False),
+}
 _TIMED = ("deferrable", "initdeferred")
 _OF_COLUMN = ("CONSTR_NULL", "CONSTR_NOTNULL", "CONSTR_DEFAULT", "CONSTR_GENERATED", "CONSTR_IDENTITY")
 
@@ -41,12 +51,14 @@ _OF_COLUMN = ("CONSTR_NULL", "CONSTR_NOTNULL", "CONSTR_DEFAULT", "CONSTR_GENERAT
 def check_collation(names: list[Node], position: int | None = None) -> str:
     """The name of the collation; "" for the default one."""
     if names and names_of(names)[-1] not in _COLLATIONS:
-        raise FeatureNotSupported('collations other than "C" are not supported: text is ordered by code point',
-                                  position=position)
+        raise FeatureNotSupported(
+            'collations other than "C" are not supported: text is ordered by code point', position=position
+        )
     return names_of(names)[-1].replace("default", "") if names else ""
 
 
 # -------------------------------------------------------------------- columns
+
 
 def bind_column(work: Work, node: Node, columns: x.Columns) -> ColumnDefinition:
     """The column of a ColumnDef without the constraints that own_constraints() gives. SyntaxFailure,
@@ -68,8 +80,9 @@ def bind_column(work: Work, node: Node, columns: x.Columns) -> ColumnDefinition:
             nullable.add(kind == "CONSTR_NULL")
             continue
         if values:
-            raise SyntaxFailure(f'multiple default values specified for column "{name}"',
-                                position=item.get("location"), column=name)
+            raise SyntaxFailure(
+                f'multiple default values specified for column "{name}"', position=item.get("location"), column=name
+            )
         if kind == "CONSTR_DEFAULT":
             stops = {other["location"] for other in (collation, *constraints) if "location" in other}
             written = Written.behind_word(work.statement, item["raw_expr"], stops)
@@ -78,11 +91,14 @@ def bind_column(work: Work, node: Node, columns: x.Columns) -> ColumnDefinition:
             written = Written.enclosed(work.statement, item["raw_expr"])
             values["generated"] = x.generated(work.queries, written, type_, name, columns)
         else:
-            values = {"identity": IDENTITIES[item["generated_when"]],
-                      "sequence": SequenceDefinition(**sequence_options(item.get("options", ())).values)}
+            values = {
+                "identity": IDENTITIES[item["generated_when"]],
+                "sequence": SequenceDefinition(**sequence_options(item.get("options", ())).values),
+            }
     if len(nullable) > 1 or (True in nullable and "sequence" in values):
-        raise SyntaxFailure(f'conflicting NULL/NOT NULL declarations for column "{name}"', position=position,
-                            column=name)
+        raise SyntaxFailure(
+            f'conflicting NULL/NOT NULL declarations for column "{name}"', position=position, column=name
+        )
     if (domain := domain_of(node["typeName"], work.names)) is not None:
         values["domain"] = domain.id
         nullable |= set() if domain.is_nullable else {False}
@@ -95,7 +111,7 @@ def own_constraints(node: Node) -> list[Node]:
     """The constraints of a ColumnDef as those of the table. May raise SyntaxFailure."""
     names = [{"String": {"sval": node["colname"]}}]
     constraints: list[Node] = []
-    timed: Node = {}                                         # the constraint that a following DEFERRABLE applies to
+    timed: Node = {}  # the constraint that a following DEFERRABLE applies to
     for item in node.get("constraints", ()):
         constraint = item["Constraint"]
         kind, position = constraint["contype"], constraint.get("location")
@@ -116,11 +132,13 @@ def own_constraints(node: Node) -> list[Node]:
 
 # -------------------------------------------------------------------- constraints
 
-def bind_constraint(work: Work, names: Names, node: Node, columns: x.Columns, own: tuple[int, str] | None = None
-                    ) -> ConstraintDefinition:
+
+def bind_constraint(
+    work: Work, names: Names, node: Node, columns: x.Columns, own: tuple[int, str] | None = None
+) -> ConstraintDefinition:
     """`own`: (schema, name) of a table that is being made, which a foreign key may refer to. FeatureNotSupported,
     UndefinedTable, WrongObjectType, and all errors of expressions.py."""
-    node = {name: value for name, value in node.items() if name != "skip_validation"}        # of existing rows
+    node = {name: value for name, value in node.items() if name != "skip_validation"}  # of existing rows
     kind, name = node["contype"], node.get("conname", "")
     if kind != "CONSTR_FOREIGN" and not work.statement.is_enforced(node.get("location", 0)):
         raise FeatureNotSupported("only a foreign key may be NOT ENFORCED", position=node.get("location"))
@@ -132,8 +150,9 @@ def bind_constraint(work: Work, names: Names, node: Node, columns: x.Columns, ow
         return bind_key(work, node)
     if kind == "CONSTR_FOREIGN":
         return _bind_foreign_key(work, names, node, own)
-    raise FeatureNotSupported(f"{kind.removeprefix('CONSTR_')} constraints are not supported",
-                              position=node.get("location"))
+    raise FeatureNotSupported(
+        f"{kind.removeprefix('CONSTR_')} constraints are not supported", position=node.get("location")
+    )
 
 
 def bind_key(work: Work, node: Node) -> KeyDefinition:
@@ -142,9 +161,14 @@ def bind_key(work: Work, node: Node) -> KeyDefinition:
     pass_over(work, options(node.get("options", ())).values())
     if "including" in node and node["contype"] == "CONSTR_PRIMARY":
         work.notice("INCLUDE has no effect here: rows are stored by their primary key")
-    return KeyDefinition(tuple(names_of(node.get("keys", []))), node.get("conname", ""),
-                         node["contype"] == "CONSTR_PRIMARY", *_timing(node), "nulls_not_distinct" not in node,
-                         tuple(names_of(node.get("including", []))))
+    return KeyDefinition(
+        tuple(names_of(node.get("keys", []))),
+        node.get("conname", ""),
+        node["contype"] == "CONSTR_PRIMARY",
+        *_timing(node),
+        "nulls_not_distinct" not in node,
+        tuple(names_of(node.get("including", []))),
+    )
 
 
 def _timing(node: Node) -> tuple[bool, bool]:
@@ -153,30 +177,53 @@ def _timing(node: Node) -> tuple[bool, bool]:
     return is_deferred or node.get("deferrable", False), is_deferred
 
 
-def _bind_foreign_key(work: Work, names: Names, node: Node, own: tuple[int, str] | None
-                      ) -> ForeignKeyDefinition | ReferenceDefinition:
-    only(work, node, "contype", "conname", "pktable", "fk_attrs", "pk_attrs", "fk_matchtype", "fk_upd_action",
-         "fk_del_action", *_TIMED)
+def _bind_foreign_key(
+    work: Work, names: Names, node: Node, own: tuple[int, str] | None
+) -> ForeignKeyDefinition | ReferenceDefinition:
+    only(
+        work,
+        node,
+        "contype",
+        "conname",
+        "pktable",
+        "fk_attrs",
+        "pk_attrs",
+        "fk_matchtype",
+        "fk_upd_action",
+        "fk_del_action",
+        *_TIMED,
+    )
     name, position, target = node.get("conname", ""), node.get("location"), QualifiedName.of(node["pktable"])
-    paths, target_paths = (tuple(tuple(path.split(MARK)) for path in names_of(node.get(key, [])))
-                           for key in ("fk_attrs", "pk_attrs"))
+    paths, target_paths = (
+        tuple(tuple(path.split(MARK)) for path in names_of(node.get(key, []))) for key in ("fk_attrs", "pk_attrs")
+    )
     if node["fk_matchtype"] == "p" or (node["fk_matchtype"] == "f" and len(paths) > 1):
-        raise FeatureNotSupported("MATCH PARTIAL, and MATCH FULL of several columns, are not supported",
-                                  position=position)
+        raise FeatureNotSupported(
+            "MATCH PARTIAL, and MATCH FULL of several columns, are not supported", position=position
+        )
     is_own = own is not None and own[1] == target.name and own[0] in names.path(target.schema, target.position)
     named = None if is_own else names.find(target.name, target.schema, target.position)
     if isinstance(named, View) and named.partition is not None:
-        raise FeatureNotSupported("a foreign key cannot reference a partition; reference the partitioned table",
-                                  position=position)
+        raise FeatureNotSupported(
+            "a foreign key cannot reference a partition; reference the partitioned table", position=position
+        )
     table = SELF if is_own else names.table(target.name, target.schema, target.position).id
     on_delete, on_update = _ACTIONS[node["fk_del_action"]], _ACTIONS[node["fk_upd_action"]]
     timing = _timing(node)
     if not work.statement.is_enforced(position or 0):
         if {on_delete, on_update} != {Action.NO_ACTION} or any(timing):
-            raise SyntaxFailure("a reference that is not enforced has no actions and is never deferred",
-                                position=position)
+            raise SyntaxFailure(
+                "a reference that is not enforced has no actions and is never deferred", position=position
+            )
         return ReferenceDefinition(paths, table, target_paths, name)
     if any(len(path) > 1 for path in (*paths, *target_paths)):
         raise FeatureNotSupported("a foreign key of a field in a document is NOT ENFORCED", position=position)
-    return ForeignKeyDefinition(tuple(path[0] for path in paths), table, tuple(path[0] for path in target_paths), name,
-                                on_delete, on_update, *timing)
+    return ForeignKeyDefinition(
+        tuple(path[0] for path in paths),
+        table,
+        tuple(path[0] for path in target_paths),
+        name,
+        on_delete,
+        on_update,
+        *timing,
+    )

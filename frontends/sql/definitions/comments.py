@@ -1,4 +1,5 @@
 """COMMENT ON; NULL removes the comment."""
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -50,8 +51,9 @@ def _object(work: Work, kind: str, node: Node) -> CatalogObject | None:
         return existing_function(work, node["ObjectWithArgs"], kind)
     if kind in ("OBJECT_TYPE", "OBJECT_DOMAIN"):
         path = names_of(node["TypeName"]["names"])
-        return find_domain(work, path) if kind == "OBJECT_DOMAIN" else work.names.domain(path) or find_any_type(work,
-                                                                                                                path)
+        return (
+            find_domain(work, path) if kind == "OBJECT_DOMAIN" else work.names.domain(path) or find_any_type(work, path)
+        )
     if kind == "OBJECT_SCHEMA":
         return work.names.schema(text_of(node))
     if kind == "OBJECT_DATABASE":
@@ -90,8 +92,11 @@ def _on_part(work: Work, kind: str, path: list[str], text: str) -> None:
         if kind == "OBJECT_TRIGGER":
             return replace(now, triggers=commented(now.triggers))
         now = replace(now, indexes=commented(now.indexes))
-        return now if kind == "OBJECT_INDEX" else replace(now, checks=commented(now.checks),
-                                                          foreign_keys=commented(now.foreign_keys))
+        return (
+            now
+            if kind == "OBJECT_INDEX"
+            else replace(now, checks=commented(now.checks), foreign_keys=commented(now.foreign_keys))
+        )
 
     parts: tuple[Index | Check | ForeignKey | Trigger, ...]
     parts = table.triggers if kind == "OBJECT_TRIGGER" else (*table.indexes, *table.checks, *table.foreign_keys)

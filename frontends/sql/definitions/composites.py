@@ -1,4 +1,5 @@
 """CREATE TYPE ... AS (fields), and ALTER TYPE ... ADD, DROP, ALTER and RENAME ATTRIBUTE."""
+
 from __future__ import annotations
 
 from functools import partial
@@ -38,8 +39,10 @@ def _type_of(work: Work, column: Node) -> Type:
     only(work, column, "colname", "typeName", "is_local")
     domain = domain_of(column["typeName"], work.names)
     if domain is not None and (domain.checks or not domain.is_nullable):
-        raise FeatureNotSupported(f"fields of domain {domain.name} are not supported: its conditions would not be "
-                                  "tested", position=column.get("location"))
+        raise FeatureNotSupported(
+            f"fields of domain {domain.name} are not supported: its conditions would not be tested",
+            position=column.get("location"),
+        )
     return type_of(column["typeName"], work.names)
 
 
@@ -59,8 +62,13 @@ def bind_create_composite(work: Work, node: Node) -> None:
     for column in (item["ColumnDef"] for item in node.get("coldeflist", ())):
         fields[_new_name(column["colname"], fields)] = _type_of(work, column)
     schema = work.names.creation_schema(name.schema).id
-    work.add(lambda catalog: Change(catalog.with_object(Composite(
-        catalog.new_id(), schema, checked_name(name.name), tuple(fields), tuple(fields.values())))))
+    work.add(
+        lambda catalog: Change(
+            catalog.with_object(
+                Composite(catalog.new_id(), schema, checked_name(name.name), tuple(fields), tuple(fields.values()))
+            )
+        )
+    )
 
 
 def alter_attributes(work: Work, node: Node) -> None:
@@ -93,7 +101,7 @@ def alter_attributes(work: Work, node: Node) -> None:
 
 def rename_attribute(work: Work, relation: Node, old: str, new: str) -> None:
     composite = _existing(work, relation)
-    columns_with(work.names.catalog, composite)              # the texts of views and expressions have the old name
+    columns_with(work.names.catalog, composite)  # the texts of views and expressions have the old name
     if old not in composite.names:
         raise _missing(old, composite)
     names = tuple([_new_name(new, composite.names) if name == old else name for name in composite.names])

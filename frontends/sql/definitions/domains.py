@@ -1,4 +1,5 @@
 """CREATE DOMAIN, ALTER DOMAIN and DROP DOMAIN."""
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -56,8 +57,10 @@ def _check(work: Work, domain: Domain, node: Node) -> Check:
     written = Written.enclosed(work.statement, node["raw_expr"])
     taken = {check.name for check in domain.checks}
     numbered = (f"{domain.name}_check{number or ''}" for number in range(len(taken) + 1))
-    return Check(node.get("conname") or next(name for name in numbered if name not in taken),
-                 x.condition(work.queries, written, _value(domain.type), x.CHECK))
+    return Check(
+        node.get("conname") or next(name for name in numbered if name not in taken),
+        x.condition(work.queries, written, _value(domain.type), x.CHECK),
+    )
 
 
 def bind_alter_domain(work: Work, node: Node) -> None:
@@ -77,8 +80,11 @@ def bind_alter_domain(work: Work, node: Node) -> None:
     elif kind == "C":
         item = node["def"]["Constraint"]
         check = _check(work, domain, item)
-        now(lambda catalog, domain: ddl.add_domain_check(catalog, domain, check,
-                                                      validates="skip_validation" not in item))
+        now(
+            lambda catalog, domain: ddl.add_domain_check(
+                catalog, domain, check, validates="skip_validation" not in item
+            )
+        )
     elif kind == "X":
         if "missing_ok" in node and not any(check.name == node["name"] for check in domain.checks):
             work.notice(f'constraint "{node["name"]}" of domain "{domain.name}" does not exist, skipping')
@@ -87,14 +93,14 @@ def bind_alter_domain(work: Work, node: Node) -> None:
     elif kind == "V":
         now(lambda catalog, domain: ddl.validate_domain(catalog, domain, node["name"]))
     else:
-        raise FeatureNotSupported("ALTER DOMAIN ... SET NOT NULL and DROP NOT NULL are not supported; alter the "
-                                  "columns")
+        raise FeatureNotSupported(
+            "ALTER DOMAIN ... SET NOT NULL and DROP NOT NULL are not supported; alter the columns"
+        )
 
 
 def rename_domain(work: Work, path: list[str], name: str) -> None:
     domain = find_domain(work, path)
-    work.add(lambda catalog: Change(catalog.with_object(
-        replace(catalog.domain(domain.id), name=checked_name(name)))))
+    work.add(lambda catalog: Change(catalog.with_object(replace(catalog.domain(domain.id), name=checked_name(name)))))
 
 
 def drop_domains(work: Work, paths: list[list[str]], if_exists: bool, cascade: bool) -> None:

@@ -1,4 +1,5 @@
 """CREATE TYPE ... AS ENUM, ADD VALUE and RENAME VALUE; RENAME TO and DROP TYPE, also of composite types."""
+
 from __future__ import annotations
 
 from functools import partial

@@ -1,10 +1,11 @@
 """Expressions in definitions: bound over the columns of one table, checked against the rules of their clause, stored.
 
-    DEFAULT                 no column                   evaluated for each row that is written
-    CHECK                   no subquery
-    GENERATED ... STORED    no subquery, immutable      stored, so that it must always be the same for the same row
-    index, partial index    no subquery, immutable
+DEFAULT                 no column                   evaluated for each row that is written
+CHECK                   no subquery
+GENERATED ... STORED    no subquery, immutable      stored, so that it must always be the same for the same row
+index, partial index    no subquery, immutable
 """
+
 from __future__ import annotations
 
 from collections.abc import Iterable
@@ -43,15 +44,38 @@ INDEX = Clause("index expressions", subqueries=False)
 USING = Clause("USING of ALTER COLUMN TYPE", subqueries=False)
 PREDICATE = Clause("index predicates", subqueries=False)
 WHEN = Clause("trigger WHEN conditions", subqueries=False)
-_IMMUTABLE = {GENERATED: "generation expression is not immutable",
-              INDEX: "functions in index expression must be marked IMMUTABLE",
-              PREDICATE: "functions in index predicate must be marked IMMUTABLE"}
+_IMMUTABLE = {
+    GENERATED: "generation expression is not immutable",
+    INDEX: "functions in index expression must be marked IMMUTABLE",
+    PREDICATE: "functions in index predicate must be marked IMMUTABLE",
+}
 # What PostgreSQL takes for STABLE, since settings and the names of things decide there. Here they give the same always,
 # so a generated column may have them; an index over them is refused, as its schema would be there.
-_STABLE_THERE = frozenset({
-    "to_char", "to_date", "to_number", "to_timestamp", "concat", "concat_ws", "format", "array_to_string",
-    "quote_nullable", "to_json", "to_jsonb", "row_to_json", "array_to_json", "json_build_array", "json_build_object",
-    "jsonb_build_array", "jsonb_build_object", "convert", "convert_from", "convert_to", "pg_typeof"})
+_STABLE_THERE = frozenset(
+    {
+        "to_char",
+        "to_date",
+        "to_number",
+        "to_timestamp",
+        "concat",
+        "concat_ws",
+        "format",
+        "array_to_string",
+        "quote_nullable",
+        "to_json",
+        "to_jsonb",
+        "row_to_json",
+        "array_to_json",
+        "json_build_array",
+        "json_build_object",
+        "jsonb_build_array",
+        "jsonb_build_object",
+        "convert",
+        "convert_from",
+        "convert_to",
+        "pg_typeof",
+    }
+)
 _WRITTEN_BY_SETTINGS = frozenset({Kind.DATE, Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.INTERVAL, Kind.ARRAY})
 
 
@@ -60,8 +84,9 @@ class Columns:
 
     def __init__(self, name: str, columns: Iterable[plan.Column], is_flexible: bool = False) -> None:
         listed = list(columns)
-        relation = Relation(name, [(column.name, column) for column in listed],
-                            sources={column.id: column.id for column in listed})
+        relation = Relation(
+            name, [(column.name, column) for column in listed], sources={column.id: column.id for column in listed}
+        )
         document = next((column for column in listed if column.name == FLEXIBLE_FIELDS), None) if is_flexible else None
         if document is not None:
             relation.document, relation.field = document, partial(plan.Field, ANY, document)
@@ -80,8 +105,9 @@ def default(queries: BaseQueryBinder, written: Written, type_: Type, name: str, 
     """DEFAULT of column `name`. FeatureNotSupported, DatatypeMismatch, and all that binding raises."""
     bound = _bound(queries, written, columns, DEFAULT)
     if columns_of(_stored(queries, bound, written, DEFAULT)):
-        raise FeatureNotSupported("cannot use column reference in DEFAULT expression", position=written.position,
-                                  column=name)
+        raise FeatureNotSupported(
+            "cannot use column reference in DEFAULT expression", position=written.position, column=name
+        )
     return _stored(queries, queries.builder.assign(bound, type_, name, written.position), written, DEFAULT)
 
 
@@ -126,8 +152,11 @@ def evaluated(expression: StoredExpression) -> Value:
 def volatility(expression: plan.Expression) -> Volatility:
     """The highest volatility of all functions and conversions in it."""
     volatilities = {_volatility(part) for part in walk(expression)}
-    return next(item for item in (Volatility.VOLATILE, Volatility.STABLE, Volatility.IMMUTABLE)
-                if item in volatilities or item is Volatility.IMMUTABLE)
+    return next(
+        item
+        for item in (Volatility.VOLATILE, Volatility.STABLE, Volatility.IMMUTABLE)
+        if item in volatilities or item is Volatility.IMMUTABLE
+    )
 
 
 def _volatility(part: object) -> Volatility:
@@ -146,8 +175,11 @@ def _is_stable_there(part: object) -> bool:
         return part.type.kind is Kind.TEXT and part.argument.type.kind in _WRITTEN_BY_SETTINGS
     if not isinstance(part, plan.Call):
         return False
-    return part.name in _STABLE_THERE or (part.name == "||" and part.type.kind is Kind.TEXT and any(
-        argument.type.kind in _WRITTEN_BY_SETTINGS for argument in part.arguments))
+    return part.name in _STABLE_THERE or (
+        part.name == "||"
+        and part.type.kind is Kind.TEXT
+        and any(argument.type.kind in _WRITTEN_BY_SETTINGS for argument in part.arguments)
+    )
 
 
 def _bound(queries: BaseQueryBinder, written: Written, columns: Columns, clause: Clause) -> plan.Expression:
@@ -167,6 +199,7 @@ def _stored(queries: BaseQueryBinder, bound: plan.Expression, written: Written, 
 
 def _is_immutable(queries: BaseQueryBinder, bound: plan.Expression, clause: Clause) -> bool:
     """A function that says IMMUTABLE is taken at its word. Any other must be inlined, and its body counts."""
+
     def trusted(part: object) -> object:
         function = queries.names.catalog.get(plan.called_routine(part) or 0)
         if isinstance(part, plan.Call) and isinstance(function, Function) and function.volatility == "immutable":
@@ -178,4 +211,5 @@ def _is_immutable(queries: BaseQueryBinder, bound: plan.Expression, clause: Clau
     whole = transform(bound, trusted)
     parts = list(walk(transform(inlined(queries, (whole, *others)), trusted)))
     return all(_volatility(part) is Volatility.IMMUTABLE for part in parts) and (
-        clause is GENERATED or not any(map(_is_stable_there, parts)))
+        clause is GENERATED or not any(map(_is_stable_there, parts))
+    )

@@ -1,4 +1,5 @@
 """ALTER COLUMN of columns that fill themselves: ADD, SET and DROP IDENTITY, DROP EXPRESSION, DEFAULT nextval()."""
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -24,8 +25,9 @@ def add_identity(work: Work, table: int, command: Node) -> _Apply:
     node = command["def"]["Constraint"]
     schema = work.names.catalog.schema_by_id(work.names.catalog.table(table).schema).name
     sequence = ddl.SequenceDefinition(**sequence_options(node.get("options", ()), schema=schema).values)
-    return lambda catalog: Change(ddl.add_identity(
-        catalog, table, command["name"], IDENTITIES[node["generated_when"]], sequence))
+    return lambda catalog: Change(
+        ddl.add_identity(catalog, table, command["name"], IDENTITIES[node["generated_when"]], sequence)
+    )
 
 
 def set_identity(_work: Work, table: int, command: Node) -> _Apply:
@@ -44,10 +46,13 @@ def set_identity(_work: Work, table: int, command: Node) -> _Apply:
 def _identity_options(command: Node) -> tuple[str, SequenceOptions]:
     """("always", "by default" or "", the sequence's)."""
     items = command["def"]["List"]["items"]
-    when = next((chr(item["DefElem"]["arg"]["Integer"]["ival"]) for item in items
-                 if item["DefElem"]["defname"] == "generated"), "")
+    when = next(
+        (chr(item["DefElem"]["arg"]["Integer"]["ival"]) for item in items if item["DefElem"]["defname"] == "generated"),
+        "",
+    )
     return IDENTITIES.get(when, ""), sequence_options(
-        [item for item in items if item["DefElem"]["defname"] != "generated"], of_sequence=True)
+        [item for item in items if item["DefElem"]["defname"] != "generated"], of_sequence=True
+    )
 
 
 def restarts(work: Work, table: int, commands: list[Node]) -> list[Restart]:
@@ -86,10 +91,19 @@ def with_sequences(names: Names, table: int, change: Change) -> Change:
     if all(column.default is None for column in of.columns):
         return change
     names = Names(change.catalog, names.database.name, names.search_path)
-    columns = tuple([column if (sequence := _sequence_of(names, column)) is None
-                     else replace(column, default=None, sequence=sequence) for column in of.columns])
-    return change if columns == of.columns else change._replace(
-        catalog=change.catalog.with_object(replace(of, columns=columns)))
+    columns = tuple(
+        [
+            column
+            if (sequence := _sequence_of(names, column)) is None
+            else replace(column, default=None, sequence=sequence)
+            for column in of.columns
+        ]
+    )
+    return (
+        change
+        if columns == of.columns
+        else change._replace(catalog=change.catalog.with_object(replace(of, columns=columns)))
+    )
 
 
 def _sequence_of(names: Names, column: Column) -> int | None:

@@ -16,7 +16,8 @@ has no other effect: queries read the other columns from the row.
 
 Schemas for PostgreSQL run: every index is ordered, whatever its method and operator classes. With gin and gist an array
 has an entry for each element. In whole documents and texts these methods find parts, which an ordered index cannot:
-such an index exists only by name, with WHERE false. """
+such an index exists only by name, with WHERE false."""
+
 from __future__ import annotations
 
 from msgspec.structs import replace
@@ -54,8 +55,21 @@ _OF_PARTS = {"gin", "gist"}
 
 def bind_create_index(work: Work, node: Node) -> None:
     """IndexStmt."""
-    only(work, node, "idxname", "relation", "accessMethod", "indexParams", "indexIncludingParams", "options",
-         "whereClause", "unique", "concurrent", "if_not_exists", "nulls_not_distinct")
+    only(
+        work,
+        node,
+        "idxname",
+        "relation",
+        "accessMethod",
+        "indexParams",
+        "indexIncludingParams",
+        "options",
+        "whereClause",
+        "unique",
+        "concurrent",
+        "if_not_exists",
+        "nulls_not_distinct",
+    )
     name, target, method = node.get("idxname", ""), QualifiedName.of(node["relation"]), node["accessMethod"]
     table = work.names.table(target.name, target.schema, target.position)
     if method in ("hnsw", "ivfflat"):
@@ -75,8 +89,10 @@ def bind_create_index(work: Work, node: Node) -> None:
         if "whereClause" in node:
             written = Written.behind_word(work.statement, node["whereClause"])
             predicate = x.condition(work.queries, written, columns, x.PREDICATE)
-        parts = tuple(_bind_part(work, of, columns, item["IndexElem"], index == 0)
-                      for index, item in enumerate(node["indexParams"]))
+        parts = tuple(
+            _bind_part(work, of, columns, item["IndexElem"], index == 0)
+            for index, item in enumerate(node["indexParams"])
+        )
         included = tuple(item["IndexElem"]["name"] for item in node.get("indexIncludingParams", ()))
         # so that queries of documents can use it, too
         has_entries = of.is_flexible and not is_unique and all(part.expression is None for part in parts)
@@ -85,18 +101,33 @@ def bind_create_index(work: Work, node: Node) -> None:
             if not has_entries:
                 predicate = StoredExpression("false", plan.FALSE)
         if method != "btree":
-            work.notice(f"there is no access method {method} here: the index " + (
-                "has no entries; index the fields or expressions that queries search for"
-                if predicate is not None and predicate.bound == plan.FALSE else "is an ordered one"))
+            work.notice(
+                f"there is no access method {method} here: the index "
+                + (
+                    "has no entries; index the fields or expressions that queries search for"
+                    if predicate is not None and predicate.bound == plan.FALSE
+                    else "is an ordered one"
+                )
+            )
         # a dump could not create the extension that such a class needs
         is_searched = any("trgm" in part.operator_class for part in parts)
         if is_searched:
             parts = tuple([replace(part, operator_class="") for part in parts])
-        return create_index(catalog, of.id, IndexDefinition(
-            parts, name or _generated_name(catalog, of, parts), is_unique, "nulls_not_distinct" not in node, predicate,
-            has_entries if is_multi_key is None else is_multi_key, ttl_s,
-            tuple(column.id for column in columns_named(of, included, "index")) if included else (),
-            "btree" if is_searched else method))
+        return create_index(
+            catalog,
+            of.id,
+            IndexDefinition(
+                parts,
+                name or _generated_name(catalog, of, parts),
+                is_unique,
+                "nulls_not_distinct" not in node,
+                predicate,
+                has_entries if is_multi_key is None else is_multi_key,
+                ttl_s,
+                tuple(column.id for column in columns_named(of, included, "index")) if included else (),
+                "btree" if is_searched else method,
+            ),
+        )
 
     work.add(apply)
 
@@ -110,8 +141,10 @@ def _options(work: Work, items: list[Node]) -> tuple[bool | None, float | None]:
     settings = options(items)
     multi_key, expire_after = settings.pop("multi_key", None), settings.pop("expire_after", None)
     pass_over(work, settings.values())
-    return (None if multi_key is None else option_flag(multi_key),
-            None if expire_after is None else expiry(expire_after))
+    return (
+        None if multi_key is None else option_flag(multi_key),
+        None if expire_after is None else expiry(expire_after),
+    )
 
 
 def expiry(option: Node) -> float:
@@ -128,12 +161,15 @@ def _generated_name(catalog: Catalog, table: Table, parts: tuple[IndexColumn, ..
     if not any(part.path for part in parts):
         return ""
     plain = index_column_names(table, parts)
-    shown = ["_".join(map(str, part.path)) if part.path and table.is_flexible else "_".join([own, *map(str, part.path)])
-             for part, own in zip(parts, plain, strict=True)]
+    shown = [
+        "_".join(map(str, part.path)) if part.path and table.is_flexible else "_".join([own, *map(str, part.path)])
+        for part, own in zip(parts, plain, strict=True)
+    ]
     return name_for_relation(catalog, table, shown, "idx")
 
 
 # -------------------------------------------------------------------- columns, fields and expressions
+
 
 def _bind_part(work: Work, table: Table, columns: x.Columns, node: Node, is_first: bool) -> IndexColumn:
     only(work, node, "name", "expr", "collation", "opclass", "opclassopts", "ordering", "nulls_ordering")
@@ -143,7 +179,8 @@ def _bind_part(work: Work, table: Table, columns: x.Columns, node: Node, is_firs
         raise UndefinedObject(f'operator class "{operator_class}" does not exist')
     is_descending = node["ordering"] == "SORTBY_DESC"
     nulls_first = node["nulls_ordering"] == "SORTBY_NULLS_FIRST" or (
-        is_descending and node["nulls_ordering"] == "SORTBY_NULLS_DEFAULT")
+        is_descending and node["nulls_ordering"] == "SORTBY_NULLS_DEFAULT"
+    )
     part = IndexColumn(is_descending=is_descending, nulls_first=nulls_first, operator_class=operator_class)
     expression = node.get("expr", {})
     path = [node["name"]] if "name" in node else names_of(expression.get("ColumnRef", {}).get("fields", []))
@@ -162,9 +199,12 @@ def _field(table: Table, path: list[str], position: int | None) -> tuple[int, tu
     if column is None and table.is_flexible:
         column, path = table.column(FLEXIBLE_FIELDS), [FLEXIBLE_FIELDS, *path]
     if column is None:
-        raise UndefinedColumn(f'column "{path[0]}" does not exist', position=position, column=path[0],
-                              table=table.name)
+        raise UndefinedColumn(f'column "{path[0]}" does not exist', position=position, column=path[0], table=table.name)
     if len(path) > 1 and column.type.kind not in (Kind.JSON, Kind.ANY):
-        raise WrongObjectType(f'column "{path[0]}" is of type {column.type}, which has no fields',
-                              position=position, column=path[0], table=table.name)
+        raise WrongObjectType(
+            f'column "{path[0]}" is of type {column.type}, which has no fields',
+            position=position,
+            column=path[0],
+            table=table.name,
+        )
     return column.id, tuple(path[1:])

@@ -1,4 +1,5 @@
 """CREATE MATERIALIZED VIEW and REFRESH: a table that keeps the query it is filled with."""
+
 from __future__ import annotations
 
 from contextlib import suppress
@@ -20,25 +21,42 @@ def bind_create_materialized(work: Work, node: Node) -> None:
     """CreateTableAsStmt of a materialized view."""
     into = node["into"]
     name = QualifiedName.of(into["rel"])
-    start = next(stop for text, begin, stop in work.statement.tokens
-                 if text.upper() == "AS" and begin > (name.position or 0))
+    start = next(
+        stop for text, begin, stop in work.statement.tokens if text.upper() == "AS" and begin > (name.position or 0)
+    )
     text = work.statement.between(start)
     for ending in ("WITH NO DATA", "WITH DATA"):
         if " ".join(text.upper().split()).endswith(ending):
-            text = text[:text.upper().rindex("WITH")].rstrip()
+            text = text[: text.upper().rindex("WITH")].rstrip()
     definition = view_definition(work.queries, name.name, names_of(into.get("colNames", [])), node["query"], text)
     depends_on = tuple(sorted(tables_of(definition.query) | set(definition.views)))
     bind_create_as(work, {**node, "objtype": "OBJECT_TABLE"})
     work.definition.tag = "SELECT" if "skipData" not in into else "CREATE MATERIALIZED VIEW"
-    if not work.definition.steps:                            # it is there already
+    if not work.definition.steps:  # it is there already
         return
 
     def keep(catalog: Catalog) -> Change:
         table = catalog.find((work.names_in(catalog).creation_schema(name.schema).id,), name.name)
         assert isinstance(table, Table)
-        return Change(catalog.with_object(replace(table, materialized=View(
-            table.id, table.schema, table.name, definition.column_names, definition.column_types, definition.text,
-            definition.query, depends_on), is_populated="skipData" not in into)), created=table.id)
+        return Change(
+            catalog.with_object(
+                replace(
+                    table,
+                    materialized=View(
+                        table.id,
+                        table.schema,
+                        table.name,
+                        definition.column_names,
+                        definition.column_types,
+                        definition.text,
+                        definition.query,
+                        depends_on,
+                    ),
+                    is_populated="skipData" not in into,
+                )
+            ),
+            created=table.id,
+        )
 
     work.add(keep)
 
@@ -57,22 +75,35 @@ def bind_refresh(work: Work, node: Node) -> None:
         # release 799e944 did not bind it again when one of these was replaced
         with suppress(DependentObjects):
             again = with_query_anew(work.names, catalog, table).table(table.id).materialized
-            is_same = again is not None and set(again.depends_on) >= views and set(again.depends_on) <= {
-                *view.depends_on, *[below for number in views for below in catalog.tables_below(number)]}
+            is_same = (
+                again is not None
+                and set(again.depends_on) >= views
+                and set(again.depends_on)
+                <= {*view.depends_on, *[below for number in views for below in catalog.tables_below(number)]}
+            )
             view = again if again is not None and is_same else view
     builder = Builder()
     query = renumbered(view.query, builder.column, work.queries.new_table)
-    assignments = tuple([plan.Assignment(column.id, builder.assign(value, column.type, column.name))
-                         for column, value in zip(table.columns, query.columns, strict=True)])
+    assignments = tuple(
+        [
+            plan.Assignment(column.id, builder.assign(value, column.type, column.name))
+            for column, value in zip(table.columns, query.columns, strict=True)
+        ]
+    )
     if "concurrent" in node and not table.is_populated:
         raise FeatureNotSupported("CONCURRENTLY cannot be used when the materialized view is not populated")
 
     def without_query(catalog: Catalog) -> Change:
         return Change(catalog.with_object(replace(catalog.table(table.id), materialized=None)))
 
-    work.add(without_query)                                  # so that it takes rows
+    work.add(without_query)  # so that it takes rows
     work.definition.steps.append(Clear((table.id,)))
     if "skipData" not in node:
         work.definition.steps.append(Fill(lambda _catalog, _created: plan.Insert(table.id, query.plan, assignments)))
-    work.add(lambda catalog: Change(catalog.with_object(replace(catalog.table(table.id), materialized=view,
-                                                                is_populated="skipData" not in node))))
+    work.add(
+        lambda catalog: Change(
+            catalog.with_object(
+                replace(catalog.table(table.id), materialized=view, is_populated="skipData" not in node)
+            )
+        )
+    )

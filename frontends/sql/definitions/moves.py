@@ -1,4 +1,5 @@
 """SET SCHEMA, and REINDEX."""
+
 from __future__ import annotations
 
 from msgspec.structs import replace

@@ -2,6 +2,7 @@
 
 A clause that no code reads would be ignored in silence: `only` refuses it by its name in SQL.
 """
+
 from __future__ import annotations
 
 from bisect import bisect_left
@@ -22,24 +23,58 @@ if TYPE_CHECKING:
 
 # Fields that the parser sets in every node, and their values if the clause was left out.
 _DEFAULTS = {
-    "location": None, "relationType": None, "inh": True, "is_local": True, "initially_valid": True, "typemod": -1,
-    "behavior": "DROP_RESTRICT", "relpersistence": "p", "defaction": "DEFELEM_UNSPEC", "oncommit": "ONCOMMIT_NOOP",
-    "onCommit": "ONCOMMIT_NOOP", "withCheckOption": "NO_CHECK_OPTION", "accessMethod": "btree"}
+    "location": None,
+    "relationType": None,
+    "inh": True,
+    "is_local": True,
+    "initially_valid": True,
+    "typemod": -1,
+    "behavior": "DROP_RESTRICT",
+    "relpersistence": "p",
+    "defaction": "DEFELEM_UNSPEC",
+    "oncommit": "ONCOMMIT_NOOP",
+    "onCommit": "ONCOMMIT_NOOP",
+    "withCheckOption": "NO_CHECK_OPTION",
+    "accessMethod": "btree",
+}
 _IN_SQL = {
-    "accessMethod": "USING", "authrole": "AUTHORIZATION", "compression": "COMPRESSION",
+    "accessMethod": "USING",
+    "authrole": "AUTHORIZATION",
+    "compression": "COMPRESSION",
     "fk_del_set_cols": "SET NULL or SET DEFAULT of some of the columns",
-    "indexname": "USING INDEX", "indexspace": "USING INDEX TABLESPACE", "inhRelations": "INHERITS",
-    "is_no_inherit": "NO INHERIT", "isconstraint": "CREATE CONSTRAINT TRIGGER", "ofTypename": "OF",
-    "options": "WITH (...)", "partbound": "PARTITION OF", "partspec": "PARTITION BY", "schemaElts": "an object inside",
-    "skip_validation": "NOT VALID", "storage_name": "STORAGE", "tableSpace": "TABLESPACE",
-    "tableSpaceName": "TABLESPACE", "tablespacename": "TABLESPACE", "transitionRels": "REFERENCING",
-    "withCheckOption": "WITH CHECK OPTION"}
-_STORAGE = {"accessMethod", "compression", "indexspace", "storage_name", "tableSpace", "tableSpaceName",
-            "tablespacename"}
-_STORAGE_PARAMETERS = frozenset("""
+    "indexname": "USING INDEX",
+    "indexspace": "USING INDEX TABLESPACE",
+    "inhRelations": "INHERITS",
+    "is_no_inherit": "NO INHERIT",
+    "isconstraint": "CREATE CONSTRAINT TRIGGER",
+    "ofTypename": "OF",
+    "options": "WITH (...)",
+    "partbound": "PARTITION OF",
+    "partspec": "PARTITION BY",
+    "schemaElts": "an object inside",
+    "skip_validation": "NOT VALID",
+    "storage_name": "STORAGE",
+    "tableSpace": "TABLESPACE",
+    "tableSpaceName": "TABLESPACE",
+    "tablespacename": "TABLESPACE",
+    "transitionRels": "REFERENCING",
+    "withCheckOption": "WITH CHECK OPTION",
+}
+_STORAGE = {
+    "accessMethod",
+    "compression",
+    "indexspace",
+    "storage_name",
+    "tableSpace",
+    "tableSpaceName",
+    "tablespacename",
+}
+_STORAGE_PARAMETERS = frozenset(
+    """
     autosummarize buffering deduplicate_items fastupdate fillfactor gin_pending_list_limit log_autovacuum_min_duration
     oids pages_per_range parallel_workers toast_tuple_target user_catalog_table vacuum_index_cleanup
-    vacuum_truncate""".split())
+    vacuum_truncate""".split()
+)
 _BRACKETS = {"(": 1, "[": 1, ")": -1, "]": -1}
 
 
@@ -53,8 +88,10 @@ def only(work: Work, node: Node, *known: str) -> None:
             work.notice(f"{_IN_SQL[name]} has no effect here")
             continue
         position = location_of(value)
-        raise FeatureNotSupported(f"{_IN_SQL.get(name, name)} is not supported",
-                                  position=node.get("location") if position is None else position)
+        raise FeatureNotSupported(
+            f"{_IN_SQL.get(name, name)} is not supported",
+            position=node.get("location") if position is None else position,
+        )
 
 
 def pass_over(work: Work, parameters: Iterable[Node]) -> None:
@@ -85,8 +122,9 @@ class QualifiedName(Struct, frozen=True):
     @classmethod
     def joined(cls, parts: list[str], position: int | None = None) -> QualifiedName:
         if len(parts) > 2:
-            raise FeatureNotSupported(f"cross-database references are not implemented: {'.'.join(parts)}",
-                                      position=position)
+            raise FeatureNotSupported(
+                f"cross-database references are not implemented: {'.'.join(parts)}", position=position
+            )
         return cls(parts[0] if len(parts) > 1 else "", parts[-1], position)
 
 
@@ -94,12 +132,17 @@ def column_of(table: Table, name: str, position: int | None = None) -> Column:
     """Raises UndefinedColumn if there is none."""
     column = table.column(name)
     if column is None:
-        raise UndefinedColumn(f'column "{name}" of relation "{table.name}" does not exist', position=position,
-                              table=table.name, column=name)
+        raise UndefinedColumn(
+            f'column "{name}" of relation "{table.name}" does not exist',
+            position=position,
+            table=table.name,
+            column=name,
+        )
     return column
 
 
 # -------------------------------------------------------------------- options
+
 
 def options(items: Iterable[Node]) -> dict[str, Node]:
     """DefElem nodes by their names. SyntaxFailure: a name occurs twice."""
@@ -117,7 +160,7 @@ def option_text(option: Node) -> str:
     if "arg" not in option:
         return "true"
     kind, value = part(option["arg"])
-    if kind == "TypeName":                                   # a word without quotes
+    if kind == "TypeName":  # a word without quotes
         return names_of(value["names"])[-1]
     if kind == "Boolean":
         return "true" if value.get("boolval") else "false"
@@ -137,12 +180,14 @@ def option_flag(option: Node) -> bool:
     """InvalidParameterValue: the value is neither true nor false."""
     text = option_text(option).lower()
     if text not in ("true", "on", "1", "false", "off", "0"):
-        raise InvalidParameterValue(f'{option["defname"]} requires a Boolean value, not "{text}"',
-                                    position=option.get("location"))
+        raise InvalidParameterValue(
+            f'{option["defname"]} requires a Boolean value, not "{text}"', position=option.get("location")
+        )
     return text in ("true", "on", "1")
 
 
 # -------------------------------------------------------------------- expressions
+
 
 class Written(Struct, frozen=True):
     """An expression and the user's text of it."""
@@ -188,14 +233,14 @@ class Written(Struct, frozen=True):
 
 def with_renamed_column(stored: StoredExpression, old: str, new: str) -> StoredExpression:
     """An expression over one table, after one of its columns was renamed."""
-    if not stored.text:                                      # derived from the bounds of a partition
+    if not stored.text:  # derived from the bounds of a partition
         return stored
     statement = Statement(f"SELECT ({stored.text})")
     starts = [start for _, start, _ in statement.tokens]
     parts = []
     for reference in _references(statement.node):
         names = [field["String"]["sval"] for field in reference["fields"] if "String" in field]
-        if names[-1:] == [old]:                              # the last of the names and dots
+        if names[-1:] == [old]:  # the last of the names and dots
             _, start, stop = statement.tokens[bisect_left(starts, reference["location"]) + 2 * len(names) - 2]
             parts.append((start, stop, quote_ident(new)))
     return replace(stored, text=statement.with_replaced(parts).removeprefix("SELECT (")[:-1])

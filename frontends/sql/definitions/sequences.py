@@ -1,4 +1,5 @@
 """Sequences: the options that CREATE SEQUENCE, ALTER SEQUENCE and identity columns share."""
+
 from __future__ import annotations
 
 from collections.abc import Iterable
@@ -24,7 +25,7 @@ class SequenceOptions(Struct):
     type: Type | None = None
     owner: list[str] | None = None
     is_restarted: bool = False
-    restart: int | None = None                               # the next value; None: the start
+    restart: int | None = None  # the next value; None: the start
 
 
 def sequence_options(items: Iterable[Node], *, of_sequence: bool = False, schema: str = "") -> SequenceOptions:
@@ -33,15 +34,16 @@ def sequence_options(items: Iterable[Node], *, of_sequence: bool = False, schema
     chosen = SequenceOptions()
     for name, option in options(items).items():
         argument, position = option.get("arg", {}), option.get("location")
-        if name in _NUMBERS:                                 # NO MINVALUE has no argument
+        if name in _NUMBERS:  # NO MINVALUE has no argument
             chosen.values[_NUMBERS[name]] = option_integer(option) if argument else None
         elif name == "cycle":
             chosen.values["is_cyclic"] = argument["Boolean"].get("boolval", False)
         elif name == "sequence_name" and not of_sequence:
             names = names_of(argument["List"]["items"])
             if len(names) > 1 and names[:-1] != [schema]:
-                raise FeatureNotSupported("the sequence of a column belongs to the schema of its table",
-                                          position=position)
+                raise FeatureNotSupported(
+                    "the sequence of a column belongs to the schema of its table", position=position
+                )
             chosen.values["name"] = names[-1]
         elif name == "as" and of_sequence:
             chosen.type = type_of(argument["TypeName"])
@@ -64,6 +66,13 @@ def altered(catalog: Catalog, sequence: int, chosen: SequenceOptions) -> Catalog
     if not chosen.values:
         return catalog
     old = catalog.sequence(sequence)
-    settings = {"start": old.start, "increment": old.increment, "minimum": old.minimum, "maximum": old.maximum,
-                "is_cyclic": old.is_cyclic, "cache": old.cache, **chosen.values}
+    settings = {
+        "start": old.start,
+        "increment": old.increment,
+        "minimum": old.minimum,
+        "maximum": old.maximum,
+        "is_cyclic": old.is_cyclic,
+        "cache": old.cache,
+        **chosen.values,
+    }
     return ddl.alter_sequence(catalog, sequence, ddl.SequenceDefinition("sequence", **settings))

@@ -3,6 +3,7 @@
 PostgreSQL's grammar has no such actions of ALTER TABLE. extensions.py turns them into ADD CONSTRAINT ... UNIQUE and
 DROP CONSTRAINT with a name that no user can write.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -22,13 +23,16 @@ def take_clause(node: Node) -> tuple[Node, list[str]]:
     parts = [item["PartitionElem"] for item in clause["partParams"]]
     for part in parts:
         if "name" not in part or "collation" in part:
-            raise FeatureNotSupported("PARTITION BY HASH takes columns; store an expression in a generated column",
-                                      position=part.get("location"))
+            raise FeatureNotSupported(
+                "PARTITION BY HASH takes columns; store an expression in a generated column",
+                position=part.get("location"),
+            )
     return {name: value for name, value in node.items() if name != "partspec"}, [part["name"] for part in parts]
 
 
 def spread(create: Callable[[Catalog], Change], columns: list[str]) -> Callable[[Catalog], Change]:
     """`create`, whose table is spread by these columns, if there are any."""
+
     def apply(catalog: Catalog) -> Change:
         change = create(catalog)
         return change._replace(catalog=set_spread(change.catalog, change.created, columns).catalog)

@@ -8,6 +8,7 @@ a step. Only the query of CREATE TABLE AS may have parameters.
 
 Not in PostgreSQL: CREATE COLLECTION (tables.py), fields and options of an index (indexes.py).
 """
+
 from __future__ import annotations
 
 from collections import Counter
@@ -89,23 +90,39 @@ from phantomdb.plugin.sessions import Notice, Result
 from phantomdb.plugin.values import BIGINT
 
 _RELATIONS: dict[str, type[Table] | type[View] | type[Sequence]] = {
-    "OBJECT_TABLE": Table, "OBJECT_VIEW": View, "OBJECT_SEQUENCE": Sequence, "OBJECT_MATVIEW": Table}
+    "OBJECT_TABLE": Table,
+    "OBJECT_VIEW": View,
+    "OBJECT_SEQUENCE": Sequence,
+    "OBJECT_MATVIEW": Table,
+}
 # The values of options of CREATE DATABASE that say what holds anyway.
 _AS_ALL_DATABASES = {"encoding": ("utf8", "utf-8", "unicode"), "template": ("template0", "template1")}
 _ACCESS = {
-    "CreateRoleStmt": "roles.bind_create_role", "AlterRoleStmt": "roles.bind_alter_role",
-    "AlterRoleSetStmt": "roles.bind_role_setting", "DropRoleStmt": "roles.bind_drop_role",
-    "RenameStmt OBJECT_ROLE": "roles.bind_rename_role", "GrantRoleStmt": "roles.bind_grant_role",
-    "DropOwnedStmt": "roles.bind_drop_owned", "ReassignOwnedStmt": "roles.bind_reassign_owned",
-    "GrantStmt": "grants.bind_grant", "AlterDefaultPrivilegesStmt": "grants.bind_default_privileges",
-    "CreatePolicyStmt": "policies.bind_create_policy", "AlterPolicyStmt": "policies.bind_alter_policy",
-    "RenameStmt OBJECT_POLICY": "policies.bind_rename_policy", "DropStmt OBJECT_POLICY": "policies.bind_drop_policy"}
+    "CreateRoleStmt": "roles.bind_create_role",
+    "AlterRoleStmt": "roles.bind_alter_role",
+    "AlterRoleSetStmt": "roles.bind_role_setting",
+    "DropRoleStmt": "roles.bind_drop_role",
+    "RenameStmt OBJECT_ROLE": "roles.bind_rename_role",
+    "GrantRoleStmt": "roles.bind_grant_role",
+    "DropOwnedStmt": "roles.bind_drop_owned",
+    "ReassignOwnedStmt": "roles.bind_reassign_owned",
+    "GrantStmt": "grants.bind_grant",
+    "AlterDefaultPrivilegesStmt": "grants.bind_default_privileges",
+    "CreatePolicyStmt": "policies.bind_create_policy",
+    "AlterPolicyStmt": "policies.bind_alter_policy",
+    "RenameStmt OBJECT_POLICY": "policies.bind_rename_policy",
+    "DropStmt OBJECT_POLICY": "policies.bind_drop_policy",
+}
 # Words between CREATE and what is created.
 _BETWEEN = {"OR", "REPLACE", "GLOBAL", "LOCAL", "TEMP", "TEMPORARY", "UNLOGGED", "UNIQUE", "RECURSIVE"}
 
 
-def run(sql: BaseSqlSession, statement: Statement, parameters: Parameters,
-        variables: Callable[[Builder], Variables] | None = None) -> Result:
+def run(
+    sql: BaseSqlSession,
+    statement: Statement,
+    parameters: Parameters,
+    variables: Callable[[Builder], Variables] | None = None,
+) -> Result:
     """Binds a definition, and runs all its steps in one transaction. `variables`: of the routine that it is part of."""
     mismatches: Counter[tuple[str, ...]] = Counter()
     types, passed_names = passed_types(parameters) if statement.parameters else ((), ())
@@ -126,14 +143,17 @@ def run(sql: BaseSqlSession, statement: Statement, parameters: Parameters,
         queries.require_moments_used()
         created, count, before = 0, -1, rows.catalog
         while definition.steps:
-            match step := definition.steps.pop(0):           # steps refer to their definition: no cycle may remain
+            match step := definition.steps.pop(0):  # steps refer to their definition: no cycle may remain
                 case ChangeCatalog():
                     created = sql.session.define(rows, partial(_followed, sql, statement, step.apply)).created
                 case Fill():
                     insert = step.insert(rows.catalog, created)
                     require_populated(rows.catalog, tables_of(plan.Query(insert.source, (), ())))
-                    values = queries.variables.values() if queries.variables else parameter_values(
-                        statement.parameters, parameters)
+                    values = (
+                        queries.variables.values()
+                        if queries.variables
+                        else parameter_values(statement.parameters, parameters)
+                    )
                     count = sql.session.executor.execute(insert, rows, values, "").row_count
                 case Clear():
                     for table in step.tables:
@@ -153,17 +173,19 @@ def run(sql: BaseSqlSession, statement: Statement, parameters: Parameters,
     while True:
         try:
             return sql.session.run(work)
-        except FieldMismatch as error:                       # in CREATE TABLE AS
+        except FieldMismatch as error:  # in CREATE TABLE AS
             mismatches[error.label] += 1
 
 
-def _followed(sql: BaseSqlSession, statement: Statement, apply: Callable[[Catalog], Change], catalog: Catalog
-              ) -> Change:
+def _followed(
+    sql: BaseSqlSession, statement: Statement, apply: Callable[[Catalog], Change], catalog: Catalog
+) -> Change:
     """A step, with what follows from it for partitions and for the texts of views."""
     change = partitions.in_step(catalog, apply(catalog))
     _check_temporary(sql, catalog, change.catalog)
     if statement.kind in ("RenameStmt", "AlterObjectSchemaStmt"):
         from phantomdb.frontends.sql.stored_texts import with_new_names
+
         return change._replace(catalog=with_new_names(catalog, change.catalog))
     return change
 
@@ -186,12 +208,18 @@ def _implicit(tag: str, before: Catalog, after: Catalog) -> Iterator[Notice]:
         item, old = after.get(number), before.get(number)
         if isinstance(item, Sequence) and old is None and item.owner is not None:
             table = after.table(item.owner[0])
-            yield Notice(f'{tag} will create implicit sequence "{item.name}" for serial column '
-                         f'"{table.name}.{table.column_by_id(item.owner[1]).name}"', "DEBUG")
+            yield Notice(
+                f'{tag} will create implicit sequence "{item.name}" for serial column '
+                f'"{table.name}.{table.column_by_id(item.owner[1]).name}"',
+                "DEBUG",
+            )
         elif isinstance(item, Table):
             known = {index.id for index in old.indexes} if isinstance(old, Table) else ()
-            yield from (Notice(f'{tag} / UNIQUE will create implicit index "{index.name}" for table "{item.name}"',
-                               "DEBUG") for index in item.indexes if index.is_constraint and index.id not in known)
+            yield from (
+                Notice(f'{tag} / UNIQUE will create implicit index "{index.name}" for table "{item.name}"', "DEBUG")
+                for index in item.indexes
+                if index.is_constraint and index.id not in known
+            )
 
 
 class DefinitionBinder:
@@ -212,10 +240,12 @@ class DefinitionBinder:
         if statement.parameters and kind not in ("CreateTableAsStmt", "SelectStmt"):
             raise UndefinedParameter("a definition takes no parameters; write the value into the text")
         work = Work(self.queries, statement, tag)
-        for text in statement.words(MAX_NAME_BYTES):         # the parser truncates them, as in every statement
+        for text in statement.words(MAX_NAME_BYTES):  # the parser truncates them, as in every statement
             if len(name := text.strip('"').encode()) > MAX_NAME_BYTES:
-                work.notice(f'identifier "{name.decode()}" will be truncated to '
-                            f'"{name[:MAX_NAME_BYTES].decode(errors="ignore")}"')
+                work.notice(
+                    f'identifier "{name.decode()}" will be truncated to '
+                    f'"{name[:MAX_NAME_BYTES].decode(errors="ignore")}"'
+                )
         partitions.bind_for_partition(work, bind)
         return work.definition
 
@@ -227,6 +257,7 @@ def _of_access(what: str | None, kind: str) -> Callable[[Work, Node], None] | No
 
 
 # -------------------------------------------------------------------- schemas, databases, sequences
+
 
 def _create_schema(work: Work, node: Node) -> None:
     only(work, node, "schemaname", "if_not_exists")
@@ -272,9 +303,15 @@ def _create_sequence(work: Work, node: Node) -> None:
         raise SyntaxFailure("RESTART is for ALTER SEQUENCE")
     if (target := free_name(work, node["sequence"], node)) is not None:
         schema, name = target
-        work.add(lambda catalog: ddl.create_sequence(
-            catalog, schema, ddl.SequenceDefinition(name, **chosen.values), chosen.type or BIGINT,
-            sequence_owner(work, catalog, chosen.owner or [])))
+        work.add(
+            lambda catalog: ddl.create_sequence(
+                catalog,
+                schema,
+                ddl.SequenceDefinition(name, **chosen.values),
+                chosen.type or BIGINT,
+                sequence_owner(work, catalog, chosen.owner or []),
+            )
+        )
 
 
 def _alter_owner(work: Work, node: Node) -> None:
@@ -297,6 +334,7 @@ def _alter_owner(work: Work, node: Node) -> None:
 
 
 # -------------------------------------------------------------------- DROP
+
 
 def _drop(work: Work, node: Node) -> None:
     only(work, node, "objects", "removeType", "behavior", "missing_ok", "concurrent")
@@ -342,8 +380,11 @@ def _drop(work: Work, node: Node) -> None:
             continue
         is_strict = isinstance(relation, Table) and not relation.is_flexible
         is_materialized = isinstance(relation, Table) and relation.materialized is not None
-        if not isinstance(relation, _RELATIONS[kind]) or (work.statement.is_collection and is_strict) or (
-                is_materialized is not (kind == "OBJECT_MATVIEW")):
+        if (
+            not isinstance(relation, _RELATIONS[kind])
+            or (work.statement.is_collection and is_strict)
+            or (is_materialized is not (kind == "OBJECT_MATVIEW"))
+        ):
             raise WrongObjectType(f'"{name.name}" is not a {word}', table=name.name)
         ids.append(relation.id)
     if ids:
@@ -365,7 +406,7 @@ def _drop_schema(work: Work, name: str, if_exists: bool, cascade: bool) -> None:
 
 
 def _drop_database(work: Work, node: Node) -> None:
-    only(work, node, "dbname", "missing_ok", "options")      # FORCE is the only option, and no session is in the way
+    only(work, node, "dbname", "missing_ok", "options")  # FORCE is the only option, and no session is in the way
     name = node["dbname"]
     database = work.names.catalog.database(name)
     if database is None:
@@ -379,6 +420,7 @@ def _drop_database(work: Work, node: Node) -> None:
 
 
 # -------------------------------------------------------------------- TRUNCATE
+
 
 def _truncate(work: Work, node: Node) -> None:
     only(work, node, "relations", "restart_seqs", "behavior")
@@ -399,17 +441,20 @@ def _truncate(work: Work, node: Node) -> None:
                 continue
             if node["behavior"] != "DROP_CASCADE":
                 raise FeatureNotSupported(
-                    "cannot truncate a table referenced in a foreign key constraint", table=table.name,
+                    "cannot truncate a table referenced in a foreign key constraint",
+                    table=table.name,
                     constraint=key.name,
                     detail=f'table "{user.name}" references "{table.name}"; truncate it at the same time, or use '
-                           "CASCADE")
+                    "CASCADE",
+                )
             work.notice(f'truncate cascades to table "{user.name}"')
             tables[user.id] = user
             waiting.append(user)
     work.definition.steps += [Fire(tuple(tables), is_after=False), Clear(tuple(tables))]
     if node.get("restart_seqs"):
-        work.definition.steps += [Restart(sequence.id) for table in tables.values()
-                                  for sequence in catalog.owned_sequences(table.id)]
+        work.definition.steps += [
+            Restart(sequence.id) for table in tables.values() for sequence in catalog.owned_sequences(table.id)
+        ]
     work.definition.steps.append(Fire(tuple(tables), is_after=True))
 
 
@@ -422,14 +467,31 @@ def _create_as(work: Work, node: Node) -> None:
 
 _BINDERS: Mapping[str, Callable[[Work, Node], None]] = {
     "CreateStmt": partial(bind_create_table, bind_partition=partitions.bind_create_partition),
-    "CreateTableAsStmt": _create_as, "SelectStmt": bind_select_into,
-    "IndexStmt": bind_create_index, "ViewStmt": bind_create_view, "CreateSeqStmt": _create_sequence,
-    "CreateSchemaStmt": _create_schema, "CreatedbStmt": _create_database, "CreateExtensionStmt": _create_extension,
-    "AlterTableStmt": bind_alter_table, "RenameStmt": bind_rename, "AlterSeqStmt": bind_alter_sequence,
-    "DropStmt": _drop, "DropdbStmt": _drop_database, "CommentStmt": bind_comment, "TruncateStmt": _truncate,
+    "CreateTableAsStmt": _create_as,
+    "SelectStmt": bind_select_into,
+    "IndexStmt": bind_create_index,
+    "ViewStmt": bind_create_view,
+    "CreateSeqStmt": _create_sequence,
+    "CreateSchemaStmt": _create_schema,
+    "CreatedbStmt": _create_database,
+    "CreateExtensionStmt": _create_extension,
+    "AlterTableStmt": bind_alter_table,
+    "RenameStmt": bind_rename,
+    "AlterSeqStmt": bind_alter_sequence,
+    "DropStmt": _drop,
+    "DropdbStmt": _drop_database,
+    "CommentStmt": bind_comment,
+    "TruncateStmt": _truncate,
     "CreateFunctionStmt": bind_create_function,
-    "AlterFunctionStmt": bind_alter_function, "CreateTrigStmt": bind_create_trigger,
-    "CreateDomainStmt": bind_create_domain, "AlterDomainStmt": bind_alter_domain,
-    "CreateEnumStmt": bind_create_type, "AlterEnumStmt": bind_add_value, "AlterOwnerStmt": _alter_owner,
+    "AlterFunctionStmt": bind_alter_function,
+    "CreateTrigStmt": bind_create_trigger,
+    "CreateDomainStmt": bind_create_domain,
+    "AlterDomainStmt": bind_alter_domain,
+    "CreateEnumStmt": bind_create_type,
+    "AlterEnumStmt": bind_add_value,
+    "AlterOwnerStmt": _alter_owner,
     "CompositeTypeStmt": bind_create_composite,
-    "RefreshMatViewStmt": bind_refresh, "AlterObjectSchemaStmt": bind_set_schema, "ReindexStmt": bind_reindex}
+    "RefreshMatViewStmt": bind_refresh,
+    "AlterObjectSchemaStmt": bind_set_schema,
+    "ReindexStmt": bind_reindex,
+}

@@ -1,12 +1,13 @@
 """What binding a definition gives: steps that the session runs in order, in one transaction, and notices for the user.
 
-    for step in definition.steps:
-        ChangeCatalog   change = step.apply(catalog)        the catalog after the step before; then the work on rows
-        Fill            run step.insert(catalog, change.created)
-        Clear           remove all rows of the tables
-        Fire            run their triggers for TRUNCATE
-        Restart         sequences.set(sequence, value, is_called=False)
+for step in definition.steps:
+    ChangeCatalog   change = step.apply(catalog)        the catalog after the step before; then the work on rows
+    Fill            run step.insert(catalog, change.created)
+    Clear           remove all rows of the tables
+    Fire            run their triggers for TRUNCATE
+    Restart         sequences.set(sequence, value, is_called=False)
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable

@@ -1,9 +1,10 @@
 """CREATE TABLE in its forms, and CREATE COLLECTION.
 
-    CREATE TABLE [IF NOT EXISTS] name ( column | constraint | LIKE table [INCLUDING ...] , ... )
-    CREATE TABLE [IF NOT EXISTS] name [(a, b)] AS query [WITH [NO] DATA]        SELECT ... INTO name ...
-    CREATE COLLECTION [IF NOT EXISTS] name [WITH (validator = 'JSON Schema')]
+CREATE TABLE [IF NOT EXISTS] name ( column | constraint | LIKE table [INCLUDING ...] , ... )
+CREATE TABLE [IF NOT EXISTS] name [(a, b)] AS query [WITH [NO] DATA]        SELECT ... INTO name ...
+CREATE COLLECTION [IF NOT EXISTS] name [WITH (validator = 'JSON Schema')]
 """
+
 from __future__ import annotations
 
 import json
@@ -73,8 +74,17 @@ class _TableParts(Struct):
 def bind_create_table(work: Work, node: Node, *, bind_partition: Callable[[Work, Node, int, str], None]) -> None:
     """CreateStmt. `bind_partition` takes PARTITION OF, with the schema and the name."""
     node, hashed = (node, []) if "partbound" in node else take_clause(node)
-    only(work, node, "relation", "tableElts", "if_not_exists", "options", "oncommit", "partspec",
-         *["inhRelations", "partbound"] * ("partbound" in node))
+    only(
+        work,
+        node,
+        "relation",
+        "tableElts",
+        "if_not_exists",
+        "options",
+        "oncommit",
+        "partspec",
+        *["inhRelations", "partbound"] * ("partbound" in node),
+    )
     settings = options(node.get("options", ())).values()
     if (target := free_name(work, node["relation"], node)) is None:
         return
@@ -105,8 +115,9 @@ def read_validator(option: Node) -> str:
         validator = json.dumps(validator_document(option_text(option)))
         compile_validator(validator)
     except (ValueError, TypeError, PhantomError) as error:
-        raise InvalidParameterValue(f"a validator is a JSON Schema, which is a JSON object: {error}", position=position
-                                    ) from None
+        raise InvalidParameterValue(
+            f"a validator is a JSON Schema, which is a JSON object: {error}", position=position
+        ) from None
     return validator
 
 
@@ -138,8 +149,7 @@ def temporary_schema(work: Work) -> int:
     return schema.id
 
 
-def _ending(schema: int, on_commit: str, create: Callable[[Catalog], Change]
-            ) -> Callable[[Catalog], Change]:
+def _ending(schema: int, on_commit: str, create: Callable[[Catalog], Change]) -> Callable[[Catalog], Change]:
     """`create` with the ON COMMIT of its table. InvalidDefinition: the table is not temporary."""
     if on_commit in ("ONCOMMIT_NOOP", "ONCOMMIT_PRESERVE_ROWS"):
         return create
@@ -155,6 +165,7 @@ def _ending(schema: int, on_commit: str, create: Callable[[Catalog], Change]
 
 # -------------------------------------------------------------------- columns and constraints
 
+
 def _create(work: Work, catalog: Catalog, schema: int, name: str, elements: list[tuple[str, Node]]) -> Change:
     names = work.names_in(catalog)
     definition = _TableParts()
@@ -167,10 +178,12 @@ def _create(work: Work, catalog: Catalog, schema: int, name: str, elements: list
             definition.columns.append(bind_column(work, element, columns))
             constraints += own_constraints(element)
     constraints += [element for kind, element in elements if kind == "Constraint"]
-    definition.constraints += [bind_constraint(work, names, constraint, columns, (schema, name))
-                               for constraint in constraints]
-    change = ddl.create_table(catalog, schema, ddl.TableDefinition(name, tuple(definition.columns),
-                                                               tuple(definition.constraints)))
+    definition.constraints += [
+        bind_constraint(work, names, constraint, columns, (schema, name)) for constraint in constraints
+    ]
+    change = ddl.create_table(
+        catalog, schema, ddl.TableDefinition(name, tuple(definition.columns), tuple(definition.constraints))
+    )
     catalog = change.catalog
     for index in definition.indexes:
         added = create_index(catalog, change.created, index)
@@ -211,6 +224,7 @@ def _numbered(names: Names, elements: list[tuple[str, Node]]) -> list[plan.Colum
 
 # -------------------------------------------------------------------- LIKE
 
+
 def _copy(catalog: Catalog, source: Table, bits: int, definition: _TableParts) -> None:
     """Columns of `source` with what the options name. Foreign keys are never copied."""
     options = {name for bit, name in enumerate(_LIKE_OPTIONS) if bits >> bit & 1}
@@ -218,30 +232,54 @@ def _copy(catalog: Catalog, source: Table, bits: int, definition: _TableParts) -
     for column in source.columns:
         definition.columns.append(_copied_column(catalog, column, options, numbers))
     if "CONSTRAINTS" in options:
-        definition.constraints += [CheckDefinition(_renumbered(check.condition, numbers), check.name)
-                                   for check in source.own_checks]
+        definition.constraints += [
+            CheckDefinition(_renumbered(check.condition, numbers), check.name) for check in source.own_checks
+        ]
     if "INDEXES" not in options:
         return
     if not source.has_hidden_key:
-        definition.constraints.append(KeyDefinition(
-            tuple(source.column_by_id(number).name for number in source.primary_key), is_primary=True))
+        definition.constraints.append(
+            KeyDefinition(tuple(source.column_by_id(number).name for number in source.primary_key), is_primary=True)
+        )
     for index in source.indexes:
         if index.is_constraint:
-            definition.constraints.append(KeyDefinition(
-                tuple(source.column_by_id(part.column or 0).name for part in index.columns), "", False,
-                index.is_deferrable, index.is_deferred, index.nulls_distinct))
+            definition.constraints.append(
+                KeyDefinition(
+                    tuple(source.column_by_id(part.column or 0).name for part in index.columns),
+                    "",
+                    False,
+                    index.is_deferrable,
+                    index.is_deferred,
+                    index.nulls_distinct,
+                )
+            )
             continue
-        parts = tuple(replace(part, column=None if part.column is None else numbers[part.column],
-                              expression=None if part.expression is None else _renumbered(part.expression, numbers))
-                      for part in index.columns)
-        definition.indexes.append(IndexDefinition(
-            parts, "", index.is_unique, index.nulls_distinct,
-            None if index.predicate is None else _renumbered(index.predicate, numbers), index.is_multi_key,
-            index.ttl_s, tuple([numbers[number] for number in index.included]), index.method))
+        parts = tuple(
+            replace(
+                part,
+                column=None if part.column is None else numbers[part.column],
+                expression=None if part.expression is None else _renumbered(part.expression, numbers),
+            )
+            for part in index.columns
+        )
+        definition.indexes.append(
+            IndexDefinition(
+                parts,
+                "",
+                index.is_unique,
+                index.nulls_distinct,
+                None if index.predicate is None else _renumbered(index.predicate, numbers),
+                index.is_multi_key,
+                index.ttl_s,
+                tuple([numbers[number] for number in index.included]),
+                index.method,
+            )
+        )
 
 
-def _copied_column(catalog: Catalog, column: Column, options: set[str], numbers: dict[int, int]
-                   ) -> ddl.ColumnDefinition:
+def _copied_column(
+    catalog: Catalog, column: Column, options: set[str], numbers: dict[int, int]
+) -> ddl.ColumnDefinition:
     default = column.default if "DEFAULTS" in options else None
     generated = column.generated if "GENERATED" in options else None
     sequence = None
@@ -249,16 +287,25 @@ def _copied_column(catalog: Catalog, column: Column, options: set[str], numbers:
         of = catalog.sequence(column.sequence)
         sequence = ddl.SequenceDefinition("", of.start, of.increment, of.minimum, of.maximum, of.is_cyclic, of.cache)
     elif column.sequence is not None and not column.identity and "DEFAULTS" in options:
-        of = catalog.sequence(column.sequence)               # serial: the default is the same sequence
+        of = catalog.sequence(column.sequence)  # serial: the default is the same sequence
         default = StoredExpression(f"nextval('{of.name}')", _next_value(catalog, column.sequence))
     return ddl.ColumnDefinition(
-        column.name, column.type, column.is_nullable, default,
-        None if generated is None else _renumbered(generated, numbers), column.identity if sequence else "", sequence,
-        column.comment if "COMMENTS" in options else "", column.domain, column.collation)
+        column.name,
+        column.type,
+        column.is_nullable,
+        default,
+        None if generated is None else _renumbered(generated, numbers),
+        column.identity if sequence else "",
+        sequence,
+        column.comment if "COMMENTS" in options else "",
+        column.domain,
+        column.collation,
+    )
 
 
 def _next_value(catalog: Catalog, sequence: int) -> plan.Expression:
     from phantomdb.plugin.plans import Builder
+
     of = catalog.sequence(sequence)
     builder = Builder()
     return builder.call("nextval", [builder.literal(f"{catalog.schema_by_id(of.schema).name}.{of.name}")])
@@ -272,6 +319,7 @@ def _renumbered(expression: StoredExpression, numbers: dict[int, int]) -> Stored
 
 
 # -------------------------------------------------------------------- AS query
+
 
 def bind_select_into(work: Work, node: Node) -> None:
     """SELECT ... INTO is another spelling of CREATE TABLE AS."""
@@ -294,15 +342,25 @@ def bind_create_as(work: Work, node: Node) -> None:
     names = names_of(into.get("colNames", []))
     if len(names) > len(query.names):
         raise InvalidColumnReference("too many column names were specified", position=location_of(query_node))
-    columns = tuple(ddl.ColumnDefinition(shown, _kept_type(work.names.catalog, query.plan, column))
-                    for shown, column in zip([*names, *query.names[len(names):]], query.columns, strict=True))
+    columns = tuple(
+        ddl.ColumnDefinition(shown, _kept_type(work.names.catalog, query.plan, column))
+        for shown, column in zip([*names, *query.names[len(names) :]], query.columns, strict=True)
+    )
 
     def insert(_catalog: Catalog, created: int) -> plan.Insert:
-        return plan.Insert(created, query.plan, tuple(plan.Assignment(number, column)
-                                                      for number, column in enumerate(query.columns, 1)))
+        return plan.Insert(
+            created,
+            query.plan,
+            tuple(plan.Assignment(number, column) for number, column in enumerate(query.columns, 1)),
+        )
 
-    work.add(_ending(schema, into["onCommit"],
-                     lambda catalog: ddl.create_table(catalog, schema, ddl.TableDefinition(name, columns))))
+    work.add(
+        _ending(
+            schema,
+            into["onCommit"],
+            lambda catalog: ddl.create_table(catalog, schema, ddl.TableDefinition(name, columns)),
+        )
+    )
     if "skipData" in into:
         work.definition.tag = "CREATE TABLE AS"
     else:
@@ -318,5 +376,6 @@ def _kept_type(catalog: Catalog, node: plan.Node, column: plan.Column) -> Type:
     while isinstance(node, (plan.Sort, plan.Limit, plan.Distinct)):
         node = node.input
     is_plain = isinstance(node, plan.Project) and any(
-        item.column == column and isinstance(item.expression, plan.Column) for item in node.items)
+        item.column == column and isinstance(item.expression, plan.Column) for item in node.items
+    )
     return column.type if is_plain or column.type.kind is not Kind.DECIMAL else without_parameters(column.type)

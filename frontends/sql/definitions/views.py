@@ -1,4 +1,5 @@
 """CREATE VIEW. A view keeps its text, and is bound again from it when a view that it uses is replaced."""
+
 from __future__ import annotations
 
 from collections.abc import Iterable
@@ -37,15 +38,16 @@ def bind_create_view(work: Work, node: Node) -> None:
     only(work, node, "view", "aliases", "query", "replace", "options", "withCheckOption")
     name, queries = QualifiedName.of(node["view"]), work.queries
     columns = names_of(node.get("aliases", []))
-    start = next(stop for text, begin, stop in work.statement.tokens
-                 if text.upper() == "AS" and begin > (name.position or 0))
+    start = next(
+        stop for text, begin, stop in work.statement.tokens if text.upper() == "AS" and begin > (name.position or 0)
+    )
     option = "" if node["withCheckOption"] == _NO_CHECK else node["withCheckOption"].partition("_")[0].lower()
     chosen = _with_options(ddl.ViewDefinition("", (), (), "", _NO_QUERY, (), option), node.get("options", ()))
     stop = None
     if node["withCheckOption"] != _NO_CHECK:
         stop = next(begin for text, begin, _ in reversed(work.statement.tokens) if text.upper() == "WITH")
     text = work.statement.between(start, stop)
-    if node["query"]["SelectStmt"].get("withClause", {}).get("location") == -1:              # RECURSIVE VIEW
+    if node["query"]["SelectStmt"].get("withClause", {}).get("location") == -1:  # RECURSIVE VIEW
         quoted = ['"' + column.replace('"', '""') + '"' for column in (name.name, *columns)]
         shown = ", ".join(quoted[1:])
         text = f"WITH RECURSIVE {quoted[0]} ({shown}) AS ({text}) SELECT {shown} FROM {quoted[0]}"
@@ -54,7 +56,8 @@ def bind_create_view(work: Work, node: Node) -> None:
     _require_updatable(definition, location_of(node["query"]))
     temporary = work.names.catalog.schema(work.names.database.id, TEMPORARY_SCHEMA)
     is_temporary = temporary is not None and any(
-        getattr(work.names.catalog.get(number), "schema", None) == temporary.id for number in work.names.used)
+        getattr(work.names.catalog.get(number), "schema", None) == temporary.id for number in work.names.used
+    )
     if is_temporary and node["view"]["relpersistence"] != "t":
         work.notice(f'view "{name.name}" will be a temporary view')
     if (begin := free_name(work, node["view"], node, is_temporary=is_temporary)) is None:
@@ -86,8 +89,9 @@ def _with_options(definition: V, items: Iterable[Node], *, are_reset: bool = Fal
 
 def _require_updatable(view: View | ddl.ViewDefinition, position: int | None = None) -> None:
     if view.check_option and not is_updatable(view.query):
-        raise FeatureNotSupported("WITH CHECK OPTION is supported only on automatically updatable views",
-                                  position=position)
+        raise FeatureNotSupported(
+            "WITH CHECK OPTION is supported only on automatically updatable views", position=position
+        )
 
 
 def alter_view_options(work: Work, view: View, commands: list[Node]) -> None:
@@ -101,19 +105,21 @@ def alter_view_options(work: Work, view: View, commands: list[Node]) -> None:
         if after.is_invoker is view.is_invoker:
             return Change(catalog.with_object(after))
         if any(isinstance(catalog.get(number), View) for number in view.depends_on):
-            changed = _rebound(work.names, catalog, after)   # only its text tells its own tables from those of these
+            changed = _rebound(work.names, catalog, after)  # only its text tells its own tables from those of these
             if changed.view(view.id).column_names != view.column_names:
                 raise DependentObjects(f'the query of view "{view.name}" has other columns by now; replace the view')
         else:
             changed = catalog.with_object(replace(after, query=_read_as(after.query, is_invokers=after.is_invoker)))
-        return with_views_over(work.names, Change(changed, tuple([
-            RebindView(over.id) for over in ddl.views_over(changed, view.id)])))
+        return with_views_over(
+            work.names, Change(changed, tuple([RebindView(over.id) for over in ddl.views_over(changed, view.id)]))
+        )
 
     work.add(apply)
 
 
-def view_definition(queries: BaseQueryBinder, name: str, columns: list[str], node: Node, text: str, *,
-                    is_invoker: bool = False) -> ddl.ViewDefinition:
+def view_definition(
+    queries: BaseQueryBinder, name: str, columns: list[str], node: Node, text: str, *, is_invoker: bool = False
+) -> ddl.ViewDefinition:
     """InvalidColumnReference, and all errors of queries."""
     names = queries.names
     used, names.used, names.keeps_views = names.used, set(), is_invoker
@@ -125,26 +131,46 @@ def view_definition(queries: BaseQueryBinder, name: str, columns: list[str], nod
         names.keeps_views = False
     if len(columns) > len(query.names):
         raise InvalidColumnReference("CREATE VIEW specifies more column names than columns", position=location_of(node))
-    shown, named = (*columns, *query.names[len(columns):]), references(query) if is_invoker else set()
-    reads = tuple([(part.view, tuple([item.stored for item in part.columns if item.column.id in named]))
-                   for part in walk(query) if isinstance(part, plan.ViewScan)]) if is_invoker else ()
+    shown, named = (*columns, *query.names[len(columns) :]), references(query) if is_invoker else set()
+    reads = (
+        tuple(
+            [
+                (part.view, tuple([item.stored for item in part.columns if item.column.id in named]))
+                for part in walk(query)
+                if isinstance(part, plan.ViewScan)
+            ]
+        )
+        if is_invoker
+        else ()
+    )
     if is_invoker:
         query = transform(_read_as(query, is_invokers=True), partial(_view_inlined, queries))
-    return ddl.ViewDefinition(name, shown, tuple(column.type for column in query.columns), text,
-                            plan.Query(query.plan, shown, query.columns), views, is_invoker=is_invoker, reads=reads)
+    return ddl.ViewDefinition(
+        name,
+        shown,
+        tuple(column.type for column in query.columns),
+        text,
+        plan.Query(query.plan, shown, query.columns),
+        views,
+        is_invoker=is_invoker,
+        reads=reads,
+    )
 
 
 def _read_as(query: plan.Query, *, is_invokers: bool) -> plan.Query:
-    return transform(query, lambda part: replace(part, is_invokers=is_invokers) if isinstance(part, plan.Scan)
-                     else part)
+    return transform(
+        query, lambda part: replace(part, is_invokers=is_invokers) if isinstance(part, plan.Scan) else part
+    )
 
 
 def _view_inlined(queries: BaseQueryBinder, part: Any) -> Any:
     if not isinstance(part, plan.ViewScan):
         return part
     query = renumbered(queries.names.catalog.view(part.view).query, queries.builder.column, queries.new_table)
-    return plan.Project(query.plan if part.as_of is None else read_as_of(query.plan, part.as_of),
-                        tuple([plan.Item(item.column, query.columns[item.stored - 1]) for item in part.columns]))
+    return plan.Project(
+        query.plan if part.as_of is None else read_as_of(query.plan, part.as_of),
+        tuple([plan.Item(item.column, query.columns[item.stored - 1]) for item in part.columns]),
+    )
 
 
 def with_views_over(names: Names, change: Change) -> Change:
@@ -153,8 +179,11 @@ def with_views_over(names: Names, change: Change) -> Change:
     for item in change.work:
         if isinstance(item, RebindView):
             over = catalog.relation(item.view)
-            catalog = with_query_anew(names, catalog, over) if isinstance(over, Table) else _rebound(
-                names, catalog, catalog.view(item.view))
+            catalog = (
+                with_query_anew(names, catalog, over)
+                if isinstance(over, Table)
+                else _rebound(names, catalog, catalog.view(item.view))
+            )
         else:
             rest.append(item)
     return change._replace(catalog=catalog, work=tuple(rest))
@@ -177,8 +206,16 @@ def with_query_anew(names: Names, catalog: Catalog, table: Table) -> Catalog:
             raise InvalidColumnReference("its query has other columns now")
     except QueryError as error:
         raise DependentObjects(f'materialized view "{view.name}" would no longer fit: {error}') from error
-    return catalog.with_object(replace(table, materialized=replace(
-        view, query=definition.query, depends_on=tuple(sorted(tables_of(definition.query) | set(definition.views))))))
+    return catalog.with_object(
+        replace(
+            table,
+            materialized=replace(
+                view,
+                query=definition.query,
+                depends_on=tuple(sorted(tables_of(definition.query) | set(definition.views))),
+            ),
+        )
+    )
 
 
 def _bound_again(names: Names, catalog: Catalog, view: View) -> ddl.ViewDefinition:
@@ -186,6 +223,10 @@ def _bound_again(names: Names, catalog: Catalog, view: View) -> ddl.ViewDefiniti
     own, statement = catalog.schema_by_id(view.schema).name, Statement(view.text)
     queries = QueryBinder(Builder(), Names(catalog, names.database.name, [own, *names.search_path]), statement.as_of)
     queries.asks_system_columns = "tableoid" in view.text.lower()
-    return replace(view_definition(queries, view.name, list(view.column_names), statement.node, view.text,
-                                   is_invoker=view.is_invoker),
-                   check_option=view.check_option, is_barrier=view.is_barrier)
+    return replace(
+        view_definition(
+            queries, view.name, list(view.column_names), statement.node, view.text, is_invoker=view.is_invoker
+        ),
+        check_option=view.check_option,
+        is_barrier=view.is_barrier,
+    )

@@ -14,6 +14,7 @@ and adds rows, loops and time of each node; if the vector executor ran it, those
 shows rows, time, and what all sessions read from the storage meanwhile. If the vector executor finds the rows of a
 change, only the whole is measured.
 """
+
 from __future__ import annotations
 
 import time
@@ -47,14 +48,16 @@ def run(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Param
     if statement.kind == "ExecuteStmt":
         statement, parameters = prepared_call(sql, statement, node["query"]["ExecuteStmt"], parameters)
     elif statement.kind not in ("SelectStmt", "InsertStmt", "UpdateStmt", "DeleteStmt", "MergeStmt"):
-        raise FeatureNotSupported("EXPLAIN of a definition or a cursor; explain its query",
-                                  position=location_of(node["query"]))
+        raise FeatureNotSupported(
+            "EXPLAIN of a definition or a cursor; explain its query", position=location_of(node["query"])
+        )
     started = time.perf_counter()
     return sql.bound(statement, parameters, lambda bound: _explained(sql, bound, parameters, options, started))
 
 
-def _explained(sql: BaseSqlSession, bound: BoundStatement, parameters: Any, options: dict[str, str], started: float
-               ) -> Result:
+def _explained(
+    sql: BaseSqlSession, bound: BoundStatement, parameters: Any, options: dict[str, str], started: float
+) -> Result:
     planning_ms = (time.perf_counter() - started) * 1000
     with sql.session.failing():
         bound, parameters = _as_it_runs(sql, bound, parameters)
@@ -63,14 +66,18 @@ def _explained(sql: BaseSqlSession, bound: BoundStatement, parameters: Any, opti
     if "analyze" in options:
         profiles, measured = _measured(sql, bound, parameters)
         measured = {"Planning Time": round(planning_ms, 3), **measured}
-    with context.use(context.StatementContext(catalog=sql.session.catalog)):     # for the names of users' functions
+    with context.use(context.StatementContext(catalog=sql.session.catalog)):  # for the names of users' functions
         root, is_for_rows = _statement(sql, bound.statement, "verbose" in options, profiles)
-    figures: dict[str, Any] = {"Fast Path": fast_paths.described(sql.session, bound, parameters, is_for_rows),
-                               "Executor": _EXECUTORS[is_for_rows], **measured}
+    figures: dict[str, Any] = {
+        "Fast Path": fast_paths.described(sql.session, bound, parameters, is_for_rows),
+        "Executor": _EXECUTORS[is_for_rows],
+        **measured,
+    }
     if options["format"] == "json":
         return result_of(["QUERY PLAN"], [JSON], [([{"Plan": _as_json(root), **figures}],)], "EXPLAIN")
     if options["format"] != "text":
         from phantomdb.frontends.sql.explain.formats import as_xml, as_yaml
+
         spelled = (as_xml if options["format"] == "xml" else as_yaml)({"Plan": _as_json(root), **figures})
         return result_of(["QUERY PLAN"], [TEXT], [(spelled,)], "EXPLAIN")
     lines = [*_lines(root, 0), *(f"{name}: {_figure(name, value)}" for name, value in figures.items())]
@@ -93,8 +100,9 @@ def _options(nodes: list[Node]) -> dict[str, str]:
     options = options_of(nodes, {*_SWITCHES, "format"}, "EXPLAIN")
     form = options.pop("format", "text").lower()
     if form not in ("text", "json", "xml", "yaml"):
-        raise InvalidParameterValue(f'unrecognized value for EXPLAIN option "format": "{form}"',
-                                    position=location_of(nodes))
+        raise InvalidParameterValue(
+            f'unrecognized value for EXPLAIN option "format": "{form}"', position=location_of(nodes)
+        )
     return {"format": form} | {name: value for name, value in options.items() if is_true(value, name)}
 
 
@@ -117,21 +125,28 @@ def _measured(sql: BaseSqlSession, bound: BoundStatement, parameters: Any) -> tu
         session.executor.profiles = None
     elapsed_ms = (time.perf_counter() - started) * 1000
     after = store.stats()
-    return profiles, {"Execution Time": round(elapsed_ms, 3), "Actual Rows": count,
-                      "Blocks Read": after["block_reads"] - before["block_reads"],
-                      "Bytes Read": after["block_read_bytes"] - before["block_read_bytes"]}
+    return profiles, {
+        "Execution Time": round(elapsed_ms, 3),
+        "Actual Rows": count,
+        "Blocks Read": after["block_reads"] - before["block_reads"],
+        "Bytes Read": after["block_read_bytes"] - before["block_read_bytes"],
+    }
 
 
 # -------------------------------------------------------------------- plans
 
-def _statement(sql: BaseSqlSession, statement: plan.Statement, is_verbose: bool, profiles: Sequence[Profile]
-               ) -> tuple[ExplainedNode, bool]:
+
+def _statement(
+    sql: BaseSqlSession, statement: plan.Statement, is_verbose: bool, profiles: Sequence[Profile]
+) -> tuple[ExplainedNode, bool]:
     """(what is shown, whether the row executor runs it)"""
     catalog, engine = sql.session.catalog, sql.session.engine
     tree = Tree(catalog, engine.figures, is_verbose, engine.existing("copies"), partial(groups_of, engine.tables))
-    if isinstance(statement, plan.Steps):                    # one after the other
-        parts = [_statement(sql, part, is_verbose, profiles)[0]
-                 for part in (*(step.statement for step in statement.before), statement.last)]
+    if isinstance(statement, plan.Steps):  # one after the other
+        parts = [
+            _statement(sql, part, is_verbose, profiles)[0]
+            for part in (*(step.statement for step in statement.before), statement.last)
+        ]
         return ExplainedNode("Steps", {}, parts), True
     if isinstance(statement, plan.Query):
         return _query(sql, statement, tree, profiles)
@@ -147,12 +162,14 @@ def _statement(sql: BaseSqlSession, statement: plan.Statement, is_verbose: bool,
     return shown, is_for_rows
 
 
-def _query(sql: BaseSqlSession, query: plan.Query, tree: Tree, profiles: Sequence[Profile], *, is_stored: bool = False
-           ) -> tuple[ExplainedNode, bool]:
+def _query(
+    sql: BaseSqlSession, query: plan.Query, tree: Tree, profiles: Sequence[Profile], *, is_stored: bool = False
+) -> tuple[ExplainedNode, bool]:
     measured = next((profile for profile in profiles if profile.query is query), None)
     if measured is not None and measured.vector is not None:
-        return Operators(sql.session.executor.prepared.of(query, tree.catalog).query, tree.catalog,
-                         measured.ways).tree(measured.vector), False
+        return Operators(sql.session.executor.prepared.of(query, tree.catalog).query, tree.catalog, measured.ways).tree(
+            measured.vector
+        ), False
     if measured is not None and measured.summary is not None:
         return of_rows(measured.summary, is_measured=True), True
     prepared = sql.session.executor.prepared.of(query, tree.catalog)
@@ -166,6 +183,7 @@ def _query(sql: BaseSqlSession, query: plan.Query, tree: Tree, profiles: Sequenc
 
 
 # -------------------------------------------------------------------- forms
+
 
 def _lines(shown: ExplainedNode, depth: int) -> list[str]:
     indent = "" if depth == 0 else " " * (6 * depth - 4)
@@ -189,8 +207,11 @@ def _as_json(shown: ExplainedNode) -> dict[str, Any]:
     if shown.estimated_rows is not None:
         node["Plan Rows"] = round(shown.estimated_rows)
     if shown.actual_rows is not None:
-        node |= {"Actual Rows": shown.actual_rows, "Actual Loops": shown.loops,
-                 "Actual Total Time": round(shown.time_ms, 3)}
+        node |= {
+            "Actual Rows": shown.actual_rows,
+            "Actual Loops": shown.loops,
+            "Actual Total Time": round(shown.time_ms, 3),
+        }
     if shown.inputs:
         node["Plans"] = [_as_json(item) for item in shown.inputs]
     return node

@@ -1,4 +1,5 @@
 """Binds PARTITION BY and FOR VALUES."""
+
 from __future__ import annotations
 
 from msgspec.structs import replace
@@ -56,8 +57,9 @@ def bind_bound(work: Work, partitioning: Partitioning, node: Node) -> Bound:
     types = [part.bound.type for part in partitioning.key]
     if strategy == "list":
         return Bound(listed=tuple(dict.fromkeys(_value(work, item, types[0]) for item in node["listdatums"])))
-    return Bound(low=_point(work, node["lowerdatums"], types, "FROM"),
-                 high=_point(work, node["upperdatums"], types, "TO"))
+    return Bound(
+        low=_point(work, node["lowerdatums"], types, "FROM"), high=_point(work, node["upperdatums"], types, "TO")
+    )
 
 
 def _value(work: Work, node: Node, type_: Type) -> plan.Literal:
@@ -75,7 +77,8 @@ def _point(work: Work, nodes: list[Node], types: list[Type], word: str) -> tuple
         if isinstance(value, plan.Literal) and value.value is None:
             raise InvalidObjectDefinition("cannot specify NULL in range bound")
         if point and isinstance(point[-1], str) and value != point[-1]:
-            raise DatatypeMismatch(f"every bound following {point[-1]} must also be {point[-1]}",
-                                   position=location_of(node))
+            raise DatatypeMismatch(
+                f"every bound following {point[-1]} must also be {point[-1]}", position=location_of(node)
+            )
         point.append(value)
     return tuple(point)

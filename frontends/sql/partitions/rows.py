@@ -1,4 +1,5 @@
 """What statements on rows need of partitions: which one a row is in, and that COPY puts no others into one."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -28,15 +29,20 @@ def table_oid(catalog: Catalog, number: int, columns: Sequence[plan.Expression])
         return plan.Literal(OID, oid(number))
     branches = tuple([(partition_condition(catalog, leaf), plan.Literal(OID, oid(leaf))) for leaf in leaves])
     by_id = dict(zip([column.id for column in root_of(catalog, number).columns], columns, strict=True))
-    return transform(plan.Case(OID, branches, plan.Literal(OID, None)),
-                     lambda part: by_id[part.id] if isinstance(part, plan.Column) else part)
+    return transform(
+        plan.Case(OID, branches, plan.Literal(OID, None)),
+        lambda part: by_id[part.id] if isinstance(part, plan.Column) else part,
+    )
 
 
 @lru_cache(maxsize=16)
 def _oid_of_rows(catalog: Catalog, table: int) -> Evaluator:
     columns = [plan.Column(column.type, column.id) for column in catalog.table(table).columns]
-    return compile_expression(table_oid(catalog, table, columns),
-                              {column.id: position for position, column in enumerate(columns)}, EvaluationContext())
+    return compile_expression(
+        table_oid(catalog, table, columns),
+        {column.id: position for position, column in enumerate(columns)},
+        EvaluationContext(),
+    )
 
 
 def partition_holding(catalog: Catalog, root: Table, row: Sequence[Value]) -> Relation:
@@ -44,12 +50,16 @@ def partition_holding(catalog: Catalog, root: Table, row: Sequence[Value]) -> Re
     return catalog.relation(id_of(_oid_of_rows(catalog, root.id)(row) or 0) or root.id)
 
 
-def checked(catalog: Catalog, view: View, root: Table, types: Mapping[str, Type], batches: Iterator[Batch]
-            ) -> Iterator[Batch]:
+def checked(
+    catalog: Catalog, view: View, root: Table, types: Mapping[str, Type], batches: Iterator[Batch]
+) -> Iterator[Batch]:
     """The batches of a COPY into a partition; `types`: of their columns. CheckViolation: a row is not one of it."""
     condition = partition_condition(catalog, view.id)
-    positions = {column.id: position for position, name in enumerate(types)
-                 if (column := root.column(name) or root.column(name.lower())) is not None}
+    positions = {
+        column.id: position
+        for position, name in enumerate(types)
+        if (column := root.column(name) or root.column(name.lower())) is not None
+    }
     if not facts(condition).columns <= positions.keys():
         raise FeatureNotSupported(f'COPY into the partition "{view.name}" needs the columns of the partition key')
     holds = compile_expression(condition, positions, EvaluationContext())

@@ -3,6 +3,7 @@
 A statement that is written for tables, such as CREATE INDEX or ADD CONSTRAINT, is bound in a catalog in which the
 partition that it names is a table; its steps are then applied to the partition.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -65,8 +66,14 @@ def _with_hash(catalog: Catalog, number: int) -> Catalog:
     if not isinstance(table, Table) or table.partitioning is not None or not table.spread_by or table.is_flexible:
         return catalog
     columns = map(table.column_by_id, table.spread_by)
-    return catalog.with_object(replace(table, partitioning=Partitioning("hash", tuple([
-        StoredExpression(column.name, plan_column(column)) for column in columns]))))
+    return catalog.with_object(
+        replace(
+            table,
+            partitioning=Partitioning(
+                "hash", tuple([StoredExpression(column.name, plan_column(column)) for column in columns])
+            ),
+        )
+    )
 
 
 def _attached(work: Work, catalog: Catalog, parent: int, table: int, bound: Node) -> Change:
@@ -86,13 +93,31 @@ def bind_create_partition(work: Work, node: Node, schema: int, name: str) -> Non
         for column in (element for kind, element in elements if kind == "ColumnDef"):
             kinds = {item["Constraint"]["contype"] for item in column.get("constraints", ())}
             if kinds & {"CONSTR_DEFAULT", "CONSTR_GENERATED", "CONSTR_IDENTITY"}:
-                raise FeatureNotSupported("a partition has the defaults of the partitioned table",
-                                          position=column.get("location"))
+                raise FeatureNotSupported(
+                    "a partition has the defaults of the partitioned table", position=column.get("location")
+                )
             not_null |= {column_of(root, column["colname"]).id} if "CONSTR_NOTNULL" in kinds else set()
-        columns = tuple([replace(column, is_nullable=column.is_nullable and column.id not in not_null, sequence=None,
-                                 identity="", comment="") for column in root.columns])
-        table = Table(catalog.new_id(), schema, name, columns, (ROW_ID,), tuple([column.id for column in columns]),
-                      root.next_column_id)
+        columns = tuple(
+            [
+                replace(
+                    column,
+                    is_nullable=column.is_nullable and column.id not in not_null,
+                    sequence=None,
+                    identity="",
+                    comment="",
+                )
+                for column in root.columns
+            ]
+        )
+        table = Table(
+            catalog.new_id(),
+            schema,
+            name,
+            columns,
+            (ROW_ID,),
+            tuple([column.id for column in columns]),
+            root.next_column_id,
+        )
         change = Change(with_constraints(work, catalog.with_object(table), table.id, elements), created=table.id)
         if "partspec" in node:
             change = partitioned(work, node["partspec"], change)
@@ -107,8 +132,9 @@ def bind_partition_command(work: Work, node: Node, command: Node) -> None:
     if node["objtype"] == "OBJECT_INDEX":  # an index like its parent's has become a part of it already
         parent, own = (_index(work.names, QualifiedName.of(item)) for item in (node["relation"], body["name"]))
         if own.parent != parent.oid:
-            raise InvalidObjectDefinition(f'cannot attach index "{own.index.name}" as a partition of index '
-                                          f'"{parent.index.name}"')
+            raise InvalidObjectDefinition(
+                f'cannot attach index "{own.index.name}" as a partition of index "{parent.index.name}"'
+            )
         return
     above, number = _relation(work, node["relation"]), _relation(work, body["name"])
     name, partition = body["name"]["relname"], partition_of(work.names.catalog, number)
@@ -125,8 +151,12 @@ def bind_partition_command(work: Work, node: Node, command: Node) -> None:
 
 def _index(names: Names, name: QualifiedName) -> IndexEntry:
     entries = directory(names.catalog, names.database.name).indexes.values()
-    found = (entry for schema in names.path(name.schema) for entry in entries
-             if entry.index.name == name.name and entry.table.schema == schema)
+    found = (
+        entry
+        for schema in names.path(name.schema)
+        for entry in entries
+        if entry.index.name == name.name and entry.table.schema == schema
+    )
     if (entry := next(found, None)) is None:
         raise UndefinedTable(f'relation "{name}" does not exist', position=name.position)
     return entry
@@ -138,6 +168,7 @@ def drop_partition(work: Work, number: int, cascade: bool) -> None:
 
 # -------------------------------------------------------------------- statements that are written for tables
 
+
 def _named_partition(names: Names, kind: str, node: Node) -> int | None:
     """The partition that the statement alters, or one of whose parts."""
     what = node.get("objtype") or node.get("removeType") or node.get("renameType") or "OBJECT_TABLE"
@@ -146,8 +177,9 @@ def _named_partition(names: Names, kind: str, node: Node) -> int | None:
         if any("PartitionCmd" in item["AlterTableCmd"].get("def", ()) for item in node.get("cmds", ())):
             return None
         path = [node["relation"].get("schemaname", ""), node["relation"]["relname"]]
-    elif "List" in objects_[0] and (kind == "CommentStmt" or (kind == "DropStmt" and what in (
-            "OBJECT_INDEX", "OBJECT_TRIGGER"))):
+    elif "List" in objects_[0] and (
+        kind == "CommentStmt" or (kind == "DropStmt" and what in ("OBJECT_INDEX", "OBJECT_TRIGGER"))
+    ):
         path = ["", *names_of(objects_[0]["List"]["items"])]
         path = path[:-1] if what in ("OBJECT_COLUMN", "OBJECT_TABCONSTRAINT", "OBJECT_TRIGGER") else path
     else:
@@ -156,9 +188,10 @@ def _named_partition(names: Names, kind: str, node: Node) -> int | None:
         return None
     if what == "OBJECT_INDEX":
         _, index = names.catalog.find_index(names.path(path[-2]), path[-1]) or (None, None)
-        if index is None and any(isinstance(item, Table) and item.partitioning
-                                 for item in names.catalog.objects.values()):
-            with suppress(UndefinedTable):                   # it is stored in the root's schema, and shown in its own
+        if index is None and any(
+            isinstance(item, Table) and item.partitioning for item in names.catalog.objects.values()
+        ):
+            with suppress(UndefinedTable):  # it is stored in the root's schema, and shown in its own
                 index = _index(names, QualifiedName(*path[-2:])).index
         return None if index is None else index.partition
     relation = names.catalog.find(names.path(path[-2]), path[-1])
@@ -175,8 +208,12 @@ def bind_for_partition(work: Work, bind: Callable[[Work, Node], None]) -> None:
         _require_own_triggers(work.names.catalog, number, item["AlterTableCmd"])
     work.names = work.queries.names = work.names_in(ddl.with_table_for(work.names.catalog, number))
     bind(work, node)
-    work.definition.steps = [ChangeCatalog(partial(ddl.altered, number=number, apply=step.apply))
-                             if isinstance(step, ChangeCatalog) else step for step in work.definition.steps]
+    work.definition.steps = [
+        ChangeCatalog(partial(ddl.altered, number=number, apply=step.apply))
+        if isinstance(step, ChangeCatalog)
+        else step
+        for step in work.definition.steps
+    ]
 
 
 def _require_own_triggers(catalog: Catalog, number: int, command: Node) -> None:
@@ -184,20 +221,31 @@ def _require_own_triggers(catalog: Catalog, number: int, command: Node) -> None:
     is_one = command["subtype"] in ("AT_EnableTrig", "AT_DisableTrig")
     for name in ddl.inherited_triggers(catalog, number):
         if command["name"] == name if is_one else command["subtype"] in ("AT_DisableTrigAll", "AT_DisableTrigUser"):
-            raise FeatureNotSupported(f'trigger "{name}" cannot be enabled or disabled for one partition; alter the '
-                                      "table that declares it")
+            raise FeatureNotSupported(
+                f'trigger "{name}" cannot be enabled or disabled for one partition; alter the table that declares it'
+            )
 
 
 def in_step(before: Catalog, change: Change) -> Change:
     """After any step: a partitioned table that it has altered passes that on to its partitions."""
     for number in list(change.catalog.objects.differences(before.objects)):
         old, new = before.get(number), change.catalog.get(number)
-        if new is None and (partition := partition_of(before, number)) and change.catalog.get(partition.root) and (
-                not any(isinstance(item, TransferRows) for item in change.work)):
-            raise DependentObjects(f'this would drop the partition "{before.relation(number).name}" without its rows; '
-                                   "drop the partition, or the column that is concerned, first")
-        if isinstance(old, Table) and isinstance(new, Table) and new.partitioning is not None and (
-                ddl.declarations_of(old) != ddl.declarations_of(new)):
+        if (
+            new is None
+            and (partition := partition_of(before, number))
+            and change.catalog.get(partition.root)
+            and (not any(isinstance(item, TransferRows) for item in change.work))
+        ):
+            raise DependentObjects(
+                f'this would drop the partition "{before.relation(number).name}" without its rows; '
+                "drop the partition, or the column that is concerned, first"
+            )
+        if (
+            isinstance(old, Table)
+            and isinstance(new, Table)
+            and new.partitioning is not None
+            and (ddl.declarations_of(old) != ddl.declarations_of(new))
+        ):
             ddl.require_same_types(old, new)
             after = ddl.in_step(change.catalog, number)
             change = change._replace(catalog=after.catalog, work=(*change.work, *after.work))

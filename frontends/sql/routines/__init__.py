@@ -1,8 +1,8 @@
 """Functions, procedures, triggers and DO, in LANGUAGE sql and plpgsql.
 
-    definitions.py, triggers.py     CREATE, ALTER and DROP; replacing.py: what follows when a function changes
-    calls.py, overloads.py          a call in a statement; bodies.py: the stored text of a function
-    inlining.py                     calls that a plan does better without
-    run.py                          runs a routine: parse.py reads its body, statements.py makes closures of it
-    embedded.py                     the SQL in a body, planned once; frame.py: its variables
+definitions.py, triggers.py     CREATE, ALTER and DROP; replacing.py: what follows when a function changes
+calls.py, overloads.py          a call in a statement; bodies.py: the stored text of a function
+inlining.py                     calls that a plan does better without
+run.py                          runs a routine: parse.py reads its body, statements.py makes closures of it
+embedded.py                     the SQL in a body, planned once; frame.py: its variables
 """

@@ -1,4 +1,5 @@
 """The language and the text of a stored function, whichever release has stored it."""
+
 from __future__ import annotations
 
 from functools import lru_cache
@@ -24,8 +25,14 @@ def _of_block(block: str) -> tuple[str, str]:
     if len(inner) != len(block) - len("BEGIN ; RETURN; END"):
         return "plpgsql", block
     texts = [statement.text.removeprefix("RETURN QUERY ") for statement in split(inner)]
-    text = "; ".join([text.removeprefix("PERFORM * FROM (").removesuffix(") AS _")
-                      if text.startswith("PERFORM * FROM (") else text for text in texts])
+    text = "; ".join(
+        [
+            text.removeprefix("PERFORM * FROM (").removesuffix(") AS _")
+            if text.startswith("PERFORM * FROM (")
+            else text
+            for text in texts
+        ]
+    )
     try:
         return ("plpgsql", block) if any(statement.is_select_into for statement in split(text)) else ("sql", text)
     except QueryError:

@@ -1,5 +1,6 @@
 """Binds the calls of users' functions. A plan names the function by its id, so a view or a default that stores the plan
 always runs the function's newest body (core/functions/routines.py)."""
+
 from __future__ import annotations
 
 from phantomdb.frontends.sql.binding import clauses as c
@@ -45,10 +46,12 @@ def bind_procedure(binder: BaseExpressionBinder, call: Node) -> tuple[Invocation
     if not invocation.function.is_procedure:
         raise WrongObjectType(f"{invocation.function.name} is not a procedure; call it by SELECT", position=position)
     _require_execute(binder, invocation.function)
-    items = tuple([plan.Item(binder.builder.column(value.type), value)
-                   for value in invocation.arguments or [plan.TRUE]])
-    return invocation, plan.Query(plan.Project(plan.Values((), ((),)), items), ("",) * len(items),
-                                  tuple([item.column for item in items]))
+    items = tuple(
+        [plan.Item(binder.builder.column(value.type), value) for value in invocation.arguments or [plan.TRUE]]
+    )
+    return invocation, plan.Query(
+        plan.Project(plan.Values((), ((),)), items), ("",) * len(items), tuple([item.column for item in items])
+    )
 
 
 def _function(binder: BaseExpressionBinder, call: Node) -> Invocation | None:

@@ -1,9 +1,12 @@
 """The names of errors in RAISE and EXCEPTION WHEN, from PostgreSQL's manual, appendix A."""
+
 from __future__ import annotations
 
 from phantomdb.plugin.errors import UndefinedObject
 
-_SQLSTATES = {item[6:]: item[:5] for item in """
+_SQLSTATES = {
+    item[6:]: item[:5]
+    for item in """
     03000=sql_statement_not_yet_complete 08000=connection_exception 08003=connection_does_not_exist
     08006=connection_failure 08001=sqlclient_unable_to_establish_sqlconnection
     08004=sqlserver_rejected_establishment_of_sqlconnection 08007=transaction_resolution_unknown
@@ -72,8 +75,9 @@ _SQLSTATES = {item[6:]: item[:5] for item in """
     57P05=idle_session_timeout 58000=system_error 58030=io_error 58P01=undefined_file 58P02=duplicate_file
     72000=snapshot_too_old F0000=config_file_error F0001=lock_file_exists P0000=plpgsql_error P0001=raise_exception
     P0002=no_data_found P0003=too_many_rows P0004=assert_failure XX000=internal_error XX001=data_corrupted
-    XX002=index_corrupted""".split()}
-_NOT_OTHERS = ("57014", "P0004")         # query_canceled and assert_failure must be named
+    XX002=index_corrupted""".split()
+}
+_NOT_OTHERS = ("57014", "P0004")  # query_canceled and assert_failure must be named
 
 
 def sqlstate_of(condition: str) -> str:

@@ -1,4 +1,5 @@
 """DECLARE: the types that variables are declared with, and their first values."""
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -18,7 +19,7 @@ from phantomdb.plugin.errors import (
 )
 from phantomdb.plugin.values import TEXT, Type, array, composed
 
-Declared = tuple[Type | None, int | None]                    # a type, and its domain; None: a record
+Declared = tuple[Type | None, int | None]  # a type, and its domain; None: a record
 _Resolve = Callable[[Names], Declared]
 
 
@@ -26,8 +27,9 @@ def is_record(declaration: Declaration) -> bool:
     return declaration.type.lower() == "record"
 
 
-def declaring(declaration: Declaration, variable: Variable, namespace: Namespace, checked: list[_Resolve]
-              ) -> Callable[[Frame], None]:
+def declaring(
+    declaration: Declaration, variable: Variable, namespace: Namespace, checked: list[_Resolve]
+) -> Callable[[Frame], None]:
     """What entering its block does for a variable. Adds the look-up of its type to `checked`. SyntaxFailure,
     NullValueNotAllowed."""
     if declaration.is_required and not declaration.default:
@@ -43,6 +45,7 @@ def declaring(declaration: Declaration, variable: Variable, namespace: Namespace
             frame.assign(target, *default.value(frame))
         elif domain is not None:
             frame.assign(target, None, TEXT)
+
     return declare
 
 
@@ -72,11 +75,13 @@ def _type(declaration: Declaration, namespace: Namespace, checked: list[_Resolve
                 return of_table(frame)
             row, position = frame.field(variable, field)
             return _listed((row.types[position], None), is_array)
+
         return of_field
     if mark == "type" and len(path) == 1:
         raise UndefinedColumn(f'variable "{path[0]}" does not exist')
-    return _cached(lambda names: _listed(column_type(names, path) if mark == "type" else _row(names, path), is_array),
-                   checked)
+    return _cached(
+        lambda names: _listed(column_type(names, path) if mark == "type" else _row(names, path), is_array), checked
+    )
 
 
 def _value(text: str, kind: str) -> Node:
@@ -109,4 +114,5 @@ def _cached(resolve: _Resolve, checked: list[_Resolve]) -> Callable[[Frame], Dec
         if last[0] != key:
             last = known = key, resolve(frame.sql.names())
         return last[1]
+
     return find

@@ -1,4 +1,5 @@
 """CREATE, ALTER and DROP of functions and procedures."""
+
 from __future__ import annotations
 
 from collections.abc import Sequence
@@ -50,15 +51,30 @@ from phantomdb.plugin.values import BIGINT, REGCLASS, TEXT, VOID, Type
 KINDS = {"OBJECT_FUNCTION": "function", "OBJECT_PROCEDURE": "procedure", "OBJECT_ROUTINE": ""}
 _NO_EFFECT = {"parallel", "cost", "rows", "leakproof", "support", "window"}
 _MODES = {"DEFAULT": "i", "IN": "i", "OUT": "o", "TABLE": "o", "INOUT": "b", "VARIADIC": "v"}
-_PSEUDO_TYPES = {"any", "anyelement", "anyarray", "anynonarray", "anyenum", "anyrange", "anycompatible",
-                 "anycompatiblearray", "anycompatiblenonarray", "record", "refcursor", "event_trigger", "internal"}
+_PSEUDO_TYPES = {
+    "any",
+    "anyelement",
+    "anyarray",
+    "anynonarray",
+    "anyenum",
+    "anyrange",
+    "anycompatible",
+    "anycompatiblearray",
+    "anycompatiblenonarray",
+    "record",
+    "refcursor",
+    "event_trigger",
+    "internal",
+}
 
 
 def bind_create_function(work: Work, node: Node) -> None:
     """CreateFunctionStmt."""
     only(work, node, "is_procedure", "replace", "funcname", "parameters", "returnType", "options", "sql_body")
-    name, options = QualifiedName.joined(names_of(node["funcname"])), [item["DefElem"]
-                                                                       for item in node.get("options", ())]
+    name, options = (
+        QualifiedName.joined(names_of(node["funcname"])),
+        [item["DefElem"] for item in node.get("options", ())],
+    )
     named = {option["defname"]: option for option in options}
     if len(named) - ("set" in named) != sum(option["defname"] != "set" for option in options):
         raise SyntaxFailure("conflicting or redundant options")
@@ -68,8 +84,16 @@ def bind_create_function(work: Work, node: Node) -> None:
     if language not in ("sql", "plpgsql"):
         raise FeatureNotSupported(f"functions in LANGUAGE {language} are not supported; use sql or plpgsql")
     schema = temporary_schema(work) if name.schema == TEMPORARY_SCHEMA else work.names.creation_schema(name.schema).id
-    function = Function(0, schema, checked_name(name.name), (), VOID,
-                        _body(work, node, named), is_procedure="is_procedure" in node, language=language)
+    function = Function(
+        0,
+        schema,
+        checked_name(name.name),
+        (),
+        VOID,
+        _body(work, node, named),
+        is_procedure="is_procedure" in node,
+        language=language,
+    )
     function = _with_result(work.names, _with_parameters(work, function, node), node.get("returnType"))
     function = _with_options(work, function, [item for item in options if item["defname"] not in ("as", "language")])
     work.add(partial(_create, work=work, function=function, may_replace="replace" in node))
@@ -94,8 +118,10 @@ def _type(names: Names, type_name: Node) -> tuple[Type, int | None]:
     if type_name.get("pct_type"):
         return column_type(names, names_of(type_name["names"]))
     if name_of_type(type_name) in _PSEUDO_TYPES:
-        raise FeatureNotSupported(f"functions that take or return {name_of_type(type_name)} are not supported",
-                                  position=type_name.get("location"))
+        raise FeatureNotSupported(
+            f"functions that take or return {name_of_type(type_name)} are not supported",
+            position=type_name.get("location"),
+        )
     return variable_type({name: value for name, value in type_name.items() if name != "setof"}, names)
 
 
@@ -106,10 +132,12 @@ def _with_parameters(work: Work, function: Function, node: Node) -> Function:
     for item in node.get("parameters", ()):
         body = item["FunctionParameter"]
         mode, name = _MODES[body["mode"].removeprefix("FUNC_PARAM_")], body.get("name", "")
-        mode = "b" if mode == "o" and function.is_procedure else mode                    # CALL passes these, too
+        mode = "b" if mode == "o" and function.is_procedure else mode  # CALL passes these, too
         type_, domain = _type(work.names, body["argType"])
-        if name and ((mode != "o" and any(other.name == name for other in passed)) or (
-                mode in "ob" and any(other[0] == name for other in outputs))):
+        if name and (
+            (mode != "o" and any(other.name == name for other in passed))
+            or (mode in "ob" and any(other[0] == name for other in outputs))
+        ):
             raise InvalidFunctionDefinition(f'parameter name "{name}" used more than once')
         if mode in "ob":
             outputs.append((name or f"column{len(outputs) + 1}", type_, domain))
@@ -118,16 +146,23 @@ def _with_parameters(work: Work, function: Function, node: Node) -> Function:
                 raise InvalidFunctionDefinition("VARIADIC parameter must be an array, and the last input parameter")
             default = None
             if "defexpr" in body:
-                default = x.default(work.queries, Written.behind_word(work.statement, body["defexpr"]), type_, name,
-                                    x.Columns("", ()))
+                default = x.default(
+                    work.queries, Written.behind_word(work.statement, body["defexpr"]), type_, name, x.Columns("", ())
+                )
             elif passed and passed[-1].default is not None:
-                raise InvalidFunctionDefinition("input parameters after one with a default value must also have "
-                                                "defaults")
+                raise InvalidFunctionDefinition(
+                    "input parameters after one with a default value must also have defaults"
+                )
             passed.append(FunctionParameter(name, type_, default, domain))
         modes += "t" if body["mode"] == "FUNC_PARAM_TABLE" else mode
-    return replace(function, parameters=tuple(passed), modes=modes, has_outputs=bool(outputs),
-                   columns=tuple([(name, type_) for name, type_, _ in outputs]),
-                   domains=tuple([domain for _, _, domain in outputs]))
+    return replace(
+        function,
+        parameters=tuple(passed),
+        modes=modes,
+        has_outputs=bool(outputs),
+        columns=tuple([(name, type_) for name, type_, _ in outputs]),
+        domains=tuple([domain for _, _, domain in outputs]),
+    )
 
 
 def _with_result(names: Names, function: Function, returned: Node | None) -> Function:
@@ -135,8 +170,13 @@ def _with_result(names: Names, function: Function, returned: Node | None) -> Fun
         return function
     is_set, name = bool(returned and returned.get("setof")), "" if returned is None else name_of_type(returned)
     if function.columns:
-        if returned is not None and (name != "record" if len(function.columns) > 1 else name == "void" or current_type(
-                _type(names, returned)[0], names.catalog) != current_type(function.columns[0][1], names.catalog)):
+        if returned is not None and (
+            name != "record"
+            if len(function.columns) > 1
+            else name == "void"
+            or current_type(_type(names, returned)[0], names.catalog)
+            != current_type(function.columns[0][1], names.catalog)
+        ):
             wanted = "record" if len(function.columns) > 1 else function.columns[0][1]
             raise InvalidFunctionDefinition(f"function result type must be {wanted} because of OUT parameters")
         return replace(function, result=function.columns[0][1], is_set=is_set)
@@ -163,8 +203,9 @@ def _with_options(work: Work, function: Function, options: Sequence[Node]) -> Fu
         elif name == "set":
             body = option["arg"]["VariableSetStmt"]
             setting, value = stored_setting(body, work.queries.configuration)
-            others = [] if body["kind"] == "VAR_RESET_ALL" else [item for item in function.settings
-                                                                 if item[0] != setting]
+            others = (
+                [] if body["kind"] == "VAR_RESET_ALL" else [item for item in function.settings if item[0] != setting]
+            )
             function = replace(function, settings=tuple(others if value is None else [*others, (setting, value)]))
         elif name not in _NO_EFFECT:
             raise FeatureNotSupported(f"{name.upper()} of a function is not supported")
@@ -195,7 +236,7 @@ def _with_types(catalog: Catalog, functions: Sequence[Function], types: Sequence
     for function in functions:
         # release 799e944 stored a regclass as a bigint
         wanted = [BIGINT if type_ == REGCLASS and not function.language else type_ for type_ in types]
-        with suppress(UndefinedObject):                      # it takes the rows of a table that is gone
+        with suppress(UndefinedObject):  # it takes the rows of a table that is gone
             if [current_type(parameter.type, catalog) for parameter in function.parameters] == wanted:
                 return function
     return None
@@ -204,8 +245,9 @@ def _with_types(catalog: Catalog, functions: Sequence[Function], types: Sequence
 def _require_same_use(old: Function, new: Function, catalog: Catalog) -> None:
     """Calls that are stored must still fit. May raise WrongObjectType or InvalidFunctionDefinition."""
     if old.is_procedure is not new.is_procedure:
-        raise WrongObjectType(f'cannot change routine kind: "{new.name}" is a '
-                              f"{'procedure' if old.is_procedure else 'function'}")
+        raise WrongObjectType(
+            f'cannot change routine kind: "{new.name}" is a {"procedure" if old.is_procedure else "function"}'
+        )
 
     def returned(function: Function) -> object:
         signature = signature_of(function, catalog)
@@ -223,18 +265,18 @@ def _check_body(work: Work, catalog: Catalog, function: Function, signature: Sig
     if work.queries.configuration is not None and work.queries.configuration.show("check_function_bodies") == "off":
         return
     path = dict(function.settings).get("search_path")
-    if path is not None:                                     # names are those of the call
+    if path is not None:  # names are those of the call
         return
     names = work.names_in(catalog)
     for find_type in program.types:
-        with suppress(UndefinedObject, UndefinedTable):      # a later statement of the migration may create it
+        with suppress(UndefinedObject, UndefinedTable):  # a later statement of the migration may create it
             find_type(names)
     statements = split(function.text) if function.language == "sql" else []
     is_query = len(statements) == 1 and statements[0].kind == "SelectStmt"
     types: list[Type | None] = []
     for statement in statements:
         if statement.is_select_into or not (statement.kind == "SelectStmt" or statement.kind in CHANGES):
-            return                                           # it may define what the next one names
+            return  # it may define what the next one names
         queries = QueryBinder(Builder(), names, may_have_steps=True)
         try:
             with inside(queries, function, list(map(queries.builder.column, signature.arguments)), statement):
@@ -253,16 +295,20 @@ def _types_of(queries: QueryBinder, node: Node) -> list[Type | None]:
     if isinstance(tree, plan.Query):
         return [None if column.id in queries.untyped else column.type for column in tree.columns]
     returning = None if isinstance(tree, plan.Merge) else tree.returning
-    return [None if isinstance(item.expression, plan.Literal) else item.column.type
-            for item in (returning.items if returning else ())]
+    return [
+        None if isinstance(item.expression, plan.Literal) else item.column.type
+        for item in (returning.items if returning else ())
+    ]
 
 
 # -------------------------------------------------------------------- ALTER and DROP
 
+
 def bind_alter_function(work: Work, node: Node) -> None:
     """AlterFunctionStmt."""
-    function = _with_options(work, existing_function(work, node["func"], node["objtype"]),
-                             [item["DefElem"] for item in node["actions"]])
+    function = _with_options(
+        work, existing_function(work, node["func"], node["objtype"]), [item["DefElem"] for item in node["actions"]]
+    )
     work.add(lambda catalog: with_replaced(work, catalog, function))
 
 

@@ -5,6 +5,7 @@
 Each is bound when it first runs, with its variables as typed parameters, and again only after the catalog, the search
 path or the type of a record has changed. An expression that reads no table is evaluated without an executor.
 """
+
 from __future__ import annotations
 
 from collections import Counter
@@ -50,10 +51,10 @@ from phantomdb.plugin.plans import (
 from phantomdb.plugin.sessions import Result, StalePlan, context
 from phantomdb.plugin.values import BIGINT, BOOL, TEXT, Type, record
 
-KEPT_PLANS = 4                           # of one statement: for other search paths, or records of other types
-_OF_STEP = FOUND, IS_NULL                # holds the place of a parameter whose value a step gives
+KEPT_PLANS = 4  # of one statement: for other search paths, or records of other types
+_OF_STEP = FOUND, IS_NULL  # holds the place of a parameter whose value a step gives
 _NO_TABLE = plan.Values((), ((),))
-_Input = tuple[int, int]                 # (slot, field)
+_Input = tuple[int, int]  # (slot, field)
 
 
 class FrameVariables(Variables):
@@ -106,8 +107,19 @@ class Plan:
     """One binding of a statement. `row`: the type of its rows. `evaluate`: computes an expression from the values of a
     frame; None: `bound` has to run."""
 
-    __slots__ = ("arguments", "bound", "evaluate", "invocation", "needs_context", "needs_session", "row", "scope",
-                 "type", "types", "version")
+    __slots__ = (
+        "arguments",
+        "bound",
+        "evaluate",
+        "invocation",
+        "needs_context",
+        "needs_session",
+        "row",
+        "scope",
+        "type",
+        "types",
+        "version",
+    )
     arguments: Arguments
     bound: BoundStatement
     invocation: Invocation
@@ -135,7 +147,8 @@ class EmbeddedStatement:
         if "tg_argv" in text.lower() and namespace.find(["tg_argv"]) is not None:
             self.statement = self.statement.inner(_counted_from_zero(node))
         self._is_planned = (kind == "SelectStmt" and not self.statement.is_select_into) or (
-            kind in CHANGES and "CurrentOfExpr" not in node[kind].get("whereClause", ()))
+            kind in CHANGES and "CurrentOfExpr" not in node[kind].get("whereClause", ())
+        )
         self._plans: list[Plan] = []
 
     def run(self, frame: Frame) -> tuple[Result, Type]:
@@ -144,8 +157,9 @@ class EmbeddedStatement:
             result, planned = self._run(frame, self._plan(frame))
             return result, planned.row
         if self.statement.kind in ("CreateTableAsStmt", "SelectStmt"):
-            result = frame.sql.define(self.statement, partial(FrameVariables, frame=frame, namespace=self.namespace,
-                                                              statement=self.statement))
+            result = frame.sql.define(
+                self.statement, partial(FrameVariables, frame=frame, namespace=self.namespace, statement=self.statement)
+            )
         else:
             result = frame.sql.run(self.statement)
         return result, record(result.names, result.types)
@@ -153,8 +167,11 @@ class EmbeddedStatement:
     def _run(self, frame: Frame, planned: Plan) -> tuple[Result, Plan]:
         if frame.attempt is not None:
             bound = planned.bound
-            result = None if bound.fast is None or bound.fields else bound.fast.run_in(
-                frame.attempt, planned.arguments(frame.values))
+            result = (
+                None
+                if bound.fast is None or bound.fields
+                else bound.fast.run_in(frame.attempt, planned.arguments(frame.values))
+            )
             if result is None:
                 raise NeedsSession
             return result, planned
@@ -195,13 +212,17 @@ class EmbeddedStatement:
             self._bind(frame, queries, planned)
         planned.arguments = Arguments(variables.inputs)
         planned.types += variables.types.items()
-        self._plans = [planned, *[other for other in self._plans if not planned.replaces(other)][:KEPT_PLANS - 1]]
+        self._plans = [planned, *[other for other in self._plans if not planned.replaces(other)][: KEPT_PLANS - 1]]
         return planned
 
     def _bind(self, frame: Frame, queries: BaseQueryBinder, planned: Plan) -> None:
         tree = queries.statement(self.statement.node)
-        if isinstance(tree, plan.Query) and self._most_rows and tree.locks is None and (
-                not _is_short(tree.plan, queries.names.catalog)):
+        if (
+            isinstance(tree, plan.Query)
+            and self._most_rows
+            and tree.locks is None
+            and (not _is_short(tree.plan, queries.names.catalog))
+        ):
             tree = replace(tree, plan=plan.Limit(tree.plan, plan.Literal(BIGINT, self._most_rows)))
         self._keep(frame, queries, planned, tree)
 
@@ -217,8 +238,13 @@ def _is_short(node: plan.Node, catalog: Catalog) -> bool:
     """Whether a query has a LIMIT of its own, or one row at most."""
     below = node.input if isinstance(node, plan.Project) else node
     if isinstance(below, plan.Filter) and isinstance(scan := below.input, plan.Scan):
-        fixed = {side for part in conjuncts(below.condition) if isinstance(part, plan.Call) and part.name == "="
-                 for side, other in (part.arguments, part.arguments[::-1]) if not facts(other).columns}
+        fixed = {
+            side
+            for part in conjuncts(below.condition)
+            if isinstance(part, plan.Call) and part.name == "="
+            for side, other in (part.arguments, part.arguments[::-1])
+            if not facts(other).columns
+        }
         sources = {item.source for item in scan.columns if item.column in fixed}
         return sources.issuperset(catalog.table(scan.table).primary_key)
     return isinstance(node, plan.Limit) or below == _NO_TABLE or (isinstance(below, plan.Aggregate) and not below.keys)
@@ -232,12 +258,15 @@ class EmbeddedExpression(EmbeddedStatement):
         if not self._is_planned:
             raise SyntaxFailure('syntax error at or near "INTO"')
         select = self.statement.node["SelectStmt"]
-        only = select["targetList"][0]["ResTarget"]["val"] if len(select) == 3 and len(
-            select.get("targetList", ())) == 1 else {}
+        only = (
+            select["targetList"][0]["ResTarget"]["val"]
+            if len(select) == 3 and len(select.get("targetList", ())) == 1
+            else {}
+        )
         self._names = names_of(only["ColumnRef"]["fields"]) if "ColumnRef" in only else []
         target = namespace.find(self._names) if len(self._names) == 1 else None
-        self.slot = None if target is None else target.variable.slot         # a variable alone needs no plan
-        self.is_null = "isnull" in only.get("A_Const", ())                   # nor does NULL
+        self.slot = None if target is None else target.variable.slot  # a variable alone needs no plan
+        self.is_null = "isnull" in only.get("A_Const", ())  # nor does NULL
 
     def value(self, frame: Frame) -> tuple[Any, Type]:
         """(its value as a variable holds it, its type). May raise CardinalityViolation."""
@@ -269,7 +298,7 @@ class EmbeddedExpression(EmbeddedStatement):
 
     def _bind(self, frame: Frame, queries: BaseQueryBinder, planned: Plan) -> None:
         target = self.namespace.find(self._names, frame.is_row) if self._names else None
-        if target and target.field is None:                  # label.variable
+        if target and target.field is None:  # label.variable
             slot = target.variable.slot
             planned.evaluate, planned.type = itemgetter(slot), frame.types[slot] or TEXT
             planned.types.append((slot, frame.types[slot]))
@@ -279,11 +308,18 @@ class EmbeddedExpression(EmbeddedStatement):
             raise SyntaxFailure(f"query returned {len(query.columns)} columns")
         planned.type = query.columns[0].type
         tree = query.plan
-        if isinstance(tree, plan.Project) and isinstance(inner := tree.input, plan.Project) and isinstance(
-                tree.items[0].expression, plan.Literal):     # RETURN 'a': an untyped literal has become a text
+        if (
+            isinstance(tree, plan.Project)
+            and isinstance(inner := tree.input, plan.Project)
+            and isinstance(tree.items[0].expression, plan.Literal)
+        ):  # RETURN 'a': an untyped literal has become a text
             tree = plan.Project(inner.input, tree.items)
-        if queries.steps or not isinstance(tree, plan.Project) or tree.input != _NO_TABLE or (
-                facts(tree).traits & SUBQUERY):
+        if (
+            queries.steps
+            or not isinstance(tree, plan.Project)
+            or tree.input != _NO_TABLE
+            or (facts(tree).traits & SUBQUERY)
+        ):
             self._keep(frame, queries, planned, query)
             return
         value = inlined(queries, tree.items[0].expression) if queries.calls_routines else tree.items[0].expression
@@ -297,20 +333,25 @@ class EmbeddedExpression(EmbeddedStatement):
 
 def _is_current(running: context.StatementContext, frame: Frame) -> bool:
     """Whether the context of the statement around the routine has not been outdated by the routine."""
-    return running.catalog is frame.rows.catalog and running.configuration is frame.session.configuration and (
-        (running.search_path, running.timezone, running.role) == frame.session.scope[:3])
+    return (
+        running.catalog is frame.rows.catalog
+        and running.configuration is frame.session.configuration
+        and ((running.search_path, running.timezone, running.role) == frame.session.scope[:3])
+    )
 
 
 def _compiled(value: plan.Expression, inputs: Sequence[_Input]) -> Callable[[list[Any]], Any]:
     """Parameters become columns, since threads share the compiled expression."""
-    value = substitute(value, lambda part, _: plan.Column(part.type, part.index) if isinstance(part, plan.Parameter)
-                       else None)
+    value = substitute(
+        value, lambda part, _: plan.Column(part.type, part.index) if isinstance(part, plan.Parameter) else None
+    )
     slots = {index: slot for index, (slot, field) in enumerate(inputs) if field == WHOLE}
     type_ = value.type
     if len(slots) == len(inputs) and type_.composite is None:
         return compile_expression(value, slots, EvaluationContext())
-    evaluate = Arguments(inputs, compile_expression(value, {index: index for index in range(len(inputs))},
-                                                    EvaluationContext()))
+    evaluate = Arguments(
+        inputs, compile_expression(value, {index: index for index in range(len(inputs))}, EvaluationContext())
+    )
     return evaluate if type_.composite is None else lambda values: held_value(evaluate(values), type_)
 
 
@@ -329,10 +370,11 @@ class ChangedElement(EmbeddedExpression):
             raise SyntaxFailure(f"assignment source returned {len(values)} columns")
         place = target.get("A_Indirection") or {"arg": target, "indirection": []}
         fields = place["arg"].get("ColumnRef", {}).get("fields", [])
-        own, parts = fields[:self._name_count], fields[self._name_count:]
+        own, parts = fields[: self._name_count], fields[self._name_count :]
         before = binder.bind({"ColumnRef": {"fields": own}} if parts else place["arg"])
-        value = with_subscripts(binder, before, [*parts, *place["indirection"]], binder.bind(values[0]),
-                                ".".join(names_of(own)))
+        value = with_subscripts(
+            binder, before, [*parts, *place["indirection"]], binder.bind(values[0]), ".".join(names_of(own))
+        )
         column = queries.builder.column(value.type)
         return plan.Query(plan.Project(_NO_TABLE, (plan.Item(column, value),)), ("",), (column,))
 
@@ -349,11 +391,13 @@ class EmbeddedCall(EmbeddedStatement):
         invocation, outputs = self.call(frame)
         row = invocation.signature.result
         return Result(tag="CALL") if row.composite is None else Result(
-            row.composite.names, row.composite.types, [tuple(outputs)], None, "CALL", 1), row
+            row.composite.names, row.composite.types, [tuple(outputs)], None, "CALL", 1
+        ), row
 
     def _bind(self, frame: Frame, queries: BaseQueryBinder, planned: Plan) -> None:
-        planned.invocation, query = bind_procedure(ExpressionBinder(queries, Scope(), c.SELECT),
-                                                   self.statement.node["CallStmt"]["funccall"])
+        planned.invocation, query = bind_procedure(
+            ExpressionBinder(queries, Scope(), c.SELECT), self.statement.node["CallStmt"]["funccall"]
+        )
         self._keep(frame, queries, planned, query)
 
 
@@ -378,8 +422,11 @@ def _counted_from_zero(node: Any) -> Any:
     if (body := node.get("A_Indirection")) and _is_argv(body["arg"]) and "A_Indices" in body["indirection"][0]:
         bounds = body["indirection"][0]["A_Indices"]
         bounds.update({name: _plus(bounds[name], 1) for name in ("lidx", "uidx") if name in bounds})
-    if (body := node.get("FuncCall")) and names_of(body["funcname"])[-1] in ("array_lower", "array_upper") and (
-            _is_argv(body.get("args", [{}])[0])):
+    if (
+        (body := node.get("FuncCall"))
+        and names_of(body["funcname"])[-1] in ("array_lower", "array_upper")
+        and (_is_argv(body.get("args", [{}])[0]))
+    ):
         return _plus(node, -1)
     return node
 
@@ -389,5 +436,11 @@ def _is_argv(node: Node) -> bool:
 
 
 def _plus(node: Node, number: int) -> Node:
-    return {"A_Expr": {"kind": "AEXPR_OP", "name": [{"String": {"sval": "+"}}], "lexpr": node,
-                       "rexpr": {"A_Const": {"ival": {"ival": number}}}}}
+    return {
+        "A_Expr": {
+            "kind": "AEXPR_OP",
+            "name": [{"String": {"sval": "+"}}],
+            "lexpr": node,
+            "rexpr": {"A_Const": {"ival": {"ival": number}}},
+        }
+    }

@@ -1,4 +1,5 @@
 """RAISE, ASSERT, EXCEPTION and GET DIAGNOSTICS."""
+
 from __future__ import annotations
 
 import re
@@ -21,18 +22,27 @@ from phantomdb.plugin.sessions import Notice
 from phantomdb.plugin.values import BIGINT, TEXT, Type, output_text
 
 T = TypeVar("T")
-_INFO, _ERROR = 17, 21                   # levels, as PostgreSQL's elog.h numbers them
+_INFO, _ERROR = 17, 21  # levels, as PostgreSQL's elog.h numbers them
 _SEVERITIES = {15: "LOG", 17: "INFO", 18: "NOTICE", 19: "WARNING"}
 OPTIONS = ("errcode", "message", "detail", "hint", "column", "constraint", "datatype", "table", "schema")
 _STACKED: Mapping[str, Callable[[QueryError], str | None]] = {
-    "MESSAGE_TEXT": str, "RETURNED_SQLSTATE": lambda error: error.sqlstate,
-    "CONSTRAINT_NAME": lambda error: error.constraint, "TABLE_NAME": lambda error: error.table,
-    "COLUMN_NAME": lambda error: error.column, "PG_EXCEPTION_DETAIL": lambda error: error.detail,
-    "PG_EXCEPTION_HINT": lambda error: getattr(error, "hint", None)}
+    "MESSAGE_TEXT": str,
+    "RETURNED_SQLSTATE": lambda error: error.sqlstate,
+    "CONSTRAINT_NAME": lambda error: error.constraint,
+    "TABLE_NAME": lambda error: error.table,
+    "COLUMN_NAME": lambda error: error.column,
+    "PG_EXCEPTION_DETAIL": lambda error: error.detail,
+    "PG_EXCEPTION_HINT": lambda error: getattr(error, "hint", None),
+}
 
 
-def raising(level: int, condition: str | None, message: str | None, values: Sequence[EmbeddedExpression],
-            options: Sequence[tuple[str, EmbeddedExpression]]) -> Callable[[Frame], None]:
+def raising(
+    level: int,
+    condition: str | None,
+    message: str | None,
+    values: Sequence[EmbeddedExpression],
+    options: Sequence[tuple[str, EmbeddedExpression]],
+) -> Callable[[Frame], None]:
     """RAISE level ['text with %', value, ... | condition] [USING option = value, ...]"""
     if condition is None and message is None and not options:
         return _raise_again
@@ -42,8 +52,9 @@ def raising(level: int, condition: str | None, message: str | None, values: Sequ
         shown = iter([_shown(frame, value) for value in values])
         given: dict[str, str] = {} if condition is None else {"errcode": condition}
         if message is not None:
-            given["message"] = "".join([next(shown) if piece == "%" else "%" if piece == "%%" else piece
-                                        for piece in pieces])
+            given["message"] = "".join(
+                [next(shown) if piece == "%" else "%" if piece == "%%" else piece for piece in pieces]
+            )
         for name, option in options:
             if name in given:
                 raise SyntaxFailure(f"RAISE option already specified: {name.upper()}")
@@ -55,14 +66,21 @@ def raising(level: int, condition: str | None, message: str | None, values: Sequ
             severity = _SEVERITIES.get(level, "DEBUG")
             if level >= _INFO or frame.session.settings.get("client_min_messages", "").startswith(("debug", "log")):
                 state = sqlstate_of(code) if "errcode" in given else "01000" if severity == "WARNING" else "00000"
-                frame.session.notices.append(Notice(given.get("message", code), severity, state, given.get("detail"),
-                                                    given.get("hint")))
+                frame.session.notices.append(
+                    Notice(given.get("message", code), severity, state, given.get("detail"), given.get("hint"))
+                )
             return
-        error = RaisedException(given.get("message", code), detail=given.get("detail"), table=given.get("table"),
-                                constraint=given.get("constraint"), column=given.get("column"))
-        error.sqlstate, error.hint = sqlstate_of(code), given.get("hint")                 # type: ignore[misc]
-        error.args = (given.get("message", code),)           # whole, however long: programs pass documents in it
+        error = RaisedException(
+            given.get("message", code),
+            detail=given.get("detail"),
+            table=given.get("table"),
+            constraint=given.get("constraint"),
+            column=given.get("column"),
+        )
+        error.sqlstate, error.hint = sqlstate_of(code), given.get("hint")  # type: ignore[misc]
+        error.args = (given.get("message", code),)  # whole, however long: programs pass documents in it
         raise error
+
     return run
 
 
@@ -81,6 +99,7 @@ def asserting(condition: EmbeddedExpression, message: EmbeddedExpression | None)
     def run(frame: Frame) -> None:
         if not condition.holds(frame):
             raise AssertFailure(None if message is None else message.value_as(frame, TEXT))
+
     return run
 
 
@@ -95,11 +114,16 @@ def diagnostic(kind: str) -> Callable[[Frame], tuple[Any, Type]]:
         if not frame.errors:
             raise NoActiveHandler("GET STACKED DIAGNOSTICS cannot be used outside an exception handler")
         return _STACKED[kind](frame.errors[-1]) or "", TEXT
+
     return of_error
 
 
-def guarded(body: Callable[[Frame], T], handlers: Sequence[tuple[Sequence[str], Callable[[Frame], T]]],
-            sqlstate: int, sqlerrm: int) -> Callable[[Frame], T]:
+def guarded(
+    body: Callable[[Frame], T],
+    handlers: Sequence[tuple[Sequence[str], Callable[[Frame], T]]],
+    sqlstate: int,
+    sqlerrm: int,
+) -> Callable[[Frame], T]:
     """A body with the handlers of EXCEPTION, each for some conditions. An error undoes what the body has done to the
     database, but not to variables. `sqlstate` and `sqlerrm`: the slots of those variables."""
     name = f"block {id(body)}"
@@ -111,8 +135,14 @@ def guarded(body: Callable[[Frame], T], handlers: Sequence[tuple[Sequence[str], 
             return body(frame)
         except QueryError as caught:
             error = caught
-            handler = next((handler for conditions, handler in handlers
-                            if any(matches(condition, error.sqlstate) for condition in conditions)), None)
+            handler = next(
+                (
+                    handler
+                    for conditions, handler in handlers
+                    if any(matches(condition, error.sqlstate) for condition in conditions)
+                ),
+                None,
+            )
             if handler is None:
                 raise
             session.rollback_to(name)
@@ -125,5 +155,6 @@ def guarded(body: Callable[[Frame], T], handlers: Sequence[tuple[Sequence[str], 
             return handler(frame)
         finally:
             frame.errors.pop()
-            del error                                        # its traceback has this call: no cycle may remain
+            del error  # its traceback has this call: no cycle may remain
+
     return run

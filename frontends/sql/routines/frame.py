@@ -2,6 +2,7 @@
 
 A variable of a composite type holds a tuple. SQL has such a value as a text, which the fields of the tuple stay.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
@@ -38,8 +39,8 @@ from phantomdb.plugin.values import (
     record_of,
 )
 
-MAX_TURNS = 1_000_000                    # iterations of all loops in a call
-FOUND = 0                                # the slot of that variable
+MAX_TURNS = 1_000_000  # iterations of all loops in a call
+FOUND = 0  # the slot of that variable
 
 
 class Variable(NamedTuple):
@@ -86,12 +87,30 @@ class Frame:
     """One call. `types`: of the variables; None for a record without a row. `result`: the type to return; `returned`:
     the values of RETURN and RETURN NEXT. An `attempt` stands for the session and its rows."""
 
-    __slots__ = ("_turns", "attempt", "domains", "errors", "result", "returned", "row_count", "rows", "session", "sql",
-                 "types", "values")
-    is_stored = True                     # see Variables
+    __slots__ = (
+        "_turns",
+        "attempt",
+        "domains",
+        "errors",
+        "result",
+        "returned",
+        "row_count",
+        "rows",
+        "session",
+        "sql",
+        "types",
+        "values",
+    )
+    is_stored = True  # see Variables
 
-    def __init__(self, sql: BaseSqlSession, values: list[Any], types: list[Type | None], result: Type = VOID,
-                 attempt: Attempt | None = None) -> None:
+    def __init__(
+        self,
+        sql: BaseSqlSession,
+        values: list[Any],
+        types: list[Type | None],
+        result: Type = VOID,
+        attempt: Attempt | None = None,
+    ) -> None:
         self.values, self.types, self.result, self.attempt = values, types, result, attempt
         if attempt is None:
             assert sql.session.all_rows is not None
@@ -100,15 +119,22 @@ class Frame:
         else:
             stand_in: Any = attempt
             self.sql = self.session = self.rows = stand_in
-        self.domains: dict[int, int | None] = {}             # by slot
+        self.domains: dict[int, int | None] = {}  # by slot
         self.returned: list[Any] = []
-        self.row_count = 0                                   # of the last statement
-        self.errors: list[QueryError] = []                   # those that are being handled
+        self.row_count = 0  # of the last statement
+        self.errors: list[QueryError] = []  # those that are being handled
         self._turns = 0
 
     @classmethod
-    def of(cls, sql: BaseSqlSession, width: int, values: Sequence[Any], types: Sequence[Type | None],
-           result: Type = VOID, attempt: Attempt | None = None) -> Frame:
+    def of(
+        cls,
+        sql: BaseSqlSession,
+        width: int,
+        values: Sequence[Any],
+        types: Sequence[Type | None],
+        result: Type = VOID,
+        attempt: Attempt | None = None,
+    ) -> Frame:
         """A frame of `width` slots: FOUND, the given ones, and those to be declared."""
         rest = [None] * (width - 1 - len(values))
         return cls(sql, [False, *values, *rest], [BOOL, *types, *rest], result, attempt)
@@ -116,7 +142,7 @@ class Frame:
     def turn(self, more: int = 0) -> None:
         """Called before each iteration of a loop; `more` iterations are known to follow. StatementCancelled,
         StatementTimeout, ProgramLimitExceeded."""
-        if self.attempt is not None:                         # it could not be cancelled
+        if self.attempt is not None:  # it could not be cancelled
             raise NeedsSession
         self._turns += 1
         if self._turns + more > MAX_TURNS:
@@ -170,8 +196,12 @@ class Frame:
         types = type_.composite.types
         values = (None,) * len(types) if row is None else tuple(row)
         first, own = targets[0], self.types[targets[0].variable.slot]
-        if len(targets) == 1 and first.field is None and self.is_row(first.variable) and (
-                first.variable.is_record or types != (own,)):
+        if (
+            len(targets) == 1
+            and first.field is None
+            and self.is_row(first.variable)
+            and (first.variable.is_record or types != (own,))
+        ):
             self.assign(first, values, type_)
             return
         for position, target in enumerate(targets):
@@ -187,17 +217,21 @@ class Frame:
             raise NotNullViolation(f"domain {domain.name} does not allow null values")
         for name, holds in _conditions(domain):
             if holds((value,)) is False:
-                raise CheckViolation(f'value for domain {domain.name} violates check constraint "{name}"',
-                                     constraint=name)
+                raise CheckViolation(
+                    f'value for domain {domain.name} violates check constraint "{name}"', constraint=name
+                )
 
 
 @lru_cache(maxsize=256)
 def _conditions(domain: Domain) -> list[tuple[str, Evaluator]]:
-    return [(check.name, compile_expression(check.condition.bound, {VALUE_ID: 0}, EvaluationContext()))
-            for check in domain.checks]
+    return [
+        (check.name, compile_expression(check.condition.bound, {VALUE_ID: 0}, EvaluationContext()))
+        for check in domain.checks
+    ]
 
 
 # -------------------------------------------------------------------- conversions
+
 
 def dimensions(type_: Type) -> int:
     return 0 if type_.element is None else 1 + dimensions(type_.element)
@@ -241,8 +275,13 @@ def _converter(source: Type, target: Type) -> Callable[[Any], Any]:
         if own.types == other.types:
             return tuple
         missing = (None,) * (len(other.types) - len(own.types))
-        return lambda row: (*[sql_value(converted(held_value(value, one), one, two), two)
-                              for value, one, two in zip(row, own.types, other.types, strict=False)], *missing)
+        return lambda row: (
+            *[
+                sql_value(converted(held_value(value, one), one, two), two)
+                for value, one, two in zip(row, own.types, other.types, strict=False)
+            ],
+            *missing,
+        )
     if own is None and other is None and can_cast(source, target, CastContext.ASSIGNMENT):
         return caster(source, target)
     read = caster(TEXT, target)

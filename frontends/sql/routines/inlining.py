@@ -8,6 +8,7 @@ A function in LANGUAGE sql is replaced by its body where PostgreSQL would do tha
 Calls that stay and may change rows are moved behind ORDER BY, LIMIT and FOR UPDATE, so that they are made once for each
 row of the result, in its order.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
@@ -40,10 +41,10 @@ from phantomdb.plugin.plans import (
 from phantomdb.plugin.values import BOOL, VOID, CastContext, Type, can_cast
 
 T = TypeVar("T")
-MAX_NESTING = 16                         # of inlined functions in each other
-MAX_PARTS = 2000                         # of an inlined expression, which may repeat its arguments
+MAX_NESTING = 16  # of inlined functions in each other
+MAX_PARTS = 2000  # of an inlined expression, which may repeat its arguments
 _BODY = Clause("the body of a function")
-_EXPRESSION = {"targetList", "limitOption", "op"}            # of a SelectStmt that is nothing but a SELECT list
+_EXPRESSION = {"targetList", "limitOption", "op"}  # of a SelectStmt that is nothing but a SELECT list
 _TOO_VOLATILE = {"immutable": CONTEXT, "stable": VOLATILE, "volatile": 0}
 
 statements_of = lru_cache(maxsize=512)(split)
@@ -52,8 +53,9 @@ statements_of = lru_cache(maxsize=512)(split)
 class Arguments(Variables):
     """The parameters of a function in LANGUAGE sql, as expressions of the statement around it."""
 
-    def __init__(self, queries: BaseQueryBinder, function: Function, values: Sequence[plan.Expression],
-                 body: Statement) -> None:
+    def __init__(
+        self, queries: BaseQueryBinder, function: Function, values: Sequence[plan.Expression], body: Statement
+    ) -> None:
         self._builder, self._label, self._values, self._body = queries.builder, function.name, values, body
         self._named = {parameter.name: value for parameter, value in zip(function.parameters, values, strict=True)}
 
@@ -61,8 +63,9 @@ class Arguments(Variables):
         for name, *fields in (names, names[1:]) if len(names) > 1 and names[0] == self._label else (names,):
             value = self._named.get(name)
             if value is not None and len(fields) <= (value.type.composite is not None):
-                return partial(self._builder.field, value, *fields) if fields else partial(self._named.__getitem__,
-                                                                                           name)
+                return (
+                    partial(self._builder.field, value, *fields) if fields else partial(self._named.__getitem__, name)
+                )
         return None
 
     def numbered(self, number: int) -> plan.Expression:
@@ -73,40 +76,64 @@ class Arguments(Variables):
 
 
 @contextmanager
-def inside(queries: BaseQueryBinder, function: Function, arguments: Sequence[plan.Expression], body: Statement
-           ) -> Iterator[None]:
+def inside(
+    queries: BaseQueryBinder, function: Function, arguments: Sequence[plan.Expression], body: Statement
+) -> Iterator[None]:
     """Binds the body of a function, which knows its parameters and nothing of the statement around the call."""
-    before = (queries.common, queries.variables, queries.as_of, queries.past, queries.set_calls,
-              queries.asks_system_columns)
+    before = (
+        queries.common,
+        queries.variables,
+        queries.as_of,
+        queries.past,
+        queries.set_calls,
+        queries.asks_system_columns,
+    )
     queries.common, queries.as_of, queries.past, queries.set_calls = [], dict(body.as_of), {}, []
-    queries.variables, queries.asks_system_columns = Arguments(queries, function, arguments, body), \
-        body.asks_system_columns
+    queries.variables, queries.asks_system_columns = (
+        Arguments(queries, function, arguments, body),
+        body.asks_system_columns,
+    )
     try:
         yield
     finally:
-        (queries.common, queries.variables, queries.as_of, queries.past, queries.set_calls,
-         queries.asks_system_columns) = before
+        (
+            queries.common,
+            queries.variables,
+            queries.as_of,
+            queries.past,
+            queries.set_calls,
+            queries.asks_system_columns,
+        ) = before
 
 
 def result_types(function: Function, signature: Signature, types: Sequence[Type | None]) -> Sequence[Type]:
     """What the columns of a function's last statement become: the fields of its result, or the result itself. `types`:
     theirs; None for a constant without one. InvalidFunctionDefinition: they do not fit."""
     result = signature.result
-    is_whole = result.composite is None or (len(types) == 1 and types[0] is not None and not function.is_procedure
-                                            and can_cast(types[0], result, CastContext.IMPLICIT))
+    is_whole = result.composite is None or (
+        len(types) == 1
+        and types[0] is not None
+        and not function.is_procedure
+        and can_cast(types[0], result, CastContext.IMPLICIT)
+    )
     wanted = (result,) if is_whole or result.composite is None else result.composite.types
-    if len(types) != len(wanted) or not all(type_ is None or can_cast(type_, target, CastContext.ASSIGNMENT)
-                                            for type_, target in zip(types, wanted, strict=True)):
+    if len(types) != len(wanted) or not all(
+        type_ is None or can_cast(type_, target, CastContext.ASSIGNMENT)
+        for type_, target in zip(types, wanted, strict=True)
+    ):
         raise InvalidFunctionDefinition(
             f"return type mismatch in function declared to return {result}",
             detail=f"The last statement returns ({', '.join(str(type_ or 'unknown') for type_ in types)})."
-            if types else "Function's final statement must be SELECT or INSERT/UPDATE/DELETE RETURNING.")
+            if types
+            else "Function's final statement must be SELECT or INSERT/UPDATE/DELETE RETURNING.",
+        )
     return wanted
 
 
 def inlined(queries: BaseQueryBinder, tree: T, around: tuple[int, ...] = (), *, only_values: bool = False) -> T:
     """`tree` with the bodies of the functions that can be inlined. `around`: those that it is the body of.
     `only_values`: functions that give rows stay calls."""
+
     def change(part: Any) -> Any:
         function = queries.names.catalog.get(plan.called_routine(part) or 0)
         if not isinstance(function, Function):
@@ -114,10 +141,14 @@ def inlined(queries: BaseQueryBinder, tree: T, around: tuple[int, ...] = (), *, 
         arguments = part.arguments[3:]
         may_have_steps, queries.may_have_steps = queries.may_have_steps, False
         try:
-            if function.id not in around and len(around) < MAX_NESTING and not (only_values and function.is_set) and (
-                    body := _body(queries, function, part, (*around, function.id))) is not None:
+            if (
+                function.id not in around
+                and len(around) < MAX_NESTING
+                and not (only_values and function.is_set)
+                and (body := _body(queries, function, part, (*around, function.id))) is not None
+            ):
                 return body
-        except QueryError:                                   # the call raises it, if it is ever made
+        except QueryError:  # the call raises it, if it is ever made
             pass
         finally:
             queries.may_have_steps = may_have_steps
@@ -126,15 +157,20 @@ def inlined(queries: BaseQueryBinder, tree: T, around: tuple[int, ...] = (), *, 
     return transform(tree, change)
 
 
-def _body(queries: BaseQueryBinder, function: Function, call: plan.Call | plan.TableFunction, around: tuple[int, ...]
-          ) -> plan.Part | None:
+def _body(
+    queries: BaseQueryBinder, function: Function, call: plan.Call | plan.TableFunction, around: tuple[int, ...]
+) -> plan.Part | None:
     language, text = body_of(function)
     arguments, signature = call.arguments[3:], signature_of(function, queries.names.catalog)
     if function.is_definer or function.settings:
         return None
-    if language != "sql" or signature.result == VOID or signature.result_domain or any(
-            parameter.domain for parameter in signature.parameters) or any(
-            facts(argument).traits & (VOLATILE | SUBQUERY) for argument in arguments):
+    if (
+        language != "sql"
+        or signature.result == VOID
+        or signature.result_domain
+        or any(parameter.domain for parameter in signature.parameters)
+        or any(facts(argument).traits & (VOLATILE | SUBQUERY) for argument in arguments)
+    ):
         return None
     body, *others = statements_of(text)
     if others or body.kind != "SelectStmt":
@@ -147,8 +183,9 @@ def _body(queries: BaseQueryBinder, function: Function, call: plan.Call | plan.T
     return None
 
 
-def _value(queries: BaseQueryBinder, function: Function, body: Statement, call: plan.Call, around: tuple[int, ...]
-           ) -> plan.Expression | None:
+def _value(
+    queries: BaseQueryBinder, function: Function, body: Statement, call: plan.Call, around: tuple[int, ...]
+) -> plan.Expression | None:
     select, builder = body.node["SelectStmt"], queries.builder
     if not select.keys() <= _EXPRESSION or len(select.get("targetList", ())) != 1 or call.type.composite is not None:
         return None
@@ -167,11 +204,18 @@ def _value(queries: BaseQueryBinder, function: Function, body: Statement, call: 
     return value if value.type == call.type else plan.Cast(call.type, value)
 
 
-def _rows(queries: BaseQueryBinder, function: Function, signature: Signature, body: Statement, call: plan.TableFunction,
-          around: tuple[int, ...]) -> plan.Node | None:
+def _rows(
+    queries: BaseQueryBinder,
+    function: Function,
+    signature: Signature,
+    body: Statement,
+    call: plan.TableFunction,
+    around: tuple[int, ...],
+) -> plan.Node | None:
     query = queries.bind(body.node)
-    types = result_types(function, signature, [None if column.id in queries.untyped else column.type
-                                               for column in query.columns])
+    types = result_types(
+        function, signature, [None if column.id in queries.untyped else column.type for column in query.columns]
+    )
     if list(types) != [column.type for column in call.columns]:
         return None
     node, columns = queries.converted(query, types)
@@ -179,6 +223,7 @@ def _rows(queries: BaseQueryBinder, function: Function, signature: Signature, bo
 
 
 # -------------------------------------------------------------------- calls that may change rows
+
 
 def prepared(queries: BaseQueryBinder, statement: plan.Query | plan.Change) -> plan.Query | plan.Change:
     """The statement as it runs. It may get another step."""
@@ -211,8 +256,9 @@ def _read_once(queries: BaseQueryBinder, part: Any) -> Any:
         if facts(node).traits & WRITES:
             columns = outputs(node)
             items = tuple([plan.Item(queries.builder.column(column.type), column) for column in columns])
-            tables.append(plan.CommonTable(queries.new_table(), plan.Project(node, items),
-                                           tuple([item.column for item in items])))
+            tables.append(
+                plan.CommonTable(queries.new_table(), plan.Project(node, items), tuple([item.column for item in items]))
+            )
             part = replace(part, **{name: plan.CommonScan(tables[-1].id, columns)})
     return plan.With(tuple(tables), part) if tables else part
 
@@ -236,5 +282,7 @@ def _postponed(part: Any) -> Any:
     early = [item for item in below.items if item not in late]
     needed = references(tuple([item.expression for item in late])) - {item.column.id for item in early}
     early += [plan.Item(column, column) for column in outputs(below.input) if column.id in needed]
-    return plan.Project(plan.Sort(plan.Project(below.input, tuple(early)), part.keys), tuple([
-        item if item in late else plan.Item(item.column, item.column) for item in below.items]))
+    return plan.Project(
+        plan.Sort(plan.Project(below.input, tuple(early)), part.keys),
+        tuple([item if item in late else plan.Item(item.column, item.column) for item in below.items]),
+    )

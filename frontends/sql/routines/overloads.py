@@ -1,4 +1,5 @@
 """Which of the functions of a name a call means, by the rules of PostgreSQL's manual, section 10.3."""
+
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
@@ -46,8 +47,12 @@ def functions_named(names: Names, path: Sequence[str]) -> list[Function]:
     if schema in (["pg_catalog"], ["information_schema"]):
         return []
     schemas = dict.fromkeys(names.path(".".join(schema)))
-    return [item for number in schemas for item in names.catalog.functions(number, name)
-            if schema or names.catalog.schema_by_id(number).name != TEMPORARY_SCHEMA]    # which must be named
+    return [
+        item
+        for number in schemas
+        for item in names.catalog.functions(number, name)
+        if schema or names.catalog.schema_by_id(number).name != TEMPORARY_SCHEMA
+    ]  # which must be named
 
 
 def invocation_of(binder: BaseExpressionBinder, call: Node) -> Invocation | None:
@@ -65,21 +70,25 @@ def invocation_of(binder: BaseExpressionBinder, call: Node) -> Invocation | None
     values = [binder.bind(node["NamedArgExpr"]["arg"] if "NamedArgExpr" in node else node) for node in nodes]
     candidates = []
     for function in functions:
-        with suppress(UndefinedObject):                      # its table is gone
-            candidate = _candidate(function, signature_of(function, binder.queries.names.catalog), labels,
-                                   "func_variadic" in call)
+        with suppress(UndefinedObject):  # its table is gone
+            candidate = _candidate(
+                function, signature_of(function, binder.queries.names.catalog), labels, "func_variadic" in call
+            )
             if candidate is not None and all(map(partial(_fits, binder), values, candidate.types)):
                 candidates.append(candidate)
     best = _best(_visible(candidates), values)
     if is_built_in and (not best or (not any(labels) and _built_in_wins(path[0], values, best[0]))):
         for calls, before in zip(binder.queries.set_calls, set_calls, strict=True):
-            calls[:] = before                                # the arguments will be bound again
+            calls[:] = before  # the arguments will be bound again
         return None
     if len(best) != 1:
         shown = ", ".join("unknown" if is_untyped(value) else str(value.type) for value in values)
         name = f"{'procedure' if functions[0].is_procedure else 'function'} {'.'.join(path)}({shown})"
-        raise AmbiguousFunction(f"{name} is not unique; convert the arguments with CAST", position=position) \
-            if best else UndefinedFunction(f"{name} does not exist", position=position)
+        raise (
+            AmbiguousFunction(f"{name} is not unique; convert the arguments with CAST", position=position)
+            if best
+            else UndefinedFunction(f"{name} does not exist", position=position)
+        )
     return _with_arguments(binder, best[0], values, position)
 
 
@@ -107,8 +116,9 @@ def _candidate(function: Function, signature: Signature, labels: list[str], has_
     if len(labels) > len(types) or not set(labels) <= {"", *known}:
         return None
     places = [known.index(label) if label else index for index, label in enumerate(labels)]
-    if len(set(places)) < len(places) or any(parameter.default is None and index not in places
-                                             for index, parameter in enumerate(function.parameters)):
+    if len(set(places)) < len(places) or any(
+        parameter.default is None and index not in places for index, parameter in enumerate(function.parameters)
+    ):
         return None
     return _Candidate(function, signature, places, [types[at] for at in places], False)
 
@@ -131,8 +141,9 @@ def _visible(candidates: list[_Candidate]) -> list[_Candidate]:
     visible: list[_Candidate] = []
     for candidate in candidates:
         same = next((other for other in visible if other.types == candidate.types), None)
-        if same is None or (same.function.schema == candidate.function.schema
-                            and same.is_spread is candidate.is_spread):
+        if same is None or (
+            same.function.schema == candidate.function.schema and same.is_spread is candidate.is_spread
+        ):
             visible.append(candidate)
         elif same.function.schema == candidate.function.schema and same.is_spread:
             visible[visible.index(same)] = candidate
@@ -140,8 +151,9 @@ def _visible(candidates: list[_Candidate]) -> list[_Candidate]:
 
 
 def _exact(values: Sequence[plan.Expression], types: Sequence[Type]) -> int:
-    return sum(not is_untyped(value) and same_shape(value.type, type_)
-               for value, type_ in zip(values, types, strict=True))
+    return sum(
+        not is_untyped(value) and same_shape(value.type, type_) for value, type_ in zip(values, types, strict=True)
+    )
 
 
 def _best(candidates: list[_Candidate], values: list[plan.Expression]) -> list[_Candidate]:
@@ -150,21 +162,30 @@ def _best(candidates: list[_Candidate], values: list[plan.Expression]) -> list[_
         return [candidate for candidate in candidates if score(candidate) == top]
 
     candidates = most(lambda candidate: _exact(values, candidate.types))
-    candidates = most(lambda candidate: sum(
-        not is_untyped(value) and (same_shape(value.type, type_) or (
-            is_preferred(type_) and category(type_) == category(value.type)))
-        for value, type_ in zip(values, candidate.types, strict=True)))
+    candidates = most(
+        lambda candidate: sum(
+            not is_untyped(value)
+            and (same_shape(value.type, type_) or (is_preferred(type_) and category(type_) == category(value.type)))
+            for value, type_ in zip(values, candidate.types, strict=True)
+        )
+    )
     unknown = [index for index, value in enumerate(values) if is_untyped(value)]
     for index in unknown:
-        texts = [item for item in candidates if item.types[index].kind is Kind.TEXT and not (
-            item.types[index].form or item.types[index].enumeration)]
+        texts = [
+            item
+            for item in candidates
+            if item.types[index].kind is Kind.TEXT and not (item.types[index].form or item.types[index].enumeration)
+        ]
         if texts or len({category(item.types[index]) for item in candidates}) == 1:
             candidates = texts or candidates
             candidates = [item for item in candidates if is_preferred(item.types[index])] or candidates
     known = {value.type for value in values if not is_untyped(value)}
-    if len(candidates) > 1 and unknown and len(known) == 1:      # the others are taken to have that type, too
-        fitting = [item for item in candidates
-                   if all(can_cast(next(iter(known)), item.types[index], CastContext.IMPLICIT) for index in unknown)]
+    if len(candidates) > 1 and unknown and len(known) == 1:  # the others are taken to have that type, too
+        fitting = [
+            item
+            for item in candidates
+            if all(can_cast(next(iter(known)), item.types[index], CastContext.IMPLICIT) for index in unknown)
+        ]
         return fitting if len(fitting) == 1 else candidates
     return candidates
 
@@ -175,21 +196,29 @@ def _built_in_wins(name: str, values: list[plan.Expression], candidate: _Candida
     except (UndefinedFunction, DatatypeMismatch):
         return False
     declared = [isinstance(resolved.overload.pattern(index), Type) for index in range(len(values))]
-    exact = sum(is_declared and _exact([value], [type_])
-                for is_declared, value, type_ in zip(declared, values, resolved.arguments, strict=True))
+    exact = sum(
+        is_declared and _exact([value], [type_])
+        for is_declared, value, type_ in zip(declared, values, resolved.arguments, strict=True)
+    )
     return exact >= _exact(values, candidate.types)
 
 
-def _with_arguments(binder: BaseExpressionBinder, candidate: _Candidate, values: list[plan.Expression],
-                    position: int | None) -> Invocation:
+def _with_arguments(
+    binder: BaseExpressionBinder, candidate: _Candidate, values: list[plan.Expression], position: int | None
+) -> Invocation:
     function, signature, places, types, is_spread = candidate
-    values = [binder.builder.cast(value, type_, is_explicit=_is_list(value) or type_ == REGCLASS, position=position)
-              for value, type_ in zip(values, types, strict=True)]
+    values = [
+        binder.builder.cast(value, type_, is_explicit=_is_list(value) or type_ == REGCLASS, position=position)
+        for value, type_ in zip(values, types, strict=True)
+    ]
     given = dict(zip(places, values, strict=True))
     if is_spread:
         last = places[-1]
         given[last] = plan.Call(signature.arguments[last], "array", tuple(values[last:]))
-    arguments = [given[index] if index in given or parameter.default is None else
-                 binder.builder.cast(parameter.default.bound, signature.arguments[index], is_explicit=False)
-                 for index, parameter in enumerate(function.parameters)]
+    arguments = [
+        given[index]
+        if index in given or parameter.default is None
+        else binder.builder.cast(parameter.default.bound, signature.arguments[index], is_explicit=False)
+        for index, parameter in enumerate(function.parameters)
+    ]
     return Invocation(function, signature, arguments, places)

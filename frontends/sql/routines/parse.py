@@ -8,6 +8,7 @@ here, and the parser gets simple ones in their place:
 
 The nodes of the tree are described in PostgreSQL's plpgsql.h. Fields that are zero, false or empty are left out.
 """
+
 from __future__ import annotations
 
 from collections.abc import Mapping
@@ -19,7 +20,7 @@ from phantomdb.frontends.sql.syntax.parse import Node, parsed
 from phantomdb.plugin.errors import FeatureNotSupported, SyntaxFailure, UndefinedObject
 from phantomdb.plugin.text import sql_text
 
-NO_VALUE = "(DEFAULT)"                   # stands for the missing expression of RETURN NEXT;
+NO_VALUE = "(DEFAULT)"  # stands for the missing expression of RETURN NEXT;
 _BEFORE_STATEMENT = {"", ";", ">>", "begin", "then", "else", "loop"}
 _AFTER_TYPE = {"collate", "not", ":", "=", "default", ";"}
 _SCALARS = {"int", "integer", "bigint", "smallint", "boolean", "real", "decimal", "character", "char"}
@@ -52,6 +53,7 @@ def parse_body(text: str, label: str, variables: Mapping[str, bool]) -> Body:
     """`variables`: those that the body has from the start, and whether each is a row; `label` qualifies them.
     SyntaxFailure, UndefinedObject, FeatureNotSupported, StatementTooComplex."""
     import pgparse
+
     editor = _Editor(text)
     body = editor.edited()
     known = {**dict.fromkeys(editor.loop_variables, True), **variables}
@@ -65,7 +67,7 @@ def parse_body(text: str, label: str, variables: Mapping[str, bool]) -> Body:
         raise (UndefinedObject if message.startswith("unrecognized exception") else SyntaxFailure)(message) from None
     function = tree["PLpgSQL_function"]
     statements = function["action"]["PLpgSQL_stmt_block"]["body"]
-    statements = [node for node in statements if node != {"PLpgSQL_stmt_return": {}}]    # the parser adds this one
+    statements = [node for node in statements if node != {"PLpgSQL_stmt_return": {}}]  # the parser adds this one
     if len(statements) != 1 or "PLpgSQL_stmt_block" not in statements[0]:
         raise SyntaxFailure("the body of a function in PL/pgSQL is one block: BEGIN ... END")
     if editor.stand_ins:
@@ -88,7 +90,7 @@ def split_assignment(text: str) -> tuple[str, str]:
         token = data[start:stop]
         depth += (token == b"[") - (token == b"]")
         if not depth and token[:1] in (b":", b"="):
-            return data[:start].decode(), data[data.index(b"=", start) + 1:].decode()
+            return data[:start].decode(), data[data.index(b"=", start) + 1 :].decode()
     raise SyntaxFailure(f'syntax error in the assignment "{text}"')
 
 
@@ -106,12 +108,17 @@ class _Editor:
     def __init__(self, text: str) -> None:
         self.data, self.tokens = text.encode(), sql_text.tokens(text)
         # as PostgreSQL folds them: only the letters of ASCII
-        self.words = [self.data[start:stop].lower().decode() if kind in (
-            sql_text.WORD, sql_text.MARK, sql_text.OPERATOR) else "?" for kind, start, stop in self.tokens]
+        self.words = [
+            self.data[start:stop].lower().decode() if kind in (sql_text.WORD, sql_text.MARK, sql_text.OPERATOR) else "?"
+            for kind, start, stop in self.tokens
+        ]
         self.dotted = {self._name(index - 1) for index, word in enumerate(self.words) if word == "." and index}
         # FOR row IN query needs no declaration here
-        self.loop_variables = [self._name(index + 1) for index, word in enumerate(self.words)
-                               if word == "for" and self.words[index + 2:index + 3] == ["in"]]
+        self.loop_variables = [
+            self._name(index + 1)
+            for index, word in enumerate(self.words)
+            if word == "for" and self.words[index + 2 : index + 3] == ["in"]
+        ]
         self.declarations: dict[int, list[Declaration]] = {}
         self.stand_ins: dict[str, str] = {}
         self.conflict = "error"
@@ -120,19 +127,19 @@ class _Editor:
 
     def edited(self) -> str:
         words, index = self.words, 0
-        while words[index:index + 1] == ["#"] and index + 2 < len(words):
-            self._option(*words[index + 1:index + 3])
+        while words[index : index + 1] == ["#"] and index + 2 < len(words):
+            self._option(*words[index + 1 : index + 3])
             self._replace(index, index + 3, "")
             index += 3
         first, end = index, len(words) - (words[-1:] == [";"])
         while index < end:
             is_statement = index == first or words[index - 1] in _BEFORE_STATEMENT
-            if words[index + 1:index + 5] == ["as", "of", "system", "time"]:
+            if words[index + 1 : index + 5] == ["as", "of", "system", "time"]:
                 stop = end_of_moment(self.data, self.tokens, index + 5) + 1
                 index = self._stand_in(index, stop, f'"{MARK}{len(self.stand_ins)}"')
             else:
                 index = self._statement(index) if is_statement else index + 1
-        return b"".join([*self._out, self.data[self._copied:self.tokens[end - 1][2] if end else 0]]).decode()
+        return b"".join([*self._out, self.data[self._copied : self.tokens[end - 1][2] if end else 0]]).decode()
 
     def _option(self, name: str, value: str) -> None:
         if name == "variable_conflict" and value in _CONFLICTS:
@@ -142,25 +149,35 @@ class _Editor:
 
     def _statement(self, index: int) -> int:
         """Edits the statement that may begin at a token. Returns the next token to look at."""
-        word, following = self.words[index], self.words[index + 1:index + 4]
+        word, following = self.words[index], self.words[index + 1 : index + 4]
         if word == "declare":
             return self._section(index)
         if word == "return" and following[:1] == ["next"] and ";" in following[1:]:
             stop = index + 1 + following.index(";")
-            self._replace(index, stop, f"RETURN NEXT {NO_VALUE if stop == index + 2 else ''}"
-                          + (f"({self._text(index + 2, stop)})" if stop > index + 2 else ""))
+            self._replace(
+                index,
+                stop,
+                f"RETURN NEXT {NO_VALUE if stop == index + 2 else ''}"
+                + (f"({self._text(index + 2, stop)})" if stop > index + 2 else ""),
+            )
             return stop
-        if word in ("create", "alter", "drop") and following[:1] not in ([":"], ["="], ["."], ["["]) and (
-                {"collection", "enforced"} & set(self.words[index:(stop := self._until(index, {";"}))])):
+        if (
+            word in ("create", "alter", "drop")
+            and following[:1] not in ([":"], ["="], ["."], ["["])
+            and ({"collection", "enforced"} & set(self.words[index : (stop := self._until(index, {";"}))]))
+        ):
             return self._stand_in(index, stop, f"DO '{MARK}{len(self.stand_ins)}'")
-        if following[::2] == [".", "."]:                     # row.field.part := ..., which the parser does not know
+        if following[::2] == [".", "."]:  # row.field.part := ..., which the parser does not know
             stop = index + 1
-            while self.words[stop:stop + 1] == ["."]:
+            while self.words[stop : stop + 1] == ["."]:
                 stop += 2
-            if self.words[stop:stop + 1] in ([":"], ["="], ["["]):
+            if self.words[stop : stop + 1] in ([":"], ["="], ["["]):
                 return self._stand_in(index, stop, f'found["{MARK}{len(self.stand_ins)}"]')
-        if word in ("open", "fetch", "move", "close") and following[:1] not in ([":"], ["="], ["."], ["["]) and (
-                self.words[index - 1] not in ("then", "else")):
+        if (
+            word in ("open", "fetch", "move", "close")
+            and following[:1] not in ([":"], ["="], ["."], ["["])
+            and (self.words[index - 1] not in ("then", "else"))
+        ):
             raise FeatureNotSupported(_CURSORS)
         return index + 1
 
@@ -180,8 +197,9 @@ class _Editor:
             stop = self._until(index, {";"})
             declarations.append(self._declaration(index, stop))
             index = stop + 1
-        simple = "".join([_declared(item.name, item.name in self.dotted and not _is_scalar(item.type))
-                          for item in declarations])
+        simple = "".join(
+            [_declared(item.name, item.name in self.dotted and not _is_scalar(item.type)) for item in declarations]
+        )
         self._replace(first, index + 1, f"DECLARE {simple}\nBEGIN\n")
         self.declarations[self._line - 1] = declarations
         return index + 1
@@ -189,18 +207,18 @@ class _Editor:
     def _declaration(self, first: int, stop: int) -> Declaration:
         """name ALIAS FOR other, or name [CONSTANT] type [COLLATE name] [NOT NULL] [:= value]"""
         name, words = self._name(first), self.words
-        if words[first + 1:first + 3] == ["alias", "for"]:
+        if words[first + 1 : first + 3] == ["alias", "for"]:
             return Declaration(name, alias=tuple([self._name(index) for index in range(first + 3, stop, 2)]))
-        if {"cursor", "refcursor"} & set(words[first + 1:first + 2]) or words[first + 1] in ("scroll", "no"):
+        if {"cursor", "refcursor"} & set(words[first + 1 : first + 2]) or words[first + 1] in ("scroll", "no"):
             raise FeatureNotSupported(_CURSORS)
         is_constant = words[first + 1] == "constant"
         start = first + 1 + is_constant
         index = type_stop = self._until(start, _AFTER_TYPE)
         if words[index] == "collate":
             index = self._until(index + 1, _AFTER_TYPE)
-        is_required = words[index:index + 2] == ["not", "null"]
+        is_required = words[index : index + 2] == ["not", "null"]
         index += 2 * is_required
-        value = index + (2 if words[index:index + 2] == [":", "="] else words[index] in ("=", "default"))
+        value = index + (2 if words[index : index + 2] == [":", "="] else words[index] in ("=", "default"))
         if start == type_stop or (value == index) is not (value == stop):
             raise SyntaxFailure(f'syntax error in the declaration of "{name}"')
         return Declaration(name, self._text(start, type_stop), self._text(value, stop), is_constant, is_required)
@@ -224,10 +242,10 @@ class _Editor:
         return name[:63].decode(errors="ignore")
 
     def _text(self, first: int, stop: int) -> str:
-        return self.data[self.tokens[first][1]:self.tokens[stop - 1][2]].decode() if first < stop else ""
+        return self.data[self.tokens[first][1] : self.tokens[stop - 1][2]].decode() if first < stop else ""
 
     def _replace(self, first: int, stop: int, text: str) -> None:
-        part = self.data[self._copied:self.tokens[first][1]] + f" {text} ".encode()
+        part = self.data[self._copied : self.tokens[first][1]] + f" {text} ".encode()
         self._out.append(part)
         self._copied, self._line = self.tokens[stop - 1][2], self._line + part.count(b"\n")
 

@@ -1,4 +1,5 @@
 """The service "inliner": users' functions are inlined in the plans of other frontends as they are in SQL's."""
+
 from __future__ import annotations
 
 from collections.abc import Sequence
@@ -14,8 +15,9 @@ if TYPE_CHECKING:
     from phantomdb.plugin.plans import Builder, plan
 
 
-def with_bodies(node: plan.Node, builder: Builder, catalog: Catalog, database: str, search_path: Sequence[str],
-                rights: Rights) -> tuple[plan.Node, set[int]]:
+def with_bodies(
+    node: plan.Node, builder: Builder, catalog: Catalog, database: str, search_path: Sequence[str], rights: Rights
+) -> tuple[plan.Node, set[int]]:
     """The new plan, and the ids of the objects that the bodies use."""
     names, builder.is_kept = Names(catalog, database, search_path), True
     if rights.is_limited:

@@ -1,5 +1,6 @@
 """What follows when a function is replaced or altered: expressions that it is inlined into get its new body, and
 indexes over it are built again."""
+
 from __future__ import annotations
 
 import re
@@ -41,7 +42,10 @@ def with_replaced(work: Work, catalog: Catalog, function: Function) -> Change:
     old, catalog = catalog.get(function.id), catalog.with_object(function)
     assert isinstance(old, Function)
     has_new_values = (body_of(old), old.is_strict, old.settings) != (
-        body_of(function), function.is_strict, function.settings)
+        body_of(function),
+        function.is_strict,
+        function.settings,
+    )
     builds: list[RowWork] = []
     for item in list(catalog.objects.values()):
         if not isinstance(item, Table | Domain | Function):
@@ -59,15 +63,20 @@ def with_replaced(work: Work, catalog: Catalog, function: Function) -> Change:
         view = item.materialized if isinstance(item, Table) else item
         if isinstance(view, View) and _names_function(catalog, view.text):
             with _or_notice(work, f"view {view.name}"):
-                catalog = with_views_over(work.names, Change(catalog, (RebindView(view.id), *[
-                    RebindView(over.id) for over in views_over(catalog, view.id)]))).catalog
+                catalog = with_views_over(
+                    work.names,
+                    Change(
+                        catalog, (RebindView(view.id), *[RebindView(over.id) for over in views_over(catalog, view.id)])
+                    ),
+                ).catalog
     return Change(catalog, tuple(builds))
 
 
 def _binder(work: Work, catalog: Catalog, schema: int) -> QueryBinder:
     own = catalog.schema_by_id(schema)
-    return QueryBinder(Builder(), Names(catalog, catalog.objects[own.database].name,
-                                        [*work.names.search_path, own.name]))
+    return QueryBinder(
+        Builder(), Names(catalog, catalog.objects[own.database].name, [*work.names.search_path, own.name])
+    )
 
 
 def _inlined_anew(queries: QueryBinder, stored: StoredExpression) -> StoredExpression:
@@ -83,8 +92,11 @@ def _with_expressions(value: Any, change: Callable[[StoredExpression], StoredExp
         return value if all(a is b for a, b in zip(items, value, strict=True)) else tuple(items)
     if not isinstance(value, Struct) or isinstance(value, Type):
         return value
-    changed = {name: after for name in value.__struct_fields__ if name != "materialized" and (
-        after := _with_expressions(before := getattr(value, name), change)) is not before}
+    changed = {
+        name: after
+        for name in value.__struct_fields__
+        if name != "materialized" and (after := _with_expressions(before := getattr(value, name), change)) is not before
+    }
     return replace(value, **changed) if changed else value
 
 
@@ -101,8 +113,10 @@ def _with_indexes(catalog: Catalog, before: Table, after: Table, builds: list[Ro
 
 # -------------------------------------------------------------------- what release 799e944 has stored
 
+
 def _bound_anew(work: Work, queries: QueryBinder, table: Table) -> Table:
     """That release kept no trace of the functions that it inlined, so expressions are bound again from their texts."""
+
     def change(stored: StoredExpression) -> StoredExpression:
         if stored.with_calls is None and _names_function(queries.names.catalog, stored.text):
             with _or_notice(work, f"{stored.text} in table {table.name}"):
@@ -129,6 +143,7 @@ def _or_notice(work: Work, what: str) -> Iterator[None]:
 
 def _without_steps(trigger: Trigger, function: Function) -> Trigger:
     """The steps of a trigger contain the bodies of the functions of that time."""
-    is_outdated = trigger.function == function.id or any(function.name.lower() in step.value.text.lower()
-                                                         for step in trigger.steps)
+    is_outdated = trigger.function == function.id or any(
+        function.name.lower() in step.value.text.lower() for step in trigger.steps
+    )
     return replace(trigger, steps=(), is_block=True) if is_outdated else trigger

@@ -2,6 +2,7 @@
 
 The session is already inside the statement that calls it (core/query/sessions/routines.py).
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
@@ -40,9 +41,18 @@ from phantomdb.plugin.sessions import Result
 from phantomdb.plugin.values import BOOL, INT, OID, TEXT, VOID, Type, array, composed
 
 CACHED_PROGRAMS = 1000
-_OF_TRIGGERS = {"tg_op": TEXT, "tg_name": TEXT, "tg_when": TEXT, "tg_level": TEXT, "tg_relid": OID,
-                "tg_table_name": TEXT, "tg_relname": TEXT, "tg_table_schema": TEXT, "tg_nargs": INT,
-                "tg_argv": array(TEXT)}
+_OF_TRIGGERS = {
+    "tg_op": TEXT,
+    "tg_name": TEXT,
+    "tg_when": TEXT,
+    "tg_level": TEXT,
+    "tg_relid": OID,
+    "tg_table_name": TEXT,
+    "tg_relname": TEXT,
+    "tg_table_schema": TEXT,
+    "tg_nargs": INT,
+    "tg_argv": array(TEXT),
+}
 _NOTHING = Signature((), (), VOID, None)
 
 
@@ -57,7 +67,7 @@ class Program(NamedTuple):
 
 class _Entry(NamedTuple):
     function: Function
-    version: int                         # of the catalog that `signature` is from
+    version: int  # of the catalog that `signature` is from
     signature: Signature
     program: Program
 
@@ -94,14 +104,18 @@ def compiled(function: Function, signature: Signature) -> Program:
 
 def _of_plpgsql(function: Function, signature: Signature, text: str) -> Program:
     variables, rows = {"found": Variable("found", FOUND)}, set[str]()
-    given = [("new", True), ("old", True), *[(name, False) for name in _OF_TRIGGERS]] if function.is_trigger else [
-        (parameter.name, parameter.type.composite is not None) for parameter in signature.parameters]
+    given = (
+        [("new", True), ("old", True), *[(name, False) for name in _OF_TRIGGERS]]
+        if function.is_trigger
+        else [(parameter.name, parameter.type.composite is not None) for parameter in signature.parameters]
+    )
     for slot, (name, is_row) in enumerate(given, 1):
         own = [name] if function.is_trigger else [*filter(None, [name]), f"${slot}"]
         variables |= dict.fromkeys(own, Variable(own[0], slot))
         rows.update(own if is_row else ())
-    outputs = tuple([variables[f"${slot}"] for slot, parameter in enumerate(signature.parameters, 1)
-                     if parameter.is_output])
+    outputs = tuple(
+        [variables[f"${slot}"] for slot, parameter in enumerate(signature.parameters, 1) if parameter.is_output]
+    )
     nothing = "a procedure" if function.is_procedure else "function returning void" if signature.result == VOID else ""
     body = parse_body(text, function.name, {name: name in rows for name in variables})
     compiler = Compiler(body, 1 + len(given), Returns(function.is_set, outputs, nothing))
@@ -134,11 +148,16 @@ def _of_sql(function: Function, signature: Signature, text: str) -> Program:
             types = [None if type_ == TEXT else type_ for type_ in result.types]
             known = fitting = row, result_types(function, signature, types) == (signature.result,)
         rows, first = result.fetchall() if function.is_set else result.fetchmany(1), result.types[0]
-        frame.returned = [converted(held_value(values[0], first), first, signature.result) if known[1] else
-                          converted(values, row, signature.result) for values in rows]
+        frame.returned = [
+            converted(held_value(values[0], first), first, signature.result)
+            if known[1]
+            else converted(values, row, signature.result)
+            for values in rows
+        ]
         if not rows and not function.is_set:
             frame.returned.append(None)
         return RETURN
+
     return Program(run, 1 + len(signature.parameters))
 
 
@@ -157,8 +176,14 @@ def _run(function: Function, program: Program, frame: Frame) -> None:
 
 # -------------------------------------------------------------------- functions and procedures
 
-def call(sql: BaseSqlSession, function: Function, arguments: Sequence[Any], columns: Sequence[Type] | None,
-         attempt: Attempt | None = None) -> Any:
+
+def call(
+    sql: BaseSqlSession,
+    function: Function,
+    arguments: Sequence[Any],
+    columns: Sequence[Type] | None,
+    attempt: Attempt | None = None,
+) -> Any:
     """The value of a function; with `columns`, its rows. With an `attempt`, it does not see the session. NoReturn, and
     the errors of its statements."""
     rows = sql.session.all_rows if attempt is None else attempt
@@ -173,14 +198,20 @@ def call(sql: BaseSqlSession, function: Function, arguments: Sequence[Any], colu
         return sql_value(values[0], result)
     if result.composite is None:
         return [(value,) for value in values]
-    count = len(columns)                                     # a view keeps the columns that a table had
+    count = len(columns)  # a view keeps the columns that a table had
     if [type_.kind for type_ in result.composite.types[:count]] != [type_.kind for type_ in columns]:
         raise DatatypeMismatch(f"the rows of function {function.name} have other columns now; create the view again")
     return [(None,) * count if value is None else value[:count] for value in values]
 
 
-def _results(sql: BaseSqlSession, function: Function, signature: Signature, program: Program, arguments: Sequence[Any],
-             attempt: Attempt | None) -> list[Any]:
+def _results(
+    sql: BaseSqlSession,
+    function: Function,
+    signature: Signature,
+    program: Program,
+    arguments: Sequence[Any],
+    attempt: Attempt | None,
+) -> list[Any]:
     parameters = signature.parameters
     values = [None if item.passed is None else held_value(arguments[item.passed], item.type) for item in parameters]
     frame = Frame.of(sql, program.width, values, [item.type for item in parameters], signature.result, attempt)
@@ -239,10 +270,11 @@ def run_block(sql: BaseSqlSession, text: str) -> None:
 
 # -------------------------------------------------------------------- triggers
 
+
 class _Fired(NamedTuple):
     """What all calls of one trigger have in common. `values`: those of a frame after TG_OP; `types`: all of a frame."""
 
-    version: int                         # of the catalog
+    version: int  # of the catalog
     function: Function
     program: Program
     row: Type
@@ -264,14 +296,36 @@ def _fired(programs: Programs, catalog: Catalog, table: Table, trigger: Trigger,
         raise UndefinedFunction(f"the function of trigger {trigger.name} does not exist")
     _, _, signature, program = programs.of(function, catalog, table.id)
     row, declared = signature.result, [None] * (program.width - 3 - len(_OF_TRIGGERS))
-    return _Fired(catalog.version, function, program, row, [
-        trigger.name, "AFTER" if trigger.is_after else "BEFORE", "STATEMENT" if trigger.for_statement else "ROW",
-        oid(shown.id), shown.name, shown.name, catalog.objects[shown.schema].name, len(trigger.arguments),
-        list(trigger.arguments) or None, *declared], [BOOL, row, row, *_OF_TRIGGERS.values(), *declared])
+    return _Fired(
+        catalog.version,
+        function,
+        program,
+        row,
+        [
+            trigger.name,
+            "AFTER" if trigger.is_after else "BEFORE",
+            "STATEMENT" if trigger.for_statement else "ROW",
+            oid(shown.id),
+            shown.name,
+            shown.name,
+            catalog.objects[shown.schema].name,
+            len(trigger.arguments),
+            list(trigger.arguments) or None,
+            *declared,
+        ],
+        [BOOL, row, row, *_OF_TRIGGERS.values(), *declared],
+    )
 
 
-def fire(sql: BaseSqlSession, table: Table, trigger: Trigger, operation: str, new: tuple[Any, ...] | None,
-         old: tuple[Any, ...] | None, attempt: Attempt | None) -> tuple[Any, ...] | None:
+def fire(
+    sql: BaseSqlSession,
+    table: Table,
+    trigger: Trigger,
+    operation: str,
+    new: tuple[Any, ...] | None,
+    old: tuple[Any, ...] | None,
+    attempt: Attempt | None,
+) -> tuple[Any, ...] | None:
     """The row that the trigger's function returns; None: NULL. With an `attempt`, the function does not see the
     session. NoReturn, and errors of the statements in it."""
     engine, rows = sql.session.engine, sql.session.all_rows if attempt is None else attempt
@@ -279,6 +333,7 @@ def fire(sql: BaseSqlSession, table: Table, trigger: Trigger, operation: str, ne
     shown: Relation = table
     if table.partitioning is not None and not trigger.for_statement:
         from phantomdb.frontends.sql.partitions.rows import partition_holding
+
         shown = partition_holding(rows.catalog, table, old or new or ())
     triggers, key = engine.shared(Triggers), (shown.id, trigger.name, trigger.partition)
     fired = triggers.get(key)
@@ -288,7 +343,7 @@ def fire(sql: BaseSqlSession, table: Table, trigger: Trigger, operation: str, ne
     frame = Frame(sql, [False, new, old, operation, *values], types.copy(), row, attempt)
     if attempt is None or function.settings or function.is_definer:
         _run(function, program, frame)
-    else:                                                    # nobody sees the errors of an attempt
+    else:  # nobody sees the errors of an attempt
         program.run(frame)
     if not frame.returned:
         raise NoReturn("control reached end of trigger procedure without RETURN")

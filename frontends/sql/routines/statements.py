@@ -7,6 +7,7 @@
 A closure returns None, or the Jump with which it leaves the statements around it. A body runs in its caller's
 transaction, so COMMIT and ROLLBACK are refused.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -53,7 +54,7 @@ from phantomdb.plugin.frontend import Bounded
 from phantomdb.plugin.sessions import Result
 from phantomdb.plugin.values import INT, TEXT, Type
 
-DYNAMIC_TEXTS = 16                       # of one EXECUTE, whose plans are kept
+DYNAMIC_TEXTS = 16  # of one EXECUTE, whose plans are kept
 
 
 class Jump(NamedTuple):
@@ -106,6 +107,7 @@ class Compiler:
                 if (jump := step(frame)) is not None:
                     return jump
             return None
+
         return run
 
     # ---------------------------------------------------------------- parts
@@ -130,8 +132,10 @@ class Compiler:
         if kind != "PLpgSQL_row":
             return [[body["refname"]]]
         paths = [self._paths(self.body.datums[field.get("varno", 0)])[0] for field in body["fields"]]
-        return [path if field["name"] == ".".join(path) else field["name"].split(".")     # it has a label
-                for path, field in zip(paths, body["fields"], strict=True)]
+        return [
+            path if field["name"] == ".".join(path) else field["name"].split(".")  # it has a label
+            for path, field in zip(paths, body["fields"], strict=True)
+        ]
 
     def _targets(self, datum: Node, names: Namespace) -> list[Target]:
         return [self._target(path, names) for path in self._paths(datum)]
@@ -147,18 +151,30 @@ class Compiler:
                     raise UndefinedObject(f'variable "{".".join(declaration.alias)}" does not exist')
                 variable = other.variable
             else:
-                variable = self._variable(declaration.name, is_record=is_record(declaration),
-                                          is_constant=declaration.is_constant, is_required=declaration.is_required)
+                variable = self._variable(
+                    declaration.name,
+                    is_record=is_record(declaration),
+                    is_constant=declaration.is_constant,
+                    is_required=declaration.is_required,
+                )
                 declarations.append(declaring(declaration, variable, names, self.types))
             names = names._replace(variables={**names.variables, declaration.name: variable})
         body = self.statements(node.get("body", ()), names)
         if "exceptions" in node:
             state, message = (self._variable(name, is_constant=True) for name in ("sqlstate", "sqlerrm"))
             handlers = [item["PLpgSQL_exception"] for item in node["exceptions"]["PLpgSQL_exception_block"]["exc_list"]]
-            body = exceptions.guarded(body, [
-                ([item["PLpgSQL_condition"]["condname"] for item in handler["conditions"]],
-                 self.statements(handler.get("action", ()), names.inner("", state, message))) for handler in handlers],
-                state.slot, message.slot)
+            body = exceptions.guarded(
+                body,
+                [
+                    (
+                        [item["PLpgSQL_condition"]["condname"] for item in handler["conditions"]],
+                        self.statements(handler.get("action", ()), names.inner("", state, message)),
+                    )
+                    for handler in handlers
+                ],
+                state.slot,
+                message.slot,
+            )
         if not declarations and not label:
             return body
         leaving = Jump("exit", label) if label else None
@@ -168,6 +184,7 @@ class Compiler:
                 declare(frame)
             jump = body(frame)
             return None if jump == leaving else jump
+
         return run
 
     def _assign(self, node: Node, names: Namespace) -> Run:
@@ -184,23 +201,34 @@ class Compiler:
         return _assigning(self._target([*path, *names_of(steps)], names), EmbeddedExpression(text, names))
 
     def _getdiag(self, node: Node, names: Namespace) -> Run:
-        items = [(self._targets(self.body.datums[item.get("target", 0)], names)[0], exceptions.diagnostic(item["kind"]))
-                 for item in (item["PLpgSQL_diag_item"] for item in node["diag_items"])]
+        items = [
+            (self._targets(self.body.datums[item.get("target", 0)], names)[0], exceptions.diagnostic(item["kind"]))
+            for item in (item["PLpgSQL_diag_item"] for item in node["diag_items"])
+        ]
 
         def run(frame: Frame) -> None:
             for target, value in items:
                 frame.assign(target, *value(frame))
+
         return run
 
     def _raise(self, node: Node, names: Namespace) -> Run:
-        options = [(exceptions.OPTIONS[item.get("opt_type", 0)], _expression(item["expr"], names))
-                   for item in (item["PLpgSQL_raise_option"] for item in node.get("options", ()))]
-        return exceptions.raising(node["elog_level"], node.get("condname"), node.get("message"),
-                                  [_expression(item, names) for item in node.get("params", ())], options)
+        options = [
+            (exceptions.OPTIONS[item.get("opt_type", 0)], _expression(item["expr"], names))
+            for item in (item["PLpgSQL_raise_option"] for item in node.get("options", ()))
+        ]
+        return exceptions.raising(
+            node["elog_level"],
+            node.get("condname"),
+            node.get("message"),
+            [_expression(item, names) for item in node.get("params", ())],
+            options,
+        )
 
     def _assert(self, node: Node, names: Namespace) -> Run:
-        return exceptions.asserting(_expression(node["cond"], names),
-                                    _expression(node["message"], names) if "message" in node else None)
+        return exceptions.asserting(
+            _expression(node["cond"], names), _expression(node["message"], names) if "message" in node else None
+        )
 
     # ---------------------------------------------------------------- SQL
 
@@ -221,6 +249,7 @@ class Compiler:
                 frame.row_count = result.row_count if result.row_count > 0 else 0
             if sets_found:
                 frame.values[FOUND] = frame.row_count > 0
+
         return run
 
     def _perform(self, node: Node, names: Namespace) -> Run:
@@ -229,6 +258,7 @@ class Compiler:
         def run(frame: Frame) -> None:
             frame.row_count = len(statement.run(frame)[0])
             frame.values[FOUND] = frame.row_count > 0
+
         return run
 
     def _call(self, node: Node, names: Namespace) -> Run:
@@ -239,16 +269,20 @@ class Compiler:
                 statement.run(frame)
                 return
             invocation, values = statement.call(frame)
-            written = dict(zip(invocation.places, statement.statement.node["CallStmt"]["funccall"].get("args", ()),
-                               strict=True))
+            written = dict(
+                zip(invocation.places, statement.statement.node["CallStmt"]["funccall"].get("args", ()), strict=True)
+            )
             outputs = [parameter for parameter in invocation.signature.parameters if parameter.is_output]
             for parameter, value in zip(outputs, values, strict=True):
                 argument = written.get(parameter.passed or 0, {})
                 path = _path(argument.get("NamedArgExpr", {}).get("arg", argument), statement.statement)
                 if path is None:
-                    raise SyntaxFailure(f'procedure parameter "{parameter.name}" is an output parameter but '
-                                        "corresponding argument is not writable")
+                    raise SyntaxFailure(
+                        f'procedure parameter "{parameter.name}" is an output parameter but '
+                        "corresponding argument is not writable"
+                    )
                 frame.assign(self._target(path, names), held_value(value, parameter.type), parameter.type)
+
         return run
 
     def _dynexecute(self, node: Node, names: Namespace) -> Run:
@@ -260,6 +294,7 @@ class Compiler:
             if targets is not None:
                 _into(frame, targets, result, row, is_strict=is_strict, is_single=False)
             frame.row_count = len(result) if result.has_rows else max(0, result.row_count)
+
         return run
 
     # ---------------------------------------------------------------- RETURN
@@ -273,24 +308,35 @@ class Compiler:
         if is_set or outputs or nothing:
             why = "function returning set" if is_set else nothing or "function with OUT parameters"
             raise (SyntaxFailure if nothing == "a procedure" else DatatypeMismatch)(
-                f"RETURN cannot have a parameter in {why}")
+                f"RETURN cannot have a parameter in {why}"
+            )
         value = _expression(node["expr"], names)
-        slot, is_null = value.slot, value.is_null            # most triggers end with one of these
+        slot, is_null = value.slot, value.is_null  # most triggers end with one of these
 
         def run(frame: Frame) -> Jump:
-            held, type_ = (None, TEXT) if is_null else value.value(frame) if slot is None else (
-                frame.values[slot], frame.types[slot] or TEXT)
-            frame.returned.append(held if held is None or type_ is frame.result else
-                                  _as_result(held, type_, frame.result))
+            held, type_ = (
+                (None, TEXT)
+                if is_null
+                else value.value(frame)
+                if slot is None
+                else (frame.values[slot], frame.types[slot] or TEXT)
+            )
+            frame.returned.append(
+                held if held is None or type_ is frame.result else _as_result(held, type_, frame.result)
+            )
             return RETURN
+
         return run
 
     def _return_next(self, node: Node, names: Namespace) -> Run:
         self._require_set("NEXT")
         outputs = self.returns.outputs
         if (_text(node["expr"]) == NO_VALUE) is not bool(outputs):
-            raise DatatypeMismatch("RETURN NEXT cannot have a parameter in function with OUT parameters") \
-                if outputs else SyntaxFailure('missing expression at or near ";"')
+            raise (
+                DatatypeMismatch("RETURN NEXT cannot have a parameter in function with OUT parameters")
+                if outputs
+                else SyntaxFailure('missing expression at or near ";"')
+            )
         if outputs:
             return lambda frame: frame.returned.append(outputs_of(frame, outputs))
         value = _expression(node["expr"], names)
@@ -298,8 +344,9 @@ class Compiler:
 
     def _return_query(self, node: Node, names: Namespace) -> Run:
         self._require_set("QUERY")
-        query = _dynamic(node["dynquery"], node, names) if "dynquery" in node else \
-            embedded(_text(node["query"]), names).run
+        query = (
+            _dynamic(node["dynquery"], node, names) if "dynquery" in node else embedded(_text(node["query"]), names).run
+        )
 
         def run(frame: Frame) -> None:
             (result, row), wanted = query(frame), frame.result
@@ -308,9 +355,13 @@ class Compiler:
             if len(result.types) != (1 if wanted.composite is None else len(wanted.composite.types)):
                 raise DatatypeMismatch("structure of query does not match function result type")
             rows, first = result.fetchall(), result.types[0]
-            frame.returned += [converted(values, row, wanted) for values in rows] if wanted.composite is not None else [
-                converted(held_value(value, first), first, wanted) for value, in rows]
+            frame.returned += (
+                [converted(values, row, wanted) for values in rows]
+                if wanted.composite is not None
+                else [converted(held_value(value, first), first, wanted) for (value,) in rows]
+            )
             frame.row_count, frame.values[FOUND] = len(rows), bool(rows)
+
         return run
 
     def _require_set(self, word: str) -> None:
@@ -321,24 +372,31 @@ class Compiler:
 
     def _if(self, node: Node, names: Namespace) -> Run:
         others = [item["PLpgSQL_if_elsif"] for item in node.get("elsif_list", ())]
-        branches = [(node["cond"], node.get("then_body", ())), *[(item["cond"], item.get("stmts", ()))
-                                                                 for item in others]]
+        branches = [
+            (node["cond"], node.get("then_body", ())),
+            *[(item["cond"], item.get("stmts", ())) for item in others],
+        ]
         return self._first_true(branches, self.statements(node.get("else_body", ()), names), names)
 
     def _case(self, node: Node, names: Namespace) -> Run:
         otherwise = self.statements(node.get("else_stmts", ()), names) if "have_else" in node else _no_case
-        branches = [(item["expr"], item.get("stmts", ()))
-                    for item in (item["PLpgSQL_case_when"] for item in node["case_when_list"])]
+        branches = [
+            (item["expr"], item.get("stmts", ()))
+            for item in (item["PLpgSQL_case_when"] for item in node["case_when_list"])
+        ]
         if "t_expr" not in node:
             return self._first_true(branches, otherwise, names)
         # the parser has rewritten the conditions to ones over a variable
-        subject, variable = _expression(node["t_expr"], names), self._variable(
-            self._paths(self.body.datums[node["t_varno"]])[0][0])
+        subject, variable = (
+            _expression(node["t_expr"], names),
+            self._variable(self._paths(self.body.datums[node["t_varno"]])[0][0]),
+        )
         choose, slot = self._first_true(branches, otherwise, names.inner("", variable)), variable.slot
 
         def run(frame: Frame) -> Jump | None:
             frame.values[slot], frame.types[slot] = subject.value(frame)
             return choose(frame)
+
         return run
 
     def _first_true(self, nodes: Sequence[tuple[Node, Sequence[Node]]], otherwise: Run, names: Namespace) -> Run:
@@ -349,12 +407,14 @@ class Compiler:
                 if condition.holds(frame):
                     return body(frame)
             return otherwise(frame)
+
         return run
 
     # ---------------------------------------------------------------- loops
 
-    def _repeated(self, node: Node, names: Namespace, turns: Callable[[Frame], Iterable[object]], *,
-                  sets_found: bool = True) -> Run:
+    def _repeated(
+        self, node: Node, names: Namespace, turns: Callable[[Frame], Iterable[object]], *, sets_found: bool = True
+    ) -> Run:
         """A loop. `turns` yields before each iteration, for which it has set the variables."""
         label, body = node.get("label", ""), self.statements(node.get("body", ()), names)
 
@@ -371,6 +431,7 @@ class Compiler:
             if sets_found:
                 frame.values[FOUND] = found
             return leaving
+
         return run
 
     def _loop(self, node: Node, names: Namespace) -> Run:
@@ -380,8 +441,11 @@ class Compiler:
 
     def _fori(self, node: Node, names: Namespace) -> Run:
         variable, sign = self._variable(self._paths(node["var"])[0][0]), -1 if "reverse" in node else 1
-        bounds = [(words, _expression(node[name], names)) for name, words in (
-            ("lower", "lower bound"), ("upper", "upper bound"), ("step", "BY value")) if name in node]
+        bounds = [
+            (words, _expression(node[name], names))
+            for name, words in (("lower", "lower bound"), ("upper", "upper bound"), ("step", "BY value"))
+            if name in node
+        ]
 
         def turns(frame: Frame) -> Iterator[None]:
             values = [bound.value_as(frame, INT) for _, bound in bounds]
@@ -394,6 +458,7 @@ class Compiler:
             frame.types[variable.slot] = INT
             for frame.values[variable.slot] in numbers:
                 yield
+
         return self._repeated(node, names.inner(node.get("label", ""), variable), turns)
 
     def _fors(self, node: Node, names: Namespace) -> Run:
@@ -419,6 +484,7 @@ class Compiler:
                 yield
             if is_empty:
                 frame.assign_row(targets, None, row)
+
         return self._repeated(node, names, turns)
 
     def _foreach_a(self, node: Node, names: Namespace) -> Run:
@@ -441,6 +507,7 @@ class Compiler:
                 else:
                     frame.assign(targets[0], held_value(item, type_), type_)
                 yield
+
         return self._repeated(node, names, turns)
 
     def _exit(self, node: Node, names: Namespace) -> Run:
@@ -450,12 +517,28 @@ class Compiler:
 
 
 _STATEMENTS: dict[str, Callable[[Compiler, Node, Namespace], Run]] = {
-    "block": Compiler._block, "assign": Compiler._assign, "getdiag": Compiler._getdiag, "raise": Compiler._raise,
-    "assert": Compiler._assert, "execsql": Compiler._execsql, "perform": Compiler._perform, "call": Compiler._call,
-    "dynexecute": Compiler._dynexecute, "return": Compiler._return, "return_next": Compiler._return_next,
-    "return_query": Compiler._return_query, "if": Compiler._if, "case": Compiler._case, "loop": Compiler._loop,
-    "while": Compiler._loop, "fori": Compiler._fori, "fors": Compiler._fors, "dynfors": Compiler._dynfors,
-    "foreach_a": Compiler._foreach_a, "exit": Compiler._exit}
+    "block": Compiler._block,
+    "assign": Compiler._assign,
+    "getdiag": Compiler._getdiag,
+    "raise": Compiler._raise,
+    "assert": Compiler._assert,
+    "execsql": Compiler._execsql,
+    "perform": Compiler._perform,
+    "call": Compiler._call,
+    "dynexecute": Compiler._dynexecute,
+    "return": Compiler._return,
+    "return_next": Compiler._return_next,
+    "return_query": Compiler._return_query,
+    "if": Compiler._if,
+    "case": Compiler._case,
+    "loop": Compiler._loop,
+    "while": Compiler._loop,
+    "fori": Compiler._fori,
+    "fors": Compiler._fors,
+    "dynfors": Compiler._dynfors,
+    "foreach_a": Compiler._foreach_a,
+    "exit": Compiler._exit,
+}
 
 
 def _text(node: Node) -> str:
@@ -493,6 +576,7 @@ def _assigning(target: Target, expression: EmbeddedExpression) -> Run:
         values = list(values)
         values[position] = None if value is None else convert(value)
         frame.values[slot] = tuple(values)
+
     return run
 
 
@@ -509,8 +593,9 @@ def _as_result(value: Any, source: Type, result: Type) -> Any:
     return converted(value, source, result)
 
 
-def _into(frame: Frame, targets: Sequence[Target], result: Result, row: Type, *, is_strict: bool, is_single: bool
-          ) -> None:
+def _into(
+    frame: Frame, targets: Sequence[Target], result: Result, row: Type, *, is_strict: bool, is_single: bool
+) -> None:
     """Assigns the first row, or NULLs. `is_single`: there may be no second one. May raise NoDataFound or
     TooManyRows."""
     if not result.has_rows:
@@ -536,8 +621,10 @@ def _dynamic(text: Node, node: Node, names: Namespace) -> _Rows:
         values = [value.value(frame) for value in using]
         inner = frame.of(frame.sql, len(values) + 1, [value for value, _ in values], [type_ for _, type_ in values])
         outcome = Result(), TEXT
-        for statement in known.get(written) or known.put(written, [embedded(item.text, namespace)
-                                                                   for item in split(written)]):
+        for statement in known.get(written) or known.put(
+            written, [embedded(item.text, namespace) for item in split(written)]
+        ):
             outcome = statement.run(inner)
         return outcome
+
     return run

@@ -1,4 +1,5 @@
 """CREATE, ALTER and DROP TRIGGER. Triggers fire for all writers: SQL, documents and GraphQL."""
+
 from __future__ import annotations
 
 from functools import partial
@@ -20,8 +21,20 @@ _INSERT, _DELETE, _UPDATE, _TRUNCATE, _BEFORE = 4, 8, 16, 32, 2
 
 def bind_create_trigger(work: Work, node: Node) -> None:
     """CreateTrigStmt."""
-    only(work, node, "replace", "trigname", "relation", "funcname", "row", "timing", "events", "whenClause", "columns",
-         "args")
+    only(
+        work,
+        node,
+        "replace",
+        "trigname",
+        "relation",
+        "funcname",
+        "row",
+        "timing",
+        "events",
+        "whenClause",
+        "columns",
+        "args",
+    )
     name, events = QualifiedName.of(node["relation"]), node.get("events", 0)
     table = work.names.relation(name.name, name.schema, name.position)
     timing, for_statement = node.get("timing", 0), not node.get("row")
@@ -32,8 +45,9 @@ def bind_create_trigger(work: Work, node: Node) -> None:
     if events & _TRUNCATE and not for_statement:
         raise FeatureNotSupported("TRUNCATE FOR EACH ROW triggers are not supported", position=name.position)
     if timing == _BEFORE and for_statement and events != _TRUNCATE:
-        raise FeatureNotSupported("triggers BEFORE INSERT, UPDATE or DELETE FOR EACH STATEMENT are not supported",
-                                  position=name.position)
+        raise FeatureNotSupported(
+            "triggers BEFORE INSERT, UPDATE or DELETE FOR EACH STATEMENT are not supported", position=name.position
+        )
     path = names_of(node["funcname"])
     function = next((item for item in functions_named(work.names, path) if not item.parameters), None)
     if function is None:
@@ -41,21 +55,37 @@ def bind_create_trigger(work: Work, node: Node) -> None:
     if not function.is_trigger:
         raise InvalidObjectDefinition(f"function {'.'.join(path)} must return type trigger")
     trigger = Trigger(
-        node["trigname"], function.id, bool(events & _INSERT), bool(events & _UPDATE), (),
+        node["trigname"],
+        function.id,
+        bool(events & _INSERT),
+        bool(events & _UPDATE),
+        (),
         _condition(work, table, node["whenClause"], for_statement) if "whenClause" in node else None,
-        on_delete=bool(events & _DELETE), is_after=timing == 0, is_block=True, for_statement=for_statement,
+        on_delete=bool(events & _DELETE),
+        is_after=timing == 0,
+        is_block=True,
+        for_statement=for_statement,
         columns=tuple([column_of(table, name).id for name in names_of(node.get("columns", []))]),
-        arguments=tuple(names_of(node.get("args", []))), on_truncate=bool(events & _TRUNCATE))
+        arguments=tuple(names_of(node.get("args", []))),
+        on_truncate=bool(events & _TRUNCATE),
+    )
     work.add(lambda catalog: ddl.create_trigger(catalog, table.id, trigger, "replace" in node))
 
 
 def _condition(work: Work, table: Table, node: Node, for_statement: bool) -> StoredExpression:
     """WHEN, over the new and the old row."""
-    new, old = ([(column.name, plan.Column(column.type, first + column.id, column.name)) for column in table.columns]
-                for first in (0, OLD))
+    new, old = (
+        [(column.name, plan.Column(column.type, first + column.id, column.name)) for column in table.columns]
+        for first in (0, OLD)
+    )
     columns = x.Columns(table.name, ())
-    columns.scope = Scope([Relation("new", list(new), table=table.id), Relation("old", list(old), table=table.id),
-                           Relation("", [("tg_op", plan.Column(TEXT, OPERATION, "tg_op"))])])
+    columns.scope = Scope(
+        [
+            Relation("new", list(new), table=table.id),
+            Relation("old", list(old), table=table.id),
+            Relation("", [("tg_op", plan.Column(TEXT, OPERATION, "tg_op"))]),
+        ]
+    )
     condition = x.condition(work.queries, Written.enclosed(work.statement, node), columns, x.WHEN)
     if for_statement and columns_of(condition) - {OPERATION}:
         raise InvalidObjectDefinition("statement trigger's WHEN condition cannot reference column values")

@@ -13,6 +13,7 @@
 
 A location is a byte of the text that the parser sees. `written` is a byte of the user's text.
 """
+
 from __future__ import annotations
 
 import re
@@ -31,18 +32,22 @@ SPREAD = MARK + "spread"
 
 # What may need editing; most statements have nothing of it and go to the parser as they are.
 # It is matched against the text in upper case, and each branch begins with a literal: both make the search quick.
-_OURS = re.compile(rb"\?|\$|:[^:]|AS\s+OF\b|ENFORCED\b|COLLECTION\b|SNAPSHOT\b|DATABASE\s+IF\s+NOT\b|'\s*--"
-                   rb"|HASH\b|PARTITIONING\b")
+_OURS = re.compile(
+    rb"\?|\$|:[^:]|AS\s+OF\b|ENFORCED\b|COLLECTION\b|SNAPSHOT\b|DATABASE\s+IF\s+NOT\b|'\s*--"
+    rb"|HASH\b|PARTITIONING\b"
+)
 _OPEN_SLICE = re.compile(r"\[\s*:\w")
 _DEFINITION = re.compile(rb"CREATE|ALTER", re.IGNORECASE)
 # After a value: an operator of jsonb that has a question mark, or the characters up to the next one.
 _OPERATOR = re.compile(rb"@\?|\??[^?]*")
 # Words after which a value begins. After any other word, `?` is an operator of jsonb and `:` belongs to a slice.
-_BEFORE_OPERAND = frozenset(b"""
+_BEFORE_OPERAND = frozenset(
+    b"""
     ALL AND ANY ARRAY AS ASC BETWEEN BOTH BY CASE COLLATE DEFAULT DESC DISTINCT DO ELSE ESCAPE EXCEPT EXECUTE EXISTS
     FETCH FILTER FIRST FOR FROM FULL GROUPS HAVING ILIKE IN INTERSECT INTERVAL INTO IS JOIN LEADING LIKE LIMIT NEXT NOT
     OF OFFSET ON ONLY OR ORDER OVER OVERLAPS RANGE RETURNING ROWS SELECT SET SIMILAR SOME SYMMETRIC TABLE THEN TIME TO
-    TRAILING UNION USING VALUES VARIADIC WHEN WHERE WITH ZONE""".split())
+    TRAILING UNION USING VALUES VARIADIC WHEN WHERE WITH ZONE""".split()
+)
 
 
 class ParserText(Struct):
@@ -71,7 +76,7 @@ def with_named_subscripts(text: str, names: Container[str]) -> str:
         return text
     data, tokens = text.encode(), sql_text.tokens(text)
     for index in reversed(range(len(tokens) - 2)):
-        (_, at, _), (_, colon, _), (_, start, stop) = tokens[index:index + 3]
+        (_, at, _), (_, colon, _), (_, start, stop) = tokens[index : index + 3]
         if data[at] == ord("[") and data[colon:start] == b":" and data[start:stop].decode() in names:
             data = b"%s(%s)%s" % (data[:colon], data[colon:stop], data[stop:])
     return data.decode()
@@ -82,16 +87,18 @@ class _Editor:
 
     def __init__(self, data: bytes, tokens: list[tuple[int, int, int]]) -> None:
         self.data, self.tokens = data, tokens
-        self.words = [data[start:stop].upper() if kind in (sql_text.WORD, sql_text.MARK, sql_text.OPERATOR) else b""
-                      for kind, start, stop in tokens]
+        self.words = [
+            data[start:stop].upper() if kind in (sql_text.WORD, sql_text.MARK, sql_text.OPERATOR) else b""
+            for kind, start, stop in tokens
+        ]
         self.parsed = ParserText("")
-        self.numbers: dict[int | str, int] = {}              # index or name of a parameter -> its number
+        self.numbers: dict[int | str, int] = {}  # index or name of a parameter -> its number
         self.is_definition = self.words[0] in (b"CREATE", b"ALTER", b"DROP", b"COMMENT")
         self._out: list[bytes] = []
         self._size = self._copied = 0
 
     def run(self) -> ParserText:
-        index, subscripts = 0, [False]                       # for each open bracket, whether it is a subscript's
+        index, subscripts = 0, [False]  # for each open bracket, whether it is a subscript's
         while index < len(self.tokens):
             word = self.words[index]
             if word in (b"(", b"["):
@@ -106,7 +113,7 @@ class _Editor:
 
     def _copy(self, stop: int) -> None:
         """Copies the text up to `stop`."""
-        self._out.append(self.data[self._copied:stop])
+        self._out.append(self.data[self._copied : stop])
         self._size += stop - self._copied
         self._copied = stop
 
@@ -126,14 +133,14 @@ class _Editor:
         kind, start, stop = self.tokens[index]
         word = self.words[index]
         if kind == sql_text.PARAMETER:
-            self._parameter(start, stop, int(self.data[start + 1:stop] or b"0") - 1)
+            self._parameter(start, stop, int(self.data[start + 1 : stop] or b"0") - 1)
         elif kind == sql_text.OPERATOR and b"?" in word:
             self._question_marks(index)
         elif word == b":" and index + 1 < len(self.tokens) and self.tokens[index + 1][1] == stop:
             return self._colon(index, in_subscript)
         elif kind == sql_text.TEXT and index and self.data[self.tokens[index - 1][2] - 1] == ord("'"):
             self._continued_text(self.tokens[index - 1][2], start)
-        elif word == b"AS" and self.words[index + 1:index + 4] == [b"OF", b"SYSTEM", b"TIME"]:
+        elif word == b"AS" and self.words[index + 1 : index + 4] == [b"OF", b"SYSTEM", b"TIME"]:
             return self._as_of(index)
         elif word == b"SNAPSHOT" and self.words[index - 1] == b"LEVEL":
             self._replace(start, stop, b"REPEATABLE READ")
@@ -154,8 +161,9 @@ class _Editor:
         if key is None:
             key = len(self.numbers)
         if isinstance(key, int) and not 0 <= key < MAX_PARAMETERS:
-            raise UndefinedParameter(f"there is no such parameter; a statement has at most {MAX_PARAMETERS}",
-                                     position=start)
+            raise UndefinedParameter(
+                f"there is no such parameter; a statement has at most {MAX_PARAMETERS}", position=start
+            )
         text = b"$%d" % self.numbers.setdefault(key, len(self.numbers) + 1)
         # for the parser the file of COPY must be a text
         is_file = self.words[0] == b"COPY" and self.words[self._index_at(start) - 1] in (b"FROM", b"TO")
@@ -181,8 +189,11 @@ class _Editor:
         """:1 and :name, unless it is the colon of a slice."""
         kind, start, stop = self.tokens[index + 1]
         is_number = kind == sql_text.NUMBER
-        if self._is_behind_operand(index) or kind not in (sql_text.NUMBER, sql_text.WORD) or (
-                in_subscript and self.words[index - 1] == b"["):
+        if (
+            self._is_behind_operand(index)
+            or kind not in (sql_text.NUMBER, sql_text.WORD)
+            or (in_subscript and self.words[index - 1] == b"[")
+        ):
             return index
         text = self.data[start:stop].decode()
         if is_number and not text.isdecimal():
@@ -199,7 +210,8 @@ class _Editor:
         if kind in (sql_text.MARK, sql_text.OPERATOR):
             # a parameter ends an operand as well
             return self.words[index - 1] in (b")", b"]") or (
-                self.words[index - 1].endswith(b"?") and self._copied == self.tokens[index - 1][2])
+                self.words[index - 1].endswith(b"?") and self._copied == self.tokens[index - 1][2]
+            )
         return True
 
     # ---------------------------------------------------------------- AS OF SYSTEM TIME
@@ -210,7 +222,7 @@ class _Editor:
             name -= 2
         start = self.tokens[name][1]
         last = self._end_of_moment(index + 4)
-        inner = _Editor(self.data, self.tokens)              # it shares the numbers of parameters
+        inner = _Editor(self.data, self.tokens)  # it shares the numbers of parameters
         inner.numbers = self.numbers
         inner._copied = self.tokens[index + 4][1] if last >= index + 4 else len(self.data)
         for position in range(index + 4, last + 1):
@@ -220,8 +232,7 @@ class _Editor:
         self._replace(self.tokens[index][1], moment_stop, b"")
         location = self._location(start)
         if location in self.parsed.as_of or self.tokens[name][0] not in (sql_text.WORD, sql_text.NAME):
-            raise SyntaxFailure("AS OF SYSTEM TIME must follow the name of a table",
-                                position=self.tokens[index][1])
+            raise SyntaxFailure("AS OF SYSTEM TIME must follow the name of a table", position=self.tokens[index][1])
         self.parsed.as_of[location] = self._size, b"".join(inner._out)
         return last
 
@@ -239,7 +250,7 @@ class _Editor:
                 while index + 1 < count and self.words[index] == b"." and is_word:
                     index += 2
                 if is_word and index < count and self.tokens[index][0] in (sql_text.TEXT, sql_text.ESCAPED):
-                    index += 1                               # interval '1 day'
+                    index += 1  # interval '1 day'
             if index < count and self.words[index] == b"(":
                 index = self._behind_parenthesis(index)
             while index + 1 < count and self.words[index] == b"::":
@@ -265,15 +276,16 @@ class _Editor:
         word = self.words[index]
         if word == b"COLLECTION" and index <= 2:
             return self._collection(index)
-        if word == b"DATABASE" and self.words[index + 1:index + 4] == [b"IF", b"NOT", b"EXISTS"]:
+        if word == b"DATABASE" and self.words[index + 1 : index + 4] == [b"IF", b"NOT", b"EXISTS"]:
             self._replace(self.tokens[index + 1][1], self.tokens[index + 3][2], b"")
             self._replace(len(self.data), len(self.data), b" IF_NOT_EXISTS TRUE")
             return len(self.tokens)
-        if self.words[0] == b"ALTER" and self.words[index:index + 3] == [b"PARTITION", b"BY", b"HASH"]:
-            self._replace(self.tokens[index][1], self.tokens[index + 2][2],
-                          b'ADD CONSTRAINT "%s" UNIQUE' % SPREAD.encode())
+        if self.words[0] == b"ALTER" and self.words[index : index + 3] == [b"PARTITION", b"BY", b"HASH"]:
+            self._replace(
+                self.tokens[index][1], self.tokens[index + 2][2], b'ADD CONSTRAINT "%s" UNIQUE' % SPREAD.encode()
+            )
             return index + 2
-        if self.words[0] == b"ALTER" and self.words[index:index + 2] == [b"REMOVE", b"PARTITIONING"]:
+        if self.words[0] == b"ALTER" and self.words[index : index + 2] == [b"REMOVE", b"PARTITIONING"]:
             self._replace(self.tokens[index][1], self.tokens[index + 1][2], b'DROP CONSTRAINT "%s"' % SPREAD.encode())
             return index + 1
         if word == b"ENFORCED":
@@ -292,7 +304,7 @@ class _Editor:
         self._replace(start, stop, b"TABLE")
         if self.words[0] != b"CREATE":
             return index
-        last = index + (4 if self.words[index + 1:index + 4] == [b"IF", b"NOT", b"EXISTS"] else 1)
+        last = index + (4 if self.words[index + 1 : index + 4] == [b"IF", b"NOT", b"EXISTS"] else 1)
         while last + 2 < len(self.tokens) and self.words[last + 1] == b".":
             last += 2
         if last < len(self.tokens):
@@ -309,7 +321,7 @@ class _Editor:
             if depth == 0 and word in (b"CHECK", b"FOREIGN", b"REFERENCES", b"UNIQUE", b"PRIMARY"):
                 is_reference = word == b"REFERENCES"
                 if is_reference and self.words[index - 1] == b")":
-                    continue                                 # FOREIGN KEY (...) REFERENCES
+                    continue  # FOREIGN KEY (...) REFERENCES
                 return index - 2 if index > 1 and self.words[index - 2] == b"CONSTRAINT" else index
             if depth < 0:
                 break
@@ -319,7 +331,7 @@ class _Editor:
         """(a.b, c): fields of documents, where PostgreSQL has only names of columns. Returns the last token; 0: the
         list has no such fields."""
         is_index = b"INDEX" in self.words[:3]
-        if not is_index and self.words[index - 1] != b"KEY" and b"REFERENCES" not in self.words[index - 4:index]:
+        if not is_index and self.words[index - 1] != b"KEY" and b"REFERENCES" not in self.words[index - 4 : index]:
             return 0
         if is_index and b"(" in self.words[:index] and self.words[index - 1] != b"INCLUDE":
             return 0
@@ -342,16 +354,17 @@ class _Editor:
 
     def _path(self, first: int, last: int, is_index: bool) -> None:
         start, stop = self.tokens[first][1], self.tokens[last][2]
-        if is_index:                                         # an expression may be anything
+        if is_index:  # an expression may be anything
             self._replace(start, start, b"(")
             self._replace(stop, stop, b")")
             return
-        names = [self.data[a:b][1:-1].replace(b'""', b'"') if kind == sql_text.NAME else self.data[a:b].lower()
-                 for kind, a, b in self.tokens[first:last + 1:2]]
+        names = [
+            self.data[a:b][1:-1].replace(b'""', b'"') if kind == sql_text.NAME else self.data[a:b].lower()
+            for kind, a, b in self.tokens[first : last + 1 : 2]
+        ]
         text = MARK.encode().join(names)
         if len(text) > 63:
-            raise SyntaxFailure("a path of fields in a foreign key has at most 63 bytes",
-                                position=start)
+            raise SyntaxFailure("a path of fields in a foreign key has at most 63 bytes", position=start)
         self._replace(start, stop, b'"' + text.replace(b'"', b'""') + b'"')
 
 

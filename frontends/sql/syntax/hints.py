@@ -1,4 +1,5 @@
 """Hints at the end of messages, for users who come from another database or have mistyped a name."""
+
 from __future__ import annotations
 
 import re
@@ -34,15 +35,27 @@ _SYNTAX = (
 )
 
 # Names that other databases and languages have for tables and types.
-TABLES = {"sqlite_master": "information_schema.tables; pandas' to_sql() takes SQLAlchemy's engine",
-          "sqlite_schema": "information_schema.tables",
-          "sqlite_sequence": "pg_sequences", "dual": "SELECT without FROM"}
-TYPES = {name: here for here, names in {
-    "text": "longtext mediumtext tinytext ntext clob str varchar2 nvarchar2",
-    "bigint": "int64 long uint32 signed unsigned", "integer": "int32 uint16", "numeric": "number",
-    "bytea": "longblob mediumblob tinyblob bytes image",
-    "double precision": "float64", "timestamp": "datetime2 smalldatetime", "uuid": "uniqueidentifier guid",
-    "jsonb": "object map struct"}.items() for name in names.split()}
+TABLES = {
+    "sqlite_master": "information_schema.tables; pandas' to_sql() takes SQLAlchemy's engine",
+    "sqlite_schema": "information_schema.tables",
+    "sqlite_sequence": "pg_sequences",
+    "dual": "SELECT without FROM",
+}
+TYPES = {
+    name: here
+    for here, names in {
+        "text": "longtext mediumtext tinytext ntext clob str varchar2 nvarchar2",
+        "bigint": "int64 long uint32 signed unsigned",
+        "integer": "int32 uint16",
+        "numeric": "number",
+        "bytea": "longblob mediumblob tinyblob bytes image",
+        "double precision": "float64",
+        "timestamp": "datetime2 smalldatetime",
+        "uuid": "uniqueidentifier guid",
+        "jsonb": "object map struct",
+    }.items()
+    for name in names.split()
+}
 
 
 def instead(text: str) -> str:
@@ -52,9 +65,10 @@ def instead(text: str) -> str:
 
 def meant(name: str, known: Iterable[str]) -> str:
     """The hint for an unknown name: the known one that is most like it."""
-    if isinstance(context.current().role, str):              # it might name what the role may not read
+    if isinstance(context.current().role, str):  # it might name what the role may not read
         return ""
     import difflib
+
     by_letters = {other.casefold(): other for other in sorted(set(known))}
     near = difflib.get_close_matches(name.casefold(), by_letters, 1, 0.75)
     return f'; did you mean "{by_letters[near[0]]}"?' if near else ""

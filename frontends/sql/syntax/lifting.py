@@ -8,6 +8,7 @@ A constant is lifted if it is compared, inserted or assigned. Elsewhere it stays
 about the plan or the type of a result. It also stays if it is compared with a column in the condition of a partial
 index. _ext/text/sql_text.pyx finds the constants; this module decides once for each shape of statement which are free.
 """
+
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
@@ -28,8 +29,8 @@ from phantomdb.plugin.errors import QueryError
 from phantomdb.plugin.frontend import Bounded
 from phantomdb.plugin.text import sql_text
 
-TEXTS_MAX = 100                          # of one template, by its fixed values
-LONG_LIST = 1000                         # constants in a list that goes as one parameter
+TEXTS_MAX = 100  # of one template, by its fixed values
+LONG_LIST = 1000  # constants in a list that goes as one parameter
 _COMPARISONS = {"=", "<>", "<", "<=", ">", ">="}
 _COMPARED = {"AEXPR_OP", "AEXPR_IN", "AEXPR_BETWEEN", "AEXPR_NOT_BETWEEN", "AEXPR_LIKE", "AEXPR_ILIKE"}
 _CONSTANTS = ("ival", "fval", "sval")
@@ -62,7 +63,7 @@ class Template:
 class LongLists:
     """A statement with long lists in its text. Each list becomes one parameter: the plan need not hold its constants.
 
-        SELECT word FROM t WHERE id IN (1, 2, ...)    ->    SELECT word FROM t WHERE id IN ($1)    [[1, 2, ...]]
+    SELECT word FROM t WHERE id IN (1, 2, ...)    ->    SELECT word FROM t WHERE id IN ($1)    [[1, 2, ...]]
     """
 
     def __init__(self, original: str, lists: Sequence[tuple[int, int, list[Any]]]) -> None:
@@ -91,7 +92,7 @@ def with_parameter_lists(statement: Statement, parameters: Parameters) -> tuple[
     parameter for each list, and its values. None: it has no such lists."""
     if len(parameters) < LONG_LIST or statement.word not in ("", "SELECT", "WITH", "UPDATE", "DELETE", "INSERT"):
         return None
-    parameter_types(statement.parameters, *passed_types(parameters))     # each must have a value
+    parameter_types(statement.parameters, *passed_types(parameters))  # each must have a value
     values, replaced = parameter_values(statement.parameters, parameters), []
     for start, stop, numbers in statement.parameter_lists():
         items = [values[number - 1] for number in numbers]
@@ -121,14 +122,14 @@ def row_text(text: str) -> str:
     data = text.encode()
     values = next(number for number, (_, start, stop) in enumerate(tokens) if data[start:stop].upper() == b"VALUES")
     width, depth = 1, 0
-    for _, start, stop in tokens[values + 1:]:
+    for _, start, stop in tokens[values + 1 :]:
         word = data[start:stop]
         depth += (word == b"(") - (word == b")")
         if depth == 0:
             break
         width += word == b","
     row = ", ".join(f"${number}" for number in range(1, width + 1))
-    return f"{data[:tokens[values][2]].decode()} ({row})"
+    return f"{data[: tokens[values][2]].decode()} ({row})"
 
 
 def unified(rows: list[tuple[Any, ...]]) -> list[tuple[Any, ...]]:
@@ -156,7 +157,7 @@ def _replaced(text: str, spans: Sequence[tuple[int, int]]) -> str:
 
 def _original_position(original: str, spans: Sequence[tuple[int, int]], text: str, position: int) -> int:
     """The position in the original text of one in `text`, which _replaced() made; characters from 1."""
-    offset, longer = len(text[:position - 1].encode()), 0
+    offset, longer = len(text[: position - 1].encode()), 0
     for number, (start, stop) in enumerate(spans, 1):
         begin = start - longer
         if offset < begin:
@@ -166,10 +167,11 @@ def _original_position(original: str, spans: Sequence[tuple[int, int]], text: st
             offset = begin
             break
         longer = stop - end
-    return len(original.encode()[:offset + longer].decode(errors="ignore")) + 1
+    return len(original.encode()[: offset + longer].decode(errors="ignore")) + 1
 
 
 # -------------------------------------------------------------------- which constants are free
+
 
 def _free(node: Node, fixed: Collection[str]) -> Iterator[tuple[int, Node]]:
     """(location, constant)"""
@@ -209,13 +211,18 @@ def _of_condition(node: Node, fixed: Collection[str]) -> Iterator[tuple[int, Nod
             yield from _of_condition(item, fixed)
     elif kind == "SubLink":
         yield from _of_query(body["subselect"]["SelectStmt"], fixed)
-    elif kind == "A_Expr" and body["kind"] in _COMPARED and "lexpr" in body and (
-            body["kind"] != "AEXPR_OP" or names_of(body["name"])[-1] in _COMPARISONS):
+    elif (
+        kind == "A_Expr"
+        and body["kind"] in _COMPARED
+        and "lexpr" in body
+        and (body["kind"] != "AEXPR_OP" or names_of(body["name"])[-1] in _COMPARISONS)
+    ):
         left, right = body["lexpr"], body["rexpr"]
         others = right["List"]["items"] if "List" in right else [right]
         compared = [side for side in (left, *others) if "A_Const" not in side]
-        if compared and not any("ColumnRef" in side and names_of(side["ColumnRef"]["fields"])[-1] in fixed
-                                for side in compared):
+        if compared and not any(
+            "ColumnRef" in side and names_of(side["ColumnRef"]["fields"])[-1] in fixed for side in compared
+        ):
             yield from _constants([left, *others])
 
 

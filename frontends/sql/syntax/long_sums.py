@@ -3,7 +3,8 @@
     a + b + c + d + e + f        (a + b) + (c + d) + (e + f)
 
 A sum has about as many groups as each group has terms. Floats are then added in another order, which may change the
-last digit of the result. """
+last digit of the result."""
+
 from __future__ import annotations
 
 import math
@@ -12,14 +13,16 @@ from typing import Any
 
 from phantomdb.plugin.text import sql_text
 
-MOST_TERMS = 200                         # a sum with more of them is grouped
+MOST_TERMS = 200  # a sum with more of them is grouped
 _WITHIN = {b"+", b"-", b"*", b"/", b"%", b"^"}
 _LINKS = {b".", b"::"}
 # Words that no term of a sum has outside of parentheses; CASE and END are such.
-_ENDS = frozenset(b"""
+_ENDS = frozenset(
+    b"""
 and any as asc between by desc distinct else except fetch filter for from group having ilike in intersect into is isnull
 join like limit not notnull offset on or order over returning select set similar some then union using values when where
-window with""".split())
+window with""".split()
+)
 
 
 def grouped(text: str) -> tuple[str, list[int]] | None:
@@ -29,8 +32,8 @@ def grouped(text: str) -> tuple[str, list[int]] | None:
         return None
     data = text.encode()
     inserted: list[tuple[int, bytes]] = []
-    runs: list[list[tuple[int, int]]] = [[]]                 # the terms of the sum at each depth, outermost first
-    start, is_operand = -1, False                            # of the term being read
+    runs: list[list[tuple[int, int]]] = [[]]  # the terms of the sum at each depth, outermost first
+    start, is_operand = -1, False  # of the term being read
 
     def end_run(stop: int) -> None:
         terms = runs[-1]
@@ -39,7 +42,7 @@ def grouped(text: str) -> tuple[str, list[int]] | None:
         if len(terms) > MOST_TERMS:
             size = math.isqrt(len(terms)) + 1
             for first in range(0, len(terms), size):
-                group = terms[first:first + size]
+                group = terms[first : first + size]
                 inserted.extend(((group[0][0], b"("), (group[-1][1], b")")))
         runs[-1] = []
 
@@ -61,9 +64,10 @@ def grouped(text: str) -> tuple[str, list[int]] | None:
         elif token in _WITHIN or token in _LINKS:
             start, is_operand = (at if start < 0 else start), False
         elif kind in (sql_text.NAME, sql_text.NUMBER, sql_text.PARAMETER, sql_text.TEXT) or (
-                kind == sql_text.WORD and token not in _ENDS):
+            kind == sql_text.WORD and token not in _ENDS
+        ):
             start, is_operand = (at if start < 0 else start), True
-        else:                                                # a comma, a comparison, FROM: the sum ends before it
+        else:  # a comma, a comparison, FROM: the sum ends before it
             end_run(stop)
             start, is_operand = -1, False
         stop = after

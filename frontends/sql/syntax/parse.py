@@ -8,6 +8,7 @@ that are zero, false or empty are left out. PostgreSQL's parsenodes.h describes 
 A location is a byte of the text that the parser gets, as nodes have it. Binders raise errors with a location as their
 position; `Statement.placed` turns it into a real position: a character of the user's whole text, from 1.
 """
+
 from __future__ import annotations
 
 import re
@@ -84,8 +85,11 @@ def names_of(nodes: list[Node]) -> list[str]:
 
 def query_of(values: list[Node], relation: Node | None = None) -> Node:
     """SELECT values [FROM relation]"""
-    select = {"targetList": [{"ResTarget": {"val": value}} for value in values],
-              "limitOption": "LIMIT_OPTION_DEFAULT", "op": "SETOP_NONE"}
+    select = {
+        "targetList": [{"ResTarget": {"val": value}} for value in values],
+        "limitOption": "LIMIT_OPTION_DEFAULT",
+        "op": "SETOP_NONE",
+    }
     return {"SelectStmt": select | ({} if relation is None else {"fromClause": [{"RangeVar": relation}]})}
 
 
@@ -116,14 +120,14 @@ class Statement(Struct, dict=True):
 
     def __post_init__(self) -> None:
         match = _WORD.match(self.text)
-        self.word = match[0].upper() if match else ""        # the first one; "" if a parenthesis comes first
+        self.word = match[0].upper() if match else ""  # the first one; "" if a parenthesis comes first
 
     @cached_property
     def _parsed(self) -> ParserText:
         try:
             return without_ours(self.text)
         except QueryError as error:
-            characters = len(self.text.encode()[:error.position or 0].decode(errors="ignore"))
+            characters = len(self.text.encode()[: error.position or 0].decode(errors="ignore"))
             error.position, error.is_placed = self.start + characters + 1, True
             raise
 
@@ -131,13 +135,14 @@ class Statement(Struct, dict=True):
     def node(self) -> Node:
         """SyntaxFailure and StatementTooComplex, with the position in the whole text."""
         import pgparse
+
         grouped = long_sums.grouped(self._parsed.text)
         if grouped is not None:
             with suppress(pgparse.PGQueryError, StatementTooComplex):
                 trees = parsed(pgparse.parse, grouped[0])
                 long_sums.put_back(trees, grouped[1])
                 if len(trees) == 1:
-                    return trees[0]["stmt"]                  # type: ignore[no-any-return]
+                    return trees[0]["stmt"]  # type: ignore[no-any-return]
         try:
             trees = parsed(pgparse.parse, self._parsed.text)
         except pgparse.PGQueryError as error:
@@ -188,7 +193,7 @@ class Statement(Struct, dict=True):
         data = self._parsed.text.encode()
         words = {start for kind, start, _ in sql_text.tokens(self._parsed.text) if kind == sql_text.WORD}
         for match in _PARAMETER_LIST.finditer(data):
-            if match.start() in words:                       # and not inside a text or a comment
+            if match.start() in words:  # and not inside a text or a comment
                 yield *match.span(1), [int(item.strip()[1:]) for item in match[1].split(b",")]
 
     def with_parameters(self, parts: Iterable[tuple[int, int, int]], count: int) -> Statement:
@@ -221,13 +226,15 @@ class Statement(Struct, dict=True):
 
     def _expression(self, start: int, text: bytes) -> Node:
         import pgparse
+
         word = b"SELECT "
-        padding = b" " * (start - len(word))                 # so that locations are those of the statement
+        padding = b" " * (start - len(word))  # so that locations are those of the statement
         try:
             query = parsed(pgparse.parse, (padding + word + text).decode())[0]["stmt"]["SelectStmt"]
         except pgparse.PGQueryError as error:
-            raise SyntaxFailure(f"AS OF SYSTEM TIME takes one moment: {error.message}",
-                                position=self.position(start)) from None
+            raise SyntaxFailure(
+                f"AS OF SYSTEM TIME takes one moment: {error.message}", position=self.position(start)
+            ) from None
         if "targetList" not in query:
             raise SyntaxFailure("AS OF SYSTEM TIME takes a moment", position=self.position(start))
         node: Node = query["targetList"][0]["ResTarget"]["val"]
@@ -240,14 +247,19 @@ class Statement(Struct, dict=True):
         """(text, start, stop) of each token of the parser's text; of constants without the text."""
         data = self._parsed.text.encode()
         shown = (sql_text.WORD, sql_text.NAME, sql_text.MARK, sql_text.OPERATOR)
-        return [(data[start:stop].decode() if kind in shown else "", start, stop)
-                for kind, start, stop in sql_text.tokens(self._parsed.text)]
+        return [
+            (data[start:stop].decode() if kind in shown else "", start, stop)
+            for kind, start, stop in sql_text.tokens(self._parsed.text)
+        ]
 
     def words(self, longer_than: int = 0) -> Iterator[str]:
         """The words and quoted names of the parser's text, as far as they are needed; `longer_than`: in bytes."""
         data = self._parsed.text.encode()
-        return (data[start:stop].decode() for kind, start, stop in sql_text.tokens(self._parsed.text)
-                if stop - start > longer_than and kind in (sql_text.WORD, sql_text.NAME))
+        return (
+            data[start:stop].decode()
+            for kind, start, stop in sql_text.tokens(self._parsed.text)
+            if stop - start > longer_than and kind in (sql_text.WORD, sql_text.NAME)
+        )
 
     def position(self, location: int | None) -> int | None:
         """The position that a location in the parser's text has in the whole text: characters from 1."""
@@ -267,19 +279,19 @@ class Statement(Struct, dict=True):
         """The user's text with some parts replaced: (start, stop, new text) of each, by locations."""
         data = self.text.encode()
         for start, stop, text in sorted(parts, reverse=True):
-            data = data[:self._written(start)] + text.encode() + data[self._written(stop):]
+            data = data[: self._written(start)] + text.encode() + data[self._written(stop) :]
         return data.decode()
 
     def between(self, start: int, stop: int | None = None) -> str:
         """The user's text between two locations."""
         data = self.text.encode()
-        return data[self._written(start):None if stop is None else self._written(stop)].decode().strip()
+        return data[self._written(start) : None if stop is None else self._written(stop)].decode().strip()
 
     def placed(self, error: QueryError) -> QueryError:
         """Turns the location that an error of a binder has into a position in the whole text."""
         if not error.is_placed:
             error.position, error.is_placed = self.position(error.position), True
-            is_quoted = self.text[(error.position or 0) - self.start - 1:][:1] == '"'
+            is_quoted = self.text[(error.position or 0) - self.start - 1 :][:1] == '"'
             if isinstance(error, UndefinedColumn) and is_quoted and "did you mean" not in str(error):
                 error.args = (f"{error}; write a text in single quotes: 'text'",)
         return error
@@ -291,7 +303,8 @@ class Statement(Struct, dict=True):
         hint = instead(self.text)
         message = str(error.message).replace(MARK, ".")
         if message.startswith("unterminated quoted string") or (
-                message.startswith("syntax error") and text.encode()[:location].endswith(b"'")):
+            message.startswith("syntax error") and text.encode()[:location].endswith(b"'")
+        ):
             message += "; write a quote within a text twice, or use a parameter"
             hint = ""
         kind = StatementTooComplex if "stack depth" in message or "memory exhausted" in message else SyntaxFailure

@@ -9,6 +9,7 @@
 The options may be in parentheses or in PostgreSQL's older form. A path names a file on the machine of the database. A
 parameter may be a path or an open binary file; the shell passes STDIN and STDOUT as open files.
 """
+
 from __future__ import annotations
 
 import io
@@ -53,11 +54,21 @@ if TYPE_CHECKING:
     from phantomdb.plugin.files import Batch, Form
     from phantomdb.plugin.values import Type
 
-_KINDS = {"text": "text", "csv": "csv", "jsonl": "jsonl", "ndjson": "jsonl", "json": "jsonl", "parquet": "parquet",
-          "arrow": "arrow", "excel": "excel", "auto": "auto", "binary": "binary"}
+_KINDS = {
+    "text": "text",
+    "csv": "csv",
+    "jsonl": "jsonl",
+    "ndjson": "jsonl",
+    "json": "jsonl",
+    "parquet": "parquet",
+    "arrow": "arrow",
+    "excel": "excel",
+    "auto": "auto",
+    "binary": "binary",
+}
 _OPTIONS = {"format", "delimiter", "null", "header", "quote", "escape", "encoding", "freeze"}
 _FOUND_OUT = {"format", "delimiter", "null", "header", "quote", "encoding", "decimal", "dates", "skip", "sheet"}
-_FORCING = ("force_quote", "force_null", "force_not_null")       # these name columns
+_FORCING = ("force_quote", "force_null", "force_not_null")  # these name columns
 _UNSUPPORTED = {"on_error", "default", "log_verbosity", "reject_limit"}
 
 # Set while a client's text runs: (path, whether it is read) -> the client's file, if it has sent or expects that one.
@@ -67,8 +78,11 @@ client_files: ContextVar[Callable[[str, bool], IO[bytes] | None] | None] = Conte
 def paths_of(text: str) -> list[tuple[str, bool]]:
     """(path, whether it is read) of each COPY of the text that names one. May raise SyntaxFailure."""
     nodes = [part(statement.node)[1] for statement in split(text) if statement.word == "COPY"]
-    return [(node["filename"], "is_from" in node) for node in nodes
-            if not node.get("filename", MARK).startswith(MARK) and "is_program" not in node]
+    return [
+        (node["filename"], "is_from" in node)
+        for node in nodes
+        if not node.get("filename", MARK).startswith(MARK) and "is_program" not in node
+    ]
 
 
 def run(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Parameters) -> Result:
@@ -82,15 +96,22 @@ def run(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Param
         sql.session.require(Role.ADMIN, "use files of the server")
     form, (table, columns) = _stated(sql, node), _target(sql, node)
     if table is not None and "is_from" in node:
-        with nullcontext(file) if isinstance(file, str) else spooled(
-                file, sql.session.engine.store.options.temporary_folder) as path:
+        with (
+            nullcontext(file)
+            if isinstance(file, str)
+            else spooled(file, sql.session.engine.store.options.temporary_folder) as path
+        ):
             return _load(sql, statement, table, columns, path, form)
     if table is not None and table.is_flexible and form.kind == "jsonl" and not columns:
         from phantomdb.plugin.files import export_documents
+
         with appearing(file) if isinstance(file, str) else nullcontext(file) as target:
             return Result(tag="COPY", row_count=export_documents(sql.session, table.name, target))
-    count = sql.stream(_source(statement, table, columns, form), lambda rows: export(rows, file, form)
-                       if isinstance(file, str) else write(rows, file, form), parameters)
+    count = sql.stream(
+        _source(statement, table, columns, form),
+        lambda rows: export(rows, file, form) if isinstance(file, str) else write(rows, file, form),
+        parameters,
+    )
     return Result(tag="COPY", row_count=count)
 
 
@@ -107,6 +128,7 @@ def stream_of(sql: BaseSqlSession, statement: Statement) -> tuple[bool, bool, in
             _load_nothing(sql, statement, table, columns)
             return True, is_binary, len(columns or _stored_names(table))
         from phantomdb.frontends.sql.descriptions import describe
+
         described = describe(sql, _source(statement, table, columns, form), ()).columns
     except QueryError as error:
         raise statement.placed(error) from None
@@ -126,8 +148,9 @@ def _stated(sql: BaseSqlSession, node: Node) -> FileFormat:
     """The format that the options state. A client's own data is in its encoding."""
     options, is_read = node.get("options", []), "is_from" in node
     encoding = "UTF8" if "filename" in node else sql.session.settings.get("client_encoding", "UTF8")
-    form = _format(options, is_read, CODECS[encoding]) if _form_of(options) is None or not is_read else FileFormat(
-        "auto")
+    form = (
+        _format(options, is_read, CODECS[encoding]) if _form_of(options) is None or not is_read else FileFormat("auto")
+    )
     if form.kind == "auto" and not is_read:
         raise InvalidParameterValue("FORMAT auto goes with COPY FROM")
     return form
@@ -155,8 +178,11 @@ def _source(statement: Statement, table: Table | None, columns: list[str], form:
     if table is None:
         return statement.inner(node["query"])
     names = _stored_names(table) if form.kind in ("text", "csv", "binary") else [one.name for one in table.columns]
-    fields: list[Node] = [{"A_Star": {}}] if table.is_flexible and not columns else [
-        {"String": {"sval": name}} for name in columns or names]
+    fields: list[Node] = (
+        [{"A_Star": {}}]
+        if table.is_flexible and not columns
+        else [{"String": {"sval": name}} for name in columns or names]
+    )
     return statement.inner(query_of([{"ColumnRef": {"fields": [field]}} for field in fields], node["relation"]))
 
 
@@ -167,7 +193,7 @@ def _file(statement: Statement, name: str | None, parameters: Parameters) -> tup
     if name is not None and not name.startswith(MARK):
         return name, parameters
     others: Any = dict(parameters) if isinstance(parameters, Mapping) else list(parameters)
-    if name is None:                                         # STDIN or STDOUT: the last one
+    if name is None:  # STDIN or STDOUT: the last one
         file = others.popitem()[1] if isinstance(others, dict) else others.pop()
     else:
         key: Any = statement.parameters[int(name[1:]) - 1]
@@ -184,39 +210,62 @@ def _file(statement: Statement, name: str | None, parameters: Parameters) -> tup
 def check_file(file: Any) -> None:
     """DatatypeMismatch: it is not an open binary file."""
     if not (hasattr(file, "read") or hasattr(file, "write")) or isinstance(file, io.TextIOBase):
-        raise DatatypeMismatch("COPY takes a path or an open binary file, not "
-                               f"{'a text file' if isinstance(file, io.TextIOBase) else type(file).__name__}")
+        raise DatatypeMismatch(
+            "COPY takes a path or an open binary file, not "
+            f"{'a text file' if isinstance(file, io.TextIOBase) else type(file).__name__}"
+        )
 
 
 def _form_of(nodes: list[Node]) -> Form | None:
     """What the options say of a file whose format is detected (FORMAT auto and excel). None: they define the format."""
     from phantomdb.plugin.files import Form
-    kind = next((text_of_constant(node["DefElem"]["arg"]) for node in nodes
-                 if node["DefElem"]["defname"] == "format" and "arg" in node["DefElem"]), "text").lower()
+
+    kind = next(
+        (
+            text_of_constant(node["DefElem"]["arg"])
+            for node in nodes
+            if node["DefElem"]["defname"] == "format" and "arg" in node["DefElem"]
+        ),
+        "text",
+    ).lower()
     if kind not in ("auto", "excel"):
         return None
     options = options_of(nodes, _FOUND_OUT, f"COPY with FORMAT {kind}")
     header, skip = options.get("header"), options.get("skip")
     if skip is not None and not skip.isdecimal():
         raise InvalidParameterValue("COPY SKIP is a number of lines", position=location_of(nodes))
-    return Form("excel" if kind == "excel" else None, options.get("delimiter"), options.get("quote"),
-                options.get("null"), None if header is None else is_true(header, "HEADER"), options.get("encoding"),
-                None if skip is None else int(skip), options.get("decimal"), options.get("dates"), options.get("sheet"))
+    return Form(
+        "excel" if kind == "excel" else None,
+        options.get("delimiter"),
+        options.get("quote"),
+        options.get("null"),
+        None if header is None else is_true(header, "HEADER"),
+        options.get("encoding"),
+        None if skip is None else int(skip),
+        options.get("decimal"),
+        options.get("dates"),
+        options.get("sheet"),
+    )
 
 
-def _load(sql: BaseSqlSession, statement: Statement, table: Table, columns: list[str], path: str, form: FileFormat
-          ) -> Result:
+def _load(
+    sql: BaseSqlSession, statement: Statement, table: Table, columns: list[str], path: str, form: FileFormat
+) -> Result:
     _, node = part(statement.node)
     detected = _form_of(node.get("options", []))
     named = sql.names().relation(node["relation"]["relname"], node["relation"].get("schemaname", ""))
     if table.is_flexible and form.kind == "jsonl":
         from phantomdb.plugin.files import Form
+
         detected = Form("jsonl")
     if detected is not None:
         if "whereClause" in node or isinstance(named, View):
-            raise FeatureNotSupported("COPY ... WHERE into a collection, and COPY with a format that is detected with "
-                                      "WHERE or into a partition")
+            raise FeatureNotSupported(
+                "COPY ... WHERE into a collection, and COPY with a format that is detected with "
+                "WHERE or into a partition"
+            )
         from phantomdb.plugin.files import Import, Importer, Name, Quiet
+
         schema = sql.session.catalog.schema_by_id(table.schema)
         job = Import(path, detected, Name(schema.name, table.name), "append", columns, caller="copy")
         done = Importer(sql, job, Quiet).run()
@@ -230,6 +279,7 @@ def _load(sql: BaseSqlSession, statement: Statement, table: Table, columns: list
     with nesting_checked():
         if form.kind == "binary":
             from phantomdb.plugin.files import binary_batches
+
             names: Sequence[str] = wanted
             batches = binary_batches(path, names, _types(table, names), form.encoding)
         else:
@@ -237,8 +287,10 @@ def _load(sql: BaseSqlSession, statement: Statement, table: Table, columns: list
         batches = _filtered(sql, statement, table, names, batches)
         if isinstance(named, View):
             from phantomdb.frontends.sql.partitions.rows import checked
-            batches = checked(sql.session.catalog, named, table, dict(zip(names, _types(table, names), strict=True)),
-                              batches)
+
+            batches = checked(
+                sql.session.catalog, named, table, dict(zip(names, _types(table, names), strict=True)), batches
+            )
         return Result(tag="COPY", row_count=load_batches(sql.session, table, names, batches))
 
 
@@ -250,13 +302,15 @@ def _types(table: Table, names: Sequence[str]) -> list[Type]:
     return [column.type for column in columns if column is not None]
 
 
-def _filtered(sql: BaseSqlSession, statement: Statement, table: Table, names: Sequence[str], batches: Iterator[Batch]
-              ) -> Iterator[Batch]:
+def _filtered(
+    sql: BaseSqlSession, statement: Statement, table: Table, names: Sequence[str], batches: Iterator[Batch]
+) -> Iterator[Batch]:
     """The rows for which the statement's WHERE holds. It may name the columns that the file has."""
     condition = part(statement.node)[1].get("whereClause")
     if condition is None:
         return batches
     from phantomdb.frontends.sql.utility.copy_conditions import kept_rows
+
     return kept_rows(sql, statement, condition, table, dict(zip(names, _types(table, names), strict=True)), batches)
 
 
@@ -269,7 +323,7 @@ def _format(nodes: list[Node], is_read: bool, encoding: str) -> FileFormat:
     if len(options) + len(forced) < len(nodes):
         raise SyntaxFailure("conflicting or redundant options", position=location_of(nodes))
     kind = _KINDS.get(options.get("format", "text").lower())
-    is_true(options.pop("freeze", "off"), "FREEZE")          # no effect: rows need no freezing here
+    is_true(options.pop("freeze", "off"), "FREEZE")  # no effect: rows need no freezing here
     if kind is None:
         raise InvalidParameterValue(f'COPY format "{options["format"]}" not recognized', position=location_of(nodes))
     if kind in ("jsonl", "parquet", "arrow", "binary") and (others := options.keys() - {"format"}):
@@ -282,8 +336,12 @@ def _format(nodes: list[Node], is_read: bool, encoding: str) -> FileFormat:
             raise FeatureNotSupported(f"COPY {name.upper()} with another format than csv")
         if is_read == (name == "force_quote"):
             raise FeatureNotSupported(f"COPY {'FROM' if is_read else 'TO'} with {name.upper()}")
-    form = FileFormat(kind, options.get("delimiter", "," if is_csv else "\t"),
-                      options.get("null", "" if is_csv else "\\N"), options.get("quote", '"'))
+    form = FileFormat(
+        kind,
+        options.get("delimiter", "," if is_csv else "\t"),
+        options.get("null", "" if is_csv else "\\N"),
+        options.get("quote", '"'),
+    )
     escape = options.get("escape", form.quote)
     for what, text in (("delimiter", form.delimiter), ("quote", form.quote), ("escape", escape)):
         if len(text) != 1 or text in "\r\n" or ord(text) > 127:
@@ -297,9 +355,20 @@ def _format(nodes: list[Node], is_read: bool, encoding: str) -> FileFormat:
     header = options.get("header", "off")
     matches = header.lower() == "match"
     encoding = encoding_named(options["encoding"]) if "encoding" in options else encoding
-    return FileFormat(kind, form.delimiter, form.null, form.quote, matches or is_true(header, "HEADER"), matches,
-                      encoding, escape != form.quote, escape, force_quote=forced.get("force_quote", ()),
-                      force_null=forced.get("force_null", ()), force_not_null=forced.get("force_not_null", ()))
+    return FileFormat(
+        kind,
+        form.delimiter,
+        form.null,
+        form.quote,
+        matches or is_true(header, "HEADER"),
+        matches,
+        encoding,
+        escape != form.quote,
+        escape,
+        force_quote=forced.get("force_quote", ()),
+        force_null=forced.get("force_null", ()),
+        force_not_null=forced.get("force_not_null", ()),
+    )
 
 
 def _columns_of(node: Node) -> tuple[str, ...]:
@@ -308,6 +377,8 @@ def _columns_of(node: Node) -> tuple[str, ...]:
     if "A_Star" in argument:
         return ("*",)
     if "List" not in argument:
-        raise InvalidParameterValue(f'argument to option "{node["DefElem"]["defname"]}" must be a list of column names',
-                                    position=location_of(node))
+        raise InvalidParameterValue(
+            f'argument to option "{node["DefElem"]["defname"]}" must be a list of column names',
+            position=location_of(node),
+        )
     return tuple(map(text_of, argument["List"]["items"]))

@@ -1,4 +1,5 @@
 """COPY ... FROM ... WHERE: the condition is tested before a row is loaded."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
@@ -20,24 +21,40 @@ if TYPE_CHECKING:
 WHERE = Clause("COPY FROM WHERE conditions", subqueries=False)
 
 
-def kept_rows(sql: BaseSqlSession, statement: Statement, condition: Node, table: Table, types: Mapping[str, Type],
-              batches: Iterator[Batch]) -> Iterator[Batch]:
+def kept_rows(
+    sql: BaseSqlSession,
+    statement: Statement,
+    condition: Node,
+    table: Table,
+    types: Mapping[str, Type],
+    batches: Iterator[Batch],
+) -> Iterator[Batch]:
     """`types`: of the columns of the batches. The errors of binding are raised at once."""
     queries = sql.binder(statement, ())
     with sql.binding(queries.names):
         bound = ExpressionBinder(queries, Columns.of(table).scope, WHERE).condition(condition, "WHERE")
-    positions = {column.id: position for position, name in enumerate(types)
-                 if (column := table.column(name) or table.column(name.lower())) is not None}
+    positions = {
+        column.id: position
+        for position, name in enumerate(types)
+        if (column := table.column(name) or table.column(name.lower())) is not None
+    }
     if queries.calls_routines or not facts(bound).columns <= positions.keys():
-        raise FeatureNotSupported("in the WHERE of COPY: users' functions, and columns that the file does not have",
-                                  position=location_of(condition))
+        raise FeatureNotSupported(
+            "in the WHERE of COPY: users' functions, and columns that the file does not have",
+            position=location_of(condition),
+        )
     holds, binding = compile_expression(bound, positions, EvaluationContext()), sql.binding(queries.names)
 
     def kept(batch: Batch) -> Batch:
         with binding:
             columns = batch.values(list(types.values()))
             rows = [number for number, row in enumerate(zip(*columns, strict=True)) if holds(row) is True]
-        return Batch(batch.names, [[column[number] for number in rows] for column in columns], len(rows),
-                     lambda row: batch.locate(rows[row]), is_converted=True)
+        return Batch(
+            batch.names,
+            [[column[number] for number in rows] for column in columns],
+            len(rows),
+            lambda row: batch.locate(rows[row]),
+            is_converted=True,
+        )
 
     return (batch for batch in map(kept, batches) if batch.row_count)

@@ -5,6 +5,7 @@ holds and FETCH may go back to any of them. WITH HOLD keeps them after the trans
 
     UPDATE ... WHERE CURRENT OF c        the row whose `ctid` the cursor keeps beside its columns
 """
+
 from __future__ import annotations
 
 from collections.abc import Mapping
@@ -26,21 +27,22 @@ from phantomdb.plugin.errors import (
 from phantomdb.plugin.sessions import Result, Row, RowStream, StoredRows, Workspace, result_of
 from phantomdb.plugin.values import Type
 
-_BINARY, _NO_SCROLL, _HOLD = 0x1, 0x4, 0x20                  # of `options`, as in PostgreSQL's parsenodes.h
+_BINARY, _NO_SCROLL, _HOLD = 0x1, 0x4, 0x20  # of `options`, as in PostgreSQL's parsenodes.h
 
 
 class Cursor:
     """The rows of a query, numbered from 1, and the current position."""
 
-    def __init__(self, stream: RowStream, workspace: Workspace, *, is_held: bool, is_scrollable: bool,
-                 table: str = "") -> None:
+    def __init__(
+        self, stream: RowStream, workspace: Workspace, *, is_held: bool, is_scrollable: bool, table: str = ""
+    ) -> None:
         """`table`: the table whose rows the query gives, with their keys as the last column; "": another query."""
         self.table = table
-        self.is_binary = False                               # whether a simple query of the protocol gets binary values
+        self.is_binary = False  # whether a simple query of the protocol gets binary values
         self.names, self.types = stream.names, stream.types
         self._is_held, self._is_lasting, self._is_scrollable = is_held, False, is_scrollable
         self.text, self._created = "", datetime.now(UTC)
-        self._at = 0                                         # current row; 0, count + 1: outside
+        self._at = 0  # current row; 0, count + 1: outside
         self._rows = StoredRows(stream, workspace)
         self.count = len(self._rows)
 
@@ -56,8 +58,13 @@ class Cursor:
 
     def listed(self) -> dict[str, object]:
         """Its row in pg_cursors."""
-        return {"statement": self.text, "is_holdable": self._is_held, "is_binary": self.is_binary,
-                "is_scrollable": self._is_scrollable, "creation_time": self._created}
+        return {
+            "statement": self.text,
+            "is_holdable": self._is_held,
+            "is_binary": self.is_binary,
+            "is_scrollable": self._is_scrollable,
+            "creation_time": self._created,
+        }
 
     def outlives(self, is_committed: bool) -> bool:
         """Whether the cursor stays open after the end of a transaction."""
@@ -111,9 +118,13 @@ def declare(sql: BaseSqlSession, name: str, query: Statement, parameters: Parame
     if not is_held and not session.in_transaction:
         raise NoActiveTransaction("DECLARE CURSOR can only be used in transaction blocks, or WITH HOLD")
     query, table = _with_keys(sql, query, parameters)
-    cursor = sql.stream(query, lambda stream: Cursor(
-        stream, session.engine.workspace, is_held=is_held, is_scrollable=not options & _NO_SCROLL, table=table),
-        parameters)
+    cursor = sql.stream(
+        query,
+        lambda stream: Cursor(
+            stream, session.engine.workspace, is_held=is_held, is_scrollable=not options & _NO_SCROLL, table=table
+        ),
+        parameters,
+    )
     cursor.is_binary, cursor.text = bool(options & _BINARY), query.text.rstrip()
     if session.in_transaction or cursor.outlives(is_committed=True):
         session.cursors[name] = cursor
@@ -137,7 +148,7 @@ def _with_keys(sql: BaseSqlSession, query: Statement, parameters: Parameters) ->
     try:
         sql.names().table(relation["relname"], relation.get("schemaname", ""))
         sql.bind(keyed, parameters)
-    except QueryError:                                       # a view, an aggregate, parameters
+    except QueryError:  # a view, an aggregate, parameters
         return query, ""
     return keyed, relation["relname"]
 
@@ -154,9 +165,14 @@ def at_current(sql: BaseSqlSession, statement: Statement, parameters: Parameters
         raise InvalidCursorState(f'cursor "{name}" is not positioned on a row')
     number = len(statement.parameters) + 1
     alias = body["relation"].get("alias", {}).get("aliasname", table)
-    same = {"A_Expr": {"kind": "AEXPR_OP", "name": [{"String": {"sval": "="}}],
-                       "lexpr": {"ColumnRef": {"fields": [{"String": {"sval": alias}}, {"String": {"sval": "ctid"}}]}},
-                       "rexpr": {"ParamRef": {"number": number}}}}
+    same = {
+        "A_Expr": {
+            "kind": "AEXPR_OP",
+            "name": [{"String": {"sval": "="}}],
+            "lexpr": {"ColumnRef": {"fields": [{"String": {"sval": alias}}, {"String": {"sval": "ctid"}}]}},
+            "rexpr": {"ParamRef": {"number": number}},
+        }
+    }
     keyed = statement.inner({kind: {**body, "whereClause": same}})
     keyed.asks_system_columns = True
     if isinstance(parameters, Mapping):

@@ -1,4 +1,5 @@
 """LISTEN, UNLISTEN and NOTIFY."""
+
 from __future__ import annotations
 
 from phantomdb.frontends.sql.base_session import BaseSqlSession
@@ -12,8 +13,7 @@ def run(sql: BaseSqlSession, statement: Statement) -> Result:
     session, (kind, node) = sql.session, part(statement.node)
     channel = node.get("conditionname")
     if kind == "NotifyStmt":
-        session.run(lambda rows: notify(session, rows, node["conditionname"], node.get("payload", "")),
-                    writes=False)
+        session.run(lambda rows: notify(session, rows, node["conditionname"], node.get("payload", "")), writes=False)
     elif kind == "ListenStmt":
         listen(session, node["conditionname"])
     else:

@@ -1,4 +1,5 @@
 """Prepared statements: PREPARE, EXECUTE and DEALLOCATE."""
+
 from __future__ import annotations
 
 from typing import Any
@@ -23,8 +24,9 @@ def run_prepare(sql: BaseSqlSession, statement: Statement, node: Node, _paramete
     return Result(tag="PREPARE")
 
 
-def prepared_call(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Parameters
-                  ) -> tuple[Statement, list[Any]]:
+def prepared_call(
+    sql: BaseSqlSession, statement: Statement, node: Node, parameters: Parameters
+) -> tuple[Statement, list[Any]]:
     """The statement EXECUTE means, and its values."""
     name, arguments = node["name"], node.get("params", [])
     prepared = sql.prepared.get(name)
@@ -33,10 +35,14 @@ def prepared_call(sql: BaseSqlSession, statement: Statement, node: Node, paramet
     values = list(sql.run(statement.inner(query_of(arguments)), parameters).fetchall()[0]) if arguments else []
     if prepared.types:
         if len(values) != len(prepared.types):
-            raise SyntaxFailure(f'wrong number of parameters for prepared statement "{name}": expected '
-                                f"{len(prepared.types)} parameters but got {len(values)}")
-        values = [caster(type_of_value(value), type_, False)(value)
-                  for value, type_ in zip(values, prepared.types, strict=True)]
+            raise SyntaxFailure(
+                f'wrong number of parameters for prepared statement "{name}": expected '
+                f"{len(prepared.types)} parameters but got {len(values)}"
+            )
+        values = [
+            caster(type_of_value(value), type_, False)(value)
+            for value, type_ in zip(values, prepared.types, strict=True)
+        ]
     return prepared.statement, values
 
 

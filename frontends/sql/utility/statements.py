@@ -3,6 +3,7 @@ COPY, EXPLAIN, SET, prepared statements and cursors have modules of their own.
 
 A statement that PostgreSQL's parser knows, but no handler here, is refused by its first word.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
@@ -36,8 +37,18 @@ _ENDINGS = {"TRANS_STMT_COMMIT", "TRANS_STMT_ROLLBACK", "TRANS_STMT_ROLLBACK_TO"
 _OF_SAVEPOINTS = {"TRANS_STMT_SAVEPOINT", "TRANS_STMT_RELEASE", "TRANS_STMT_ROLLBACK_TO"}
 _ANALYZE_OPTIONS = {"verbose", "skip_locked", "buffer_usage_limit"}
 _VACUUM_OPTIONS = _ANALYZE_OPTIONS | {
-    "analyze", "full", "freeze", "disable_page_skipping", "index_cleanup", "process_main", "process_toast", "truncate",
-    "parallel", "skip_database_stats", "only_database_stats"}
+    "analyze",
+    "full",
+    "freeze",
+    "disable_page_skipping",
+    "index_cleanup",
+    "process_main",
+    "process_toast",
+    "truncate",
+    "parallel",
+    "skip_database_stats",
+    "only_database_stats",
+}
 
 
 def run(sql: BaseSqlSession, statement: Statement, parameters: Parameters) -> Result:
@@ -52,6 +63,7 @@ def run(sql: BaseSqlSession, statement: Statement, parameters: Parameters) -> Re
 
 
 # -------------------------------------------------------------------- transactions
+
 
 def _transaction(sql: BaseSqlSession, statement: Statement, node: Node, _parameters: Parameters) -> Result:
     session, name = sql.session, node.get("savepoint_name", "")
@@ -74,8 +86,10 @@ def _transaction(sql: BaseSqlSession, statement: Statement, node: Node, _paramet
             session.rollback_to(name)
             return Result(tag="ROLLBACK")
         case _:
-            raise FeatureNotSupported("two-phase commit: PREPARE TRANSACTION, COMMIT PREPARED and ROLLBACK PREPARED",
-                                      position=node.get("location"))
+            raise FeatureNotSupported(
+                "two-phase commit: PREPARE TRANSACTION, COMMIT PREPARED and ROLLBACK PREPARED",
+                position=node.get("location"),
+            )
     return Result(tag=node["kind"].removeprefix("TRANS_STMT_"))
 
 
@@ -100,8 +114,9 @@ def _end(sql: BaseSqlSession, word: str, *, is_chained: bool) -> Result:
 def _set_constraints(sql: BaseSqlSession, _statement: Statement, node: Node, _parameters: Parameters) -> Result:
     names = node.get("constraints")
     if not sql.session.in_transaction:
-        sql.notices.append(warning("SET CONSTRAINTS can only be used in transaction blocks",
-                                   NoActiveTransaction.sqlstate))
+        sql.notices.append(
+            warning("SET CONSTRAINTS can only be used in transaction blocks", NoActiveTransaction.sqlstate)
+        )
         return Result(tag="SET CONSTRAINTS")
     which = None if names is None else {item for name in names for item in _constraints(sql, name["RangeVar"])}
     sql.session.run(lambda rows: rows.pending.set_mode(which, "deferred" in node), writes=False)
@@ -121,8 +136,9 @@ def _constraints(sql: BaseSqlSession, relation: Node) -> list[tuple[int, str]]:
             for item in constraints:
                 if item.name == name:
                     if not item.is_deferrable:
-                        raise WrongObjectType(f'constraint "{name}" is not deferrable', position=position,
-                                              constraint=name)
+                        raise WrongObjectType(
+                            f'constraint "{name}" is not deferrable', position=position, constraint=name
+                        )
                     matches.append((table.id, name))
     if not matches:
         raise UndefinedObject(f'constraint "{name}" does not exist', position=position)
@@ -133,6 +149,7 @@ def _lock(sql: BaseSqlSession, _statement: Statement, node: Node, _parameters: P
     """LOCK TABLE. All modes that lock do the same: they wait for each other, and the commit fails if another
     transaction has written to the table meanwhile."""
     from phantomdb.plugin.rows import lock_table
+
     names = sql.names()
     tables = [table_of(names, relation["RangeVar"]) for relation in node["relations"]]
     if not sql.session.in_transaction:
@@ -150,6 +167,7 @@ def _lock(sql: BaseSqlSession, _statement: Statement, node: Node, _parameters: P
 
 
 # -------------------------------------------------------------------- upkeep
+
 
 def _require_alone(sql: BaseSqlSession, what: str) -> None:
     if sql.session.in_transaction:
@@ -184,6 +202,7 @@ def _vacuum(sql: BaseSqlSession, _statement: Statement, node: Node, _parameters:
     tables = [_vacuumed(names, item["VacuumRelation"]) for item in node.get("rels", ())]
     if not is_vacuum or settings.is_true(options.get("analyze", "off"), "analyze"):
         from phantomdb.plugin.rows import analyze
+
         schemas = names.catalog.schemas(names.database.id)
         for table in tables or [item for schema in schemas for item in names.catalog.tables(schema.id)]:
             analyze(sql.session, table.id)
@@ -207,21 +226,25 @@ def _checkpoint(sql: BaseSqlSession, _statement: Statement, _node: Node, _parame
 
 def _copy(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Parameters) -> Result:
     from phantomdb.frontends.sql.utility import copy
+
     return copy.run(sql, statement, node, parameters)
 
 
 def _explain(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Parameters) -> Result:
     from phantomdb.frontends.sql.explain import statement as explain
+
     return explain.run(sql, statement, node, parameters)
 
 
 def _cursor(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Parameters) -> Result:
     from phantomdb.frontends.sql.utility import cursors
+
     return cursors.run(sql, statement, node, parameters)
 
 
 def _notification(sql: BaseSqlSession, statement: Statement, _node: Node, _parameters: Parameters) -> Result:
     from phantomdb.frontends.sql.utility import notifications
+
     return notifications.run(sql, statement)
 
 
@@ -232,8 +255,10 @@ def _do(sql: BaseSqlSession, statement: Statement, node: Node, _parameters: Para
         raise FeatureNotSupported(f"DO in LANGUAGE {options['language']} is not supported")
     if not sql.session.in_transaction:
         from phantomdb.frontends.sql import texts
+
         return texts.run_together(sql, [statement], is_kept=False, is_undone=False)
     from phantomdb.frontends.sql.routines.run import run_block
+
     run_block(sql, options["as"])
     return Result(tag="DO")
 
@@ -242,6 +267,7 @@ def _call(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Par
     """A procedure, in a transaction of its own where there is none."""
     from phantomdb.frontends.sql import texts
     from phantomdb.frontends.sql.routines.run import run_call
+
     if not sql.session.in_transaction:
         return texts.run_together(sql, [statement], is_kept=False, is_undone=False, parameters=parameters)
     return run_call(sql, statement, node, parameters)
@@ -249,12 +275,25 @@ def _call(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Par
 
 _Handler = Callable[[BaseSqlSession, Statement, Node, Parameters], Result]
 _HANDLERS: Mapping[str, _Handler] = {
-    "DoStmt": _do, "CallStmt": _call,
-    "TransactionStmt": _transaction, "ConstraintsSetStmt": _set_constraints, "LockStmt": _lock,
+    "DoStmt": _do,
+    "CallStmt": _call,
+    "TransactionStmt": _transaction,
+    "ConstraintsSetStmt": _set_constraints,
+    "LockStmt": _lock,
     "VariableSetStmt": lambda sql, _, node, __: settings.run_set(sql.session, node, sql.notices),
     "VariableShowStmt": lambda sql, _, node, __: settings.run_show(sql.session, node),
-    "PrepareStmt": prepared.run_prepare, "ExecuteStmt": prepared.run_execute, "DeallocateStmt": prepared.run_deallocate,
-    "DiscardStmt": _discard, "VacuumStmt": _vacuum, "CheckPointStmt": _checkpoint,
-    "ListenStmt": _notification, "UnlistenStmt": _notification, "NotifyStmt": _notification,
-    "CopyStmt": _copy, "ExplainStmt": _explain,
-    "DeclareCursorStmt": _cursor, "FetchStmt": _cursor, "ClosePortalStmt": _cursor}
+    "PrepareStmt": prepared.run_prepare,
+    "ExecuteStmt": prepared.run_execute,
+    "DeallocateStmt": prepared.run_deallocate,
+    "DiscardStmt": _discard,
+    "VacuumStmt": _vacuum,
+    "CheckPointStmt": _checkpoint,
+    "ListenStmt": _notification,
+    "UnlistenStmt": _notification,
+    "NotifyStmt": _notification,
+    "CopyStmt": _copy,
+    "ExplainStmt": _explain,
+    "DeclareCursorStmt": _cursor,
+    "FetchStmt": _cursor,
+    "ClosePortalStmt": _cursor,
+}

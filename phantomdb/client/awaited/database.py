@@ -7,6 +7,7 @@
 
 When a task is cancelled, the server stops its running call, and rolls back its transaction.
 """
+
 from __future__ import annotations
 
 import os
@@ -94,6 +95,7 @@ class _QueryMethods(api.QueryMethods, Awaited):
     @property
     def documents(self) -> AsyncDocuments:
         from phantomdb.client.awaited.documents import AsyncDocuments
+
         return AsyncDocuments(self._source, self._pool)
 
 
@@ -103,7 +105,8 @@ class AsyncTransaction(api.TransactionMethods, _QueryMethods):
     def __init__(self, pool: Pool, tasks: Tasks, isolation: Isolation) -> None:
         self._pool, self._tasks, self.isolation = pool, tasks, isolation
 
-    if not TYPE_CHECKING:                # else a type checker would accept any name
+    if not TYPE_CHECKING:  # else a type checker would accept any name
+
         def __getattr__(self, name: str) -> NoReturn:
             if name in ("_source", "is_open"):
                 raise AttributeError("a transaction must be entered first: async with db.transaction() as txn")
@@ -140,8 +143,9 @@ class AsyncTransaction(api.TransactionMethods, _QueryMethods):
     async def __aenter__(self) -> Self:
         return self if "_source" in vars(self) and self.is_open else await self._begin()
 
-    async def __aexit__(self, kind: type[BaseException] | None, error: BaseException | None,
-                        traceback: TracebackType | None) -> None:
+    async def __aexit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
+    ) -> None:
         await self._source.end(error)
 
 
@@ -185,8 +189,13 @@ class AsyncDatabase(api.DatabaseMethods, _QueryMethods):
     def transaction(self, *, isolation: Isolation = "serializable") -> AsyncTransaction:
         return AsyncTransaction(self._pool, self._source, isolation)
 
-    async def run(self, function: Callable[[AsyncTransaction], Awaitable[T]], *,
-                  isolation: Isolation = "serializable", timeout_s: float = RUN_TIMEOUT_S) -> T:
+    async def run(
+        self,
+        function: Callable[[AsyncTransaction], Awaitable[T]],
+        *,
+        isolation: Isolation = "serializable",
+        timeout_s: float = RUN_TIMEOUT_S,
+    ) -> T:
         """Awaits `function(txn)` in a transaction, and retries after a conflict, like run() of phantomdb.connect()."""
         attempts = Attempts(self._pool.turns, function, timeout_s)
         while True:
@@ -200,8 +209,9 @@ class AsyncDatabase(api.DatabaseMethods, _QueryMethods):
         """async for update in db.live("SELECT ...")"""
         return each(LiveFeed(text, parameters), self._pool)
 
-    def changes(self, tables: Iterable[str] | None = None, since: int | None = None, *, timeout_s: float | None = None
-                ) -> AsyncGenerator[RowBatch, None]:
+    def changes(
+        self, tables: Iterable[str] | None = None, since: int | None = None, *, timeout_s: float | None = None
+    ) -> AsyncGenerator[RowBatch, None]:
         return each(rows_feed(tables, since, timeout_s), self._pool)
 
     def watch(self, from_ts: int | None = None, *, timeout_s: float | None = None) -> AsyncGenerator[Batch, None]:

@@ -1,4 +1,5 @@
 """Collections for asyncio: their cursors and change streams. All other methods are those of client/documents.py."""
+
 from __future__ import annotations
 
 from collections.abc import AsyncGenerator, Awaitable
@@ -14,11 +15,14 @@ if TYPE_CHECKING:
     from phantomdb.client.awaited.signatures import Signatures
     from phantomdb.core.frontends.documents import FindOptions
 else:
+
     class Signatures:
         pass
 
-_OPTIONS = frozenset(("sort", "skip", "limit", "hint", "collation", "max_time_ms", "batch_size", "comment",
-                      "allow_disk_use"))
+
+_OPTIONS = frozenset(
+    ("sort", "skip", "limit", "hint", "collation", "max_time_ms", "batch_size", "comment", "allow_disk_use")
+)
 
 
 class AsyncCursor:
@@ -28,14 +32,19 @@ class AsyncCursor:
         self._cursor = cursor
         self._documents: Paged[Document] | None = None
 
-    if TYPE_CHECKING:                    # a type checker that saw __getattr__ would accept any name
+    if TYPE_CHECKING:  # a type checker that saw __getattr__ would accept any name
+
         def _set(self, *arguments: Any, **named: Any) -> Self: ...
+
         sort = skip = limit = hint = collation = max_time_ms = batch_size = comment = allow_disk_use = _set
+
         async def explain(self) -> Document: ...
         async def distinct(self, key: str) -> list[Any]: ...
+
         alive: bool
         collection: AsyncCollection
     else:
+
         def __getattr__(self, name: str) -> Any:
             if name in ("explain", "distinct", "alive", "collection"):
                 return getattr(self._cursor, name)
@@ -62,7 +71,7 @@ class AsyncCursor:
             if not self._cursor.alive:
                 raise StopAsyncIteration
             running: Any = self._cursor._run()
-            self._cursor._documents = self._documents = await running    # from now on it refuses options
+            self._cursor._documents = self._documents = await running  # from now on it refuses options
         return await anext(self._documents)
 
     def next(self) -> Awaitable[Document]:
@@ -89,13 +98,14 @@ class AsyncCursor:
         return AsyncCursor(clone)
 
 
-class AsyncCollection(Signatures, Collection):               # type: ignore[misc]
+class AsyncCollection(Signatures, Collection):  # type: ignore[misc]
     def find(self, *arguments: Any, **named: Unpack[FindOptions]) -> AsyncCursor:
         """Like find() of a collection of phantomdb.connect()."""
-        return AsyncCursor(RemoteCursor(self, *arguments, **named))          # type: ignore[arg-type]
+        return AsyncCursor(RemoteCursor(self, *arguments, **named))  # type: ignore[arg-type]
 
-    def watch(self, pipeline: Pipeline | None = None, full_document: str | None = None, **named: Any
-              ) -> AsyncGenerator[Document, None]:
+    def watch(
+        self, pipeline: Pipeline | None = None, full_document: str | None = None, **named: Any
+    ) -> AsyncGenerator[Document, None]:
         """async for event in collection.watch(); the `_id` of an event is for `resume_after`"""
         return each(EventFeed(self.name, pipeline=pipeline, full_document=full_document, **named), self.database._pool)
 
@@ -103,7 +113,8 @@ class AsyncCollection(Signatures, Collection):               # type: ignore[misc
 class AsyncDocuments(Documents[AsyncCollection]):
     _collection = AsyncCollection
 
-    def watch(self, pipeline: Pipeline | None = None, full_document: str | None = None, **named: Any
-              ) -> AsyncGenerator[Document, None]:
+    def watch(
+        self, pipeline: Pipeline | None = None, full_document: str | None = None, **named: Any
+    ) -> AsyncGenerator[Document, None]:
         """The change events of all collections."""
         return each(EventFeed(None, pipeline=pipeline, full_document=full_document, **named), self._pool)

@@ -1,4 +1,5 @@
 """The driver that waits in asyncio's event loop."""
+
 from __future__ import annotations
 
 import asyncio
@@ -29,7 +30,7 @@ class Turn:
         try:
             await future
         except BaseException:
-            if not future.cancel() and not future.cancelled():           # it was this task's turn already
+            if not future.cancel() and not future.cancelled():  # it was this task's turn already
                 self.release()
             raise
 
@@ -60,7 +61,7 @@ class AsyncioDriver:
             (loop.remove_writer if to_write else loop.remove_reader)(handle)
             if timer is not None:
                 timer.cancel()
-        return await BLOCKING.wait(connection, 0, to_write=to_write)     # the loop may only have been busy
+        return await BLOCKING.wait(connection, 0, to_write=to_write)  # the loop may only have been busy
 
     async def sleep(self, seconds: float) -> None:
         await asyncio.sleep(seconds)
@@ -74,8 +75,9 @@ class AsyncioDriver:
     async def wait_for(self, turn: Turn) -> None:
         await turn.wait()
 
-    async def in_turn(self, turn: Turn, function: Callable[..., Coroutine[Any, Any, T]], /, *arguments: Any,
-                      **named: Any) -> T:
+    async def in_turn(
+        self, turn: Turn, function: Callable[..., Coroutine[Any, Any, T]], /, *arguments: Any, **named: Any
+    ) -> T:
         if turn.is_taken:
             await self.wait_for(turn)
         turn.is_taken = True
@@ -87,8 +89,14 @@ class AsyncioDriver:
     def finish(self, coroutine: Coroutine[Any, Any, T]) -> Any:
         return coroutine
 
-    def run(self, turn: Turn, operation: Callable[..., Coroutine[Any, Any, T]], connection: Any,
-            arguments: tuple[Any, ...], named: dict[str, Any]) -> Any:
+    def run(
+        self,
+        turn: Turn,
+        operation: Callable[..., Coroutine[Any, Any, T]],
+        connection: Any,
+        arguments: tuple[Any, ...],
+        named: dict[str, Any],
+    ) -> Any:
         return self.finish(self.in_turn(turn, operation, connection, *arguments, **named))
 
 

@@ -1,4 +1,5 @@
 """The methods of a collection as asyncio has them, for type checkers. The real ones pass any arguments on."""
+
 from __future__ import annotations
 
 from collections.abc import Callable, Coroutine
@@ -10,14 +11,16 @@ P = ParamSpec("P")
 T = TypeVar("T")
 
 
-def _awaited(method: Callable[Concatenate[Collection, P], T], /
-             ) -> Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]:
-    return method                                            # type: ignore[return-value]
+def _awaited(
+    method: Callable[Concatenate[Collection, P], T], /
+) -> Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]:
+    return method  # type: ignore[return-value]
 
 
-def _listed(method: Callable[Concatenate[Collection, P], CommandCursor], /
-            ) -> Callable[Concatenate[Any, P], Coroutine[Any, Any, list[Document]]]:
-    return method                                            # type: ignore[return-value]
+def _listed(
+    method: Callable[Concatenate[Collection, P], CommandCursor], /
+) -> Callable[Concatenate[Any, P], Coroutine[Any, Any, list[Document]]]:
+    return method  # type: ignore[return-value]
 
 
 class Signatures:

@@ -1,4 +1,5 @@
 """Subscriptions as asynchronous iterators."""
+
 from __future__ import annotations
 
 from collections.abc import AsyncGenerator, Generator

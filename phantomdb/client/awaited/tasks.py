@@ -11,6 +11,7 @@ Thousands of tasks must not mean thousands of sockets, so
   for, since a crowd at one lock only makes it slower;
 - beyond SESSIONS_MAX, a task takes over the session that has rested longest, of those that hold nothing.
 """
+
 from __future__ import annotations
 
 import asyncio
@@ -31,9 +32,9 @@ from phantomdb.protocol.errors import ConnectionLost, Overloaded
 
 BUSY_MAX = 64
 SESSIONS_MAX = 256
-STALL_S = 0.1                            # for so long the queue may stand still
-LET_IN = 64                              # tasks, after each such time
-FULL_TIMEOUT_S = 30.0                    # the wait for a connection when no more can be opened
+STALL_S = 0.1  # for so long the queue may stand still
+LET_IN = 64  # tasks, after each such time
+FULL_TIMEOUT_S = 30.0  # the wait for a connection when no more can be opened
 FULL_PAUSE_S = 0.02
 
 
@@ -42,8 +43,8 @@ class _Owner:
 
     def __init__(self) -> None:
         self.connection: Connection | None = None
-        self.calls = 0                                       # that use this connection
-        self.others: list[Connection] = []                   # overlapping calls have left something in them
+        self.calls = 0  # that use this connection
+        self.others: list[Connection] = []  # overlapping calls have left something in them
         self.transactions = 0
         self.has_ended = False
 
@@ -54,17 +55,17 @@ class _Sessions:
     def __init__(self, pool: Pool, loop: asyncio.AbstractEventLoop) -> None:
         self._pool, self.loop = pool, loop
         self._owners: dict[asyncio.Task[Any], _Owner] = {}
-        self._resting: dict[_Owner, None] = {}               # their sessions hold nothing; the oldest first
+        self._resting: dict[_Owner, None] = {}  # their sessions hold nothing; the oldest first
         self._busy = 0
         self._queue: deque[asyncio.Future[bool]] = deque()
-        self._working: set[Connection] = set()               # of the busy ones
-        self._moved_s = 0.0                                  # when the queue last moved, by the loop's clock
+        self._working: set[Connection] = set()  # of the busy ones
+        self._moved_s = 0.0  # when the queue last moved, by the loop's clock
         self._is_watched = False
 
     def owner(self) -> _Owner:
         """Of the running task."""
         task = asyncio.current_task(self.loop)
-        if task is None:                                     # a callback of the loop
+        if task is None:  # a callback of the loop
             owner = _Owner()
             owner.has_ended = True
             return owner
@@ -139,19 +140,22 @@ class _Sessions:
         owner.transactions -= 1
         self._working.discard(connection)
         self._pool.give_back(connection)
-        if not self.loop.is_closed():                        # a finalizer may call this
+        if not self.loop.is_closed():  # a finalizer may call this
             self._leave()
 
     async def _take(self, owner: _Owner) -> Connection:
         """A connection for the caller alone, who must _leave() afterwards."""
         is_awaited = owner.transactions or not (owner.connection is None or owner.connection.session.is_plain)
-        if is_awaited or (self._busy < BUSY_MAX and not self._queue):    # others may wait for what it holds
+        if is_awaited or (self._busy < BUSY_MAX and not self._queue):  # others may wait for what it holds
             self._busy += 1
         else:
             await self._wait_in_queue()
         try:
-            return self._pool.take_idle() or (
-                self._take_over() if len(self._pool) >= SESSIONS_MAX else None) or await self._open()
+            return (
+                self._pool.take_idle()
+                or (self._take_over() if len(self._pool) >= SESSIONS_MAX else None)
+                or await self._open()
+            )
         except BaseException:
             self._leave()
             raise
@@ -189,7 +193,7 @@ class _Sessions:
         try:
             await future
         except BaseException:
-            if not future.cancel() and not future.cancelled():           # it was let in already
+            if not future.cancel() and not future.cancelled():  # it was let in already
                 self._leave()
             raise
 
@@ -209,7 +213,7 @@ class _Sessions:
         at_server = self._busy - sum(connection.state is not CALLING for connection in self._working)
         if self.loop.time() - self._moved_s >= STALL_S * max(1, at_server / LET_IN) ** 2:
             has_room = self._busy + LET_IN <= resource.getrlimit(resource.RLIMIT_NOFILE)[0] // 2
-            self._let_in(LET_IN if has_room else 1)          # half of the process's files are left to the program
+            self._let_in(LET_IN if has_room else 1)  # half of the process's files are left to the program
         self._is_watched = bool(self._queue)
         if self._is_watched:
             self.loop.call_later(STALL_S, self._watch)
@@ -232,7 +236,7 @@ class Tasks(Source):
     def apply(self, operation: Operation, arguments: tuple[Any, ...], named: dict[str, Any]) -> Any:
         try:
             sessions = self.sessions()
-        except RuntimeError:                                 # asyncio.run(db.sql(...))
+        except RuntimeError:  # asyncio.run(db.sql(...))
             return _later(partial(self.apply, operation, arguments, named))
         return sessions.call(sessions.owner(), operation, arguments, named)
 

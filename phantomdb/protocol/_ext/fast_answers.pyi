@@ -1,4 +1,5 @@
 """The server's fast path: answers calls of known statements, from frame to frame."""
+
 from collections.abc import Callable, Sized
 from threading import Lock
 from typing import Any, Protocol, TypeAlias
@@ -41,15 +42,32 @@ class FastAnswers:
     calls: dict[str, _Call]
     strict_ts: Callable[[], int] | None
     needs_only_tick: Callable[[], bool] | None
-    def __init__(self, frames: Frames, codec: Codec, handle: int, mutex: Lock, unsent: bytearray, waiting: Sized,
-                 put: Callable[[bytes], object], keys: _Keys) -> None:
+    def __init__(
+        self,
+        frames: Frames,
+        codec: Codec,
+        handle: int,
+        mutex: Lock,
+        unsent: bytearray,
+        waiting: Sized,
+        put: Callable[[bytes], object],
+        keys: _Keys,
+    ) -> None:
         """`mutex` guards the other arguments: the bytes not yet sent, the calls that wait, and the function that queues
         more bytes."""
     @property
     def may_answer(self) -> bool:
         """Under the mutex: whether the next call may be answered here, if it is known. False while output is unsent."""
-    def learn(self, number: int, classes: tuple[type, ...] | None, read: Callable[..., Any] | None, version: bytes,
-              tag: str, other: _Call, is_early: bool = False) -> None:
+    def learn(
+        self,
+        number: int,
+        classes: tuple[type, ...] | None,
+        read: Callable[..., Any] | None,
+        version: bytes,
+        tag: str,
+        other: _Call,
+        is_early: bool = False,
+    ) -> None:
         """Registers a statement for parameters of these classes (None: any). `read` runs a query outside of
         transactions: it takes (None, parameters, version) and returns a list of rows, or anything else if it cannot.
         `other`: the call for all other cases. `is_early`: it may run on stale data, since its commit finds that out."""

@@ -1,4 +1,5 @@
 """Changes that need no thread of their own: begun while frames are read, answered once they are on disk."""
+
 from collections.abc import Callable
 from typing import Any, TypeAlias
 
@@ -17,16 +18,31 @@ class FastChanges:
     """
 
     may_write: bool
-    def __init__(self, engine: Engine, answers: FastAnswers, codec: Codec, peer: object, begun: list[_Begun],
-                 keys: int, receipts: int) -> None:
+    def __init__(
+        self,
+        engine: Engine,
+        answers: FastAnswers,
+        codec: Codec,
+        peer: object,
+        begun: list[_Begun],
+        keys: int,
+        receipts: int,
+    ) -> None:
         """`keys`, `receipts`: the prefixes of their keyspaces."""
-    def leave_receipts(self, identity: bytes, window: int, earlier_answers: dict[int, Any], fence_key: bytes | None,
-                       fence: bytes | None) -> None:
+    def leave_receipts(
+        self,
+        identity: bytes,
+        window: int,
+        earlier_answers: dict[int, Any],
+        fence_key: bytes | None,
+        fence: bytes | None,
+    ) -> None:
         """From now on each change leaves a receipt for the session `identity`. `earlier_answers`: by number, the calls
         that have already run and may be retried. Nothing is committed once `fence_key` has another row than
         `fence`."""
-    def key_value(self, number: Any, method: str, key: bytes, value: bytes | None = None
-                  ) -> tuple[str, bytes | None] | bool | None:
+    def key_value(
+        self, number: Any, method: str, key: bytes, value: bytes | None = None
+    ) -> tuple[str, bytes | None] | bool | None:
         """get, put and delete, as a call of FastAnswers."""
     def begin(self, number: Any, transaction: TransactionCore, answer: tuple[Any, ...]) -> bool | None:
         """Commits this transaction for a call, as a call of FastAnswers; `answer`: the items after the call's number.

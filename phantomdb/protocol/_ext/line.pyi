@@ -1,4 +1,5 @@
 """The system calls of a client's socket (protocol/transport.py)."""
+
 from typing import Any
 
 class Line:

@@ -1,4 +1,5 @@
 """ZeroMQ's wire protocol (ZMTP 3.1, RFC 37), as far as messages are concerned."""
+
 from collections.abc import Iterator
 from typing import Any
 

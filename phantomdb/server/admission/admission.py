@@ -1,4 +1,5 @@
 """What all protocols of one server share."""
+
 from __future__ import annotations
 
 from pathlib import Path
@@ -35,7 +36,7 @@ class Admission:
         self.http, self.programs, self.plugins = limits_of(self.options)
         self.watchdog = Watchdog(self.keys)
         self.counters = Counters()
-        self.ports: set[Port] = set()                        # beside HTTP
+        self.ports: set[Port] = set()  # beside HTTP
 
     @classmethod
     def of_folder(cls, folder: str | Path, options: ServerOptions) -> Admission:

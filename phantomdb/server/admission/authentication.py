@@ -2,6 +2,7 @@
 
 With keys (keys.py), a caller must present one. A server that has never had keys trusts the users of its machine.
 """
+
 from __future__ import annotations
 
 import logging
@@ -19,9 +20,11 @@ if TYPE_CHECKING:
     from phantomdb.server.scram import Exchange
     from phantomdb.server.users.user import User
 
-CHECKS_MAX = 100                         # different secrets for one key's id that wait for their check
-NO_KEYS_LEFT = ("all keys of this server have been removed: add one by phantomdb keys add, or delete keys.json and "
-                "restart the server to admit this machine without a key")
+CHECKS_MAX = 100  # different secrets for one key's id that wait for their check
+NO_KEYS_LEFT = (
+    "all keys of this server have been removed: add one by phantomdb keys add, or delete keys.json and "
+    "restart the server to admit this machine without a key"
+)
 log = logging.getLogger("phantomdb.server")
 
 
@@ -49,12 +52,12 @@ class Authenticator:
 
     def __init__(self, keys: KeyRing | None) -> None:
         self._keys = keys
-        self._mutex = threading.Lock()                       # guards the keys and what follows
-        self.generation = 0                                  # increases when look() finds changed keys
-        self._failure: str | None = None                     # why they cannot be read, as last logged
-        self._attempts: defaultdict[str, Counter[str]] = defaultdict(Counter)        # by the key's id, and by text
+        self._mutex = threading.Lock()  # guards the keys and what follows
+        self.generation = 0  # increases when look() finds changed keys
+        self._failure: str | None = None  # why they cannot be read, as last logged
+        self._attempts: defaultdict[str, Counter[str]] = defaultdict(Counter)  # by the key's id, and by text
         self._queues: defaultdict[str, threading.Lock] = defaultdict(threading.Lock)
-        self._checking = threading.Lock()                    # one check at a time limits what guessing costs us
+        self._checking = threading.Lock()  # one check at a time limits what guessing costs us
 
     @property
     def can_change(self) -> bool:
@@ -97,7 +100,7 @@ class Authenticator:
             attempts[text] += 1
             queue = self._queues[key.id]
         try:
-            with queue:                                      # so guesses at one key delay another by one check at most
+            with queue:  # so guesses at one key delay another by one check at most
                 return self.at_once(text) or self._checked(text, key)
         finally:
             with self._mutex:
@@ -157,8 +160,13 @@ class Authenticator:
     def require(self, caller: Caller) -> None:
         """Raises Unauthorized if the caller is no longer admitted."""
         if not self.knows(caller):
-            raise Unauthorized(caller.user.refusal if caller.user else "the key was removed" if caller.key else
-                               "the server has keys now: send one")
+            raise Unauthorized(
+                caller.user.refusal
+                if caller.user
+                else "the key was removed"
+                if caller.key
+                else "the server has keys now: send one"
+            )
 
     def watch(self) -> Callable[[], bool]:
         """A function for one thread, which tells whether look() may find something new."""

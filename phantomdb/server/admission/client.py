@@ -8,6 +8,7 @@
 The log has a line when the client logs in and when it leaves, and one for each request that fails or is slow. A line
 for every request would cost more than most of them do, so that is left to the level "debug".
 """
+
 from __future__ import annotations
 
 import logging
@@ -31,29 +32,29 @@ if TYPE_CHECKING:
     from phantomdb.server.scram import Exchange
 
 T = TypeVar("T")
-OK = "ok"                                # the status of a request without an error
-SLOW_S = 0.1                             # a request that takes longer is logged
-_WAITING = frozenset(("item", "getMore"))        # they wait for changes, so they are not slow
+OK = "ok"  # the status of a request without an error
+SLOW_S = 0.1  # a request that takes longer is logged
+_WAITING = frozenset(("item", "getMore"))  # they wait for changes, so they are not slow
 log = logging.getLogger("phantomdb.server")
 
 
 class Origin(NamedTuple):
     """Where a connection comes from."""
 
-    address: str | None = None           # None: by the folder's socket
-    is_trusted: bool = False             # the operating system has identified the folder's owner, who needs no key
-    is_remote: bool = False              # from another machine
+    address: str | None = None  # None: by the folder's socket
+    is_trusted: bool = False  # the operating system has identified the folder's owner, who needs no key
+    is_remote: bool = False  # from another machine
 
 
 class Kind(Enum):
     """Of a request."""
 
-    STATEMENT = auto()                   # needs a turn, and has the time limit of requests
-    TRANSFER = auto()                    # needs a turn, and has the time limit of files
-    CONTROL = auto()                     # has neither: it logs in, ends something, or only waits
+    STATEMENT = auto()  # needs a turn, and has the time limit of requests
+    TRANSFER = auto()  # needs a turn, and has the time limit of files
+    CONTROL = auto()  # has neither: it logs in, ends something, or only waits
 
 
-_TRANSFER, _CONTROL = Kind.TRANSFER, Kind.CONTROL            # members of enums are slow to look up
+_TRANSFER, _CONTROL = Kind.TRANSFER, Kind.CONTROL  # members of enums are slow to look up
 
 
 class Client:
@@ -61,19 +62,27 @@ class Client:
     thread when its key is removed, and must end the connection and its request. `is_one_request`: it lasts for one
     request, so its login is no news."""
 
-    def __init__(self, admission: Admission, limits: Limits, protocol: str, origin: Origin,
-                 hang_up: Callable[[], object], *, is_one_request: bool = False) -> None:
+    def __init__(
+        self,
+        admission: Admission,
+        limits: Limits,
+        protocol: str,
+        origin: Origin,
+        hang_up: Callable[[], object],
+        *,
+        is_one_request: bool = False,
+    ) -> None:
         self._admission, self.limits, self.protocol, self.origin = admission, limits, protocol, origin
         self._hang_up, self._level = hang_up, logging.DEBUG if is_one_request else logging.INFO
-        self.caller: Caller | None = None                    # None: it has not logged in
-        self._mutex = threading.Lock()                       # guards the next three, which close() ends
-        self._place: Place | None = None                     # among the connections
+        self.caller: Caller | None = None  # None: it has not logged in
+        self._mutex = threading.Lock()  # guards the next three, which close() ends
+        self._place: Place | None = None  # among the connections
         self._watches: dict[Caller, Callable[[], None]] = {}
         self.is_closed = False
         self._transaction: Place | None = None
         self._requests = 0
-        self._turn: Turn | None = None                       # of the request that runs
-        self._awaits_login: tuple[Cancellation, Kind, Callable[[], bool]] | None = None      # it has no turn yet
+        self._turn: Turn | None = None  # of the request that runs
+        self._awaits_login: tuple[Cancellation, Kind, Callable[[], bool]] | None = None  # it has no turn yet
         self._stop_timer: Callable[[], None] | None = None
         self._is_late = False
 
@@ -121,8 +130,14 @@ class Client:
 
     # ---------------------------------------------------------------- requests
 
-    def run(self, route: str, work: Callable[[], T], cancellation: Cancellation, kind: Kind = Kind.STATEMENT,
-            may_hold_locks: Callable[[], bool] = bool) -> T:
+    def run(
+        self,
+        route: str,
+        work: Callable[[], T],
+        cancellation: Cancellation,
+        kind: Kind = Kind.STATEMENT,
+        may_hold_locks: Callable[[], bool] = bool,
+    ) -> T:
         """Runs a request, which `cancellation` ends. `route` names it in the log and the counters, so it must be one of
         a few fixed words. `may_hold_locks` is asked if it has to wait: it then goes first, and is not refused. Raises
         the errors of `work`, Unauthorized, Overloaded and StatementTimeout."""
@@ -151,8 +166,9 @@ class Client:
         limit_s = self.limits.request_timeout_s
         return self._admission.options.file_timeout_s if kind is _TRANSFER and limit_s is not None else limit_s
 
-    def _begin(self, caller: Caller, cancellation: Cancellation, kind: Kind, may_hold_locks: Callable[[], bool]
-               ) -> None:
+    def _begin(
+        self, caller: Caller, cancellation: Cancellation, kind: Kind, may_hold_locks: Callable[[], bool]
+    ) -> None:
         """Waits for a turn, and starts the clock. Raises Overloaded or StatementCancelled."""
         self._awaits_login = None
         self._turn = turn = Turn(self.limits.turns, caller.is_reader)
@@ -160,6 +176,7 @@ class Client:
             self._wait_for(turn, cancellation, may_hold_locks())
         thread.on_wait = turn.set_blocked
         if (limit_s := self._limit_s(kind)) is not None:
+
             def expire() -> None:
                 if self._turn is turn:
                     self._is_late = True
@@ -232,6 +249,15 @@ class Client:
         self._log(self._level, "logout", requests=self._requests)
 
     def _log(self, level: int, event: str, **facts: object) -> None:
-        log.log(level, event, extra={"facts": {
-            "protocol": self.protocol, **facts, "client": self.origin.address,
-            "caller": None if self.caller is None else self.caller.name}})
+        log.log(
+            level,
+            event,
+            extra={
+                "facts": {
+                    "protocol": self.protocol,
+                    **facts,
+                    "client": self.origin.address,
+                    "caller": None if self.caller is None else self.caller.name,
+                }
+            },
+        )

@@ -3,6 +3,7 @@
 These are plain numbers because Prometheus' own counters take several microseconds for each request, and a folder's
 server would have to load them for nothing.
 """
+
 from __future__ import annotations
 
 import threading
@@ -10,7 +11,7 @@ from bisect import bisect_left
 from collections import Counter
 
 BOUNDS_S = (0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30)
-Series = tuple[str, str, str, str]       # protocol, route, HTTP's method or "", status
+Series = tuple[str, str, str, str]  # protocol, route, HTTP's method or "", status
 
 
 class Times:
@@ -26,7 +27,7 @@ class Counters:
     def __init__(self) -> None:
         self._mutex = threading.Lock()
         self._counts: Counter[Series] = Counter()
-        self._times: dict[tuple[str, str], Times] = {}       # by protocol and route
+        self._times: dict[tuple[str, str], Times] = {}  # by protocol and route
 
     def note(self, series: Series, duration_s: float) -> None:
         with self._mutex:

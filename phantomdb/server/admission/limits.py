@@ -4,6 +4,7 @@ A limit that is given holds for all protocols together. One that is not given ha
 HTTP request is short and may be sent again, while a program that connects expects what it gets from open(), such as
 statements that take an hour.
 """
+
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
@@ -46,18 +47,28 @@ def limits_of(options: ServerOptions) -> tuple[HttpLimits, Limits, Limits]:
     """For HTTP; for connect() and MongoDB's drivers; for the protocols of plug-ins."""
     sockets = _or(options.connections_max, CONNECTIONS)
     http = HttpLimits(
-        Turns(Capacity(_or(options.threads, THREADS))), _or(options.queue, QUEUE),
-        _or(options.request_timeout_s, REQUEST_TIMEOUT_S), _connections(Capacity(sockets)),
-        _transactions(Capacity(_or(options.transactions_max, TRANSACTIONS))), _or(options.body_bytes_max, BODY_BYTES),
-        sockets)
+        Turns(Capacity(_or(options.threads, THREADS))),
+        _or(options.queue, QUEUE),
+        _or(options.request_timeout_s, REQUEST_TIMEOUT_S),
+        _connections(Capacity(sockets)),
+        _transactions(Capacity(_or(options.transactions_max, TRANSACTIONS))),
+        _or(options.body_bytes_max, BODY_BYTES),
+        sockets,
+    )
     programs = Limits(
-        Turns(Capacity(None, readers_part(THREADS))) if options.threads is None else http.turns, options.queue,
-        options.request_timeout_s, _connections(Capacity(options.connections_max, readers_part(CONNECTIONS))),
+        Turns(Capacity(None, readers_part(THREADS))) if options.threads is None else http.turns,
+        options.queue,
+        options.request_timeout_s,
+        _connections(Capacity(options.connections_max, readers_part(CONNECTIONS))),
         _transactions(Capacity(None)) if options.transactions_max is None else http.transactions,
-        options.body_bytes_max)
+        options.body_bytes_max,
+    )
     plugins = programs._replace(
-        turns=http.turns, queue=http.queue, request_timeout_s=http.request_timeout_s,
-        connections=_connections(Capacity(CONNECTIONS)) if options.connections_max is None else programs.connections)
+        turns=http.turns,
+        queue=http.queue,
+        request_timeout_s=http.request_timeout_s,
+        connections=_connections(Capacity(CONNECTIONS)) if options.connections_max is None else programs.connections,
+    )
     return http, programs, plugins
 
 

@@ -1,4 +1,5 @@
 """Limits on what callers hold at a time. Readers never get all of it, so they cannot lock writers out."""
+
 from __future__ import annotations
 
 import threading
@@ -31,8 +32,11 @@ class Capacity:
     def has_room(self, is_reader: bool) -> bool:
         if is_reader and self._readers_max is not None and self.readers >= self._readers_max:
             return False
-        return self.limit is None or self.readers + self.writers < self.limit or (
-            not is_reader and self.limit > 0 and self.writers < max(1, self.limit // 4))
+        return (
+            self.limit is None
+            or self.readers + self.writers < self.limit
+            or (not is_reader and self.limit > 0 and self.writers < max(1, self.limit // 4))
+        )
 
     def add(self, is_reader: bool, count: int = 1) -> None:
         if is_reader:

@@ -7,6 +7,7 @@ Waiters must never keep the holder of their lock from running. So a blocked stat
 requests of a client that may hold locks go first and are never refused. A blocked statement continues at once when its
 wait ends, even beyond the limit, since it has the lock by then.
 """
+
 from __future__ import annotations
 
 import itertools
@@ -17,7 +18,7 @@ from collections.abc import Callable
 from phantomdb.protocol.errors import Overloaded
 from phantomdb.server.admission.quotas import Capacity
 
-_NEW, _QUEUED, _RUNNING, _BLOCKED, _ENDED = range(5)         # not an enum, whose members are slow to look up
+_NEW, _QUEUED, _RUNNING, _BLOCKED, _ENDED = range(5)  # not an enum, whose members are slow to look up
 
 
 class Turns:
@@ -25,7 +26,7 @@ class Turns:
 
     def __init__(self, capacity: Capacity) -> None:
         self._running = capacity
-        self._mutex = threading.Lock()                       # guards all of this, and the state of each turn
+        self._mutex = threading.Lock()  # guards all of this, and the state of each turn
         # The values number the arrivals.
         self._holders: OrderedDict[Turn, int] = OrderedDict()
         self._writers: OrderedDict[Turn, int] = OrderedDict()
@@ -49,8 +50,11 @@ class Turns:
         if self._holders and self._running.has_room(False):
             queue = self._holders
         else:
-            queues = [queue for queue, is_reader in ((self._writers, False), (self._readers, True))
-                      if queue and self._running.has_room(is_reader)]
+            queues = [
+                queue
+                for queue, is_reader in ((self._writers, False), (self._readers, True))
+                if queue and self._running.has_room(is_reader)
+            ]
             if not queues:
                 return None
             queue = min(queues, key=lambda queue: next(iter(queue.values())))
@@ -76,7 +80,7 @@ class Turn:
 
     def _started(self) -> bool:
         running = self._turns._running
-        if not running.has_room(self.is_reader):             # if there is room, none of its kind is queued
+        if not running.has_room(self.is_reader):  # if there is room, none of its kind is queued
             return False
         running.add(self.is_reader)
         self._state = _RUNNING

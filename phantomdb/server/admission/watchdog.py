@@ -1,5 +1,6 @@
 """A thread that ends what has run out of time, and what was started with a key that has been removed since, or
 with a token that has expired."""
+
 from __future__ import annotations
 
 import logging
@@ -13,7 +14,7 @@ if TYPE_CHECKING:
     from phantomdb.server.admission.authentication import Authenticator, Caller
 
 TICK_S = 0.1
-End = Callable[[], object]               # called once, in the watchdog's thread; it must not block
+End = Callable[[], object]  # called once, in the watchdog's thread; it must not block
 log = logging.getLogger("phantomdb.server")
 
 
@@ -22,7 +23,7 @@ class Watchdog:
 
     def __init__(self, keys: Authenticator) -> None:
         self._keys = keys
-        self._mutex = threading.Lock()                       # guards what follows
+        self._mutex = threading.Lock()  # guards what follows
         self._by_caller: dict[Caller, dict[Hashable, End]] = {}
         self._deadlines: dict[object, tuple[float, End]] = {}
         self._is_running = False
@@ -78,12 +79,14 @@ class Watchdog:
             for end in self._due([caller for caller in callers if not self._keys.knows(caller)]):
                 try:
                     end()
-                except Exception:                            # the others must be ended all the same
+                except Exception:  # the others must be ended all the same
                     log.exception("watchdog")
 
     def _due(self, removed: list[Caller]) -> list[End]:
         now_s = time.monotonic()
         with self._mutex:
             late = [token for token, (deadline_s, _) in self._deadlines.items() if deadline_s <= now_s]
-            return [*(self._deadlines.pop(token)[1] for token in late),
-                    *(end for caller in removed for end in self._by_caller.pop(caller, {}).values())]
+            return [
+                *(self._deadlines.pop(token)[1] for token in late),
+                *(end for caller in removed for end in self._by_caller.pop(caller, {}).values()),
+            ]

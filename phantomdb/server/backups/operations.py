@@ -1,4 +1,5 @@
 """POST /backup copies the running database to the server's disk; /backups shows and steers the scheduled ones."""
+
 from __future__ import annotations
 
 import asyncio
@@ -74,13 +75,21 @@ class Backups(msgspec.Struct):
 
 def _state(schedule: Schedule) -> Backups:
     from phantomdb.core.backups.restore import shown
+
     contents, options = schedule.contents(), schedule.options
-    place = options.backup_to if "://" in (options.backup_to or "") else schedule.place.name     # with its endpoint
-    return Backups(place, options.backup_every_s, options.backup_changes_s, options.backup_keep_s,
-                   schedule.age_s, schedule.error, schedule.is_base_running or schedule.is_base_wanted,
-                   sum(file.size for file in contents.files),
-                   [Span(shown(first), shown(last)) for first, last in contents.spans()],
-                   [Base(shown(base.end), contents.size(base)) for base in contents.whole_bases])
+    place = options.backup_to if "://" in (options.backup_to or "") else schedule.place.name  # with its endpoint
+    return Backups(
+        place,
+        options.backup_every_s,
+        options.backup_changes_s,
+        options.backup_keep_s,
+        schedule.age_s,
+        schedule.error,
+        schedule.is_base_running or schedule.is_base_wanted,
+        sum(file.size for file in contents.files),
+        [Span(shown(first), shown(last)) for first, last in contents.spans()],
+        [Base(shown(base.end), contents.size(base)) for base in contents.whole_bases],
+    )
 
 
 async def backups(call: Call[None]) -> Response:
@@ -99,7 +108,16 @@ async def take_base(call: Call[None]) -> Response:
     return json_response(await asyncio.to_thread(_state, schedule), 202)
 
 
-OPERATIONS = (HttpOperation("GET", "/backups", backups, "The state of the scheduled backups", answer=Backups),
-              HttpOperation("POST", "/backups", take_base, "Begin a base backup now", answer=Backups, status=202),
-              HttpOperation("POST", "/backup", backup, "Copy the database to a folder of the server's machine",
-                            body=BackupRequest, answer=Backup, status=201),)
+OPERATIONS = (
+    HttpOperation("GET", "/backups", backups, "The state of the scheduled backups", answer=Backups),
+    HttpOperation("POST", "/backups", take_base, "Begin a base backup now", answer=Backups, status=202),
+    HttpOperation(
+        "POST",
+        "/backup",
+        backup,
+        "Copy the database to a folder of the server's machine",
+        body=BackupRequest,
+        answer=Backup,
+        status=201,
+    ),
+)

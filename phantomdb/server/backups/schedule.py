@@ -1,4 +1,5 @@
 """`serve --backup-to`: a thread that keeps an archive up to date. In a cluster only the leader's does."""
+
 from __future__ import annotations
 
 import logging
@@ -24,11 +25,11 @@ if TYPE_CHECKING:
     from phantomdb.server.cluster.database_host import DatabaseHost
     from phantomdb.server.options import ServerOptions
 
-LOOK_S = 1.0                             # between checks whether this node leads
+LOOK_S = 1.0  # between checks whether this node leads
 RETRY_S = 5.0
-PATIENCE_S = 900.0                       # for one upload; meanwhile the database keeps its log and versions for us
-CHECK_EVERY = 30                         # intervals of uploads between two listings, which are slow in a large bucket
-END_S = 10.0                             # for the last changes when the server stops
+PATIENCE_S = 900.0  # for one upload; meanwhile the database keeps its log and versions for us
+CHECK_EVERY = 30  # intervals of uploads between two listings, which are slow in a large bucket
+END_S = 10.0  # for the last changes when the server stops
 log = logging.getLogger("phantomdb.server")
 
 
@@ -69,12 +70,12 @@ class Schedule:
     def __init__(self, store: LocalStore, options: ServerOptions, host: DatabaseHost | None) -> None:
         self._store, self.options, self._host = store, options, host
         self.place = _Patient(place_at(options.backup_to or ""), self._again)
-        self.error: str | None = None                        # of the last attempt
+        self.error: str | None = None  # of the last attempt
         self.is_base_wanted = self.is_base_running = False
         self._failures = 0
         self._writer: Writer | None = None
-        self._last: Writer | None = None                     # stays after an error: it knows what the archive has
-        self._complete_at: float | None = None               # the archive has all that was committed before this time
+        self._last: Writer | None = None  # stays after an error: it knows what the archive has
+        self._complete_at: float | None = None  # the archive has all that was committed before this time
         self._changes_due_s = self._check_due_s = 0.0
         self._has_ended_well = False
         self._woken, self._ending = threading.Event(), threading.Event()
@@ -88,8 +89,16 @@ class Schedule:
         self._woken.set()
         self._thread.join(END_S)
         if not self._has_ended_well:
-            log.error("backup", extra={"facts": {"to": self.place.name, "age_s": self.age_s,
-                                                 "error": "the server stops before the backups have all commits"}})
+            log.error(
+                "backup",
+                extra={
+                    "facts": {
+                        "to": self.place.name,
+                        "age_s": self.age_s,
+                        "error": "the server stops before the backups have all commits",
+                    }
+                },
+            )
 
     def want_base(self) -> None:
         self.is_base_wanted = True
@@ -114,10 +123,16 @@ class Schedule:
         yield CounterMetricFamily("phantomdb_backup_failures", "Attempts at a backup that failed", self._failures)
         if self.is_in_charge:
             age_s, bases = self.age_s, self.contents().whole_bases
-            yield GaugeMetricFamily("phantomdb_backup_age_seconds", "Since the backups last had every commit",
-                                    math.inf if age_s is None else age_s)
-            yield GaugeMetricFamily("phantomdb_backup_base_age_seconds", "Of the newest base backup",
-                                    _age_s(bases[-1].end) if bases else math.inf)
+            yield GaugeMetricFamily(
+                "phantomdb_backup_age_seconds",
+                "Since the backups last had every commit",
+                math.inf if age_s is None else age_s,
+            )
+            yield GaugeMetricFamily(
+                "phantomdb_backup_base_age_seconds",
+                "Of the newest base backup",
+                _age_s(bases[-1].end) if bases else math.inf,
+            )
 
     # ---------------------------------------------------------------- in the thread
 
@@ -137,7 +152,7 @@ class Schedule:
                     self._has_ended_well = True
             except _Interrupted:
                 continue
-            except Exception as error:   # noqa: BLE001 - backups must go on, whatever has failed
+            except Exception as error:  # noqa: BLE001 - backups must go on, whatever has failed
                 self._note(error)
                 self._drop_writer()
                 if not isinstance(error, FeedLost | SnapshotTooOld):
@@ -150,7 +165,7 @@ class Schedule:
     def _turn(self) -> None:
         if self._writer is None:
             if self._host is not None:
-                self._host.require()                         # a new leader may not have applied all commits yet
+                self._host.require()  # a new leader may not have applied all commits yet
             self._writer = self._last = Writer(self._store, self.place)
         writer, options = self._writer, self.options
         try:
@@ -158,7 +173,7 @@ class Schedule:
                 self._add_base(writer)
             self._keep_up()
             self._check(writer)
-        except (FeedLost, SnapshotTooOld):                   # the next writer would meet the same commit
+        except (FeedLost, SnapshotTooOld):  # the next writer would meet the same commit
             self._drop_writer()
             self._writer = self._last = Writer(self._store, self.place, continues=False)
             log.warning("backup", extra={"facts": {"is": "beginning anew: a commit is too large, or is gone"}})
@@ -176,7 +191,7 @@ class Schedule:
         kept_ts = int(self.options.backup_keep_s * 1000) << LOGICAL_BITS
         try:
             writer.remove_outdated(commit_clock_ts() - kept_ts, self._keep_up)
-        except StorageError as error:                        # the next base tries again
+        except StorageError as error:  # the next base tries again
             self._note(error)
             writer.add_changes()
 
@@ -196,7 +211,7 @@ class Schedule:
         self._check_due_s = time.monotonic() + CHECK_EVERY * self.options.backup_changes_s
         try:
             fault = writer.check()
-        except StorageError as error:                        # the writer keeps its place in the log
+        except StorageError as error:  # the writer keeps its place in the log
             self._note(error)
             return
         if fault is not None:

@@ -7,6 +7,7 @@ Consensus makes the logs equal; this finds what a bug or the hardware did to the
 read a slice differs, too. Where no digest has a majority nobody is stopped, since nobody knows who is right. Nodes of
 older versions are not asked.
 """
+
 from __future__ import annotations
 
 import logging
@@ -29,13 +30,13 @@ if TYPE_CHECKING:
     from phantomdb.server.cluster.status import Problem
 
 SLICE_BYTES = 2 << 20
-SHARE = 0.003                            # of a core that reading the slices may take
-PAUSE_S = 0.5                            # at least, between two slices
-PASS_PAUSE_S = 5.0                       # after the last slice
-WAIT_MS = 1000                           # for a node to have the commits up to a slice's timestamp
+SHARE = 0.003  # of a core that reading the slices may take
+PAUSE_S = 0.5  # at least, between two slices
+PASS_PAUSE_S = 5.0  # after the last slice
+WAIT_MS = 1000  # for a node to have the commits up to a slice's timestamp
 log = logging.getLogger("phantomdb.server")
 
-Result = tuple[bytes, bytes]             # of slice_digest()
+Result = tuple[bytes, bytes]  # of slice_digest()
 DAMAGED: Result = b"", b""
 
 
@@ -45,13 +46,13 @@ class Comparison:
     def __init__(self, served: ServedDatabase, identity: Identity, node: Node, gossip: Gossip) -> None:
         self._served, self._identity, self._node, self._gossip = served, identity, node, gossip
         self.pause_s = PAUSE_S
-        self.compared_at: dict[int, float] = {}              # when each node last came through a whole pass
+        self.compared_at: dict[int, float] = {}  # when each node last came through a whole pass
         self.rebuilds = 0
-        self._position = b""                                 # followers know it too, so that a successor goes on there
-        self._equal: set[int] = set()                        # the nodes that have agreed on every slice of this pass
-        self._suspects: set[int] = set()                     # those that were outvoted on this slice once
-        self._undecided: set[int] = set()                    # those of a slice without a majority, until a clean pass
-        self._offered: dict[int, tuple[int, int]] = {}       # by node: the entry for which offer() last committed
+        self._position = b""  # followers know it too, so that a successor goes on there
+        self._equal: set[int] = set()  # the nodes that have agreed on every slice of this pass
+        self._suspects: set[int] = set()  # those that were outvoted on this slice once
+        self._undecided: set[int] = set()  # those of a slice without a majority, until a clean pass
+        self._offered: dict[int, tuple[int, int]] = {}  # by node: the entry for which offer() last committed
 
     def problems(self) -> dict[int, Problem]:
         differing = self._differing()
@@ -66,7 +67,7 @@ class Comparison:
         if self._identity.differs:
             self._rebuild()
             return
-        self._node.root.thaw()                               # the last turn may have overlapped with the replacement
+        self._node.root.thaw()  # the last turn may have overlapped with the replacement
         if self._node.raft.leading:
             self._compare()
         else:
@@ -76,8 +77,11 @@ class Comparison:
 
     def _compare(self) -> None:
         own, conditions, members = self._identity.replica, self._gossip.conditions, self._node.raft.members
-        others = {replica: self._gossip.others().get(replica, "") for replica in self._node.call(_answering)
-                  if conditions.is_current(replica) and replica not in self._differing()}
+        others = {
+            replica: self._gossip.others().get(replica, "")
+            for replica in self._node.call(_answering)
+            if conditions.is_current(replica) and replica not in self._differing()
+        }
         moment = moment_of(self._served.database.store, is_root=True)
         if not others or moment is None or not moment.timestamp:
             return
@@ -86,18 +90,21 @@ class Comparison:
         results = {own: self._digest(timestamp, start, SLICE_BYTES)}
         self.pause_s = max(PAUSE_S, (time.thread_time() - began) / SHARE)
         for replica, address in others.items():
-            with suppress(PhantomError, OSError):            # it misses this pass
+            with suppress(PhantomError, OSError):  # it misses this pass
                 results[replica] = tuple(self._gossip.ask(address, "compare", timestamp, start, SLICE_BYTES))
         usual, count = next(iter(Counter(one for one in results.values() if one != DAMAGED).most_common()), (None, 0))
         odd = {replica for replica, result in results.items() if result != usual}
-        if odd and odd != self._suspects:                    # once more, at a later timestamp
+        if odd and odd != self._suspects:  # once more, at a later timestamp
             self._suspects, self.pause_s = odd, PAUSE_S
             return
         self._suspects = set()
         self._equal = ({*results} if not start else self._equal & {*results}) - odd
         # One that cannot read its own files needs nobody to outvote it.
-        wrong = odd if 2 * count > len(members.all) else {
-            replica for replica in odd if usual is not None and results[replica] == DAMAGED}
+        wrong = (
+            odd
+            if 2 * count > len(members.all)
+            else {replica for replica in odd if usual is not None and results[replica] == DAMAGED}
+        )
         if odd - wrong:
             self._note_undecided({*results})
         for replica in sorted(wrong, key=own.__eq__):
@@ -114,8 +121,15 @@ class Comparison:
 
     def _note_undecided(self, replicas: set[int]) -> None:
         if not replicas <= self._undecided:
-            log.error("cluster", extra={"facts": {"nodes": sorted(replicas), "is": (
-                "of different data, and none has a majority; see phantomdb cluster verify")}})
+            log.error(
+                "cluster",
+                extra={
+                    "facts": {
+                        "nodes": sorted(replicas),
+                        "is": ("of different data, and none has a majority; see phantomdb cluster verify"),
+                    }
+                },
+            )
         self._undecided, self._equal = self._undecided | replicas, set()
 
     def _end_pass(self) -> None:
@@ -133,7 +147,7 @@ class Comparison:
         frozen = {replica, *(other for other in self._differing() if other < replica)}
         if not self._node.raft.members.has_majority({self._identity.replica, *self._node.call(_answering)} - frozen):
             raise InvalidArgument("the cluster cannot do without this node now")
-        if self._offered.get(replica) != (term, last):       # a checkpoint ends at a commit, and `last` may be a mark
+        if self._offered.get(replica) != (term, last):  # a checkpoint ends at a commit, and `last` may be a mark
             KeySpace(self._served.database.store.engine, RECEIPTS_PREFIX).delete(b"\0")
             self._offered[replica] = term, last
         self._node.root.offer(term, last)
@@ -156,12 +170,19 @@ class Comparison:
 
     def condemn(self) -> None:
         """This node's data differs. It serves no client until its database was replaced, not even after a restart."""
-        log.error("cluster", extra={"facts": {"node": self._identity.replica, "is": (
-            "different from the others, and serves nobody until it has a copy of their data")}})
+        log.error(
+            "cluster",
+            extra={
+                "facts": {
+                    "node": self._identity.replica,
+                    "is": ("different from the others, and serves nobody until it has a copy of their data"),
+                }
+            },
+        )
         try:
             self._gossip.set_differs(True)
         finally:
-            self._node.log.store.term.end()                  # clients that are connected leave, too
+            self._node.log.store.term.end()  # clients that are connected leave, too
 
     def _rebuild(self) -> None:
         """Each turn asks the leader again, since it may change, or come to need this node's acknowledgements."""
@@ -178,7 +199,7 @@ class Comparison:
             return
         self._node.root.thaw()
         fit = [one for one in self._node.call(_answering) if one in raft.members.voters and one not in differing]
-        if fit:                                              # it leads
+        if fit:  # it leads
             self._node.call(lambda raft, now: raft.transfer(max(fit, key=self._gossip.conditions.is_current), now))
 
     def replaced(self) -> None:
@@ -191,5 +212,8 @@ class Comparison:
 def _answering(raft: Raft, now: float) -> list[int]:
     """The nodes that take this leader's entries."""
     peers = raft.leading.peers if raft.leading else {}
-    return [replica for replica, peer in peers.items()
-            if peer.streaming and now - peer.answered <= raft.settings.election_max_s]
+    return [
+        replica
+        for replica, peer in peers.items()
+        if peer.streaming and now - peer.answered <= raft.settings.election_max_s
+    ]

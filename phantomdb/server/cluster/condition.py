@@ -5,6 +5,7 @@ others', because commits would get future timestamps, which AS OF and TTLs rely 
 
 The clients' keys travel with the condition: the most recently changed file wins on all nodes.
 """
+
 from __future__ import annotations
 
 import logging
@@ -21,17 +22,17 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
 
 AHEAD_S = 5.0
-KNOWN_S = 10.0                           # a report expires after this
+KNOWN_S = 10.0  # a report expires after this
 log = logging.getLogger("phantomdb.server")
 
 
 class Condition(msgspec.Struct, frozen=True):
-    clock: float                         # its time of day, as time.time()
+    clock: float  # its time of day, as time.time()
     free_bytes: int
-    keys_ns: int = 0                     # mtime and content of its key file
+    keys_ns: int = 0  # mtime and content of its key file
     keys: bytes = b""
-    committed: int = 0                   # the timestamp of its newest visible commit; 0 from older versions
-    differs: bool | None = None          # see comparison.py; None from older versions, which do not compare
+    committed: int = 0  # the timestamp of its newest visible commit; 0 from older versions
+    differs: bool | None = None  # see comparison.py; None from older versions, which do not compare
 
 
 class Conditions:
@@ -40,7 +41,7 @@ class Conditions:
     def __init__(self, replica: int, directory: str, secrets: Path, reserve_bytes: int) -> None:
         self._replica, self._directory, self._secrets = replica, directory, secrets
         self._reserve_bytes = reserve_bytes
-        self._others: dict[int, tuple[float, float, Condition]] = {}         # (heard at, how far it is ahead, ...)
+        self._others: dict[int, tuple[float, float, Condition]] = {}  # (heard at, how far it is ahead, ...)
 
     def own(self, committed: int, differs: bool) -> Condition:
         file = self._secrets / keys.FILE_NAME
@@ -70,15 +71,27 @@ class Conditions:
 
     def better(self, voters: Iterable[int]) -> tuple[int, str]:
         """Who should lead instead of this node, and why; (0, ""): nobody."""
-        recent = {replica: (ahead_s, condition) for replica in voters if replica in self._others
-                  for heard, ahead_s, condition in [self._others[replica]] if time.monotonic() < heard + KNOWN_S}
+        recent = {
+            replica: (ahead_s, condition)
+            for replica in voters
+            if replica in self._others
+            for heard, ahead_s, condition in [self._others[replica]]
+            if time.monotonic() < heard + KNOWN_S
+        }
         clocks = sorted([0.0, *(ahead_s for ahead_s, _ in recent.values())])
         middle_s = clocks[(len(clocks) - 1) // 2]
-        fit = [replica for replica, (ahead_s, condition) in recent.items()
-               if condition.free_bytes >= self._reserve_bytes and ahead_s - middle_s < AHEAD_S
-               and not condition.differs]
-        reason = ("its disk is nearly full" if free_bytes(self._directory) < self._reserve_bytes else
-                  f"its clock is {-middle_s:.0f} s ahead" if -middle_s > AHEAD_S else "")
+        fit = [
+            replica
+            for replica, (ahead_s, condition) in recent.items()
+            if condition.free_bytes >= self._reserve_bytes and ahead_s - middle_s < AHEAD_S and not condition.differs
+        ]
+        reason = (
+            "its disk is nearly full"
+            if free_bytes(self._directory) < self._reserve_bytes
+            else f"its clock is {-middle_s:.0f} s ahead"
+            if -middle_s > AHEAD_S
+            else ""
+        )
         return (fit[0], reason) if reason and fit else (0, "")
 
 

@@ -1,4 +1,5 @@
 """Opens a server's database, standalone or as a node. The first --join turns a standalone database into a node."""
+
 from __future__ import annotations
 
 import logging
@@ -30,7 +31,7 @@ if TYPE_CHECKING:
     from phantomdb.protocol.servers import Target
     from phantomdb.server.cluster.member import Member
 
-JOIN_TIMEOUT_S = 60.0                    # for a leader to accept a new node
+JOIN_TIMEOUT_S = 60.0  # for a leader to accept a new node
 ZONE_MAX = 63
 log = logging.getLogger("phantomdb.server")
 
@@ -41,8 +42,8 @@ class Addresses(NamedTuple):
     peer: str
     client: str
     http: str
-    zone: str | None = None              # None: the one that it had before
-    flight: str = ""                     # the URL of Flight SQL, if it is offered
+    zone: str | None = None  # None: the one that it had before
+    flight: str = ""  # the URL of Flight SQL, if it is offered
 
 
 def is_near(address: str) -> bool:
@@ -59,16 +60,20 @@ def require_peer(address: str) -> None:
     try:
         listen(host, int(port)).close()
     except OSError as error:
-        raise InvalidArgument(f"other nodes must reach this one at {address}, but that is not free "
-                              f"({error.strerror}): choose another --peer-port") from None
+        raise InvalidArgument(
+            f"other nodes must reach this one at {address}, but that is not free "
+            f"({error.strerror}): choose another --peer-port"
+        ) from None
 
 
 def require_same(is_near: bool, keys: object) -> None:
     """Raises InvalidArgument unless all nodes use loopback addresses, or none does: nothing may cross a network
     unencrypted, and another machine's loopback address is unreachable."""
     if not is_near and keys is None:
-        raise InvalidArgument("this cluster was started on 127.0.0.1, so its nodes do not encrypt their traffic: "
-                              "start a new one with --host and the address of the first machine")
+        raise InvalidArgument(
+            "this cluster was started on 127.0.0.1, so its nodes do not encrypt their traffic: "
+            "start a new one with --host and the address of the first machine"
+        )
     if is_near and keys is not None:
         raise InvalidArgument("nodes on other machines cannot reach this one on 127.0.0.1: use --host with its address")
 
@@ -85,16 +90,25 @@ class DatabaseHost(ServedDatabase):
     """Opens the database in `directory`: as a node if the folder is a node's or `join` names a cluster. Raises
     InvalidArgument and the errors of open()."""
 
-    def __init__(self, directory: Path, options: Options, addresses: Addresses, secrets: Path, join: str | None = None,
-                 certificate: Path | None = None, *, lease_reads: bool = True) -> None:
+    def __init__(
+        self,
+        directory: Path,
+        options: Options,
+        addresses: Addresses,
+        secrets: Path,
+        join: str | None = None,
+        certificate: Path | None = None,
+        *,
+        lease_reads: bool = True,
+    ) -> None:
         """`certificate` is the one for HTTPS."""
         super().__init__(directory, options, secrets)
         if addresses.zone and not (len(addresses.zone) <= ZONE_MAX and addresses.zone.isprintable()):
             raise InvalidArgument(f"the name of a zone has at most {ZONE_MAX} printable characters")
         self.certificate, self._addresses, self._lease_reads = certificate, addresses, lease_reads
         self.member: Member | None = None
-        self._others: Target | None = None                   # the nodes that --join names
-        self._held_until = 0.0                               # see hold()
+        self._others: Target | None = None  # the nodes that --join names
+        self._held_until = 0.0  # see hold()
         outdated.require_unmarked(self.directory, joins=join is not None)
         identity = self._identity(join)
         if identity is None:
@@ -110,8 +124,9 @@ class DatabaseHost(ServedDatabase):
     def _identity(self, join: str | None) -> Identity | None:
         """None for a standalone database."""
         if not Path(self.directory, NODE).exists() and join is None:
-            return None                                      # without importing the cluster's modules
+            return None  # without importing the cluster's modules
         from phantomdb.cluster import identity
+
         with advice_for_damage():
             saved = identity.read(self.directory)
         if not self._addresses.client:
@@ -122,11 +137,14 @@ class DatabaseHost(ServedDatabase):
         if join is None:
             return saved
         from phantomdb.protocol.questions import nodes_at
+
         self._others = nodes_at(join)
         if saved is None:
             if Path(self.directory, CURRENT).exists():
-                raise InvalidArgument(f"{self.directory} has a database of its own: join with a new folder, which gets "
-                                      "a copy of the cluster's data")
+                raise InvalidArgument(
+                    f"{self.directory} has a database of its own: join with a new folder, which gets "
+                    "a copy of the cluster's data"
+                )
             saved = self._joined(self._others)
         return saved
 
@@ -136,17 +154,23 @@ class DatabaseHost(ServedDatabase):
         from phantomdb.cluster.keys import KeySet
         from phantomdb.protocol.errors import NumberTaken
         from phantomdb.protocol.questions import ask
+
         while True:
             invitation = ask(others, "invite", timeout_s=JOIN_TIMEOUT_S)
             require_same(is_near(self._addresses.peer), invitation["keys"])
             # Store the number before announcing it: a node must not vote under a number that it could forget.
-            identity = Identity(invitation["cluster"], invitation["newest"] + 1, os.urandom(8).hex(), {},
-                                invitation["keys"] and tuple(invitation["keys"]),
-                                msgspec.json.decode(invitation.get("renewed", b"null"), type=KeySet | None))
+            identity = Identity(
+                invitation["cluster"],
+                invitation["newest"] + 1,
+                os.urandom(8).hex(),
+                {},
+                invitation["keys"] and tuple(invitation["keys"]),
+                msgspec.json.decode(invitation.get("renewed", b"null"), type=KeySet | None),
+            )
             own = identity.move(*self._addresses)
             Path(self.directory).mkdir(parents=True, exist_ok=True)
             identity.write(self.directory)
-            for name, data in invitation["secrets"].items():         # every node accepts the same keys
+            for name, data in invitation["secrets"].items():  # every node accepts the same keys
                 save_secret(self.secrets / name, data)
             with suppress(NumberTaken):
                 identity.learn(ask(others, "join", identity.passwords[0], packed([own]), timeout_s=JOIN_TIMEOUT_S))
@@ -154,6 +178,7 @@ class DatabaseHost(ServedDatabase):
 
     def _begin(self, identity: Identity) -> None:
         from phantomdb.server.cluster.member import Member
+
         identity.move(*self._addresses)
         identity.write(self.directory)
         self.member = Member(self, identity, self._others, self._lease_reads)
@@ -185,15 +210,17 @@ class DatabaseHost(ServedDatabase):
         if self.failure is not None:
             raise NotLeader("this server is ending; its log says why")
 
-    def require(self, *, reads_anywhere: bool = False, max_staleness_s: float = 0, needs_leader: bool = False
-                ) -> Term | None:
+    def require(
+        self, *, reads_anywhere: bool = False, max_staleness_s: float = 0, needs_leader: bool = False
+    ) -> Term | None:
         """Called before any read or write for a client; see Member.require(). A server that stands alone returns None.
         Raises NotLeader."""
         self._require_sound()
         if self.member is None:
             return None
-        return self.member.require(reads_anywhere=reads_anywhere, max_staleness_s=max_staleness_s,
-                                   needs_leader=needs_leader)
+        return self.member.require(
+            reads_anywhere=reads_anywhere, max_staleness_s=max_staleness_s, needs_leader=needs_leader
+        )
 
     def named(self, error: NotLeader) -> NotLeader:
         """The error with the leader's address, for a client that tried to write on a follower."""
@@ -235,17 +262,23 @@ class DatabaseHost(ServedDatabase):
     def _asked_by_node(self, asker: int, data: bytes) -> None:
         """End this standalone server if the asker's cluster has a node at both of its addresses."""
         from phantomdb.cluster.identity import Location
+
         locations = {location.replica: location for location in msgspec.msgpack.decode(data, type=list[Location])}
-        own = [replica for replica, location in locations.items() if replica != asker
-               and (location.peer, location.client) == (self._addresses.peer, self._addresses.client)]
+        own = [
+            replica
+            for replica, location in locations.items()
+            if replica != asker and (location.peer, location.client) == (self._addresses.peer, self._addresses.client)
+        ]
         if own and asker in locations and self.failure is None:
-            self.fail(outdated.mark(self.directory, max(own), locations[asker].client,
-                                    outdated.has_data(self.database)))
+            self.fail(
+                outdated.mark(self.directory, max(own), locations[asker].client, outdated.has_data(self.database))
+            )
 
     def _become_first(self) -> None:
         from phantomdb.cluster.identity import Identity, new_keys
         from phantomdb.cluster.node import begin_group
         from phantomdb.cluster.store_log import StoreLog
+
         self.database.store.share_options({})
         self.reopen(lambda: None)
         begin_group(StoreLog(self.database.store), 1)

@@ -1,4 +1,5 @@
 """Digests of one store's own data at a timestamp, all of it or a slice, to check that replicas agree."""
+
 from __future__ import annotations
 
 import struct
@@ -17,7 +18,7 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.store import LocalStore
 
 _SIZES = struct.Struct("<BIQ")
-ROW_BYTES = 100                          # what a row counts in a slice besides its key and value
+ROW_BYTES = 100  # what a row counts in a slice besides its key and value
 # The rows of keyspace l follow each replica's own memtables (core/_ext/storage/late.pxd).
 OF_ROOT = bytes(range(256)).replace(b"l", b"")
 OF_GROUP = bytes(sorted(b"m" + PREPARED + PLACED + TABLES + OUTCOMES))
@@ -39,9 +40,10 @@ def moment_of(store: LocalStore, *, is_root: bool) -> Moment | None:
     return None if is_root and stamps else Moment(index, min([index, *filter(None, stamps)]))
 
 
-def _rows(store: LocalStore, prefix: int, start: bytes, timestamp: int, trees: range | None
-          ) -> Iterable[tuple[bytes, bytes]]:
-    if prefix in TABLES + PLACED:                            # a plain scan would ask the groups
+def _rows(
+    store: LocalStore, prefix: int, start: bytes, timestamp: int, trees: range | None
+) -> Iterable[tuple[bytes, bytes]]:
+    if prefix in TABLES + PLACED:  # a plain scan would ask the groups
         return own_rows(store.engine, prefix, start, timestamp, trees)
     return KeySpace(store.engine, prefix).snapshot_at(timestamp).scan(start or None)
 
@@ -58,8 +60,14 @@ def digest(store: LocalStore, timestamp: int, prefixes: Sequence[int] = OF_ROOT,
     return hasher.hexdigest()
 
 
-def slice_digest(store: LocalStore, timestamp: int, start: bytes, size: int, prefixes: Sequence[int] = OF_ROOT,
-                 trees: range | None = None) -> tuple[bytes, bytes]:
+def slice_digest(
+    store: LocalStore,
+    timestamp: int,
+    start: bytes,
+    size: int,
+    prefixes: Sequence[int] = OF_ROOT,
+    trees: range | None = None,
+) -> tuple[bytes, bytes]:
     """The digest of the rows from `start` on, until they have `size` bytes, and where the next slice starts. A position
     is a keyspace's prefix and a key; b"" is both the beginning and the end. Raises SnapshotTooOld."""
     hasher, key = blake2b(digest_size=16), start[1:]
@@ -72,7 +80,7 @@ def slice_digest(store: LocalStore, timestamp: int, start: bytes, size: int, pre
                 if size <= 0:
                     break
             if rows:
-                hasher.update(msgspec.msgpack.encode((prefix, rows)))        # one call for all rows is much faster
+                hasher.update(msgspec.msgpack.encode((prefix, rows)))  # one call for all rows is much faster
             if size <= 0:
                 return hasher.digest(), bytes((prefix,)) + rows[-1][0] + b"\0"
             key = b""

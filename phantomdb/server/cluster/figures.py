@@ -1,4 +1,5 @@
 """The cluster's figures for /metrics. Every node reports its term; the leader also reports the lag of the others."""
+
 from __future__ import annotations
 
 from collections.abc import Iterable
@@ -22,24 +23,38 @@ class ClusterFigures:
         status, times = self._member.seen(), self._member.node.root.commit_times
         leads = status.survives is not None
         for name, meaning, value in (
-                ("term", "Elections that this node knows of", status.term),
-                ("leads", "1: this node leads", int(leads)),
-                ("has_leader", "1: this node knows a leader", int(status.leader is not None)),
-                ("differs", "1: this node's data differs from the others', and it serves nobody",
-                 int(self._member.identity.differs)),
-                ("voters", "Nodes that vote", sum(node.role != "learner" for node in status.nodes))):
+            ("term", "Elections that this node knows of", status.term),
+            ("leads", "1: this node leads", int(leads)),
+            ("has_leader", "1: this node knows a leader", int(status.leader is not None)),
+            (
+                "differs",
+                "1: this node's data differs from the others', and it serves nobody",
+                int(self._member.identity.differs),
+            ),
+            ("voters", "Nodes that vote", sum(node.role != "learner" for node in status.nodes)),
+        ):
             yield GaugeMetricFamily(f"phantomdb_cluster_{name}", meaning, value)
-        yield CounterMetricFamily("phantomdb_cluster_rebuilds", "How often this node's data differed and was replaced",
-                                  self._member.comparison.rebuilds + self._member.groups.rebuilds)
+        yield CounterMetricFamily(
+            "phantomdb_cluster_rebuilds",
+            "How often this node's data differed and was replaced",
+            self._member.comparison.rebuilds + self._member.groups.rebuilds,
+        )
         if status.survives is not None:
             yield GaugeMetricFamily("phantomdb_cluster_survives", "How many more nodes may fail", status.survives)
             alive = GaugeMetricFamily("phantomdb_cluster_node_alive", "1: the node answers the leader", labels=["node"])
-            lag = GaugeMetricFamily("phantomdb_cluster_node_lag_seconds",
-                                    "How much older its newest commit is than the leader's", labels=["node"])
-            differs = GaugeMetricFamily("phantomdb_cluster_node_differs", "1: the node's data is not the majority's",
-                                        labels=["node"])
-            compared = GaugeMetricFamily("phantomdb_cluster_node_compared_seconds",
-                                         "Time since all its data was found equal to the others'", labels=["node"])
+            lag = GaugeMetricFamily(
+                "phantomdb_cluster_node_lag_seconds",
+                "How much older its newest commit is than the leader's",
+                labels=["node"],
+            )
+            differs = GaugeMetricFamily(
+                "phantomdb_cluster_node_differs", "1: the node's data is not the majority's", labels=["node"]
+            )
+            compared = GaugeMetricFamily(
+                "phantomdb_cluster_node_compared_seconds",
+                "Time since all its data was found equal to the others'",
+                labels=["node"],
+            )
             for node in status.nodes:
                 differs.add_metric([str(node.node)], int(node.problem in ("differs", "disagrees")))
                 if node.compared_s is not None:
@@ -52,5 +67,8 @@ class ClusterFigures:
             yield from figures_of_groups(status.spread, self._member.replica)
         bounds = [*map(str, BOUNDS_S), "+Inf"]
         yield HistogramMetricFamily(
-            "phantomdb_cluster_commit_seconds", "Time until a majority has a commit of this leader, sampled",
-            buckets=list(zip(bounds, accumulate(times.counts), strict=True)), sum_value=times.sum_s)
+            "phantomdb_cluster_commit_seconds",
+            "Time until a majority has a commit of this leader, sampled",
+            buckets=list(zip(bounds, accumulate(times.counts), strict=True)),
+            sum_value=times.sum_s,
+        )

@@ -4,6 +4,7 @@ Each exchange has a thread of its own, since a node that hangs or a name that do
 node that seems lost is asked ten times a second, so that a server which takes its place without its data learns of the
 cluster before it answers a client (outdated.py).
 """
+
 from __future__ import annotations
 
 import logging
@@ -29,7 +30,7 @@ if TYPE_CHECKING:
     from phantomdb.server.cluster.served import ServedDatabase
 
 EXCHANGE_S = 1.0
-RESERVE_SEGMENTS = 2                     # log segments for which a leader's disk should have room
+RESERVE_SEGMENTS = 2  # log segments for which a leader's disk should have room
 log = logging.getLogger("phantomdb.server")
 
 
@@ -39,14 +40,18 @@ class Gossip:
 
     def __init__(self, served: ServedDatabase, identity: Identity, node: Node, learned: Callable[[], object]) -> None:
         self._served, self._identity, self._node, self._learned = served, identity, node, learned
-        self.conditions = Conditions(identity.replica, served.directory, served.secrets,
-                                     RESERVE_SEGMENTS * served.database.options.log_segment_bytes)
-        self._mutex = threading.Lock()                       # guards the identity and `_is_closed`
+        self.conditions = Conditions(
+            identity.replica,
+            served.directory,
+            served.secrets,
+            RESERVE_SEGMENTS * served.database.options.log_segment_bytes,
+        )
+        self._mutex = threading.Lock()  # guards the identity and `_is_closed`
         self._is_closed = False
-        self._running: dict[str, threading.Thread] = {}      # by address
-        self._refusing: set[str] = set()                     # addresses that have refused the password
+        self._running: dict[str, threading.Thread] = {}  # by address
+        self._refusing: set[str] = set()  # addresses that have refused the password
         self._turn, self._next_s = 0, 0.0
-        self._was_member = False                             # for another node, since this process began
+        self._was_member = False  # for another node, since this process began
 
     def close(self) -> None:
         """Exchanges that still wait have no effect any more."""
@@ -56,8 +61,11 @@ class Gossip:
     def others(self) -> dict[int, str]:
         """The addresses of the other nodes, without those that were removed."""
         members = self._node.raft.members
-        return {location.replica: location.client for location in list(self._identity.locations.values())
-                if location.replica != self._identity.replica and not members.is_gone(location.replica)}
+        return {
+            location.replica: location.client
+            for location in list(self._identity.locations.values())
+            if location.replica != self._identity.replica and not members.is_gone(location.replica)
+        }
 
     def ask(self, address: str, what: str, *arguments: Any) -> Any:
         """Ask another node as one of the cluster. All nodes share one key for encrypted connections."""
@@ -85,8 +93,9 @@ class Gossip:
         """Begin an exchange with each address that has none under way, and wait up to `wait_s` for all."""
         self._running = {address: thread for address, thread in self._running.items() if thread.is_alive()}
         for address in {*addresses} - self._running.keys():
-            self._running[address] = threading.Thread(target=self._exchange, args=(address,), name="phantomdb-gossip",
-                                                      daemon=True)
+            self._running[address] = threading.Thread(
+                target=self._exchange, args=(address,), name="phantomdb-gossip", daemon=True
+            )
             self._running[address].start()
         deadline = time.monotonic() + wait_s
         for thread in self._running.values() if wait_s else ():
@@ -101,9 +110,19 @@ class Gossip:
         except Unauthorized:
             if address not in self._refusing:
                 self._refusing.add(address)
-                log.warning("cluster", extra={"facts": {"node": self._identity.replica, "refused_by": address, "is": (
-                    "not known there. If the cluster's keys were renewed without this folder, --join with a new one")}})
-        except (PhantomError, OSError, ValueError):          # it is down or incompatible, or a disk is full
+                log.warning(
+                    "cluster",
+                    extra={
+                        "facts": {
+                            "node": self._identity.replica,
+                            "refused_by": address,
+                            "is": (
+                                "not known there. If the cluster's keys were renewed without this folder, --join with a new one"
+                            ),
+                        }
+                    },
+                )
+        except (PhantomError, OSError, ValueError):  # it is down or incompatible, or a disk is full
             pass
 
     def answer(self, replica: int, locations: bytes, condition: bytes) -> tuple[int, bytes, bytes]:
@@ -116,8 +135,11 @@ class Gossip:
     def _own(self) -> tuple[int, bytes, bytes]:
         """Removed nodes are left out: a server at such an address owes the cluster nothing."""
         identity, raft = self._identity, self._node.raft
-        locations = [location for location in list(identity.locations.values())
-                     if location.replica == identity.replica or not raft.has_removed(location.replica)]
+        locations = [
+            location
+            for location in list(identity.locations.values())
+            if location.replica == identity.replica or not raft.has_removed(location.replica)
+        ]
         condition = self.conditions.own(self._node.log.replica.committed, identity.differs)
         return identity.replica, packed(locations), packed_condition(condition)
 

@@ -1,8 +1,9 @@
 """A server's part in its cluster: consensus over its database, clients' access, and membership.
 
-    clients         the leader answers while it is sure to lead; another node after it has asked the leader for a tick
-    joining         invite --> join: the node copies the data --> the leader lets it vote when that helps
+clients         the leader answers while it is sure to lead; another node after it has asked the leader for a tick
+joining         invite --> join: the node copies the data --> the leader lets it vote when that helps
 """
+
 from __future__ import annotations
 
 import logging
@@ -59,15 +60,15 @@ if TYPE_CHECKING:
     from phantomdb.protocol.servers import Target
     from phantomdb.server.cluster.served import ServedDatabase
 
-TICK_S, CALM_TICK_S = 0.1, 0.34          # the second while there is a leader, and no node is lost
-LOOK_S = 1.0                             # between checks of the voters
-ELECTION_S = 1.8                         # after the loss of a leader, calls wait so long for the next one
-CATCH_UP_S = 4.0                         # how long a call waits until this node has all commits
-ATTEMPT_S = 0.4                          # between checks meanwhile whether there still is a leader
+TICK_S, CALM_TICK_S = 0.1, 0.34  # the second while there is a leader, and no node is lost
+LOOK_S = 1.0  # between checks of the voters
+ELECTION_S = 1.8  # after the loss of a leader, calls wait so long for the next one
+CATCH_UP_S = 4.0  # how long a call waits until this node has all commits
+ATTEMPT_S = 0.4  # between checks meanwhile whether there still is a leader
 PAUSE_S = 0.02
-CHANGE_S = 8.0                           # for a change of members or leader; the client waits 10 s
-HAND_OVERS = 3                           # attempts; commits wait during each
-GOODBYE_S = 1.0                          # for the hand-over when a server stops
+CHANGE_S = 8.0  # for a change of members or leader; the client waits 10 s
+HAND_OVERS = 3  # attempts; commits wait during each
+GOODBYE_S = 1.0  # for the hand-over when a server stops
 # The questions for which a node needs no key, since it knows the cluster's password.
 OF_NODES = frozenset(("places", "options", "compare", "differs", "offer"))
 log = logging.getLogger("phantomdb.server")
@@ -84,8 +85,10 @@ class Member:
         keys = identity.key_set
         store_log = StoreLog(served.database.store)
         if (used := store_log.sections()[-1].members.format) > formats.FORMAT:
-            raise NewerFormat(f"the cluster uses format {used}, and this version reads {formats.FORMAT}: install the "
-                              "version that the other nodes have")
+            raise NewerFormat(
+                f"the cluster uses format {used}, and this version reads {formats.FORMAT}: install the "
+                "version that the other nodes have"
+            )
         folders = Folders(served.directory, identity.owner)
         transport = Transport(bytes.fromhex(identity.cluster), self._own.peer, None if keys is None else keys.all[0])
         self.node = Node(self.replica, store_log, transport, self._replace, lease_reads=lease_reads)
@@ -102,22 +105,28 @@ class Member:
         self.router.attach(served.database.store)
         served.database.store.is_finalized = self._is_finalized
         self._following = Following(self.transactions, self.node.root)
-        self.leadership_changes = 0                          # how often it has begun or stopped leading a group
+        self.leadership_changes = 0  # how often it has begun or stopped leading a group
         self.node.watch(self._note_leadership)
         self._has_lost_follower = False
-        ClusterActivity(self.transactions, Granting(self.transactions, self._note_lost_follower),
-                        lambda: served.database.queries)
+        ClusterActivity(
+            self.transactions, Granting(self.transactions, self._note_lost_follower), lambda: served.database.queries
+        )
         self.comparison = Comparison(served, identity, self.node, self.gossip)
         self.group_comparison = GroupComparison(self.groups, self.transactions)
         self._restoring = Restoring()
-        self._fresh_at = float("-inf")                       # all commits before this time are readable here
+        self._fresh_at = float("-inf")  # all commits before this time are readable here
         self._had_leader_at = time.monotonic()
-        self._led_term = -1                                  # the last term of consensus in which this node led
-        self._resumed: Term | None = None                    # the last term whose upkeep has begun
-        works = {"members": self._tend, "comparison": partial(self._compare, self.comparison),
-                 "group-comparison": partial(self._compare, self.group_comparison)}
-        self._threads = [threading.Thread(target=self._work, args=(work,), name=f"phantomdb-{name}", daemon=True)
-                         for name, work in works.items()]
+        self._led_term = -1  # the last term of consensus in which this node led
+        self._resumed: Term | None = None  # the last term whose upkeep has begun
+        works = {
+            "members": self._tend,
+            "comparison": partial(self._compare, self.comparison),
+            "group-comparison": partial(self._compare, self.group_comparison),
+        }
+        self._threads = [
+            threading.Thread(target=self._work, args=(work,), name=f"phantomdb-{name}", daemon=True)
+            for name, work in works.items()
+        ]
 
     def start(self) -> None:
         """Raises NodeOutdated or NodeRemoved if the others say so at once."""
@@ -143,9 +152,9 @@ class Member:
         self.gossip.close()
         self.groups.stop()
         if self.node.failure is None:
-            self.node.hand_over(GOODBYE_S)                   # first: the threads may wait for a node that hangs
+            self.node.hand_over(GOODBYE_S)  # first: the threads may wait for a node that hangs
         for thread in self._threads:
-            if thread.ident is not None:                     # else start() has failed before it
+            if thread.ident is not None:  # else start() has failed before it
                 thread.join()
         self.node.stop()
         self.transactions.close()
@@ -164,8 +173,9 @@ class Member:
 
     # ---------------------------------------------------------------- clients
 
-    def require(self, *, reads_anywhere: bool = False, max_staleness_s: float = 0, needs_leader: bool = False
-                ) -> Term | None:
+    def require(
+        self, *, reads_anywhere: bool = False, max_staleness_s: float = 0, needs_leader: bool = False
+    ) -> Term | None:
         """Return once all that was committed before the call is readable here. The result is the term in which the
         call's statements run. With `reads_anywhere`, data may be up to `max_staleness_s` old, and the result may be
         None: this node can only read. Raises NotLeader if another node has to take the call."""
@@ -230,7 +240,8 @@ class Member:
         leader that has stepped down for lack of a majority expects none: the others elect without it."""
         raft = self.node.raft
         return bool(raft.leader) or (
-            raft.term != self._led_term and time.monotonic() < self._had_leader_at + ELECTION_S)
+            raft.term != self._led_term and time.monotonic() < self._had_leader_at + ELECTION_S
+        )
 
     @property
     def needs_no_vote(self) -> bool:
@@ -255,6 +266,7 @@ class Member:
 
     def has_ended_at(self, term: int, entry: int) -> bool:
         """Whether this term of consensus has certainly ended without an entry after this one. Waits for an election."""
+
         def is_last(raft: Raft, _now: float) -> bool:
             last = raft.term_index.last_of(term)
             return raft.term_index.at(raft.committed).term > term and last is not None and last <= entry
@@ -287,18 +299,25 @@ class Member:
         """The error that sends a client to the leader, or to any other node."""
         leader = self.identity.locations.get(self.node.raft.leader)
         if leader is None or leader.replica == self.replica:
-            return NotLeader(reason or "the nodes that can reach each other are not a majority of this cluster, or are "
-                             "just electing a leader")
-        error = NotLeader(f"{reason and f'{reason}; '}another node leads the cluster: {leader.http}, "
-                          f"phantomdb://{leader.client}")
+            return NotLeader(
+                reason
+                or "the nodes that can reach each other are not a majority of this cluster, or are "
+                "just electing a leader"
+            )
+        error = NotLeader(
+            f"{reason and f'{reason}; '}another node leads the cluster: {leader.http}, phantomdb://{leader.client}"
+        )
         error.leader, error.url = leader.client, leader.http
         return error
 
     def clients(self) -> list[tuple[str, None]]:
         """Where clients find the nodes."""
         members = self.node.raft.members.all
-        return [(location.client, None) for location in list(self.identity.locations.values())
-                if location.replica in members]
+        return [
+            (location.client, None)
+            for location in list(self.identity.locations.values())
+            if location.replica in members
+        ]
 
     # ---------------------------------------------------------------- in the background
 
@@ -325,28 +344,29 @@ class Member:
 
     def _compare(self, comparison: Comparison | GroupComparison) -> None:
         while not self._is_ending.wait(comparison.pause_s):
-            with suppress(ChangeRefused, OSError, PhantomError):             # the next turn tries again
+            with suppress(ChangeRefused, OSError, PhantomError):  # the next turn tries again
                 comparison.turn()
 
     def _tend(self) -> None:
         next_look = 0.0
-        while not self._is_ending.wait(TICK_S if self.gossip.missing() or self.node.raft.members.learners else
-                                       CALM_TICK_S):
+        while not self._is_ending.wait(
+            TICK_S if self.gossip.missing() or self.node.raft.members.learners else CALM_TICK_S
+        ):
             now, raft = time.monotonic(), self.node.raft
             if self.node.failure is not None:
                 self._served.fail(_explained(self.node.failure))
                 return
-            term = raft.term                                 # first, or it might be that of the next leader
+            term = raft.term  # first, or it might be that of the next leader
             if raft.leader:
                 self._had_leader_at = now
             if raft.leading:
                 self._led_term = term
             self.gossip.tick(now)
-            with suppress(ChangeRefused, LogFull, OSError, PhantomError):    # the next turn tries again
+            with suppress(ChangeRefused, LogFull, OSError, PhantomError):  # the next turn tries again
                 if self._addresses_changed.is_set():
                     self._connect()
                 self.router.attach(self.node.log.store)
-                if self._is_finalized():                     # the leader may then define what only this format has
+                if self._is_finalized():  # the leader may then define what only this format has
                     self.node.log.store.raise_format(FORMAT_VERSION)
                 self._resume_upkeep()
                 if self.node.root.is_leading:
@@ -363,6 +383,7 @@ class Member:
 
     def _spread_tables(self, note: Callable[[str, int, int], object]) -> None:
         from phantomdb.core.tables.spreading import spread_tables
+
         spread_tables(self._served.database.queries.tables, note)
 
     def _resume_upkeep(self) -> None:
@@ -375,7 +396,7 @@ class Member:
         is_new, self._resumed = term is not self._resumed, term
         has_lost, self._has_lost_follower = self._has_lost_follower, False
         if needs_upkeep(database.store.engine):
-            upkeep = database.queries.upkeep                 # its thread begins
+            upkeep = database.queries.upkeep  # its thread begins
             if is_new:
                 upkeep.resume(term.first_ts)
             if has_lost:
@@ -392,10 +413,12 @@ class Member:
         leading = self.node.raft.leading
         if leading is not None and not leading.transferee:
             transferee, reason = self.gossip.conditions.better(
-                [replica for replica in self.node.raft.members.voters if replica != self.replica])
+                [replica for replica in self.node.raft.members.voters if replica != self.replica]
+            )
             if transferee:
-                log.warning("cluster", extra={"facts": {"node": self.replica, "lets_lead": transferee,
-                                                        "reason": reason}})
+                log.warning(
+                    "cluster", extra={"facts": {"node": self.replica, "lets_lead": transferee, "reason": reason}}
+                )
                 self.node.call(lambda raft, now: raft.transfer(transferee, now))
 
     def _join_again(self) -> None:
@@ -405,7 +428,7 @@ class Member:
                 self.gossip.learn(ask_once(self._contacts, "join", self.identity.passwords[0], packed([self._own])))
             except NumberTaken as error:
                 self._served.fail(error)
-            except (PhantomError, TimeoutError):             # no leader now
+            except (PhantomError, TimeoutError):  # no leader now
                 pass
 
     # ---------------------------------------------------------------- questions
@@ -415,19 +438,33 @@ class Member:
 
     def asked(self, what: str, arguments: list[Any]) -> Any:
         questions: dict[str, Callable[..., Any]] = {
-            "invite": self._invite, "join": self._join, "status": self._status,
-            "remove": self._take_out, "transfer": self._hand_over, "finalize": self._finalize,
-            "moment": self._moment, "digest": self._digest, "renew": self._renew_keys, "spread": self._spread,
-            "group_moments": self.group_comparison.moments, "group_digests": self.group_comparison.digests,
-            "restore": self._restore, "restored": lambda: (self._restoring.done, self._restoring.total)}
+            "invite": self._invite,
+            "join": self._join,
+            "status": self._status,
+            "remove": self._take_out,
+            "transfer": self._hand_over,
+            "finalize": self._finalize,
+            "moment": self._moment,
+            "digest": self._digest,
+            "renew": self._renew_keys,
+            "spread": self._spread,
+            "group_moments": self.group_comparison.moments,
+            "group_digests": self.group_comparison.digests,
+            "restore": self._restore,
+            "restored": lambda: (self._restoring.done, self._restoring.total),
+        }
         if what in moves.ORDERS:
             return self._order(what, *arguments)
         if what in OF_NODES:
             self._require_cluster(arguments[0])
             arguments = arguments[1:]
-            questions |= {"places": self.gossip.answer, "options": self._change_options,
-                          "compare": self.comparison.answer, "differs": self.comparison.condemn,
-                          "offer": self.comparison.offer}
+            questions |= {
+                "places": self.gossip.answer,
+                "options": self._change_options,
+                "compare": self.comparison.answer,
+                "differs": self.comparison.condemn,
+                "offer": self.comparison.offer,
+            }
         if what not in questions:
             raise InvalidArgument(f"nodes have no request {what!r}")
         return questions[what](*arguments)
@@ -451,9 +488,13 @@ class Member:
     def _invite(self) -> dict[str, Any]:
         self._lead()
         files = [file for name in (SECRET_FILE, FILE_NAME) if (file := self._served.secrets / name).exists()]
-        return {"cluster": self.identity.cluster, "newest": self.node.raft.members.newest_id,
-                "keys": self.identity.keys, "renewed": msgspec.json.encode(self.identity.renewed),
-                "secrets": {file.name: file.read_bytes() for file in files}}
+        return {
+            "cluster": self.identity.cluster,
+            "newest": self.node.raft.members.newest_id,
+            "keys": self.identity.keys,
+            "renewed": msgspec.json.encode(self.identity.renewed),
+            "secrets": {file.name: file.read_bytes() for file in files},
+        }
 
     def _require_cluster(self, cluster: str) -> None:
         if not self.identity.accepts(cluster):
@@ -467,8 +508,10 @@ class Member:
         newcomer.learn(locations)
         for location in newcomer.locations.values():
             if location.format < self.node.raft.members.format:
-                raise InvalidArgument(f"this cluster uses format {self.node.raft.members.format}, which that version "
-                                      "does not read: install the one that the other nodes have")
+                raise InvalidArgument(
+                    f"this cluster uses format {self.node.raft.members.format}, which that version "
+                    "does not read: install the one that the other nodes have"
+                )
             existing = self.identity.locations.get(location.replica)
             members = self.node.raft.members
             if members.is_gone(location.replica) or (existing is not None and existing.owner != location.owner):
@@ -508,7 +551,7 @@ class Member:
             leading = self.node.raft.leading
             if time.monotonic() > deadline or (leading and not leading.transferee and attempts == HAND_OVERS):
                 raise InvalidArgument("it did not take over, and this node still leads")
-            if leading and not leading.transferee:                 # it has not begun, or took too long
+            if leading and not leading.transferee:  # it has not begun, or took too long
                 attempts += 1
                 try:
                     self.node.call(lambda raft, now: raft.transfer(replica or 0, now))
@@ -573,8 +616,15 @@ class Member:
 
     def seen(self) -> status.Status:
         """This node's view of the cluster."""
-        seen = self.node.call(partial(status.seen, self.identity, self.comparison.problems(),
-                                      self.comparison.compared_at, self.transactions.agent.requests))
+        seen = self.node.call(
+            partial(
+                status.seen,
+                self.identity,
+                self.comparison.problems(),
+                self.comparison.compared_at,
+                self.transactions.agent.requests,
+            )
+        )
         seen.spread = groups_status.seen(self.groups)
         return seen
 
@@ -583,5 +633,7 @@ def _explained(failure: BaseException) -> BaseException:
     """The failure of consensus, in words for an operator."""
     if not isinstance(failure, Impossible):
         return failure
-    return CorruptionError(f"this node's log contradicts its cluster's: {failure}. Its folder may be an old copy, or a "
-                           "second server runs on a copy of it: start it with a new, empty folder and --join")
+    return CorruptionError(
+        f"this node's log contradicts its cluster's: {failure}. Its folder may be an old copy, or a "
+        "second server runs on a copy of it: start it with a new, empty folder and --join"
+    )

@@ -1,4 +1,5 @@
 """/cluster: the status and transfer commands of `phantomdb cluster` over HTTP."""
+
 from __future__ import annotations
 
 import asyncio
@@ -45,5 +46,7 @@ async def transfer(call: Call[TransferRequest]) -> Response:
 
 OPERATIONS = (
     HttpOperation("GET", "/cluster", status, "The nodes of the cluster, and how far each is behind", answer=Status),
-    HttpOperation("POST", "/cluster/transfer", transfer, "Let another node lead", body=TransferRequest,
-                  answer=NewLeader))
+    HttpOperation(
+        "POST", "/cluster/transfer", transfer, "Let another node lead", body=TransferRequest, answer=NewLeader
+    ),
+)

@@ -1,7 +1,8 @@
 """Keeps the options that belong to the data the same on all nodes (core/storage/stored_options.py).
 
-    serve --retention-s 86400 --> "options" to the leader, once --> a commit --> every node's store follows it
+serve --retention-s 86400 --> "options" to the leader, once --> a commit --> every node's store follows it
 """
+
 from __future__ import annotations
 
 import logging
@@ -25,7 +26,7 @@ class SharedOptions:
 
     def __init__(self, served: ServedDatabase, tell_leader: Callable[[Mapping[str, StoredValue]], None]) -> None:
         self._served, self._tell_leader = served, tell_leader
-        self._mutex = threading.Lock()                       # one change at a time
+        self._mutex = threading.Lock()  # one change at a time
 
     def start(self, is_ending: threading.Event) -> None:
         # Nobody joins the thread: it may be waiting for a leader that is gone.

@@ -7,6 +7,7 @@ Such a folder cannot know what it has lost, but the other nodes do: they ask at 
 second (gossip.py). So a server that needs nobody's vote lets its first clients wait for a moment, and ends when such a
 question arrives. The file OUTDATED keeps a service manager from starting it again.
 """
+
 from __future__ import annotations
 
 from contextlib import suppress
@@ -19,7 +20,7 @@ from phantomdb.core.options import Options
 from phantomdb.core.storage.file_names import CURRENT, NODE, is_ours
 
 FILE_NAME = "OUTDATED"
-HOLD_S = 0.4                             # how long the first clients wait
+HOLD_S = 0.4  # how long the first clients wait
 
 
 class NodeOutdated(PhantomError):
@@ -35,8 +36,9 @@ def mark(directory: str, replica: int, other: str, has_writes: bool) -> NodeOutd
         f"the node at {other} knows this server as node {replica} of its cluster, but {directory} lacks that node's "
         f"data. If its disk is not mounted, mount it. If it is lost, or was put back from a copy, start with {folder}"
         f"--join {other}. To serve this folder as it is, take node {replica} out of that cluster or use other ports, "
-        f"and remove the file {FILE_NAME}")
-    with suppress(OSError):                                  # it ends all the same
+        f"and remove the file {FILE_NAME}"
+    )
+    with suppress(OSError):  # it ends all the same
         Path(directory, FILE_NAME).write_text(f"{error}\n", "utf-8")
     return error
 
@@ -60,7 +62,7 @@ def has_data(database: Database) -> bool:
 
 
 def _is_blank(directory: str) -> bool:
-    if not Path(directory, CURRENT).exists():                # a crash has interrupted its removal
+    if not Path(directory, CURRENT).exists():  # a crash has interrupted its removal
         return True
     with Database(directory, Options(read_only=True)) as database:
         return not has_data(database)

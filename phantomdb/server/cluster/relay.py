@@ -14,6 +14,7 @@ Nobody waits for a leader that has a successor. WebSockets and event streams end
 request goes to the successor if repeating it is harmless, or if the log shows that the old leader committed nothing
 after it was sent. Only otherwise does the client get commit_unknown.
 """
+
 from __future__ import annotations
 
 import asyncio
@@ -45,25 +46,34 @@ OWN = frozenset(("/", "/graphiql", "/openapi.json", "/health", "/ready", "/metri
 READABLE = ("/sql", "/pages", "/collections", "/catalog")
 STATEMENTS = ("/sql", "/graphql", "/collections")
 PAGE = re.compile(r"/pages/(\d{1,9})\.")  # a token begins with the number of its node
-PASSED_ON = b"phantomdb-passed-on"       # the header of a forwarded request
-TRANSFER = "/cluster/transfer"           # it ends the term itself, and leaves no trace in it
+PASSED_ON = b"phantomdb-passed-on"  # the header of a forwarded request
+TRANSFER = "/cluster/transfer"  # it ends the term itself, and leaves no trace in it
 # Requests by POST that may be repeated. A commit has a receipt.
 REPEATABLE = re.compile(r"/transactions(/[^/]+/(commit|rollback))?")
-SEARCH_S = 2.5                           # how long a request tries to reach a leader that is known
-GRACE_S, TRANSFER_GRACE_S = 0.5, 2.0     # for the answer of a leader that has stepped down
+SEARCH_S = 2.5  # how long a request tries to reach a leader that is known
+GRACE_S, TRANSFER_GRACE_S = 0.5, 2.0  # for the answer of a leader that has stepped down
 PAUSE_S = 0.02
 CONNECT_S = 2.0
-BODY_BYTES_KEPT = 1 << 20                # buffered, to resend it when the leader has changed
+BODY_BYTES_KEPT = 1 << 20  # buffered, to resend it when the leader has changed
 IDLE_CONNECTIONS_MAX = 100
-IDLE_S = 2.0                             # below the 5 s after which a leader may close a connection to make room
+IDLE_S = 2.0  # below the 5 s after which a leader may close a connection to make room
 # Hop-by-hop headers, and those that this node adds itself.
-_OF_CONNECTION = {b"connection", b"keep-alive", b"proxy-connection", b"te", b"trailer", b"transfer-encoding",
-                  b"upgrade", b"date", PASSED_ON}
+_OF_CONNECTION = {
+    b"connection",
+    b"keep-alive",
+    b"proxy-connection",
+    b"te",
+    b"trailer",
+    b"transfer-encoding",
+    b"upgrade",
+    b"date",
+    PASSED_ON,
+}
 _OF_HANDSHAKE = b"sec-websocket-"
 UNAVAILABLE = 503
-_NOT_LEADER = re.compile(rb'\{"error":\{"code":"not_leader"')            # how failures.answer() begins
-SERVICE_RESTART = 1012                   # the close code that tells a WebSocket client to reconnect
-_ROUTE = SimpleNamespace(path="passed on")                   # for log and metrics
+_NOT_LEADER = re.compile(rb'\{"error":\{"code":"not_leader"')  # how failures.answer() begins
+SERVICE_RESTART = 1012  # the close code that tells a WebSocket client to reconnect
+_ROUTE = SimpleNamespace(path="passed on")  # for log and metrics
 
 
 class NotMe(failures.RequestError):
@@ -76,7 +86,7 @@ class Relay:
         self._pool: httpcore.AsyncConnectionPool | None = None
         self._tls: ssl.SSLContext | None = None
         self._succession = Succession()
-        self._trusted_ns = 0                                 # mtime of the trusted certificate
+        self._trusted_ns = 0  # mtime of the trusted certificate
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         if scope["type"] == "lifespan":
@@ -87,7 +97,7 @@ class Relay:
                 if self._pool is not None:
                     await self._pool.aclose()
             return
-        MAX_STALENESS_S.set(None)                            # a request may inherit the context of the one before it
+        MAX_STALENESS_S.set(None)  # a request may inherit the context of the one before it
         TERM.set(None)
         member, path = self._host.member, scope["path"]
         if member is None or path in OWN or path.startswith("/console/"):
@@ -105,15 +115,23 @@ class Relay:
         term, headers, holder = member.term, dict(scope["headers"]), _holder(member, scope)
         passed_on = headers.get(PASSED_ON)
         if holder is not None:
-            await (self._app(scope, receive, send) if holder == member.replica else
-                   self._forward(member, scope, receive, send))
+            await (
+                self._app(scope, receive, send)
+                if holder == member.replica
+                else self._forward(member, scope, receive, send)
+            )
         elif (max_staleness_s := _near(scope)) is not None and member.is_sound and not term.leads:
             MAX_STALENESS_S.set(max_staleness_s)
             await self._app(scope, receive, send)
-        elif (member.is_spread and member.is_sound and passed_on is None and scope["path"].startswith(STATEMENTS)
-              and b"phantom-transaction" not in headers):
+        elif (
+            member.is_spread
+            and member.is_sound
+            and passed_on is None
+            and scope["path"].startswith(STATEMENTS)
+            and b"phantom-transaction" not in headers
+        ):
             await self._answer_in_any_term(member, scope, receive, send)
-        elif term.leads and passed_on in (None, b"1", _mark(member.node.raft.term)):         # older versions send 1
+        elif term.leads and passed_on in (None, b"1", _mark(member.node.raft.term)):  # older versions send 1
             await self._answer_here(term, scope, receive, send)
         else:
             await self._forward(member, scope, receive, send)
@@ -121,7 +139,7 @@ class Relay:
     async def _forward(self, member: Member, scope: Scope, receive: Receive, send: Send) -> None:
         scope["route"] = _ROUTE
         if isinstance(caller := scope["state"]["caller"], failures.Forbidden):
-            raise caller                                     # only this node sees the client's address
+            raise caller  # only this node sees the client's address
         if PASSED_ON in dict(scope["headers"]):
             raise NotMe
         await (self._connect if scope["type"] == "websocket" else self._pass_on)(member, scope, receive, send)
@@ -133,7 +151,7 @@ class Relay:
             return
         body, deadline = _Body(receive), time.monotonic() + SEARCH_S
         await body.begin()
-        held: list[Message] = []                             # the start of an answer that may be a refusal
+        held: list[Message] = []  # the start of an answer that may be a refusal
 
         async def unless_refused(message: Message) -> None:
             if message.get("status") == UNAVAILABLE:
@@ -174,7 +192,7 @@ class Relay:
             self._tls = ssl.create_default_context()
             self._tls.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
         if (certificate := self._host.certificate) is not None:
-            with suppress(OSError):                          # the file is being written
+            with suppress(OSError):  # the file is being written
                 if (changed_ns := certificate.stat().st_mtime_ns) != self._trusted_ns:
                     self._tls.load_verify_locations(certificate)
                     self._trusted_ns = changed_ns
@@ -190,7 +208,7 @@ class Relay:
         gone = asyncio.ensure_future(body.left())
         try:
             await asyncio.wait((work, gone), return_when=asyncio.FIRST_COMPLETED)
-        finally:                                             # cancel the request when the client has left
+        finally:  # cancel the request when the client has left
             gone.cancel()
             work.cancel()
             await asyncio.wait((work, gone))
@@ -207,7 +225,7 @@ class Relay:
                 grace_s = TRANSFER_GRACE_S if scope["path"] == TRANSFER else GRACE_S
                 async with self._succession.limit(member, attempt.term, grace_s):
                     await self._ask(attempt, scope, body, send)
-            if attempt.is_answered:                          # if only in part, the client sees a truncated answer
+            if attempt.is_answered:  # if only in part, the client sees a truncated answer
                 if not attempt.is_whole and scope["state"]["is_endless"]:
                     await _end(scope, send)
                 return
@@ -215,26 +233,40 @@ class Relay:
                 raise CommitUnknown("the leader was lost before it answered")
             deadline = deadline or time.monotonic() + SEARCH_S
             if body.is_used_up or time.monotonic() > deadline:
-                raise member.elsewhere("the leader does not answer") if holder is None else failures.NotFound(
-                    f"this result was at node {holder}, which does not answer; ask for it again")
+                raise (
+                    member.elsewhere("the leader does not answer")
+                    if holder is None
+                    else failures.NotFound(f"this result was at node {holder}, which does not answer; ask for it again")
+                )
             await asyncio.sleep(PAUSE_S)
 
     async def _ask(self, attempt: _Attempt, scope: Scope, body: _Body, send: Send) -> None:
         """Notes in `attempt` how far it came."""
         import httpcore
+
         if self._pool is None:
             self._pool = httpcore.AsyncConnectionPool(
-                self._trusting(), max_connections=None, max_keepalive_connections=IDLE_CONNECTIONS_MAX,
-                keepalive_expiry=IDLE_S)
+                self._trusting(),
+                max_connections=None,
+                max_keepalive_connections=IDLE_CONNECTIONS_MAX,
+                keepalive_expiry=IDLE_S,
+            )
         target, query = urlsplit(attempt.url), scope["query_string"]
-        url = httpcore.URL(scheme=target.scheme, host=target.hostname or "", port=target.port,
-                           target=scope["raw_path"] + (b"?" + query if query else b""))
+        url = httpcore.URL(
+            scheme=target.scheme,
+            host=target.hostname or "",
+            port=target.port,
+            target=scope["raw_path"] + (b"?" + query if query else b""),
+        )
         if target.scheme == "https":
             self._trusting()
         with suppress(httpcore.NetworkError, httpcore.ProtocolError, httpcore.ConnectTimeout):
             async with self._pool.stream(
-                scope["method"], url, headers=[*_passed(scope["headers"]), (PASSED_ON, _mark(attempt.term))],
-                content=body.parts(), extensions={"timeout": {"connect": CONNECT_S}, "trace": attempt.trace},
+                scope["method"],
+                url,
+                headers=[*_passed(scope["headers"]), (PASSED_ON, _mark(attempt.term))],
+                content=body.parts(),
+                extensions={"timeout": {"connect": CONNECT_S}, "trace": attempt.trace},
             ) as answer:
                 # Older versions say not_leader even after a part of the request has taken effect.
                 refusal = await answer.aread() if answer.status == UNAVAILABLE and attempt.after is not None else None
@@ -255,7 +287,7 @@ class Relay:
 
     async def _connect(self, member: Member, scope: Scope, receive: Receive, send: Send) -> None:
         """Raises NotLeader if no leader can be reached."""
-        await receive()                                      # the websocket.connect message
+        await receive()  # the websocket.connect message
         deadline = None
         while True:
             attempt = await _attempt(member)
@@ -275,24 +307,33 @@ class Relay:
         """Notes in `attempt` how far it came."""
         from websockets.asyncio.client import connect
         from websockets.exceptions import WebSocketException
+
         address, headers = urlsplit(attempt.url), dict(scope["headers"])
         is_sealed = address.scheme == "https"
-        tls: dict[str, Any] = {
-            "ssl": self._trusting(), "server_hostname": address.hostname} if is_sealed else {}
+        tls: dict[str, Any] = {"ssl": self._trusting(), "server_hostname": address.hostname} if is_sealed else {}
         query = scope["query_string"].decode("latin-1")
         target = scope["raw_path"].decode("latin-1") + (f"?{query}" if query else "")
         try:
             connection = await asyncio.get_running_loop().run_in_executor(
-                None, socket.create_connection, (address.hostname, address.port), CONNECT_S)
+                None, socket.create_connection, (address.hostname, address.port), CONNECT_S
+            )
             connection.setblocking(False)
             # The host is the one that the client has named: the leader compares it with the page's origin.
             there = await connect(
                 f"{'wss' if is_sealed else 'ws'}://{headers.get(b'host', b'localhost').decode('latin-1')}{target}",
-                sock=connection, subprotocols=scope["subprotocols"] or None, compression=None, user_agent_header=None,
-                additional_headers=[(name.decode("latin-1"), value.decode("latin-1"))
-                                    for name, value in [*_passed(scope["headers"]), (PASSED_ON, _mark(attempt.term))]
-                                    if name != b"host" and not name.startswith(_OF_HANDSHAKE)],
-                max_size=None, close_timeout=GRACE_S, **tls)
+                sock=connection,
+                subprotocols=scope["subprotocols"] or None,
+                compression=None,
+                user_agent_header=None,
+                additional_headers=[
+                    (name.decode("latin-1"), value.decode("latin-1"))
+                    for name, value in [*_passed(scope["headers"]), (PASSED_ON, _mark(attempt.term))]
+                    if name != b"host" and not name.startswith(_OF_HANDSHAKE)
+                ],
+                max_size=None,
+                close_timeout=GRACE_S,
+                **tls,
+            )
         except (OSError, TimeoutError, WebSocketException):
             return
         async with there:
@@ -316,9 +357,14 @@ class Relay:
                     way.cancel()
                 await asyncio.gather(*ways, return_exceptions=True)
         code, attempt.is_whole = there.protocol.close_code or SERVICE_RESTART, True
-        with suppress(RuntimeError):                         # the client has already left
-            await send({"type": "websocket.close", "reason": there.protocol.close_reason or "",
-                        "code": SERVICE_RESTART if code in (1005, 1006, 1015) else code})
+        with suppress(RuntimeError):  # the client has already left
+            await send(
+                {
+                    "type": "websocket.close",
+                    "reason": there.protocol.close_reason or "",
+                    "code": SERVICE_RESTART if code in (1005, 1006, 1015) else code,
+                }
+            )
 
 
 def _holder(member: Member, scope: Scope) -> int | None:
@@ -339,8 +385,12 @@ def _near(scope: Scope) -> float | None:
     """The staleness that a request accepts if it asks to read from this node, by the headers `Phantom-Read: nearest`
     and Phantom-Max-Staleness (seconds). None: it needs the leader."""
     headers = dict(scope["headers"])
-    if (scope["type"] != "http" or headers.get(b"phantom-read") != b"nearest" or b"phantom-transaction" in headers
-            or not scope["path"].startswith(READABLE)):
+    if (
+        scope["type"] != "http"
+        or headers.get(b"phantom-read") != b"nearest"
+        or b"phantom-transaction" in headers
+        or not scope["path"].startswith(READABLE)
+    ):
         return None
     try:
         return max(0.0, float(headers.get(b"phantom-max-staleness", b"0")))
@@ -352,11 +402,11 @@ def _near(scope: Scope) -> float | None:
 class _Attempt:
     """One attempt to have a leader answer."""
 
-    url: str                                                 # of the leader, which may be this node
+    url: str  # of the leader, which may be this node
     term: int
-    after: int | None                                        # see Member.witness()
-    is_sent: bool = False                                    # the leader may act on the request
-    is_answered: bool = False                                # the client has the beginning of an answer
+    after: int | None  # see Member.witness()
+    is_sent: bool = False  # the leader may act on the request
+    is_answered: bool = False  # the client has the beginning of an answer
     is_whole: bool = False
 
     async def trace(self, event: str, _info: object) -> None:
@@ -379,15 +429,21 @@ async def _may_repeat(member: Member, attempt: _Attempt, scope: Scope) -> bool:
     """Whether a request that was lost with its leader may be sent to the next one."""
     if scope["method"] in ("GET", "HEAD") or REPEATABLE.fullmatch(scope["path"]):
         return True
-    return (attempt.after is not None and scope["path"] != TRANSFER
-            and await asyncio.to_thread(member.has_ended_at, attempt.term, attempt.after))
+    return (
+        attempt.after is not None
+        and scope["path"] != TRANSFER
+        and await asyncio.to_thread(member.has_ended_at, attempt.term, attempt.after)
+    )
 
 
 async def _end(scope: Scope, send: Send) -> None:
     """End a WebSocket or an event stream so that its client comes again: the stream gets no event `complete`."""
-    with suppress(RuntimeError, OSError):                    # the client has already left
-        await send({"type": "websocket.close", "code": SERVICE_RESTART, "reason": "the leader has changed"}
-                   if scope["type"] == "websocket" else {"type": "http.response.body", "body": b""})
+    with suppress(RuntimeError, OSError):  # the client has already left
+        await send(
+            {"type": "websocket.close", "code": SERVICE_RESTART, "reason": "the leader has changed"}
+            if scope["type"] == "websocket"
+            else {"type": "http.response.body", "body": b""}
+        )
 
 
 def _mark(term: int) -> bytes:
@@ -406,7 +462,7 @@ class _Body:
         self._receive = receive
         self._buffered: list[bytes] = []
         self._is_whole = asyncio.Event()
-        self.is_used_up = False                              # an unbuffered part was sent, so it cannot be resent
+        self.is_used_up = False  # an unbuffered part was sent, so it cannot be resent
 
     async def _next(self) -> bytes:
         message: Message = await self._receive()
@@ -431,7 +487,8 @@ class _Body:
     def replayed(self) -> Receive:
         """For an application in this process."""
         first: list[Message] = [
-            {"type": "http.request", "body": b"".join(self._buffered), "more_body": not self._is_whole.is_set()}]
+            {"type": "http.request", "body": b"".join(self._buffered), "more_body": not self._is_whole.is_set()}
+        ]
 
         async def receive() -> Message:
             if first:

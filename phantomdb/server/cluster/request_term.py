@@ -1,4 +1,5 @@
 """An HTTP request runs in one term, and its error tells truly whether it may be sent again."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -57,7 +58,7 @@ def in_term(term: Term | None, session: Session, cancellation: Cancellation) -> 
         yield
         return
     effects = _Effects()
-    session.commits = session.commits or effects             # a transaction of several requests has a receipt instead
+    session.commits = session.commits or effects  # a transaction of several requests has a receipt instead
     forget = term.watch(cancellation.cancel)
     try:
         term.require()

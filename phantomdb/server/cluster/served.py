@@ -6,6 +6,7 @@
 That happens in two cases: the first --join turns a standalone database into the first node of a cluster, and a node
 that is far behind installs a copy of another's database. Clients wait meanwhile, then continue by themselves.
 """
+
 from __future__ import annotations
 
 import threading
@@ -33,8 +34,10 @@ def advice_for_damage() -> Iterator[None]:
     try:
         yield
     except CorruptionError as error:
-        raise CorruptionError(f"{error}. The other nodes have the data: start this one with a new, empty folder and "
-                              "--join, and it gets a copy") from None
+        raise CorruptionError(
+            f"{error}. The other nodes have the data: start this one with a new, empty folder and "
+            "--join, and it gets a copy"
+        ) from None
 
 
 class ServedDatabase:
@@ -45,10 +48,10 @@ class ServedDatabase:
     def __init__(self, directory: Path, options: Options, secrets: Path) -> None:
         self.directory, self.options, self.secrets = str(directory), options, secrets
         self._changed = threading.Condition()
-        self._is_served = self._is_moving = False            # the condition guards these and `_stop`
+        self._is_served = self._is_moving = False  # the condition guards these and `_stop`
         self._stop: Callable[[], object] | None = None
         self.moves = 0
-        self.failure: BaseException | None = None            # the error that ends the server
+        self.failure: BaseException | None = None  # the error that ends the server
         self._failed: Callable[[BaseException], object] | None = None
 
     def _open_as_node(self) -> None:

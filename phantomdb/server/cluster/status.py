@@ -1,4 +1,5 @@
 """The cluster as one node sees it. Of the others, a follower knows only whether they are connected."""
+
 from __future__ import annotations
 
 from collections.abc import Mapping
@@ -50,16 +51,23 @@ class Status(msgspec.Struct):
     spread: Spread | None = None
 
 
-def seen(identity: Identity, problems: Mapping[int, Problem], compared_at: Mapping[int, float], requests: Requests,
-         raft: Raft, now: float) -> Status:
+def seen(
+    identity: Identity,
+    problems: Mapping[int, Problem],
+    compared_at: Mapping[int, float],
+    requests: Requests,
+    raft: Raft,
+    now: float,
+) -> Status:
     """For Node.call(). `problems`: those that consensus does not know of."""
     members, leading = raft.members, raft.leading
     nodes = [_node(replica, identity, requests, raft, now) for replica in members.all]
     for node in nodes:
         node.problem = problems.get(node.node, node.problem)
         node.compared_s = round(now - compared_at[node.node], 1) if leading and node.node in compared_at else None
-    sound = [node for node in nodes if node.node in members.voters and node.is_alive
-             and node.problem in (None, "disagrees")]
+    sound = [
+        node for node in nodes if node.node in members.voters and node.is_alive and node.problem in (None, "disagrees")
+    ]
     survives = len(sound) - (len(members.voters) // 2 + 1) if leading else None
     return Status(identity.cluster[:8], raft.term, raft.leader or None, survives, members.format, nodes)
 
@@ -79,7 +87,7 @@ def _node(replica: int, identity: Identity, requests: Requests, raft: Raft, now:
             node.role, node.lag_s = "leader", 0.0
     elif leading:
         peer = leading.peers[replica]
-        if peer.round:                                       # a new leader has not heard of all yet
+        if peer.round:  # a new leader has not heard of all yet
             node.silent_s = round(now - peer.answered, 1)
             node.is_alive = now - peer.answered <= raft.settings.election_max_s
         node.lag_s = lag_ms(raft, peer.match) / 1000 if peer.match else None

@@ -1,4 +1,5 @@
 """Time limits of asyncio that expire when a leader is gone, however long it has answered before."""
+
 from __future__ import annotations
 
 import asyncio
@@ -17,7 +18,7 @@ class Succession:
     """For what waits for another node. One task watches consensus for all waiters of an event loop."""
 
     def __init__(self) -> None:
-        self._limits: dict[asyncio.Timeout, tuple[int, float]] = {}          # (term, grace)
+        self._limits: dict[asyncio.Timeout, tuple[int, float]] = {}  # (term, grace)
         self._task: asyncio.Task[None] | None = None
 
     @asynccontextmanager
@@ -34,7 +35,7 @@ class Succession:
                 self._limits.pop(limit, None)
 
     async def _watch(self, member: Member) -> None:
-        checked = None                                       # what all limits were last compared with
+        checked = None  # what all limits were last compared with
         while self._limits:
             await asyncio.sleep(LOOK_S)
             current, is_led = member.node.raft.term, member.expects_leader
@@ -66,7 +67,7 @@ async def within(term: Term, is_endless: Callable[[], object]) -> AsyncIterator[
                 loop.call_later(LOOK_S, check)
 
     def ended() -> None:
-        with suppress(RuntimeError):                         # the loop has ended
+        with suppress(RuntimeError):  # the loop has ended
             loop.call_soon_threadsafe(check)
 
     async with asyncio.timeout(None) as limit:

@@ -8,6 +8,7 @@ The pages need no key, as they hold no data; they ask for one when a route requi
 database as text: scripts build elements, never markup, and each file's content security policy enforces that. Start
 reading at static/main.js.
 """
+
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
@@ -28,24 +29,28 @@ if TYPE_CHECKING:
 
 STATIC = Path(__file__).with_name("static")
 
-POLICY = ("default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; "
-          "connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'")
+POLICY = (
+    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; "
+    "connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+)
 # No string may become markup or code. Not for GraphiQL, whose libraries build markup from strings.
 TEXT_ONLY = "; require-trusted-types-for 'script'; trusted-types 'none'"
 HEADERS = {
-    "X-Content-Type-Options": "nosniff", "Referrer-Policy": "no-referrer", "Cross-Origin-Opener-Policy": "same-origin",
+    "X-Content-Type-Options": "nosniff",
+    "Referrer-Policy": "no-referrer",
+    "Cross-Origin-Opener-Policy": "same-origin",
     "Cross-Origin-Resource-Policy": "same-origin",
-    "Cache-Control": "no-cache",                             # the browser revalidates, and gets "not modified"
+    "Cache-Control": "no-cache",  # the browser revalidates, and gets "not modified"
 }
 
 
 def routes(_service: Service) -> list[BaseRoute]:
     """The routes of the pages, which get their data only through other routes."""
     return [
-        Route("/", _page("index.html", POLICY + TEXT_ONLY)), Route("/graphiql", _page("graphiql.html", POLICY)),
-        Route("/graphiql/", lambda _request: RedirectResponse("../graphiql")),           # its links are relative
-        Mount("/console", StaticFiles(directory=STATIC),
-              middleware=[Middleware(GZipMiddleware), Middleware(_Guarded)]),
+        Route("/", _page("index.html", POLICY + TEXT_ONLY)),
+        Route("/graphiql", _page("graphiql.html", POLICY)),
+        Route("/graphiql/", lambda _request: RedirectResponse("../graphiql")),  # its links are relative
+        Mount("/console", StaticFiles(directory=STATIC), middleware=[Middleware(GZipMiddleware), Middleware(_Guarded)]),
     ]
 
 
@@ -66,8 +71,10 @@ class _Guarded:
         async def headed(message: Message) -> None:
             if message["type"] == "http.response.start":
                 more = {**HEADERS, "Content-Security-Policy": POLICY}
-                message["headers"] = [*message["headers"], *((name.lower().encode(), value.encode())
-                                                             for name, value in more.items())]
+                message["headers"] = [
+                    *message["headers"],
+                    *((name.lower().encode(), value.encode()) for name, value in more.items()),
+                ]
             await send(message)
 
         await self._app(scope, receive, headed)

@@ -1,5 +1,6 @@
 """Arrow on its way out and in. A result's schema is announced before its rows are read, and is the same in all
 partitions, so it must follow from the SQL types alone."""
+
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -16,14 +17,18 @@ from phantomdb.core.values import Kind, Type
 if TYPE_CHECKING:
     from phantomdb.core.query.result import RowStream
 
-BATCH_BYTES = 2 << 20                    # gRPC's clients take 4 MiB by default
-OPEN_NUMERIC = pa.decimal128(38, 18)     # for a numeric without a precision, as in Spark's JDBC source
+BATCH_BYTES = 2 << 20  # gRPC's clients take 4 MiB by default
+OPEN_NUMERIC = pa.decimal128(38, 18)  # for a numeric without a precision, as in Spark's JDBC source
 _WIDE_DIGITS = 76
 
 
 def schema_of(names: Sequence[str], types: Sequence[Type]) -> pa.Schema:
-    return pa.schema([pa.field(name, _arrow_type(type_), metadata={"ARROW:FLIGHT:SQL:TYPE_NAME": str(type_)})
-                      for name, type_ in zip(names, types, strict=True)])
+    return pa.schema(
+        [
+            pa.field(name, _arrow_type(type_), metadata={"ARROW:FLIGHT:SQL:TYPE_NAME": str(type_)})
+            for name, type_ in zip(names, types, strict=True)
+        ]
+    )
 
 
 def _arrow_type(type_: Type) -> pa.DataType:
@@ -52,7 +57,7 @@ def _joined(batches: Iterable[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
             yield waiting[0] if len(waiting) == 1 else pa.concat_batches(waiting)
             waiting, size = [], 0
         waiting.append(batch)
-        size += max(batch.nbytes, batch.num_rows)            # a batch of NULLs may have no bytes
+        size += max(batch.nbytes, batch.num_rows)  # a batch of NULLs may have no bytes
     if waiting:
         yield waiting[0] if len(waiting) == 1 else pa.concat_batches(waiting)
 
@@ -62,12 +67,17 @@ def _fitted(column: pa.Array, field: pa.Field) -> pa.Array:
         return column
     try:
         if field.type == OPEN_NUMERIC and column.type.scale > OPEN_NUMERIC.scale:
-            column = pyarrow.compute.round(column.cast(pa.decimal256(_WIDE_DIGITS, column.type.scale)),
-                                           OPEN_NUMERIC.scale, round_mode="half_towards_infinity")
+            column = pyarrow.compute.round(
+                column.cast(pa.decimal256(_WIDE_DIGITS, column.type.scale)),
+                OPEN_NUMERIC.scale,
+                round_mode="half_towards_infinity",
+            )
         return column.cast(field.type)
     except pa.ArrowInvalid:
-        raise NumericTooWide(f'a value of "{field.name}" does not fit {field.type}: cast the column to a numeric with '
-                             "a precision, or to text") from None
+        raise NumericTooWide(
+            f'a value of "{field.name}" does not fit {field.type}: cast the column to a numeric with '
+            "a precision, or to text"
+        ) from None
 
 
 def pieces_of(batch: pa.RecordBatch) -> Iterator[pa.RecordBatch]:

@@ -1,8 +1,9 @@
 """One call of gRPC, which the admission counts as a connection with one request.
 
-    gRPC's thread     Call(...) logs in --> run(work) waits, and cancels the work if the client leaves
-    the pool                                '--> a turn --> work(): `with call.session(transaction)`
+gRPC's thread     Call(...) logs in --> run(work) waits, and cancels the work if the client leaves
+the pool                                '--> a turn --> work(): `with call.session(transaction)`
 """
+
 from __future__ import annotations
 
 import base64
@@ -36,7 +37,7 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 PROTOCOL = "flight"
-THREADS_MAX = 1_000_000                  # each call may need one to wait in; turns limit those that run
+THREADS_MAX = 1_000_000  # each call may need one to wait in; turns limit those that run
 SNAPSHOTS_MAX = 10_000
 _IN_TRANSACTION = ";transaction="
 log = logging.getLogger("phantomdb.server")
@@ -54,7 +55,7 @@ class Service:
         self.snapshots: Leases[int] = Leases(admission.watchdog, self._release)
         self.result_places = Quota(Capacity(self.options.results_max), "results", "--results-max")
         self.snapshot_places = Quota(Capacity(SNAPSHOTS_MAX), "snapshots of tickets", None)
-        self._changed = threading.Condition()                # guards the next two
+        self._changed = threading.Condition()  # guards the next two
         self._calls: set[Call] = set()
         self.is_closed = False
 
@@ -101,7 +102,7 @@ def key_of(headers: Mapping[str, str]) -> str:
     if scheme.lower() != "basic":
         return value.strip()
     try:
-        return base64.b64decode(f"{value}==").decode().partition(":")[2]         # Go leaves the padding out
+        return base64.b64decode(f"{value}==").decode().partition(":")[2]  # Go leaves the padding out
     except ValueError:
         return ""
 
@@ -112,7 +113,7 @@ def token_of(key: str, transaction: bytes = b"") -> str:
     ADBC's driver names no transaction in an ingestion, keeps statements that it has prepared in an earlier one, and
     closes a connection without a rollback. But each of its connections adopts the token of an answer, so the token
     says which transaction it is in."""
-    key = key if key and key.isascii() and key.isprintable() else "none"         # a server without keys takes any
+    key = key if key and key.isascii() and key.isprintable() else "none"  # a server without keys takes any
     return f"Bearer {key}{_IN_TRANSACTION}{transaction.hex()}" if transaction else f"Bearer {key}"
 
 
@@ -125,19 +126,25 @@ class Call:
         self.database = headers.get(flight_sql.DATABASE, "main")
         self.is_adbc = "ADBC" in headers.get("user-agent", "")
         self.cancellation = Cancellation()
-        self.term: Term | None = None                        # in which it runs, on a node of a cluster
+        self.term: Term | None = None  # in which it runs, on a node of a cluster
         address = peer.partition(":")[2].rpartition(":")[0].replace("%5B", "").replace("%5D", "").strip("[]")
-        self.client = Client(service.admission, service.limits, PROTOCOL,
-                             Origin(address, is_remote=not is_loopback(address)), self.cancellation.cancel,
-                             is_one_request=True)
+        self.client = Client(
+            service.admission,
+            service.limits,
+            PROTOCOL,
+            Origin(address, is_remote=not is_loopback(address)),
+            self.cancellation.cancel,
+            is_one_request=True,
+        )
         service.enter(self)
         try:
             self.caller = self.client.log_in(self.key)
         except BaseException as error:
             self.close()
             if isinstance(error, Unauthorized) and not self.key:
-                raise Unauthorized("a key is needed, as the password or a bearer token; phantomdb keys add makes one"
-                                   ) from None
+                raise Unauthorized(
+                    "a key is needed, as the password or a bearer token; phantomdb keys add makes one"
+                ) from None
             raise
 
     def close(self) -> None:
@@ -177,9 +184,11 @@ class Call:
 
     # ---------------------------------------------------------------- running
 
-    def start(self, route: str, work: Callable[[], T], kind: Kind = Kind.STATEMENT, transaction: bytes = b""
-              ) -> Future[T]:
+    def start(
+        self, route: str, work: Callable[[], T], kind: Kind = Kind.STATEMENT, transaction: bytes = b""
+    ) -> Future[T]:
         """Runs `work` in the pool, as the request of this call."""
+
         def admitted() -> T:
             self.cancellation.check()
             if self.service.host is not None:
@@ -188,8 +197,9 @@ class Call:
 
         def run() -> T:
             try:
-                return self.client.run(route, admitted, self.cancellation, kind,
-                                       lambda: transaction in self.service.transactions.leases)
+                return self.client.run(
+                    route, admitted, self.cancellation, kind, lambda: transaction in self.service.transactions.leases
+                )
             except Exception as error:
                 if isinstance(error, StatementCancelled) and self.service.is_closed:
                     raise ConnectionLost("the server is stopping") from None
@@ -224,8 +234,10 @@ class Call:
         try:
             yield session
             if session.in_transaction:
-                raise InvalidTransactionState("the transaction was left open, and has been rolled back; begin one by "
-                                              "the driver, as with autocommit=False")
+                raise InvalidTransactionState(
+                    "the transaction was left open, and has been rolled back; begin one by "
+                    "the driver, as with autocommit=False"
+                )
         finally:
             session.within = None
             session.close()

@@ -1,4 +1,5 @@
 """Updates, and the ingestion of Arrow data. Each call changes all that it is to change, or nothing."""
+
 from __future__ import annotations
 
 import tempfile
@@ -22,7 +23,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.server.flight.calls import Call
 
-MEMORY_BYTES = 8 << 20                   # of an upload; more goes to a temporary file
+MEMORY_BYTES = 8 << 20  # of an upload; more goes to a temporary file
 
 
 def update(call: Call, request: Request) -> int:
@@ -63,17 +64,23 @@ def limited(call: Call, batches: Iterable[pa.RecordBatch], most_bytes: int) -> I
 
 
 @contextmanager
-def received(call: Call, command: flight_sql.Message, schema: pa.Schema, batches: Iterable[pa.RecordBatch]
-             ) -> Iterator[IO[bytes]]:
+def received(
+    call: Call, command: flight_sql.Message, schema: pa.Schema, batches: Iterable[pa.RecordBatch]
+) -> Iterator[IO[bytes]]:
     """The data of an ingestion, as a stream. It is read first, so that a slow client holds no turn and no lock."""
     if call.caller.role is Role.READER:
         raise InsufficientPrivilege("the role reader may not change rows")
     if command.temporary or command.options:
-        raise FeatureNotSupported("ingestion into a temporary table is not supported" if command.temporary else
-                                  f'the option "{command.options[0].key}" of ingestion is not supported')
+        raise FeatureNotSupported(
+            "ingestion into a temporary table is not supported"
+            if command.temporary
+            else f'the option "{command.options[0].key}" of ingestion is not supported'
+        )
     service = call.service
-    with (service.transactions.leases.use(command.transaction_id, call.caller),      # it must not run out meanwhile
-          tempfile.SpooledTemporaryFile(MEMORY_BYTES, dir=service.database.store.options.temporary_folder) as file):
+    with (
+        service.transactions.leases.use(command.transaction_id, call.caller),  # it must not run out meanwhile
+        tempfile.SpooledTemporaryFile(MEMORY_BYTES, dir=service.database.store.options.temporary_folder) as file,
+    ):
         with pa.ipc.new_stream(file, schema) as writer:
             for batch in limited(call, batches, service.options.file_bytes_max):
                 writer.write_batch(batch)
@@ -106,7 +113,7 @@ def _ingest(session: Session, command: flight_sql.Message, file: IO[bytes]) -> i
         raise UndefinedTable(f'relation "{command.table}" does not exist')
     data, sql = pa.ipc.open_stream(file), session.frontend("sql")
     creates = not exists or options.if_exists == flight_sql.REPLACE
-    with _atomic(session) if creates else nullcontext():     # a load by itself has faster ways
+    with _atomic(session) if creates else nullcontext():  # a load by itself has faster ways
         if creates:
             if exists:
                 sql.execute(f"DROP TABLE {quote_ident(schema)}.{quote_ident(command.table)}")

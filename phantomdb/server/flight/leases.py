@@ -1,5 +1,6 @@
 """What the server keeps between calls. gRPC does not tell when a client is gone, so each thing has a lease, which ends
 when it has not been used for a while, or its key is removed."""
+
 from __future__ import annotations
 
 import threading
@@ -13,7 +14,7 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 NAME_BYTES = 16
-LOOK_S = 0.1                             # between two looks whether a call that waits is still wanted
+LOOK_S = 0.1  # between two looks whether a call that waits is still wanted
 
 
 class Lease(Generic[T]):
@@ -29,7 +30,7 @@ class Leases(Generic[T]):
 
     def __init__(self, watchdog: Watchdog, submit: Callable[[Callable[[], object]], object]) -> None:
         self._watchdog, self._submit = watchdog, submit
-        self._mutex = threading.Lock()                       # guards the leases and their fields
+        self._mutex = threading.Lock()  # guards the leases and their fields
         self._leases: dict[bytes, Lease[T]] = {}
 
     def __contains__(self, name: bytes) -> bool:

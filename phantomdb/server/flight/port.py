@@ -1,4 +1,5 @@
 """The port of Flight SQL. gRPC owns its socket and threads; the port outlives a database that is opened again."""
+
 from __future__ import annotations
 
 import json
@@ -38,19 +39,21 @@ if TYPE_CHECKING:
     from phantomdb.server.admission.admission import Admission
     from phantomdb.server.cluster.database_host import DatabaseHost
 
-Context = Any                            # flight.ServerCallContext, which is valid until its call has ended
-OPENING_S = 30.0                         # how long a call waits for the database to be opened
-CLOSING_S = 2.0                          # for gRPC to stop; it would wait for ever for a client that does not read
+Context = Any  # flight.ServerCallContext, which is valid until its call has ended
+OPENING_S = 30.0  # how long a call waits for the database to be opened
+CLOSING_S = 2.0  # for gRPC to stop; it would wait for ever for a client that does not read
 BATCHES_AHEAD = 2
-PARAMETERS_BYTES = 256 << 20             # of one call; they are kept in memory
-MESSAGE_BYTES = 700                      # of an error
-CLOSED = 1                               # CloseSessionResult.status
+PARAMETERS_BYTES = 256 << 20  # of one call; they are kept in memory
+MESSAGE_BYTES = 700  # of an error
+CLOSED = 1  # CloseSessionResult.status
 _ACTIONS = ("BeginTransaction", "EndTransaction", "CreatePreparedStatement", "ClosePreparedStatement", "CloseSession")
 # None is CANCELLED, which pyarrow's client turns into a KeyboardInterrupt.
 _STATUSES = (
-    (Unauthorized, flight.FlightUnauthenticatedError), (InsufficientPrivilege, flight.FlightUnauthorizedError),
+    (Unauthorized, flight.FlightUnauthenticatedError),
+    (InsufficientPrivilege, flight.FlightUnauthorizedError),
     (StatementTimeout, flight.FlightTimedOutError),
-    ((Overloaded, ConnectionLost, NotLeader, GroupUnavailable), flight.FlightUnavailableError))
+    ((Overloaded, ConnectionLost, NotLeader, GroupUnavailable), flight.FlightUnavailableError),
+)
 
 
 @contextmanager
@@ -58,7 +61,7 @@ def _as_status() -> Iterator[None]:
     """pyarrow would send the traceback of any other exception to the client."""
     try:
         yield
-    except Exception as raised:          # noqa: BLE001 - Call.start() has logged what is not ours
+    except Exception as raised:  # noqa: BLE001 - Call.start() has logged what is not ours
         error = raised if isinstance(raised, PhantomError) else PhantomError("internal error; see the server's log")
         facts = {"code": error.code, "sqlstate": sqlstate_of(error), "retry": error.retry}
         status = next((status for kind, status in _STATUSES if isinstance(error, kind)), flight.FlightServerError)
@@ -67,7 +70,7 @@ def _as_status() -> Iterator[None]:
         raise status(f"{message} ({facts['code']}, SQLSTATE {facts['sqlstate']})", json.dumps(facts).encode()) from None
 
 
-class _Headers(flight.ServerMiddleware):                     # type: ignore[misc]
+class _Headers(flight.ServerMiddleware):  # type: ignore[misc]
     """Those of one call. A login by password gets the key back, as the token for its further calls."""
 
     def __init__(self, headers: Mapping[str, Sequence[str | bytes]]) -> None:
@@ -78,12 +81,12 @@ class _Headers(flight.ServerMiddleware):                     # type: ignore[misc
         return {"authorization": token_of(key_of(self.values))} if is_login else {}
 
 
-class _HeaderReader(flight.ServerMiddlewareFactory):         # type: ignore[misc]
+class _HeaderReader(flight.ServerMiddlewareFactory):  # type: ignore[misc]
     def start_call(self, _info: object, headers: Mapping[str, Sequence[str | bytes]]) -> _Headers:
         return _Headers(headers)
 
 
-class _Handshake(flight.ServerAuthHandler):                  # type: ignore[misc]
+class _Handshake(flight.ServerAuthHandler):  # type: ignore[misc]
     """It admits everybody to nothing: each call is checked by its own header."""
 
     def authenticate(self, _outgoing: object, _incoming: object) -> None:
@@ -93,25 +96,28 @@ class _Handshake(flight.ServerAuthHandler):                  # type: ignore[misc
         return b""
 
 
-class FlightPort(flight.FlightServerBase):                   # type: ignore[misc]
+class FlightPort(flight.FlightServerBase):  # type: ignore[misc]
     """Listens at once, and answers inside serving(). Raises OSError if the port is in use."""
 
-    def __init__(self, host: str, port: int, certificate: Path | None = None, certificate_key: Path | None = None
-                 ) -> None:
+    def __init__(
+        self, host: str, port: int, certificate: Path | None = None, certificate_key: Path | None = None
+    ) -> None:
         self._service: Service | None = None
         self._is_serving = threading.Event()
-        with listen(host, port) as probe:                    # its errors say more than gRPC's
+        with listen(host, port) as probe:  # its errors say more than gRPC's
             address = probe.getsockname()[0]
         scheme, pairs = "grpc", None
         if certificate is not None:
             scheme, pairs = "grpc+tls", [(certificate.read_bytes(), (certificate_key or certificate).read_bytes())]
-        super().__init__(f"{scheme}://{_bracketed(address)}:{port}", _Handshake(), pairs,
-                         middleware={"headers": _HeaderReader()})
+        super().__init__(
+            f"{scheme}://{_bracketed(address)}:{port}", _Handshake(), pairs, middleware={"headers": _HeaderReader()}
+        )
         self.url = f"{scheme}://{_bracketed(host)}:{self.port}"
 
     @contextmanager
-    def serving(self, database: Database, admission: Admission, secret: bytes, host: DatabaseHost | None = None
-                ) -> Iterator[None]:
+    def serving(
+        self, database: Database, admission: Admission, secret: bytes, host: DatabaseHost | None = None
+    ) -> Iterator[None]:
         """`secret`: the server's key (node/gate.py)."""
         with closing(Service(database, admission, secret, host)) as self._service:
             self._is_serving.set()
@@ -121,8 +127,8 @@ class FlightPort(flight.FlightServerBase):                   # type: ignore[misc
                 self._is_serving.clear()
 
     def close(self) -> None:
-        self._is_serving.set()                               # the closed service refuses those who wait
-        for reference in weakref.getweakrefs(self):          # pyarrow would wait for gRPC again when the process ends
+        self._is_serving.set()  # the closed service refuses those who wait
+        for reference in weakref.getweakrefs(self):  # pyarrow would wait for gRPC again when the process ends
             if isinstance(finalizer := reference.__callback__, weakref.finalize):
                 finalizer.atexit = False
         stopping = threading.Thread(target=self.shutdown, name="phantomdb-flight-end", daemon=True)
@@ -158,9 +164,13 @@ class FlightPort(flight.FlightServerBase):                   # type: ignore[misc
                 answer = run("query", lambda: queries.answer(call, request), Kind.STATEMENT, request.transaction)
             nodes, seal = _nodes(call.service.host), call.service.seal
             # Each partition has another node first, and all others in case that one is lost.
-            endpoints = [flight.FlightEndpoint(seal.close(ticket), [
-                nodes[(at + step) % len(nodes)] for step in range(len(nodes)) if isinstance(ticket, Slice)])
-                for at, ticket in enumerate(answer.tickets)]
+            endpoints = [
+                flight.FlightEndpoint(
+                    seal.close(ticket),
+                    [nodes[(at + step) % len(nodes)] for step in range(len(nodes)) if isinstance(ticket, Slice)],
+                )
+                for at, ticket in enumerate(answer.tickets)
+            ]
             return flight.FlightInfo(answer.schema, descriptor, endpoints, answer.row_count, -1)
 
     # There is no get_schema(): pyarrow sends its errors with a traceback. A prepared statement has its schema.
@@ -174,6 +184,7 @@ class FlightPort(flight.FlightServerBase):                   # type: ignore[misc
         ready: queue.SimpleQueue[pa.Schema | pa.RecordBatch | None] = queue.SimpleQueue()
         room = threading.Semaphore(BATCHES_AHEAD)
         with _as_status(), closing(self._open(context, 0)) as call:
+
             def give(item: pa.Schema | pa.RecordBatch) -> None:
                 call.cancellation.check()
                 if not room.acquire(blocking=False):
@@ -199,24 +210,35 @@ class FlightPort(flight.FlightServerBase):                   # type: ignore[misc
 
     # ---------------------------------------------------------------- changes
 
-    def do_put(self, context: Context, descriptor: flight.FlightDescriptor, reader: flight.MetadataRecordBatchReader,
-               writer: flight.FlightMetadataWriter) -> None:
+    def do_put(
+        self,
+        context: Context,
+        descriptor: flight.FlightDescriptor,
+        reader: flight.MetadataRecordBatchReader,
+        writer: flight.FlightMetadataWriter,
+    ) -> None:
         with self._call(context, len(descriptor.command or b"")) as (call, run):
             name, command = flight_sql.unpack(descriptor.command or b"")
             if name == "CommandStatementIngest":
                 command.transaction_id = call.transaction_for(command.transaction_id)
                 with changes.received(call, command, reader.schema, _batches(context, reader)) as file:
-                    count = run("ingest", lambda: changes.ingest(call, command, file), Kind.TRANSFER,
-                                command.transaction_id)
+                    count = run(
+                        "ingest", lambda: changes.ingest(call, command, file), Kind.TRANSFER, command.transaction_id
+                    )
             else:
                 binds = name == "CommandPreparedStatementQuery"
                 request = _request(call, name, command, "Query" if binds else "Update")
                 if name != "CommandStatementUpdate":
-                    request = msgspec.structs.replace(request, parameters=prepared.stream_of(
-                        reader.schema, changes.limited(call, _batches(context, reader), PARAMETERS_BYTES)))
+                    request = msgspec.structs.replace(
+                        request,
+                        parameters=prepared.stream_of(
+                            reader.schema, changes.limited(call, _batches(context, reader), PARAMETERS_BYTES)
+                        ),
+                    )
                 if binds:
-                    writer.write(flight_sql.encode("DoPutPreparedStatementResult",
-                                                   prepared_statement_handle=request.handle))
+                    writer.write(
+                        flight_sql.encode("DoPutPreparedStatementResult", prepared_statement_handle=request.handle)
+                    )
                     return
                 count = run("update", lambda: changes.update(call, request), Kind.STATEMENT, request.transaction)
             writer.write(flight_sql.encode("DoPutUpdateResult", record_count=count))
@@ -244,8 +266,12 @@ class FlightPort(flight.FlightServerBase):                   # type: ignore[misc
                     context.add_header("authorization", token_of(call.key, begun))
                 return [flight_sql.pack("ActionBeginTransactionResult", transaction_id=begun)]
             if action.type == "EndTransaction":
-                run("end", lambda: transactions.end(call, command.transaction_id, command.action), Kind.TRANSFER,
-                    command.transaction_id)
+                run(
+                    "end",
+                    lambda: transactions.end(call, command.transaction_id, command.action),
+                    Kind.TRANSFER,
+                    command.transaction_id,
+                )
                 if call.is_adbc:
                     context.add_header("authorization", token_of(call.key))
             elif action.type == "CreatePreparedStatement":
@@ -285,7 +311,9 @@ def _nodes(host: DatabaseHost | None) -> list[str]:
     if host is None or (member := host.member) is None:
         return []
     there = {*member.node.there, member.replica} & {*member.node.raft.members.all}
-    found = sorted((location.replica != member.replica, location.flight)
-                   for location in list(member.identity.locations.values())
-                   if location.flight and location.replica in there)
+    found = sorted(
+        (location.replica != member.replica, location.flight)
+        for location in list(member.identity.locations.values())
+        if location.flight and location.replica in there
+    )
     return [url for _, url in found] if len(found) > 1 else []

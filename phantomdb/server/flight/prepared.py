@@ -1,5 +1,6 @@
 """Prepared statements. The server keeps nothing for them: the handle holds the text, and the parameters once they are
 bound. It is not sealed, since it says only what its client could ask for anyway."""
+
 from __future__ import annotations
 
 from collections.abc import Iterable
@@ -67,10 +68,15 @@ def prepare(call: Call, request: Request) -> bytes:
         if statement is not None and not any(isinstance(key, str) for key in statement.parameters):
             types = descriptions.parameters_of(sql, statement, (), takes_marks=True)
             columns = descriptions.describe(sql, statement, types).columns or ((), ())
-            schemas = {"dataset_schema": schema_of(*columns),
-                       "parameter_schema": schema_of([f"${number + 1}" for number in range(len(types))], types)}
-    return flight_sql.pack("ActionCreatePreparedStatementResult", prepared_statement_handle=request.handle,
-                           **{name: bytes(schema.serialize()) for name, schema in schemas.items()})
+            schemas = {
+                "dataset_schema": schema_of(*columns),
+                "parameter_schema": schema_of([f"${number + 1}" for number in range(len(types))], types),
+            }
+    return flight_sql.pack(
+        "ActionCreatePreparedStatementResult",
+        prepared_statement_handle=request.handle,
+        **{name: bytes(schema.serialize()) for name, schema in schemas.items()},
+    )
 
 
 def stream_of(schema: pa.Schema, batches: Iterable[pa.RecordBatch]) -> bytes:
@@ -106,7 +112,9 @@ def row_of(stream: bytes, statement: Statement | None) -> Parameters:
 
 
 def _values(column: pa.Array) -> list[Any]:
-    if pa.types.is_timestamp(column.type):                   # nanoseconds would give objects of pandas
+    if pa.types.is_timestamp(column.type):  # nanoseconds would give objects of pandas
         column = column.cast(pa.timestamp("us", column.type.tz), safe=column.type.unit != "ns")
-    return [Interval(value.months, value.days, value.nanoseconds // 1000) if isinstance(value, pa.MonthDayNano)
-            else value for value in column.to_pylist()]
+    return [
+        Interval(value.months, value.days, value.nanoseconds // 1000) if isinstance(value, pa.MonthDayNano) else value
+        for value in column.to_pylist()
+    ]

@@ -1,9 +1,10 @@
 """From a statement to tickets, and from a ticket to rows.
 
-    a plain scan                          a Slice for each range of its key, all at one snapshot
-    another query without effects         one Slice; it runs when it is read, on any node, and may be read again
-    anything else, or in a transaction    runs at once; its result is Held until it is read
+a plain scan                          a Slice for each range of its key, all at one snapshot
+another query without effects         one Slice; it runs when it is read, on any node, and may be read again
+anything else, or in a transaction    runs at once; its result is Held until it is read
 """
+
 from __future__ import annotations
 
 import math
@@ -37,12 +38,14 @@ if TYPE_CHECKING:
     from phantomdb.frontends.sql.parameters import Parameters
     from phantomdb.frontends.sql.syntax.parse import Statement
 
-Give = Callable[[pa.Schema | pa.RecordBatch], None]          # takes the schema first
-SLICE_ROWS = 250_000                     # of the table, unless the client asks for a number of partitions
-SLICES, SLICES_MAX = 32, 1000            # the most by default, and on request
-TICKETS_BYTES = 2 << 20                  # of all tickets of a query, which must fit one message
-_EXPIRED = ("the snapshot of this ticket is gone: ask for the query again. It is kept while it is read, and then for "
-            f"its lease, which the header {flight_sql.LEASE_S} sets")
+Give = Callable[[pa.Schema | pa.RecordBatch], None]  # takes the schema first
+SLICE_ROWS = 250_000  # of the table, unless the client asks for a number of partitions
+SLICES, SLICES_MAX = 32, 1000  # the most by default, and on request
+TICKETS_BYTES = 2 << 20  # of all tickets of a query, which must fit one message
+_EXPIRED = (
+    "the snapshot of this ticket is gone: ask for the query again. It is kept while it is read, and then for "
+    f"its lease, which the header {flight_sql.LEASE_S} sets"
+)
 
 
 class Answer(NamedTuple):
@@ -98,18 +101,28 @@ def _sliced(call: Call, session: Session, request: Request, statement: Statement
     asked = call.number(flight_sql.PARTITIONS, 1, SLICES_MAX)
     with _reading(session, 0, None) as (snapshot, now):
         query, catalog = session.frontend("sql").bind(statement, parameters).statement, session.catalog
-        session.guarded(query, catalog)                      # a refusal comes now, and not with each ticket
+        session.guarded(query, catalog)  # a refusal comes now, and not with each ticket
         table, rights, bounds = slices.sliced_table(query, catalog), session.limits(catalog), []
-        if table is not None and (rights is None or rights.sees_all(table)):     # bounds tell of all rows
+        if table is not None and (rights is None or rights.sees_all(table)):  # bounds tell of all rows
             count = asked or min(math.ceil(session.engine.figures.of(table).row_count / SLICE_ROWS), SLICES)
             count = min(int(count), TICKETS_BYTES // (len(request.text.encode()) + len(request.parameters)))
             bounds = slices.bounds_of(session.engine.tables, table, count) if count > 1 else []
-        whole = Slice(secrets.token_bytes(NAME_BYTES), lease_s, not bounds and call.lease_s is None, _holder(call),
-                      call.database, request.text, request.parameters, snapshot, now)
+        whole = Slice(
+            secrets.token_bytes(NAME_BYTES),
+            lease_s,
+            not bounds and call.lease_s is None,
+            _holder(call),
+            call.database,
+            request.text,
+            request.parameters,
+            snapshot,
+            now,
+        )
         _keep(call, whole)
-    return Answer(schema_of(query.names, [column.type for column in query.columns]),
-                  [msgspec.structs.replace(whole, start=start, stop=stop)
-                   for start, stop in pairwise([None, *bounds, None])])
+    return Answer(
+        schema_of(query.names, [column.type for column in query.columns]),
+        [msgspec.structs.replace(whole, start=start, stop=stop) for start, stop in pairwise([None, *bounds, None])],
+    )
 
 
 def _holder(call: Call) -> str:
@@ -158,7 +171,7 @@ def read(call: Call, ticket: Held | Slice, give: Give) -> None:
             if ticket.ends_lease:
                 snapshots.end(ticket.lease)
     except SnapshotTooOld:
-        if " as of " in " ".join(ticket.text.lower().split()):       # its own moment may be meant
+        if " as of " in " ".join(ticket.text.lower().split()):  # its own moment may be meant
             raise
         raise SnapshotTooOld(_EXPIRED) from None
 
@@ -199,7 +212,8 @@ def _require_rights(session: Session, statement: Statement, parameters: Paramete
     """A snapshot has the grants and policies of its own time, so a ticket must not outlive a change of them."""
     today = session.catalog
     if session.limits(today) is None or (then := session.engine.tables.catalogs.as_of(snapshot)).version == (
-            today.version):
+        today.version
+    ):
         return
     guarded = session.guarded(session.frontend("sql").bind(statement, parameters).statement, today)
     if guarded is not None and any(today.get(number) != then.get(number) for number in guarded.used):

@@ -1,5 +1,6 @@
 """Tickets. They are encrypted and signed with a key that all nodes of a cluster derive from the server's own, so any
 node can serve one, and no client can read or change it. A ticket grants nothing: it is run with its caller's rights."""
+
 from __future__ import annotations
 
 from datetime import datetime
@@ -24,13 +25,13 @@ class Slice(msgspec.Struct, tag=True, frozen=True):
 
     lease: bytes
     lease_s: float
-    ends_lease: bool                     # nothing is left to read after it
-    holder: str                          # the id of the key that it was issued to
+    ends_lease: bool  # nothing is left to read after it
+    holder: str  # the id of the key that it was issued to
     database: str
     text: str
-    parameters: bytes                    # an Arrow stream, or nothing
+    parameters: bytes  # an Arrow stream, or nothing
     snapshot: int
-    now: datetime                        # what now() returns in all slices
+    now: datetime  # what now() returns in all slices
     start: bytes | None = None
     stop: bytes | None = None
 
@@ -48,7 +49,8 @@ class Seal:
         _, message = flight_sql.unpack(data)
         try:
             ticket: Held | Slice = msgspec.msgpack.decode(
-                self._box.decrypt(getattr(message, "statement_handle", b"")), type=Held | Slice)
+                self._box.decrypt(getattr(message, "statement_handle", b"")), type=Held | Slice
+            )
         except (CryptoError, msgspec.DecodeError):
             raise InvalidArgument("this ticket was changed, or is of another server or cluster") from None
         return ticket

@@ -1,4 +1,5 @@
 """Transactions that span calls. Any connection of their key may use them, one call at a time."""
+
 from __future__ import annotations
 
 import math
@@ -23,8 +24,10 @@ if TYPE_CHECKING:
     from phantomdb.server.admission.client import Client
     from phantomdb.server.options import ServerOptions
 
-_LOST = ("this transaction has ended, or is another node's; roll back and run it again. One ends when it is idle for "
-         f"longer than its lease, which the header {flight_sql.LEASE_S} sets, or when the cluster's leader changes")
+_LOST = (
+    "this transaction has ended, or is another node's; roll back and run it again. One ends when it is idle for "
+    f"longer than its lease, which the header {flight_sql.LEASE_S} sets, or when the cluster's leader changes"
+)
 
 
 class Call(Protocol):
@@ -47,8 +50,8 @@ class Transaction:
     def __init__(self, session: Session) -> None:
         self.session, self.mutex = session, threading.Lock()
         self.is_begun = False
-        self.ingested = 0                                    # rows
-        self.failure = ""                                    # the error that has failed it
+        self.ingested = 0  # rows
+        self.failure = ""  # the error that has failed it
 
 
 class Transactions:
@@ -67,9 +70,12 @@ class Transactions:
             stack.callback(session.close)
             if term is not None:
                 stack.callback(term.watch(lambda: self.leases.end(name)))
-            self.leases.add(name, Lease(call.caller, Transaction(session), lease_s, stack.pop_all().close),
-                            self._options.transaction_lease_s_max)
-        if term is not None and term.is_over:                # the watch may have come before the lease
+            self.leases.add(
+                name,
+                Lease(call.caller, Transaction(session), lease_s, stack.pop_all().close),
+                self._options.transaction_lease_s_max,
+            )
+        if term is not None and term.is_over:  # the watch may have come before the lease
             self.leases.end(name)
         return name
 
@@ -91,7 +97,7 @@ class Transactions:
                     found.is_begun = True
                     found.session.begin()
                 yield found
-            except TransactionAborted:                       # the one who hears it may not be the one who failed
+            except TransactionAborted:  # the one who hears it may not be the one who failed
                 raise TransactionAborted(f"the transaction has failed earlier: {found.failure}") from None
             except PhantomError as error:
                 found.failure = str(error)
@@ -118,8 +124,10 @@ class Transactions:
                 if found.session.is_failed:
                     raise TransactionAborted
                 if expected not in (None, found.ingested):
-                    raise InvalidTransactionState(f"the transaction has ingested {found.ingested} rows in place of "
-                                                  f"{expected:.0f}, so it was rolled back")
+                    raise InvalidTransactionState(
+                        f"the transaction has ingested {found.ingested} rows in place of "
+                        f"{expected:.0f}, so it was rolled back"
+                    )
                 found.session.commit()
             finally:
                 found.session.rollback()

@@ -11,6 +11,7 @@
 
 The GraphQL frontend writes the bytes of the answer. websocket.py serves WebSockets on the same path.
 """
+
 from __future__ import annotations
 
 import asyncio
@@ -36,10 +37,10 @@ if TYPE_CHECKING:
     from phantomdb.server.service import Service
 
 PATH = "/graphql"
-LIST_MAX = 100                           # requests in one batch
-KEEP_ALIVE_S = 12.0                      # of silence in an event stream; proxies close idle connections after 30 to 60
+LIST_MAX = 100  # requests in one batch
+KEEP_ALIVE_S = 12.0  # of silence in an event stream; proxies close idle connections after 30 to 60
 JSON, RESPONSE, EVENTS = "application/json", "application/graphql-response+json", "text/event-stream"
-_UNBUFFERED = {"Cache-Control": "no-store", "X-Accel-Buffering": "no"}      # the second is for nginx
+_UNBUFFERED = {"Cache-Control": "no-store", "X-Accel-Buffering": "no"}  # the second is for nginx
 _MEANT = {"*/*": JSON, "application/*": JSON, JSON: JSON, RESPONSE: RESPONSE, "text/*": EVENTS, EVENTS: EVENTS}
 
 
@@ -55,8 +56,11 @@ def routes(service: Service) -> Iterable[BaseRoute]:
     requests = GraphqlRequests(service)
 
     async def answer(request: Request) -> Response:
-        if request.method == "GET" and "query" not in request.query_params and (
-                "text/html" in request.headers.get("accept", "")):
+        if (
+            request.method == "GET"
+            and "query" not in request.query_params
+            and ("text/html" in request.headers.get("accept", ""))
+        ):
             return RedirectResponse("../graphiql" if request.url.path.endswith("/") else "graphiql", 303)  # a browser
         media_type = answer_type(request.headers.get("accept", ""))
         try:
@@ -68,10 +72,12 @@ def routes(service: Service) -> Iterable[BaseRoute]:
             if isinstance(operation, list):
                 if media_type != JSON:
                     raise NotAcceptable
-                return Response(b"[" + b",".join([await in_list(request, one) for one in operation]) + b"]",
-                                media_type=JSON)
-            begun = await requests.begin(partial(service.run, request), caller, operation,
-                                         may_change=request.method == "POST")
+                return Response(
+                    b"[" + b",".join([await in_list(request, one) for one in operation]) + b"]", media_type=JSON
+                )
+            begun = await requests.begin(
+                partial(service.run, request), caller, operation, may_change=request.method == "POST"
+            )
             if media_type == EVENTS:
                 request.scope["state"]["is_endless"] = True
                 return StreamingResponse(_events(requests.results(begun, caller)), 200, _UNBUFFERED, EVENTS)
@@ -99,8 +105,11 @@ def routes(service: Service) -> Iterable[BaseRoute]:
         socket.state.admits_users = True
         await GraphqlSocket(service, requests, socket).serve()
 
-    return [route for path in (PATH, f"{PATH}/") for route in (
-        Route(path, answer, methods=["GET", "POST"]), WebSocketRoute(path, connect))]
+    return [
+        route
+        for path in (PATH, f"{PATH}/")
+        for route in (Route(path, answer, methods=["GET", "POST"]), WebSocketRoute(path, connect))
+    ]
 
 
 def _is_mutation_by_get(result: GraphqlResult) -> bool:
@@ -109,7 +118,7 @@ def _is_mutation_by_get(result: GraphqlResult) -> bool:
 
 def _failed(error: PhantomError, media_type: str | None) -> Response:
     """The response to an error of the request or of the server, in the form that GraphQL clients expect."""
-    answer = failures.answer(error)                          # for status and headers
+    answer = failures.answer(error)  # for status and headers
     body = msgspec.json.encode({"errors": errors_of(error)})
     more = {name: answer.headers[name] for name in ("retry-after", "www-authenticate") if name in answer.headers}
     return Response(body, answer.status_code, more, RESPONSE if media_type == RESPONSE else JSON)
@@ -133,7 +142,8 @@ async def _read(request: Request) -> GraphqlRequest | list[GraphqlRequest]:
 
 
 _decoder = msgspec.json.Decoder(
-    GraphqlRequest | Annotated[list[GraphqlRequest], msgspec.Meta(min_length=1, max_length=LIST_MAX)])
+    GraphqlRequest | Annotated[list[GraphqlRequest], msgspec.Meta(min_length=1, max_length=LIST_MAX)]
+)
 
 
 def answer_type(accept: str) -> str | None:
@@ -167,6 +177,6 @@ async def _events(results: AsyncGenerator[GraphqlResult, None]) -> AsyncIterator
     except PhantomError as error:
         yield b"event: next\ndata: " + msgspec.json.encode({"errors": errors_of(error)}) + b"\n\n"
     finally:
-        if not waiting.cancel():                             # otherwise the cancellation ends the generator
+        if not waiting.cancel():  # otherwise the cancellation ends the generator
             await results.aclose()
     yield b"event: complete\ndata:\n\n"

@@ -6,6 +6,7 @@
 A subscriber that does not read costs nothing meanwhile: its next result is computed once it has taken the last one, and
 covers all that happened in between (live/hub.py).
 """
+
 from __future__ import annotations
 
 import asyncio
@@ -34,7 +35,7 @@ if TYPE_CHECKING:
     from phantomdb.server.service import Service
     from phantomdb.server.users.allowances import Allowance
 
-READERS = 4                              # threads that read for subscribers
+READERS = 4  # threads that read for subscribers
 
 
 class GraphqlRequest(msgspec.Struct, rename="camel"):
@@ -73,24 +74,37 @@ class GraphqlRequests:
         self._stored = None
         if self._options.graphql_operations is not None:
             from phantomdb.server.graphql.stored import watched_operations
+
             self._stored = watched_operations(Path(self._options.graphql_operations))
         self._readers = Readers(ThreadPoolExecutor(READERS, "phantomdb-subscriptions"), READERS)
 
     @cached_property
     def _limits(self) -> Limits:
         from phantomdb.frontends.graphql.limits import Limits
+
         options = self._options
         return Limits(
-            depth=options.graphql_depth, fields=options.graphql_fields, cost=options.graphql_cost,
-            page_rows=options.graphql_page_rows, written_rows=options.graphql_written_rows,
-            timeout_s=self._timeout_s, introspection=options.graphql_introspection)
+            depth=options.graphql_depth,
+            fields=options.graphql_fields,
+            cost=options.graphql_cost,
+            page_rows=options.graphql_page_rows,
+            written_rows=options.graphql_written_rows,
+            timeout_s=self._timeout_s,
+            introspection=options.graphql_introspection,
+        )
 
     @cached_property
     def _limits_of_stored(self) -> Limits:
         return replace(self._limits, persisted_only=True)
 
-    async def begin(self, run: Callable[[Callable[[Session], Any]], Awaitable[Any]], caller: Caller,
-                    request: GraphqlRequest, *, may_change: bool = True) -> GraphqlResult | GraphqlSubscription:
+    async def begin(
+        self,
+        run: Callable[[Callable[[Session], Any]], Awaitable[Any]],
+        caller: Caller,
+        request: GraphqlRequest,
+        *,
+        may_change: bool = True,
+    ) -> GraphqlResult | GraphqlSubscription:
         """Run a request, or begin its subscription. `run` is Service.run or run_for, bound to the caller. Raises
         NoQuery, RateLimited and the errors of `run`; all other errors are in the result."""
         if request.query is None and "persistedQuery" not in (request.extensions or {}):
@@ -105,8 +119,9 @@ class GraphqlRequests:
                 graphql.stored = self._stored.value
                 if caller.key is None or caller.role is not Role.ADMIN:
                     graphql.limits = self._limits_of_stored
-            outcome = graphql.begin(request.query, request.variables, request.operation_name, request.extensions,
-                                    may_change=may_change)
+            outcome = graphql.begin(
+                request.query, request.variables, request.operation_name, request.extensions, may_change=may_change
+            )
             if isinstance(outcome, Subscription):
                 subscriptions.append(outcome)
                 if is_abandoned:
@@ -118,15 +133,16 @@ class GraphqlRequests:
             if isinstance(outcome, Subscription) and caller.user is not None:
                 release = self._service.hold(caller, "subscriptions", self._options.user_subscriptions)
                 outcome.on_close = partial(self._readers.tell, asyncio.get_running_loop(), release)
-        except BaseException:                                # the client has left, and the thread may not know it yet
+        except BaseException:  # the client has left, and the thread may not know it yet
             is_abandoned = True
             for subscription in subscriptions:
                 subscription.close()
             raise
         return outcome
 
-    async def results(self, begun: GraphqlResult | GraphqlSubscription, caller: Caller
-                      ) -> AsyncGenerator[GraphqlResult, None]:
+    async def results(
+        self, begun: GraphqlResult | GraphqlSubscription, caller: Caller
+    ) -> AsyncGenerator[GraphqlResult, None]:
         """Yields the single result, or a subscription's results as they come, and closes the subscription at the end.
         It also ends when the caller's key is removed, and raises Unauthorized when a user's token has expired."""
         if not isinstance(begun, Subscription):

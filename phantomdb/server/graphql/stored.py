@@ -1,4 +1,5 @@
 """Reads the files that --graphql-operations names: GraphQL documents, and the manifests that clients' tools write."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
@@ -53,8 +54,9 @@ def _read(files: Sequence[Path]) -> StoredOperations:
         except UnicodeDecodeError:
             raise InvalidArgument(f"{file} is not in UTF-8") from None
         except msgspec.DecodeError as error:
-            raise InvalidArgument(f'{file} is neither {{"ID": "TEXT"}} nor {{"operations": [{{"id", "body"}}]}}: '
-                                  f"{error}") from None
+            raise InvalidArgument(
+                f'{file} is neither {{"ID": "TEXT"}} nor {{"operations": [{{"id", "body"}}]}}: {error}'
+            ) from None
     return stored
 
 

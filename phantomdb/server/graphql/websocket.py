@@ -7,6 +7,7 @@ Each operation is a task. It sends one result, waits until the socket has taken 
 one result per operation waits for a slow client. uvicorn's pings detect a client that has vanished. A protocol
 violation, the removal of the key or the end of the token closes the connection with the protocol's code for that.
 """
+
 from __future__ import annotations
 
 import asyncio
@@ -34,8 +35,8 @@ if TYPE_CHECKING:
 
 PROTOCOL = "graphql-transport-ws"
 INIT_TIMEOUT_S = 10.0
-OPERATIONS_MAX = 1000                    # at a time, of one connection
-REASON_BYTES = 120                       # a close frame has room for 123
+OPERATIONS_MAX = 1000  # at a time, of one connection
+REASON_BYTES = 120  # a close frame has room for 123
 
 BAD_MESSAGE, NOT_INITIALISED, FORBIDDEN, WRONG_PROTOCOL = 4400, 4401, 4403, 4406
 INIT_TOO_LATE, ID_IN_USE, INITIALISED_TWICE, TOO_MANY = 4408, 4409, 4429, 4429
@@ -181,15 +182,17 @@ class GraphqlSocket:
                         await self._send(head + b'"next","payload":' + result.json + b"}")
         except PhantomError as error:
             if isinstance(error, Unauthorized) and self._caller.user is not None:
-                self._expel()                                # without an error, so that the client subscribes again
+                self._expel()  # without an error, so that the client subscribes again
                 return
             errors = errors_of(error)
-        except (WebSocketDisconnect, RuntimeError):          # the socket has closed; _receive() notices that too
+        except (WebSocketDisconnect, RuntimeError):  # the socket has closed; _receive() notices that too
             return
-        self._operations.pop(id_, None)                      # before the client hears of it: it may use the id again
+        self._operations.pop(id_, None)  # before the client hears of it: it may use the id again
         with suppress(WebSocketDisconnect, RuntimeError):
-            await self._send(head + (b'"complete"}' if errors is None else
-                                     b'"error","payload":' + msgspec.json.encode(errors) + b"}"))
+            await self._send(
+                head
+                + (b'"complete"}' if errors is None else b'"error","payload":' + msgspec.json.encode(errors) + b"}")
+            )
 
     async def _begun(self, caller: Caller, request: GraphqlRequest) -> GraphqlResult | GraphqlSubscription:
         """An operation counts as a request until it has its result, or its subscription."""
@@ -209,9 +212,19 @@ class GraphqlSocket:
     def _note(self, route: str, status: str, started_s: float) -> None:
         duration_s, client = time.perf_counter() - started_s, self._socket.client
         self._service.admission.counters.note(("websocket", route, "", status), duration_s)
-        log.info("request", extra={"facts": {
-            "protocol": "websocket", "route": route, "status": status, "time_ms": round(duration_s * 1000, 3),
-            "client": client and client.host, "caller": self._caller and self._caller.name}})
+        log.info(
+            "request",
+            extra={
+                "facts": {
+                    "protocol": "websocket",
+                    "route": route,
+                    "status": status,
+                    "time_ms": round(duration_s * 1000, 3),
+                    "client": client and client.host,
+                    "caller": self._caller and self._caller.name,
+                }
+            },
+        )
 
     async def _send(self, message: bytes) -> None:
         await self._socket.send({"type": "websocket.send", "text": message.decode()})

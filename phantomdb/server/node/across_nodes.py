@@ -1,9 +1,10 @@
 """The fast path (fast_calls.py) where other nodes take part. No thread waits for them.
 
-    calls at a follower --> one tick for all --> the loop's thread runs them --> a change goes to the coordinator
-                                                                            '--> what needs more goes to the pool
-    a change of a spread table --> runs on what the node has --> a tick --> its commit validates all that it has read
+calls at a follower --> one tick for all --> the loop's thread runs them --> a change goes to the coordinator
+                                                                        '--> what needs more goes to the pool
+a change of a spread table --> runs on what the node has --> a tick --> its commit validates all that it has read
 """
+
 from __future__ import annotations
 
 import threading
@@ -22,7 +23,7 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.spread.router import Work
     from phantomdb.server.cluster.member import Member
 
-Resume = Callable[[bool], object]        # called with whether there is a tick
+Resume = Callable[[bool], object]  # called with whether there is a tick
 
 
 class AcrossNodes:
@@ -32,9 +33,9 @@ class AcrossNodes:
         self._member = member
         self._waker = Waker()
         self.woken = self._waker.read_fd
-        self._closing = threading.Lock()                     # the node's loop outlives this one
-        self._arrived: list[Resume] = []                     # in this round of the loop, as the next
-        self._commits: list[tuple[Work, bool, Callable[[Future[int]], None]]] = []       # for a coordinator
+        self._closing = threading.Lock()  # the node's loop outlives this one
+        self._arrived: list[Resume] = []  # in this round of the loop, as the next
+        self._commits: list[tuple[Work, bool, Callable[[Future[int]], None]]] = []  # for a coordinator
         self._local_commits = LocalCommits(member.transactions.agent, member.transactions.submit)
         self._ticked: deque[tuple[list[Resume], bool]] = deque()
 
@@ -87,6 +88,6 @@ class AcrossNodes:
 
 
 def _end(core: TransactionCore, done: Done, outcome: Future[int]) -> None:
-    core.rollback()                                          # only now: its snapshot has kept what is validated
+    core.rollback()  # only now: its snapshot has kept what is validated
     error = outcome.error
     done(error if isinstance(error, PhantomError | None) else CommitUnknown(f"an internal {type(error).__name__}"))

@@ -5,6 +5,7 @@
 
 Most waits are as short as a commit. Only those in the pool are listed in pg_locks, time out and reveal deadlocks.
 """
+
 from __future__ import annotations
 
 import math
@@ -17,8 +18,8 @@ from typing import TYPE_CHECKING, Protocol
 if TYPE_CHECKING:
     from phantomdb.core.storage.transactions import Obstacle
 
-HOLDER_S = 0.05                          # that a queue waits for one holder
-WHOLE_S = 0.5                            # that a statement waits in a queue that moves
+HOLDER_S = 0.05  # that a queue waits for one holder
+WHOLE_S = 0.5  # that a statement waits in a queue that moves
 
 
 class Waiter(Protocol):

@@ -5,6 +5,7 @@
 
 `run` returns the answer without the call's number: a status and its fields.
 """
+
 from __future__ import annotations
 
 import contextlib
@@ -56,34 +57,43 @@ if TYPE_CHECKING:
     from phantomdb.server.admission.client import Client
     from phantomdb.server.node.server_state import ServerState
 
-PAGE_ROWS = 10_000                       # in an answer; the rest waits for "next"
-STREAM_BYTES = 8 << 20                   # of Arrow data in a page
+PAGE_ROWS = 10_000  # in an answer; the rest waits for "next"
+STREAM_BYTES = 8 << 20  # of Arrow data in a page
 UPLOADED_CALL_BYTES_MAX = 2 << 30
-TEXTS_MAX = 1000                         # statements that a connection may refer to by number
-TEXT_LENGTH_MAX = 1 << 14                # longer statements contain their values, and are not repeated
+TEXTS_MAX = 1000  # statements that a connection may refer to by number
+TEXT_LENGTH_MAX = 1 << 14  # longer statements contain their values, and are not repeated
 _READING_KEYS = ("get", "multi_get", "scan")
 _KEY_VALUE = (*_READING_KEYS, "snapshot", "put", "delete", "write", "delete_range")
 _OF_TRANSACTION = ("get_for_update",)
 # Calls that may write, and so must take effect only once.
-_CHANGING = frozenset(("sql", "run", "many", "commit", "graphql", "documents", "kv", "load", "copy", "script",
-                       "import", "uploaded"))
-_IN_BULK = ("many", "documents", "kv")   # these may be uploaded
+_CHANGING = frozenset(
+    ("sql", "run", "many", "commit", "graphql", "documents", "kv", "load", "copy", "script", "import", "uploaded")
+)
+_IN_BULK = ("many", "documents", "kv")  # these may be uploaded
 # All other calls are statements.
-_KINDS = (dict.fromkeys(("hello", "cluster", "outcome", "commit", "rollback", "rollback_to", "forget", "item"),
-                        Kind.CONTROL)
-          | dict.fromkeys(("load", "copy", "script", "import", "export", "database", "uploaded"), Kind.TRANSFER))
+_KINDS = dict.fromkeys(
+    ("hello", "cluster", "outcome", "commit", "rollback", "rollback_to", "forget", "item"), Kind.CONTROL
+) | dict.fromkeys(("load", "copy", "script", "import", "export", "database", "uploaded"), Kind.TRANSFER)
 _STATEMENT = Kind.STATEMENT
 # The calls that the fast path (fast_calls.py) knows, and what is counted when one comes here.
 _MISSED: dict[str, Reason] = {"sql": "server_text", "run": "server_statement"}
 _MISSED.update(dict.fromkeys(("documents", "kv", "begin", "commit", "rollback", "mark"), "server_call"))
 # Methods of the database, and the role that each needs.
-_DATABASE = {"stats": Role.READER, "sync": Role.WRITER, "flush": Role.ADMIN, "compact": Role.ADMIN,
-             "verify": Role.ADMIN, "checkpoint": Role.ADMIN}
-_DOCUMENTS = frozenset("""
+_DATABASE = {
+    "stats": Role.READER,
+    "sync": Role.WRITER,
+    "flush": Role.ADMIN,
+    "compact": Role.ADMIN,
+    "verify": Role.ADMIN,
+    "checkpoint": Role.ADMIN,
+}
+_DOCUMENTS = frozenset(
+    """
     insert_one insert_many find_one count_documents estimated_document_count distinct aggregate replace_one update_one
     update_many find_one_and_update find_one_and_replace find_one_and_delete bulk_write delete_one delete_many
     create_index create_indexes drop_index drop_indexes list_indexes index_information options rename drop
-    create_collection list_collection_names list_collections drop_collection command""".split())
+    create_collection list_collection_names list_collections drop_collection command""".split()
+)
 
 
 class Connection(Holder, FastPeer, Protocol):
@@ -104,21 +114,22 @@ class Calls(SessionCalls):
         self._server, self._peer = server, peer
         self._takes_arrow = False
         self.placement = Placement(server.host, self._end_with_term)
-        self._settings: dict[str, str] = {}                  # of the session, as the client knows them
-        self._texts: dict[str, int] = {}                     # statements that the client may name by a number
+        self._settings: dict[str, str] = {}  # of the session, as the client knows them
+        self._texts: dict[str, int] = {}  # statements that the client may name by a number
         self._by_number: list[str] = []
-        self._columns: dict[int, tuple[Any, Any]] = {}       # of their results, as the client knows them
-        self._types: object = None                           # of the last result whose columns were sent
+        self._columns: dict[int, tuple[Any, Any]] = {}  # of their results, as the client knows them
+        self._types: object = None  # of the last result whose columns were sent
         self._wire_types: list[list[Any]] = []
-        self._results: dict[int, Iterator[Any]] = {}         # unfetched pages, by number
+        self._results: dict[int, Iterator[Any]] = {}  # unfetched pages, by number
         self._streams: dict[int, Stream] = {}
         self._snapshots: dict[int, Snapshot] = {}
         self._numbers = itertools.count(1)
-        self._identity: bytes | None = None                  # of a session that another connection may resume
+        self._identity: bytes | None = None  # of a session that another connection may resume
         self._window = 1
         self._fast = FastCalls(self, peer.fast, server, peer, self.placement)
         self._by_name: dict[str, Callable[..., Answer]] = {
-            name.removeprefix("call_"): getattr(self, name) for name in dir(self) if name.startswith("call_")}
+            name.removeprefix("call_"): getattr(self, name) for name in dir(self) if name.startswith("call_")
+        }
 
     def run(self, name: str, arguments: list[Any], number: Any = 0) -> Wire:
         """Raises any error of the database, and InvalidArgument if the arguments do not fit the call."""
@@ -129,8 +140,13 @@ class Calls(SessionCalls):
         # A repeated call may have taken effect, so it must not be refused.
         is_repeated = self.receipts is not None and self.receipts.has(number)
         kind = Kind.CONTROL if is_repeated else _KINDS.get(name, _STATEMENT)
-        return self.client.run(name if name in self._by_name else "other", lambda: self._run(
-            name, arguments, number, generation), self._interruption, kind, self.may_hold_locks)
+        return self.client.run(
+            name if name in self._by_name else "other",
+            lambda: self._run(name, arguments, number, generation),
+            self._interruption,
+            kind,
+            self.may_hold_locks,
+        )
 
     def _run(self, name: str, arguments: list[Any], number: Any, generation: int) -> Wire:
         if name not in ("hello", "cluster"):
@@ -144,7 +160,7 @@ class Calls(SessionCalls):
         call = self._by_name.get(name)
         if call is None:
             raise InvalidArgument(f"there is no call {name!r}; this server speaks version {VERSION}")
-        thread.check = self._interruption.check              # until the next call that this thread runs
+        thread.check = self._interruption.check  # until the next call that this thread runs
         host = self._server.host
         if name == "hello" and arguments and isinstance(arguments[0], dict):
             self.placement.greet(arguments[0])
@@ -155,11 +171,11 @@ class Calls(SessionCalls):
                 is_repeated = self.receipts.has(number)
                 answer = self.receipts.run(number, lambda: self._called(name, call, arguments), self.failed)
                 if is_repeated and answer[0] == Rows.status and (settings := Rows(*answer[1:]).settings) is not None:
-                    self.sql.execute("RESET ALL")            # the call made them in the session that is gone
+                    self.sql.execute("RESET ALL")  # the call made them in the session that is gone
                     self._configure(settings)
                 return answer
             return self._called(name, call, arguments)
-        except NotLeader as error:                           # the term is over, or this node can only read
+        except NotLeader as error:  # the term is over, or this node can only read
             raise error if host is None else host.named(error) from None
         finally:
             self.count_transaction(number)
@@ -173,7 +189,7 @@ class Calls(SessionCalls):
         except TypeError:
             try:
                 inspect.signature(call).bind(*arguments)
-            except TypeError as error:                       # wrong arguments, not an error inside the call
+            except TypeError as error:  # wrong arguments, not an error inside the call
                 raise InvalidArgument(f"{name}: {error}") from None
             raise
 
@@ -226,7 +242,7 @@ class Calls(SessionCalls):
         """{"version", "key", "database", "session", "window", "resumes", "settings", "role", "claims"}"""
         if greeting.get("version", 0) < 1:
             raise InvalidArgument(f"this server speaks version {VERSION} of the protocol")
-        if self._session is not None:                        # nothing would close the first session
+        if self._session is not None:  # nothing would close the first session
             raise InvalidArgument("this connection already has a session; open another connection")
         name, role, *_ = self.client.log_in(str(greeting.get("key") or ""))
         session = self.database.session(greeting.get("database") or "main", name, role, greeting.get("claims"))
@@ -240,8 +256,12 @@ class Calls(SessionCalls):
         if (identity := greeting.get("session")) is not None:
             self._server.sessions.enter(identity, self._peer)
             self._identity, self._window = identity, greeting.get("window", 1)
-            resumes = (greeting.get("resumes", True) and role is not Role.READER and self.placement.may_write
-                       and not self.placement.is_only_at_leaders)
+            resumes = (
+                greeting.get("resumes", True)
+                and role is not Role.READER
+                and self.placement.may_write
+                and not self.placement.is_only_at_leaders
+            )
             self._take_receipts(self._server.sessions.fence(identity) if resumes else None)
             if self._server.sessions.is_sweep_due:
                 self._server.submit(self._server.sessions.sweep)
@@ -259,7 +279,7 @@ class Calls(SessionCalls):
                 about["leader"] = getattr(member.identity.locations.get(member.node.raft.leader), "client", None)
             if member.is_spread:
                 about["is_spread"] = True
-            if self._version > 1 and identity is None:       # it may be asking about a silent node
+            if self._version > 1 and identity is None:  # it may be asking about a silent node
                 about["down"] = member.down()
         return Done(about)
 
@@ -278,7 +298,7 @@ class Calls(SessionCalls):
         _ = self.session
         sessions = self._server.sessions
         timestamp = sessions.outcome(session, number, self._peer)
-        if timestamp is None and (fence := sessions.fence(session)) is not None:     # it may run at another node
+        if timestamp is None and (fence := sessions.fence(session)) is not None:  # it may run at another node
             if session == self._identity:
                 self._take_receipts(fence)
             timestamp = sessions.outcome(session, number, self._peer)
@@ -291,7 +311,7 @@ class Calls(SessionCalls):
             raise InvalidArgument("this server only serves programs on its own machine")
         if not host.is_node(what, arguments):
             require(self.client.identify(key).role, Role.ADMIN, "ask nodes")
-        self._peer.admit()                                   # the answer may take longer than STRANGER_S
+        self._peer.admit()  # the answer may take longer than STRANGER_S
         return Done(host.asked(what, list(arguments)))
 
     # ---------------------------------------------------------------- SQL
@@ -322,7 +342,7 @@ class Calls(SessionCalls):
         """Called when an answer sends the columns of a statement. Also registers the statement for the fast path."""
         columns = result.names, result.types
         if self._columns.get(number, columns) != columns:
-            self._peer.fast.forget()                         # with other parameters it has other columns
+            self._peer.fast.forget()  # with other parameters it has other columns
         self._columns[number] = columns
         self._fast.learn(number, self._by_number[number], parameters)
 
@@ -361,7 +381,7 @@ class Calls(SessionCalls):
                 answer.rest = self._keep(pages)
             answer.row_count = result.row_count
         if has_columns:
-            if result.types is not self._types:              # statements that share a plan share this tuple
+            if result.types is not self._types:  # statements that share a plan share this tuple
                 self._types, self._wire_types = result.types, [type_to_wire(type_) for type_ in result.types]
             answer.names, answer.types = list(result.names), self._wire_types
         return answer
@@ -407,8 +427,9 @@ class Calls(SessionCalls):
     def call_graphql(self, text: str, variables: Any = None, operation: str | None = None) -> Answer:
         return Done(self._frontend("graphql").execute(text, variables, operation).json)
 
-    def call_documents(self, collection: str | None, method: str, arguments: list[Any], named: dict[str, Any]
-                       ) -> Answer:
+    def call_documents(
+        self, collection: str | None, method: str, arguments: list[Any], named: dict[str, Any]
+    ) -> Answer:
         """A method of a collection, or of the database of documents, with PyMongo's arguments."""
         if method not in _DOCUMENTS:
             raise InvalidArgument(f"there is no method {method!r} of collections")
@@ -449,7 +470,7 @@ class Calls(SessionCalls):
         if method not in (*_READING_KEYS, "snapshot"):
             (self.inner or self.session).require(Role.WRITER, "change keys")
             if self.receipts is not None and not is_inside:
-                with self.database.transaction() as transaction:       # it has read nothing, and meets nobody
+                with self.database.transaction() as transaction:  # it has read nothing, and meets nobody
                     getattr(transaction.kv, method)(*arguments)
                     self.receipts.take(transaction, is_all=False, answer=Done().wire())
                 return Done()

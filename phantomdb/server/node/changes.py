@@ -5,6 +5,7 @@
 So a client that waits for the disk needs no waiting thread. In a cluster it waits for a majority of disks, and
 consensus reports the commit.
 """
+
 from __future__ import annotations
 
 import socket
@@ -27,7 +28,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.protocol._ext.fast_answers import FastAnswers
 
-ALONE_ROUNDS = 20                        # polls with one active client, after which it counts as the only one
+ALONE_ROUNDS = 20  # polls with one active client, after which it counts as the only one
 
 # A commit's position, and who awaits it: the connection, the call and its answer, or a function that takes its error.
 Begun = tuple[tuple[int, int], tuple["FastAnswers", Any, Any, bytes] | Callable[[Exception | None], None]]
@@ -67,16 +68,16 @@ class Changes:
 
     def __init__(self, engine: Engine, replica: Replica | None = None) -> None:
         self._engine, self._replica = engine, replica
-        self.woken = -1                                      # to be polled for input; then call answer_many()
+        self.woken = -1  # to be polled for input; then call answer_many()
         if replica is not None:
             self._waker = Waker()
             self.woken = self._waker.read_fd
             replica.set_outcome_fd(self._waker.write_fd, self._answer)
-        self.begun: list[Begun] = []                         # since hand_over(), by all connections
-        self._only, self._rounds = -1, 0                     # the only active connection, and for how many polls
-        self._groups: SimpleQueue[list[Begun]] = SimpleQueue()                   # an empty group ends the thread
-        self._thread: threading.Thread | None = None         # waits for the disk; started on demand
-        self._handed = self._finished = 0                    # commits, of that thread
+        self.begun: list[Begun] = []  # since hand_over(), by all connections
+        self._only, self._rounds = -1, 0  # the only active connection, and for how many polls
+        self._groups: SimpleQueue[list[Begun]] = SimpleQueue()  # an empty group ends the thread
+        self._thread: threading.Thread | None = None  # waits for the disk; started on demand
+        self._handed = self._finished = 0  # commits, of that thread
 
     @property
     def is_idle(self) -> bool:
@@ -123,7 +124,7 @@ class Changes:
                     peer.finish(peer.written([number, *peer.calls.failed(error)]))
                 elif not fast.finish(message):
                     peer.finish(message)
-            except Exception:                # noqa: BLE001 - as in NodeServer: keep serving the others
+            except Exception:  # noqa: BLE001 - as in NodeServer: keep serving the others
                 with suppress(OSError):
                     peer.connection.shutdown(socket.SHUT_RDWR)
 
@@ -146,7 +147,7 @@ class Changes:
         error: Exception | None = None
         try:
             finish_commits(self._engine, *begun[-1][0], len(begun))
-        except Exception as failure:         # noqa: BLE001 - the clients get it, and this thread must survive
+        except Exception as failure:  # noqa: BLE001 - the clients get it, and this thread must survive
             error = failure
         for _, awaiting in begun:
             if callable(awaiting):
@@ -163,6 +164,6 @@ class Changes:
         if self._thread is not None:
             self._groups.put([])
             self._thread.join()
-        if self._replica is not None:                        # waiting clients retry with the next leader
+        if self._replica is not None:  # waiting clients retry with the next leader
             self._replica.set_outcome_fd(-1)
             self._waker.close()

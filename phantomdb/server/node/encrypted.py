@@ -1,4 +1,5 @@
 """TLS connections, as PyMongo's clients use them. To the loop they look like non-blocking sockets."""
+
 from __future__ import annotations
 
 import socket
@@ -28,7 +29,7 @@ class EncryptedSocket(ssl.SSLSocket):
         with self._mutex:
             try:
                 data = super().recv(size, flags)
-                while waiting := self.pending():             # the poller does not see OpenSSL's buffer
+                while waiting := self.pending():  # the poller does not see OpenSSL's buffer
                     data += super().recv(waiting, flags)
             except (ssl.SSLWantReadError, ssl.SSLWantWriteError):
                 raise BlockingIOError from None

@@ -6,6 +6,7 @@
 Handing a call to the pool costs several times as much as any of these. A call that may be slow, has to read a file or
 ends in an error is left to the pool: the function here then returns None or raises, and nothing has happened.
 """
+
 from __future__ import annotations
 
 import copy
@@ -49,30 +50,37 @@ class FastPeer(Protocol):
 class FastCalls:
     """The fast path of one connection."""
 
-    def __init__(self, calls: SessionCalls, answers: FastAnswers, server: ServerState, peer: FastPeer,
-                 placement: Placement) -> None:
+    def __init__(
+        self, calls: SessionCalls, answers: FastAnswers, server: ServerState, peer: FastPeer, placement: Placement
+    ) -> None:
         self._calls, self._answers, self._across_nodes, self._peer = calls, answers, server.across_nodes, peer
         self._store, self._placement = calls.database.store, placement
-        self._changes = FastChanges(self._store.engine, self._answers, codec, peer, server.changes.begun, KV_PREFIX,
-                                     RECEIPTS_PREFIX)
-        self._session: Any = None                            # the Receipts that fast changes write to
-        self._scope: Any = None                              # the scope in which the statements were learned
+        self._changes = FastChanges(
+            self._store.engine, self._answers, codec, peer, server.changes.begun, KV_PREFIX, RECEIPTS_PREFIX
+        )
+        self._session: Any = None  # the Receipts that fast changes write to
+        self._scope: Any = None  # the scope in which the statements were learned
         self._answers.calls = {
-            "documents": self._documents, "kv": self._changes.key_value, "begin": self._begin, "commit": self._commit,
-            "rollback": self._rollback, "mark": self._mark}
+            "documents": self._documents,
+            "kv": self._changes.key_value,
+            "begin": self._begin,
+            "commit": self._commit,
+            "rollback": self._rollback,
+            "mark": self._mark,
+        }
 
     def after_call(self) -> None:
         """After a call, update the state that decides how the next may be answered."""
         calls, answers = self._calls, self._answers
         session, inner = calls.session, calls.inner
-        if self._scope is not session.scope:                 # the same texts may now mean something else
+        if self._scope is not session.scope:  # the same texts may now mean something else
             self._scope = session.scope
             answers.forget()
         if calls.receipts is not None and calls.receipts is not self._session:
             self._session = calls.receipts
             self._changes.leave_receipts(*calls.receipts.session_state)
         self._changes.may_write = session.may_write
-        if isinstance(session.role, str):                    # the general path asks whether it may use keys and values
+        if isinstance(session.role, str):  # the general path asks whether it may use keys and values
             answers.calls.pop("kv", None)
         answers.state, answers.generation_checked = calls.state, calls.generation_checked
         # Only at this level does a commit validate all that its statement has read.
@@ -82,9 +90,12 @@ class FastCalls:
         if not answers.is_inside:
             calls.client.set_in_transaction(False)
         transaction = calls.transaction or (session.all_rows and session.all_rows.transaction)
-        answers.is_ready = session.engine.shortcuts.are_on and session.only_executor is None and (
-            inner is None or (inner.scope == session.scope and inner.only_executor is None)) and not (
-            transaction and transaction.is_holding)          # its statements may wait for locks
+        answers.is_ready = (
+            session.engine.shortcuts.are_on
+            and session.only_executor is None
+            and (inner is None or (inner.scope == session.scope and inner.only_executor is None))
+            and not (transaction and transaction.is_holding)
+        )  # its statements may wait for locks
 
     def learn(self, number: int, text: str, parameters: object) -> None:
         """Register a statement that has run, so that next time it may take the fast path."""
@@ -117,8 +128,9 @@ class FastCalls:
         rows = result.fetchall() if result.has_rows else None
         return Rows(None, None, rows, result.tag, result.row_count, state=self._answers.state).wire()
 
-    def _change(self, change: FastChange, routed: int | None, is_early: bool, number: Any, parameters: list[Any]
-                ) -> Wire | bool | None:
+    def _change(
+        self, change: FastChange, routed: int | None, is_early: bool, number: Any, parameters: list[Any]
+    ) -> Wire | bool | None:
         """`routed`: the statement's number, if other nodes may commit it. `is_early`: it may run before its tick. True:
         the answer comes as soon as the disk has the change."""
         answers = self._answers
@@ -133,8 +145,12 @@ class FastCalls:
             return self._changes.begin(number, transaction, answer.wire())
         is_begun = False
         try:
-            is_begun = self._begin_routed([number, "run", routed, parameters], transaction, answer.wire(),
-                                          is_early and answers.needs_only_tick is not None)
+            is_begun = self._begin_routed(
+                [number, "run", routed, parameters],
+                transaction,
+                answer.wire(),
+                is_early and answers.needs_only_tick is not None,
+            )
         finally:
             if not is_begun:
                 transaction.rollback()
@@ -144,11 +160,12 @@ class FastCalls:
         term = self._placement.bound_term
         if self._across_nodes is None or (term is not None and term.is_over):
             return False
-        if needs_tick:                                       # a change of any right or definition must stop it
+        if needs_tick:  # a change of any right or definition must stop it
             fence(transaction, _CATALOG_VERSION)
         message = self._changes.prepare(call[0], transaction, answer, transaction.written_tree())
-        if message is None or not self._across_nodes.commit(transaction, partial(self._end_routed, call, message),
-                                                            needs_tick):
+        if message is None or not self._across_nodes.commit(
+            transaction, partial(self._end_routed, call, message), needs_tick
+        ):
             return False
         self._answers.is_ready, self._answers.is_busy = False, True
         return True
@@ -161,46 +178,65 @@ class FastCalls:
         elif not isinstance(error, CommitUnknown):
             peer.run_again(call)
         else:
-            if self._calls.receipts is not None:             # the client comes again, and its receipt tells
+            if self._calls.receipts is not None:  # the client comes again, and its receipt tells
                 peer.hang_up()
             peer.finish(peer.written([call[0], *Failure(described(error)).wire()]))
 
     def _control(self, text: str, _number: Any, _parameters: list[Any]) -> Wire | None:
         """BEGIN, and the end of a transaction that has changed nothing."""
         session = self._calls.session
-        if self._calls.inner is not None or session.is_failed or (session.all_rows is None) != (text == "BEGIN") or (
-                session.all_rows is not None and session.all_rows.transaction.core.write_count):
+        if (
+            self._calls.inner is not None
+            or session.is_failed
+            or (session.all_rows is None) != (text == "BEGIN")
+            or (session.all_rows is not None and session.all_rows.transaction.core.write_count)
+        ):
             return None
-        self._calls.client.set_in_transaction(True)          # if it raises, the general path refuses BEGIN
+        self._calls.client.set_in_transaction(True)  # if it raises, the general path refuses BEGIN
         try:
             result = self._calls.sql.execute(text)
         except BaseException:
             if text == "BEGIN" and session.in_transaction:
                 session.rollback()
             raise
-        if text == "BEGIN":                                  # it changes nothing else
+        if text == "BEGIN":  # it changes nothing else
             self._answers.is_inside, self._answers.state = True, self._calls.state
         else:
             self.after_call()
-        return Rows(None, None, None, result.tag, result.row_count, notices=list(map(str, self._calls.sql.notices)),
-                    state=self._answers.state).wire()
+        return Rows(
+            None,
+            None,
+            None,
+            result.tag,
+            result.row_count,
+            notices=list(map(str, self._calls.sql.notices)),
+            state=self._answers.state,
+        ).wire()
 
     # ---------------------------------------------------------------- other calls: (number, arguments)
 
-    def _documents(self, _number: Any, collection: Any, method: str, arguments: list[Any], named: dict[str, Any]
-                   ) -> Wire | None:
+    def _documents(
+        self, _number: Any, collection: Any, method: str, arguments: list[Any], named: dict[str, Any]
+    ) -> Wire | None:
         cached = self._calls.collections.get(collection)
-        if self._answers.is_inside or method != "find_one" or cached is None or named or len(arguments) != 1 or (
-                type(arguments[0]) is not dict):
+        if (
+            self._answers.is_inside
+            or method != "find_one"
+            or cached is None
+            or named
+            or len(arguments) != 1
+            or (type(arguments[0]) is not dict)
+        ):
             return None
         document = cached._runner.find_by_id(arguments[0])
         return None if document is STALE else (Done.status, document)
 
-    def _begin(self, _number: Any, isolation: str = "serializable", turn: int | None = None, holds: bool = False
-               ) -> Wire | None:
+    def _begin(
+        self, _number: Any, isolation: str = "serializable", turn: int | None = None, holds: bool = False
+    ) -> Wire | None:
         if turn is not None or holds or self._answers.is_inside:
             return None
-        self._calls.client.set_in_transaction(True)          # as in _control()
+        self._calls.client.set_in_transaction(True)  # as in _control()
         answer, inner = self._calls.call_begin(isolation), self._calls.inner
         self._answers.is_inside, self._answers.is_ready = True, inner is not None and inner.scope == self._scope
         return Done.status, answer.value

@@ -4,6 +4,7 @@
 
 Most formats are read more than once, or from their end, so work begins only when a file is complete.
 """
+
 from __future__ import annotations
 
 import contextlib
@@ -20,8 +21,8 @@ from phantomdb.server.node.script_files import ScriptFiles
 if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
 
-FILES_MAX = 10                           # of one connection at a time
-DOWNLOADED_BYTES_MAX = 256 << 20         # per call, like the limit of a client's message
+FILES_MAX = 10  # of one connection at a time
+DOWNLOADED_BYTES_MAX = 256 << 20  # per call, like the limit of a client's message
 
 
 class FileCalls:
@@ -30,7 +31,7 @@ class FileCalls:
     def __init__(self) -> None:
         self._files: dict[int, IO[bytes]] = {}
         self._file_numbers = itertools.count(1)
-        self._script: Written | None = None                  # the files of the last "script"
+        self._script: Written | None = None  # the files of the last "script"
 
     @property
     def session(self) -> Session:
@@ -121,11 +122,13 @@ class FileCalls:
         count: int = self._frontend("sql").execute(text, parameters).row_count
         return count
 
-    def call_script(self, text: str, parameters: Any, number: int | None, sizes: list[tuple[str, int]],
-                    written: list[str]) -> Answer:
+    def call_script(
+        self, text: str, parameters: Any, number: int | None, sizes: list[tuple[str, int]], written: list[str]
+    ) -> Answer:
         """Like "sql", for a text whose COPYs name the client's files. The upload `number` has those that it reads, one
         after the other, as `sizes` says. The call "written" fetches those that it writes."""
         from phantomdb.frontends.sql.utility.copy import client_files
+
         self._script = None
         with contextlib.ExitStack() as ends:
             upload = None if number is None else ends.enter_context(self._uploaded(number))
@@ -135,7 +138,7 @@ class FileCalls:
             answer = self.call_sql(text, parameters)
         if written:
             self._script = Written(download, files.sizes)
-        answer.statement = None                              # "run" would use the server's files
+        answer.statement = None  # "run" would use the server's files
         return answer
 
     def call_written(self) -> Answer:
@@ -149,6 +152,7 @@ class FileCalls:
         import pyarrow as pa
 
         from phantomdb.core.files.loading.load import load
+
         with self._uploaded(data) if isinstance(data, int) else contextlib.nullcontext(data) as source:
             return Done(load(self.session, table, pa.ipc.open_stream(source), columns, schema=schema))
 
@@ -157,17 +161,20 @@ class FileCalls:
         from phantomdb.core.files.detection.source import Form
         from phantomdb.core.files.importing import Import, Importer, Quiet
         from phantomdb.core.files.names import Name
+
         with self._uploaded(number) as file:
             path = system.path_of(file)
             task = Import(**{**job, "path": path, "form": Form(**job["form"]), "name": Name(*job["name"])})
             done = Importer(self._frontend("sql"), task, Quiet).run()
-        return Imported(done.rows, done.refused, done.created, [task.name.schema, task.name.name], list(done.notes),
-                        done.shown)
+        return Imported(
+            done.rows, done.refused, done.created, [task.name.schema, task.name.name], list(done.notes), done.shown
+        )
 
     def call_export(self, what: str, form: dict[str, Any]) -> Answer:
         """A table or a query, as `phantomdb export`."""
         from phantomdb.core.files.export import write_named
         from phantomdb.core.files.files import FileFormat
+
         sql = self._frontend("sql")
         with self._written() as (number, file):
             return Copied(write_named(sql, what, file, FileFormat(**form)), number)

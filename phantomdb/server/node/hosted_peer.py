@@ -4,6 +4,7 @@ The loop's thread runs what the conversation can answer at once. Two kinds of su
 thread for that: a commit, whose answer is held back until the disk has it (changes.py), and a change of a locked row,
 which runs again when the row is free (brief_waits.py). The connection is busy meanwhile.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -26,19 +27,20 @@ if TYPE_CHECKING:
 class HostedPeer(WirePeer):
     """Methods are for the loop's thread unless they say otherwise."""
 
-    _host: NodeHost                      # these two are set with the conversation
+    _host: NodeHost  # these two are set with the conversation
     _own_answer: Callable[[bytes], bytes | None]
 
     def __init__(self, server: ServerState, connection: socket.socket, origin: Origin, plugin: HostedFrontend) -> None:
         super().__init__(server, connection, origin, plugin)
         self._hosted = plugin
-        self._blocked: bytes | None = None                   # the request that waits for a row
+        self._blocked: bytes | None = None  # the request that waits for a row
         self._end_commit: Callable[[Exception | None], None] | None = None
-        self._held = b""                                     # the answer to that commit
+        self._held = b""  # the answer to that commit
 
     def _begin(self) -> Conversation:
         from phantomdb.server.node.hosting import NodeHost
         from phantomdb.server.node.plugins import HostedConversation
+
         self._host = NodeHost(self._server, self.client, self, is_encrypted=hasattr(self.connection, "cipher"))
         conversation = HostedConversation(self._host, self._hosted)
         self._own_answer = conversation.answer_at_once
@@ -59,7 +61,7 @@ class HostedPeer(WirePeer):
         return True
 
     def leave(self) -> None:
-        if self._end_commit is not None:                     # the commit goes on without its session
+        if self._end_commit is not None:  # the commit goes on without its session
             self._answer_commit(CommitUnknown())
         self.take_thread()
         super().leave()
@@ -100,7 +102,7 @@ class HostedPeer(WirePeer):
         try:
             if self._host.may_answer_at_once():
                 answer = self._own_answer(self._blocked)
-        except Exception:                # noqa: BLE001 - as in NodeServer: keep serving the others
+        except Exception:  # noqa: BLE001 - as in NodeServer: keep serving the others
             self._blocked = b""
             self.hang_up()
         if answer is not None:

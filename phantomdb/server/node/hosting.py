@@ -1,4 +1,5 @@
 """The server as a plug-in's conversation sees it: the Host of core/frontends/interfaces.py."""
+
 from __future__ import annotations
 
 import logging
@@ -26,8 +27,8 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 _KINDS = {"statement": Kind.STATEMENT, "transfer": Kind.TRANSFER, "control": Kind.CONTROL}
-AT_ONCE_WRITES_MAX = 1000                # of a transaction that the loop ends
-EXACT_LOCK_S, EXACT_STATEMENT_S = 1.0, 10.0              # shorter limits leave no time for a wait without a thread
+AT_ONCE_WRITES_MAX = 1000  # of a transaction that the loop ends
+EXACT_LOCK_S, EXACT_STATEMENT_S = 1.0, 10.0  # shorter limits leave no time for a wait without a thread
 _TERM_OVER = "the cluster's leader has changed, and what this session held is lost; connect again"
 log = logging.getLogger("phantomdb.server")
 
@@ -51,8 +52,8 @@ class NodeHost:
         self.file_bytes_max = server.admission.options.file_bytes_max
         self.ending: PhantomError | None = None
         self._keys, self._replica = server.admission.keys, server.database.store.replica
-        self._generation = -1                                # of the keys when the caller was last known
-        self._is_near = True                                 # False: a statement may have to ask another node
+        self._generation = -1  # of the keys when the caller was last known
+        self._is_near = True  # False: a statement may have to ask another node
         self._session: Session | None = None
         self._running: Cancellation | None = None
         # A cancellation also counts before and between the runs of one request, as in a batch or after a brief wait.
@@ -118,7 +119,7 @@ class NodeHost:
             return result
 
         session.within = self._running = running = Cancellation()
-        if client.is_closed or self.ending is not None or self._is_cancelled:    # interrupt() has come earlier
+        if client.is_closed or self.ending is not None or self._is_cancelled:  # interrupt() has come earlier
             running.cancel()
         try:
             return client.run(route, admitted, running, _KINDS[kind], self._may_hold_locks)
@@ -154,8 +155,12 @@ class NodeHost:
 
     def may_answer_at_once(self) -> bool:
         """Whether the caller's key is as it was at its last request, and this node has all commits."""
-        return self._generation == self._keys.generation and self._is_near and self.ending is None and (
-            self._replica is None or self._replica.strict_ts() > 0)
+        return (
+            self._generation == self._keys.generation
+            and self._is_near
+            and self.ending is None
+            and (self._replica is None or self._replica.strict_ts() > 0)
+        )
 
     def take_obstacle(self) -> Obstacle | None:
         """What a change has just met in answer_at_once(), if it may wait for that without a thread."""
@@ -163,8 +168,11 @@ class NodeHost:
         if session is None or session.all_rows is None:
             return None
         obstacle = session.all_rows.transaction.take_obstacle()
-        if obstacle is None or session.lock_timeout_s < EXACT_LOCK_S or (
-                session.statement_timeout_s or EXACT_STATEMENT_S) < EXACT_STATEMENT_S:
+        if (
+            obstacle is None
+            or session.lock_timeout_s < EXACT_LOCK_S
+            or (session.statement_timeout_s or EXACT_STATEMENT_S) < EXACT_STATEMENT_S
+        ):
             return None
         self.note_request(True)
         return obstacle
@@ -216,7 +224,7 @@ class NodeHost:
         if core is not None:
             end_commit(core, error is None)
             self._end_transaction()
-        if error is not None:                                # in place of NotLeader, which would tell of a rollback
+        if error is not None:  # in place of NotLeader, which would tell of a rollback
             self.ending = error if isinstance(error, PhantomError) else CommitUnknown()
             self._client.note("commit", self.ending.code, 0.0)
         done()
@@ -257,6 +265,6 @@ class NodeHost:
         self._forget_term()
         if self._session is not None:
             self._session.backend.close()
-            with suppress(PhantomError):                     # the database is closed
+            with suppress(PhantomError):  # the database is closed
                 self._session.close()
         self._client.set_in_transaction(False)

@@ -6,6 +6,7 @@
 A connection runs one call at a time; later calls wait in order, except for "cancel". A connection's first bytes tell
 which protocol it speaks: ours, PostgreSQL's or MongoDB's. The protocol of a plug-in has a port of its own.
 """
+
 from __future__ import annotations
 
 import contextlib
@@ -44,19 +45,20 @@ if TYPE_CHECKING:
     from phantomdb.server.cluster.database_host import DatabaseHost
     from phantomdb.server.keys import KeyRing
 
-STRANGERS_MAX = 1000                     # connections before hello; beyond that the oldest is closed
-GUESTS_MAX = 5000                        # connections that stay without a login; the same
-FAILURES_MAX = 100                       # rounds of the loop that fail in a row, after which the port counts as dead
-SENT_BYTES = 1 << 20                     # the send buffer, as far as the system allows
-FIRST_CLIENT_S = 10.0                    # for the program that started the server to connect
-REST_S = 0.5                             # between attempts to accept when file descriptors have run out
+STRANGERS_MAX = 1000  # connections before hello; beyond that the oldest is closed
+GUESTS_MAX = 5000  # connections that stay without a login; the same
+FAILURES_MAX = 100  # rounds of the loop that fail in a row, after which the port counts as dead
+SENT_BYTES = 1 << 20  # the send buffer, as far as the system allows
+FIRST_CLIENT_S = 10.0  # for the program that started the server to connect
+REST_S = 0.5  # between attempts to accept when file descriptors have run out
 _EXHAUSTED = (errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM)
-HOSTED = ("postgres",)                   # the frontends that the node port answers
-GREETINGS_MAX = 3                        # of a connection before its conversation
+HOSTED = ("postgres",)  # the frontends that the node port answers
+GREETINGS_MAX = 3  # of a connection before its conversation
 log = logging.getLogger("phantomdb.server")
 _TLS_HELLO = b"\x16\x03"
-_FAR = ("MongoDB's protocol needs TLS for other machines: phantomdb serve --certificate, and tls=true in the "
-        "client's URL")
+_FAR = (
+    "MongoDB's protocol needs TLS for other machines: phantomdb serve --certificate, and tls=true in the client's URL"
+)
 
 
 class NodeServer(ServerState):
@@ -64,14 +66,22 @@ class NodeServer(ServerState):
     need; `tls` is the same for the other protocols. `plugins` are further listening sockets, each for the protocol of a
     frontend. Without an `admission` the server has its own, with the API keys `keys` and the default limits."""
 
-    def __init__(self, database: Database, listeners: Sequence[socket.socket], keys: KeyRing | None = None,
-                 secret: bytes | None = None, host: DatabaseHost | None = None, tls: ssl.SSLContext | None = None, *,
-                 admission: Admission | None = None,
-                 plugins: Mapping[socket.socket, WireFrontend | HostedFrontend] | None = None) -> None:
+    def __init__(
+        self,
+        database: Database,
+        listeners: Sequence[socket.socket],
+        keys: KeyRing | None = None,
+        secret: bytes | None = None,
+        host: DatabaseHost | None = None,
+        tls: ssl.SSLContext | None = None,
+        *,
+        admission: Admission | None = None,
+        plugins: Mapping[socket.socket, WireFrontend | HostedFrontend] | None = None,
+    ) -> None:
         super().__init__(database, admission or Admission(keys=keys), secret, host, has_fast_path=bool(listeners))
         self._tls, self._plugins, self._owns_admission = tls, dict(plugins or {}), admission is None
         self._listeners = {listener.fileno(): listener for listener in (*listeners, *self._plugins)}
-        self.is_alive = True                                 # False: the loop has ended without being told to
+        self.is_alive = True  # False: the loop has ended without being told to
         self._peers: dict[int, Peer | WirePeer | _Newcomer] = {}
         self._thread: threading.Thread | None = None
         self._is_closing = False
@@ -80,8 +90,8 @@ class NodeServer(ServerState):
         self._eager_poll = EagerPoll(self._poller).poll if is_eager else self._poller.poll
         self._keys_may_differ = self.admission.keys.watch()
         self._has_served = False
-        self._rests_until_s = 0.0                            # no connections are accepted until then; 0: they are
-        self.empty_since: float | None = time.monotonic()    # when the last connection closed; None: some are open
+        self._rests_until_s = 0.0  # no connections are accepted until then; 0: they are
+        self.empty_since: float | None = time.monotonic()  # when the last connection closed; None: some are open
         for number, listener in self._listeners.items():
             listener.setblocking(False)
             self._poller.register(number, READABLE)
@@ -99,14 +109,14 @@ class NodeServer(ServerState):
 
     def run(self, linger_s: float | None = None) -> None:
         """Run until close(); with `linger_s`, until there has been no client for that long."""
-        forbid_disk_reads(True)                              # one client's disk read would stall all others
+        forbid_disk_reads(True)  # one client's disk read would stall all others
         thread.may_wait, self._loop_thread = False, threading.get_ident()
         try:
             self._run(linger_s)
         except BaseException:
             log.exception("a port has died")
             self.is_alive = False
-            for peer in list(self._peers.values()):          # or their transactions would keep their locks
+            for peer in list(self._peers.values()):  # or their transactions would keep their locks
                 self._drop(peer)
         finally:
             forbid_disk_reads(False)
@@ -124,7 +134,7 @@ class NodeServer(ServerState):
             try:
                 self._round(left_s)
                 failures = 0
-            except Exception:                                # a fault of ours, which must not end the port
+            except Exception:  # a fault of ours, which must not end the port
                 failures += 1
                 if failures == FAILURES_MAX:
                     raise
@@ -139,13 +149,13 @@ class NodeServer(ServerState):
             timeout_s = left_s if timeout_s is None else min(timeout_s, left_s)
         if self._tasks:
             events = self._poller.poll(0)
-        elif self.pool.is_idle and self.changes.is_idle:     # a busy thread needs the interpreter and a processor
+        elif self.pool.is_idle and self.changes.is_idle:  # a busy thread needs the interpreter and a processor
             events = self._eager_poll(timeout_s)
         else:
             events = self._poller.poll(timeout_s)
         try:
             if events and self._keys_may_differ():
-                self.admission.keys.look()                   # the fast path relies on it
+                self.admission.keys.look()  # the fast path relies on it
             for number, event in events:
                 peer = self._peers.get(number)
                 if peer is not None:
@@ -154,7 +164,7 @@ class NodeServer(ServerState):
                     self._accept(self._listeners[number])
                 elif number == self._woken_number:
                     self._woken.recv(RECEIVED_BYTES)
-                    events = [one for one in events if one[0] != number]     # it is no client
+                    events = [one for one in events if one[0] != number]  # it is no client
                 elif number == self.changes.woken:
                     self.changes.answer_many()
                 elif self.across_nodes is not None and number == self.across_nodes.woken:
@@ -204,7 +214,8 @@ class NodeServer(ServerState):
             self._thread.join()
         deadline = time.monotonic() + grace_s
         while time.monotonic() < deadline and any(
-                isinstance(peer, WirePeer) and peer.is_answering for peer in self._peers.values()):
+            isinstance(peer, WirePeer) and peer.is_answering for peer in self._peers.values()
+        ):
             self._run_tasks()
             self.brief_waits.expire()
             time.sleep(0.01)
@@ -227,9 +238,9 @@ class NodeServer(ServerState):
         try:
             connection, address = listener.accept()
         except OSError as error:
-            if error.errno in _EXHAUSTED:                    # otherwise the client has already left
+            if error.errno in _EXHAUSTED:  # otherwise the client has already left
                 log.warning("connection", extra={"facts": {"error": error.strerror, "connections": len(self._peers)}})
-                self._listen(False)                          # or this thread would spin on accept()
+                self._listen(False)  # or this thread would spin on accept()
             return
         try:
             origin = _origin(connection, address)
@@ -239,15 +250,17 @@ class NodeServer(ServerState):
             plugin = None if hosted else plugin
             if plugin is not None and self._tls is not None:
                 from phantomdb.server.node.encrypted import encrypted
+
                 connection = encrypted(connection, self._tls)
             self._poller.register(connection.fileno(), READABLE)
-        except OSError:                                      # the client has already left, or is another user
+        except OSError:  # the client has already left, or is another user
             connection.close()
             return
-        self._peers[connection.fileno()] = WirePeer(self, connection, origin, plugin) if plugin else _Newcomer(
-            connection, origin, hosted)
+        self._peers[connection.fileno()] = (
+            WirePeer(self, connection, origin, plugin) if plugin else _Newcomer(connection, origin, hosted)
+        )
         self.expect_hello(connection)
-        if plugin is not None:                               # its clients may connect long before they say anything
+        if plugin is not None:  # its clients may connect long before they say anything
             self.tolerate(connection)
         self.empty_since = None
 
@@ -262,13 +275,12 @@ class NodeServer(ServerState):
         try:
             if event & WRITABLE and not isinstance(peer, _Newcomer):
                 peer.flush()
-            if event & (READABLE | ENDED) and not (
-                    self._meet(peer) if isinstance(peer, _Newcomer) else peer.read()):
+            if event & (READABLE | ENDED) and not (self._meet(peer) if isinstance(peer, _Newcomer) else peer.read()):
                 self._drop(peer)
         except BlockingIOError:
             pass
         except Exception as error:
-            if not isinstance(error, OSError | PhantomError):        # otherwise the client is gone, or sent garbage
+            if not isinstance(error, OSError | PhantomError):  # otherwise the client is gone, or sent garbage
                 log.exception("connection")
             self._drop(self._peers.get(number, peer))
 
@@ -286,11 +298,15 @@ class NodeServer(ServerState):
             hosted = next((one for one in map(frontend, HOSTED) if one.recognizes(data)), None)
         if hosted is not None and len(data) < FIRST_BYTES:
             self._peers[number] = newcomer._replace(first=data)
-        elif hosted is not None and newcomer.greetings < GREETINGS_MAX and (
-                greeting := hosted.greet(data, offers_tls=self._tls is not None and not newcomer.is_encrypted)):
+        elif (
+            hosted is not None
+            and newcomer.greetings < GREETINGS_MAX
+            and (greeting := hosted.greet(data, offers_tls=self._tls is not None and not newcomer.is_encrypted))
+        ):
             newcomer.connection.send(greeting.answer)
             self._peers[number] = newcomer = newcomer._replace(
-                hosted=hosted, first=b"", greetings=newcomer.greetings + 1)
+                hosted=hosted, first=b"", greetings=newcomer.greetings + 1
+            )
             if greeting.starts_tls:
                 self._encrypt(newcomer)
         else:
@@ -301,8 +317,9 @@ class NodeServer(ServerState):
 
     def _encrypt(self, newcomer: _Newcomer) -> _Newcomer:
         from phantomdb.server.node.encrypted import encrypted
+
         assert self._tls is not None
-        self.admit(newcomer.connection)                      # the encrypted one takes its place
+        self.admit(newcomer.connection)  # the encrypted one takes its place
         newcomer = newcomer._replace(connection=encrypted(newcomer.connection, self._tls), is_encrypted=True)
         self._peers[newcomer.connection.fileno()] = newcomer
         self.expect_hello(newcomer.connection)
@@ -315,8 +332,9 @@ class NodeServer(ServerState):
             return HostedPeer(self, connection, origin, hosted)
         if is_greeting(data) and not is_encrypted:
             return Peer(self, connection, origin)
-        if origin.is_remote and not is_encrypted:            # before it sends its key
+        if origin.is_remote and not is_encrypted:  # before it sends its key
             from phantomdb.frontends.document.wire.messages import refused
+
             connection.send(refused(data, _FAR))
             raise PhantomError(_FAR)
         return WirePeer(self, connection, origin)
@@ -338,9 +356,9 @@ class _Newcomer(NamedTuple):
 
     connection: socket.socket
     origin: Origin
-    hosted: HostedFrontend | None = None                     # its protocol, if that is known
-    is_encrypted: bool = False                               # by TLS
-    first: bytes = b""                                       # too few to tell
+    hosted: HostedFrontend | None = None  # its protocol, if that is known
+    is_encrypted: bool = False  # by TLS
+    first: bytes = b""  # too few to tell
     greetings: int = 0
 
     def leave(self) -> None:
@@ -360,4 +378,5 @@ def _origin(connection: socket.socket, address: tuple[str, int] | str) -> Origin
 
 def _user() -> int:
     import os
+
     return os.geteuid()

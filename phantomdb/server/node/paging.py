@@ -1,4 +1,5 @@
 """Pages of results, bounded in rows and, roughly, in bytes."""
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
@@ -7,7 +8,7 @@ from typing import Any
 from phantomdb.protocol.values import packed
 
 PAGE_BYTES = 8 << 20
-SAMPLES = 8                              # items of a page that are encoded to estimate its size
+SAMPLES = 8  # items of a page that are encoded to estimate its size
 
 
 def paged(take: Callable[[int], list[Any]], count: int) -> tuple[list[Any], Iterator[list[Any]] | None]:
@@ -22,7 +23,7 @@ def paged(take: Callable[[int], list[Any]], count: int) -> tuple[list[Any], Iter
 def _pages(items: list[Any], take: Callable[[int], list[Any]], count: int) -> Iterator[list[Any]]:
     while items:
         size = _fitting(items)
-        yield from (items[start:start + size] for start in range(0, len(items), size))
+        yield from (items[start : start + size] for start in range(0, len(items), size))
         items = take(count)
 
 
@@ -30,8 +31,8 @@ def _fitting(items: list[Any]) -> int:
     """How many items like these a page takes."""
     if len(items) <= SAMPLES:
         return SAMPLES
-    samples = items[::len(items) // SAMPLES]
+    samples = items[:: len(items) // SAMPLES]
     try:
         return max(1, PAGE_BYTES * len(samples) // len(packed(samples)))
-    except (TypeError, ValueError):                          # encoding the answer reports it
+    except (TypeError, ValueError):  # encoding the answer reports it
         return len(items)

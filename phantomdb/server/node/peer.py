@@ -2,6 +2,7 @@
 
 As soon as the client is gone, for whatever reason, its session is rolled back and its locks are released.
 """
+
 from __future__ import annotations
 
 import threading
@@ -28,9 +29,9 @@ if TYPE_CHECKING:
     from phantomdb.server.admission.client import Origin
     from phantomdb.server.node.server_state import ServerState
 
-SEAL_BYTES = 64                          # that encryption adds to a message, at most
-WAITING_MAX = 10_000                     # calls that a client may send without waiting for answers
-WAITING_BYTES = 64 << 20                 # of such calls; beyond it reading pauses until half of them have run
+SEAL_BYTES = 64  # that encryption adds to a message, at most
+WAITING_MAX = 10_000  # calls that a client may send without waiting for answers
+WAITING_BYTES = 64 << 20  # of such calls; beyond it reading pauses until half of them have run
 _FAST_CALLS = ("run", "documents", "kv")
 
 
@@ -46,20 +47,28 @@ class Peer(Sender):
         self._is_greeted = False
         # The mutex guards what is below, too.
         self._waiting: deque[list[Any]] = deque()
-        self.fast = FastAnswers(self._frames, codec, connection.fileno(), self._mutex, self._unsent, self._waiting,
-                                  self._put, server.admission.keys)
+        self.fast = FastAnswers(
+            self._frames,
+            codec,
+            connection.fileno(),
+            self._mutex,
+            self._unsent,
+            self._waiting,
+            self._put,
+            server.admission.keys,
+        )
         if (replica := server.database.store.replica) is not None:
             self.fast.strict_ts = replica.strict_ts
-        self._handshake: curve.Server | None = None          # of an encrypted connection
+        self._handshake: curve.Server | None = None  # of an encrypted connection
         self._channel: curve.Channel | None = None
-        self._sealing = threading.Lock()                     # messages must be sent in the order they were sealed
+        self._sealing = threading.Lock()  # messages must be sent in the order they were sealed
         self.calls = Calls(server, self)
-        self._running: Any = None                            # number of the call that a thread works on
-        self._cancelled: list[Any] = []                      # numbers of waiting calls that were cancelled
-        self._sizes: deque[int] = deque()                    # sizes of the waiting calls, and their sum
+        self._running: Any = None  # number of the call that a thread works on
+        self._cancelled: list[Any] = []  # numbers of waiting calls that were cancelled
+        self._sizes: deque[int] = deque()  # sizes of the waiting calls, and their sum
         self._waiting_bytes = 0
-        self._is_stalled = False                             # waiting for the client to read its answers
-        self.send_bytes(frames.greeting(is_server=True)[:frames.VERSION_BYTES])     # ZeroMQ's own library waits for it
+        self._is_stalled = False  # waiting for the client to read its answers
+        self.send_bytes(frames.greeting(is_server=True)[: frames.VERSION_BYTES])  # ZeroMQ's own library waits for it
 
     # ---------------------------------------------------------------- reading
 
@@ -153,7 +162,7 @@ class Peer(Sender):
             with self._mutex:
                 if has_tick and not self._is_gone and fast.generation_checked == keys.generation:
                     answer = fast.answer_message(body, has_tick=True)
-        except PhantomError as error:                        # the call has run, and must not run again
+        except PhantomError as error:  # the call has run, and must not run again
             answer = packed([call[0], *self.calls.failed(error)])
         if answer is None:
             self.calls.placement.has_tick = has_tick
@@ -170,7 +179,7 @@ class Peer(Sender):
     def _greet(self, mechanism: bytes) -> None:
         """Raises CorruptionError if this mechanism is not accepted, after telling the client which one is."""
         accepted = gate.mechanism(mechanism, self._server.secret, is_remote=self.client.origin.is_remote)
-        self.send_bytes(frames.greeting(accepted, is_server=True)[frames.VERSION_BYTES:])
+        self.send_bytes(frames.greeting(accepted, is_server=True)[frames.VERSION_BYTES :])
         if accepted != mechanism:
             raise CorruptionError(f"this server requires the mechanism {accepted.decode()}")
         self._is_greeted = True
@@ -178,6 +187,7 @@ class Peer(Sender):
             self.send_bytes(frames.ready(b"ROUTER"))
         else:
             from phantomdb.protocol import curve
+
             assert self._server.secret is not None
             self._handshake = curve.Server(self._server.secret)
 
@@ -208,8 +218,11 @@ class Peer(Sender):
         """Called from any thread once the client has identified itself; it may now send larger messages."""
         self.message_bytes_max = self.client.limits.message_bytes or MESSAGE_BYTES_MAX
         # An encrypted message shows its number only if it is read whole.
-        self._frames.limit = self.message_bytes_max if self._handshake is None else SEAL_BYTES + max(
-            self.message_bytes_max, MESSAGE_BYTES_MAX)
+        self._frames.limit = (
+            self.message_bytes_max
+            if self._handshake is None
+            else SEAL_BYTES + max(self.message_bytes_max, MESSAGE_BYTES_MAX)
+        )
         if self.client.caller is None:
             self._server.tolerate(self.connection)
         else:
@@ -304,7 +317,7 @@ class Peer(Sender):
             message = self._message(self.answer(call))
             with self._sealing, self._mutex:
                 is_last, is_gone = not self._waiting or self._is_gone, self._is_gone
-                if is_last:                                  # first: the next call may come before _put() returns
+                if is_last:  # first: the next call may come before _put() returns
                     self.calls.after_call()
                     self.fast.is_busy, self._running = False, None
                 self._put(self._framed(message))
@@ -315,14 +328,14 @@ class Peer(Sender):
     def answer(self, call: list[Any]) -> list[Any]:
         try:
             return [call[0], *self.calls.run(call[1], call[2:], call[0])]
-        except BaseException as error:       # noqa: BLE001 - the client gets it
+        except BaseException as error:  # noqa: BLE001 - the client gets it
             return [call[0], *self.calls.failed(error)]
 
     @staticmethod
     def _message(answer: list[Any]) -> bytes:
         try:
             data = packed(answer)
-        except Exception as error:           # noqa: BLE001 - the client must get an answer, and later ones wait for it
+        except Exception as error:  # noqa: BLE001 - the client must get an answer, and later ones wait for it
             data = packed([answer[0], *Failure(described(error)).wire()])
         return data
 
@@ -331,7 +344,7 @@ class Peer(Sender):
     def leave(self) -> None:
         """The client is gone."""
         with self._mutex:
-            self._is_gone, self.fast.handle = True, -1       # another connection may get its number
+            self._is_gone, self.fast.handle = True, -1  # another connection may get its number
             self._waiting.clear()
             is_busy = self.fast.is_busy and not self._is_stalled
             if is_busy:

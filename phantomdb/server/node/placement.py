@@ -1,10 +1,11 @@
 """Whether a client's calls may run at this node, and the term with which its session ends.
 
-    hello has                  a follower
-    "unreachable": [...]       keeps the client if tables are spread, or if its leader is among these addresses
-    "read": "nearest"          keeps it, and goes on answering when the leader changes, unless the session holds a lock
-    neither                    sends it to the leader
+hello has                  a follower
+"unreachable": [...]       keeps the client if tables are spread, or if its leader is among these addresses
+"read": "nearest"          keeps it, and goes on answering when the leader changes, unless the session holds a lock
+neither                    sends it to the leader
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -24,12 +25,12 @@ class Placement:
         self._host, self._ended = host, ended
         self._reads_anywhere, self._max_staleness_s = False, 0.0
         self._unreachable: list[str] | None = None
-        self._term: Term | None = None                       # of the last call
-        self._forget_term: Callable[[], object] | None = None            # set once the session is bound to a term
+        self._term: Term | None = None  # of the last call
+        self._forget_term: Callable[[], object] | None = None  # set once the session is bound to a term
         self.bound_term: Term | None = None
-        self.is_loose = False                                # the last call had a term, and the session outlives it
-        self._changes_told = -1                              # see has_new_routes()
-        self.has_tick = False                                # one was taken for the next call after it had arrived
+        self.is_loose = False  # the last call had a term, and the session outlives it
+        self._changes_told = -1  # see has_new_routes()
+        self.has_tick = False  # one was taken for the next call after it had arrived
 
     def greet(self, greeting: dict[str, object]) -> None:
         staleness, unreachable = greeting.get("max_staleness_s") or 0, greeting.get("unreachable")
@@ -52,8 +53,16 @@ class Placement:
     def needs_only_tick(self) -> bool:
         """Whether a call of a session without locks may run at this follower once the node has a tick."""
         term, host = self._term, self._host
-        return (self._forget_term is not None and term is not None and term.is_remote and not term.is_over
-                and host is not None and host.failure is None and host.member is not None and host.member.is_sound)
+        return (
+            self._forget_term is not None
+            and term is not None
+            and term.is_remote
+            and not term.is_over
+            and host is not None
+            and host.failure is None
+            and host.member is not None
+            and host.member.is_sound
+        )
 
     def require(self) -> None:
         """Called before each call. Raises NotLeader."""
@@ -67,13 +76,15 @@ class Placement:
             return
         is_bound = self._forget_term is not None
         term = self._term = host.require(
-            reads_anywhere=self._reads_anywhere, max_staleness_s=self._max_staleness_s,
-            needs_leader=not is_bound and (unreachable is None or not member.keeps(unreachable)))
+            reads_anywhere=self._reads_anywhere,
+            max_staleness_s=self._max_staleness_s,
+            needs_leader=not is_bound and (unreachable is None or not member.keeps(unreachable)),
+        )
         if is_bound or term is None:
             return
         if term.is_remote and self._reads_anywhere:
             self.is_loose = True
-        elif term.is_remote and not member.keeps(unreachable or ()):     # another leader was elected meanwhile
+        elif term.is_remote and not member.keeps(unreachable or ()):  # another leader was elected meanwhile
             raise member.elsewhere()
         else:
             self.bind()

@@ -1,4 +1,5 @@
 """The protocol of a plug-in (docs/frontends.md), with the admission added to it."""
+
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
@@ -29,17 +30,18 @@ class PluginConversation:
         self._server, self._client, self._plugin = server, client, plugin
         self._connection: Connection | None = None
         self._sessions: list[Session] = []
-        self._running = Cancellation()                       # of the request that runs
+        self._running = Cancellation()  # of the request that runs
         self._term: Term | None = None
         self._forget_term: Callable[[], object] = lambda: None
         self.is_open, self.pending_bytes = True, 0
 
     def receive(self, data: bytes) -> bytes:
         self._running = Cancellation()
-        if self._client.is_closed:                           # interrupt() may have met the earlier cancellation
+        if self._client.is_closed:  # interrupt() may have met the earlier cancellation
             self._running.cancel()
-        answer = self._client.run("request", lambda: self._answer(data), self._running,
-                                  may_hold_locks=self._may_hold_locks)
+        answer = self._client.run(
+            "request", lambda: self._answer(data), self._running, may_hold_locks=self._may_hold_locks
+        )
         self.pending_bytes = 0 if answer else self.pending_bytes + len(data)
         return answer
 
@@ -97,7 +99,7 @@ class HostedConversation:
     def __init__(self, host: NodeHost, plugin: HostedFrontend) -> None:
         self._host, self._own = host, plugin.converse(host)
         self.refusal, self.interrupt = self._own.refusal, host.interrupt
-        self.answer_at_once = self._own.answer_at_once       # hosted_peer.py asks the host first
+        self.answer_at_once = self._own.answer_at_once  # hosted_peer.py asks the host first
         self.is_open = True
 
     @property

@@ -4,14 +4,15 @@ To sleep and be woken costs more than a read by key, several times more in a vir
 each other closely, the loop asks again for a moment before it sleeps. Each time that this is in vain, it sleeps at once
 for twice as many rounds.
 """
+
 from __future__ import annotations
 
 from time import perf_counter
 
 from phantomdb.core.support.events import Poller
 
-EAGER_S = 0.0001                         # for how long it asks again
-PASSED_MAX = 255                         # rounds in which it does not
+EAGER_S = 0.0001  # for how long it asks again
+PASSED_MAX = 255  # rounds in which it does not
 
 
 class EagerPoll:
@@ -24,7 +25,7 @@ class EagerPoll:
         if self._to_pass:
             self._to_pass -= 1
             return self._poll(timeout_s)
-        if events := self._poll(0):                          # which tells nothing of whether asking again pays
+        if events := self._poll(0):  # which tells nothing of whether asking again pays
             return events
         until_s = perf_counter() + EAGER_S
         while perf_counter() < until_s:

@@ -11,6 +11,7 @@ with the same session and resends its unanswered calls; a call that has a receip
 A transaction that writes only to spread tables puts its receipt beside one of its rows, so that it needs no further
 group:  s|S|tree.
 """
+
 from __future__ import annotations
 
 import hashlib
@@ -34,12 +35,12 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.term import Term
     from phantomdb.core.storage.transactions import KeyTransaction
 
-PREFIX = 0x72                            # b"r", of their keys in the store
-SPREAD_PREFIX = 0x73                     # b"s", of those in groups
+PREFIX = 0x72  # b"r", of their keys in the store
+SPREAD_PREFIX = 0x73  # b"s", of those in groups
 SESSION_BYTES = 16
-WINDOW_MAX = 100                         # unanswered calls that a client may have to repeat
-ANSWER_BYTES_MAX = 1 << 16               # a longer one is not kept
-RETRY_TIMEOUT_S = 10.0                   # the same as for a single statement
+WINDOW_MAX = 100  # unanswered calls that a client may have to repeat
+ANSWER_BYTES_MAX = 1 << 16  # a longer one is not kept
+RETRY_TIMEOUT_S = 10.0  # the same as for a single statement
 
 
 class Receipts:
@@ -49,8 +50,9 @@ class Receipts:
 
     answer_bytes_max = ANSWER_BYTES_MAX
 
-    def __init__(self, database: Database, session: Session, identity: bytes, window: int = 1, *,
-                 fence: bytes | None = None) -> None:
+    def __init__(
+        self, database: Database, session: Session, identity: bytes, window: int = 1, *, fence: bytes | None = None
+    ) -> None:
         require_identity(identity)
         if not 0 < window <= WINDOW_MAX:
             raise InvalidArgument(f"a session has a window of 1 to {WINDOW_MAX} calls")
@@ -62,12 +64,15 @@ class Receipts:
         rows += [row for keys in spread if fence for _, row in keys.scan(identity, fence_key(identity))]
         self._answers: dict[int, Wire | None] = {
             number: answer if answer is None else tuple(answer)
-            for row in rows if row is not None for number, _, answer in [unpacked(row)]}
-        self.term: Term | None = None                        # with which the session ends
-        self._number = 0                                     # of the call that runs
+            for row in rows
+            if row is not None
+            for number, _, answer in [unpacked(row)]
+        }
+        self.term: Term | None = None  # with which the session ends
+        self._number = 0  # of the call that runs
         self._pending: KeyTransaction | TransactionCore | None = None
-        self._is_split = False                               # the call has made several transactions
-        self._conflict: RetryableConflict | None = None      # nothing of the call is committed: it may run again
+        self._is_split = False  # the call has made several transactions
+        self._conflict: RetryableConflict | None = None  # nothing of the call is committed: it may run again
 
     @property
     def newest(self) -> int:
@@ -101,8 +106,9 @@ class Receipts:
         finally:
             session.commits, session.is_repeated = None, False
 
-    def _repeat(self, conflict: RetryableConflict, work: Callable[[], Wire], failed: Callable[[BaseException], Wire]
-                ) -> Wire:
+    def _repeat(
+        self, conflict: RetryableConflict, work: Callable[[], Wire], failed: Callable[[BaseException], Wire]
+    ) -> Wire:
         session = self._session
         tries, session.is_repeated = Tries(RETRY_TIMEOUT_S, session.lock_timeout_s), True
         while True:
@@ -123,7 +129,7 @@ class Receipts:
         except BaseException as error:
             if self._pending is None:
                 raise
-            answer = failed(error)                           # some of its writes took effect all the same
+            answer = failed(error)  # some of its writes took effect all the same
         if self._pending is not None:
             try:
                 data = packed(answer)
@@ -149,18 +155,18 @@ class Receipts:
 
     def _write(self, transaction: KeyTransaction | TransactionCore, answer: bytes | None) -> None:
         if answer is None or len(answer) > self.answer_bytes_max:
-            answer = b"\xc0"                                 # MessagePack's nil
+            answer = b"\xc0"  # MessagePack's nil
         self._put(transaction, answer)
 
     def _put(self, transaction: KeyTransaction | TransactionCore, answer: bytes) -> None:
         core = _core(transaction)
         root = TransactionKeySpace(core, PREFIX)
-        if self.term is not None and self.term.is_over:      # the transaction may have begun in the next
+        if self.term is not None and self.term.is_over:  # the transaction may have begun in the next
             raise NotLeader
         if self._fence_key is not None:
-            if root.get_validated(self._fence_key) not in (None, self._fence):       # an old one may have been swept
+            if root.get_validated(self._fence_key) not in (None, self._fence):  # an old one may have been swept
                 raise NotLeader("this session has gone on at another node")
-            if getattr(transaction, "settles", False):       # a claim on a key that was read only forbids deleting it
+            if getattr(transaction, "settles", False):  # a claim on a key that was read only forbids deleting it
                 root.cover(self._fence_key, self._fence_key + b"\0", True)
         key, row = self._key(self._number), _row(self._number, int(time.time()), answer)
         if (tree := core.written_tree()) < 0:
@@ -180,8 +186,7 @@ class Receipts:
             self._is_split = True
             self._commit(None)
 
-    def take(self, transaction: KeyTransaction | TransactionCore, *, is_all: bool,
-             answer: Wire | None = None) -> bool:
+    def take(self, transaction: KeyTransaction | TransactionCore, *, is_all: bool, answer: Wire | None = None) -> bool:
         """Pass `answer` if it is already known."""
         if not _core(transaction).write_count:
             return False
@@ -201,7 +206,7 @@ class DriverReceipts(Receipts):
     def __init__(self, database: Database, session: Session, identity: bytes, answer_bytes_max: int) -> None:
         super().__init__(database, session, identity)
         self.answer_bytes_max = answer_bytes_max
-        self._written: set[bytes] = set()                    # a call may make several transactions
+        self._written: set[bytes] = set()  # a call may make several transactions
 
     def _put(self, transaction: KeyTransaction | TransactionCore, answer: bytes) -> None:
         key, root = self._key(self._number), TransactionKeySpace(_core(transaction), PREFIX)
@@ -209,7 +214,7 @@ class DriverReceipts(Receipts):
             row = root.get_validated(key)
             if row is not None and row not in self._written and head(row)[0] >= self._number:
                 raise CommitUnknown("another node has run this write meanwhile")
-        row = _row(self._number, time.time(), answer)        # the fraction tells it from another node's
+        row = _row(self._number, time.time(), answer)  # the fraction tells it from another node's
         self._written.add(row)
         root.put(key, row)
 
@@ -221,7 +226,7 @@ class TokenReceipt:
     def __init__(self, token: str, session: Session | None = None) -> None:
         self._key = hashlib.sha256(token.encode()).digest()[:SESSION_BYTES] + b"\0"
         self._session = session
-        self.is_taken = self.is_written = False              # its commit has begun; and has the receipt in it
+        self.is_taken = self.is_written = False  # its commit has begun; and has the receipt in it
 
     def is_there(self, database: Database) -> bool:
         return KeySpace(database.store.engine, PREFIX).get(self._key) is not None
@@ -231,8 +236,7 @@ class TokenReceipt:
         if self._session is not None and not self._session.in_transaction:
             self._session.commits = None
 
-    def take(self, transaction: KeyTransaction | TransactionCore, *, is_all: bool,
-             answer: Wire | None = None) -> bool:
+    def take(self, transaction: KeyTransaction | TransactionCore, *, is_all: bool, answer: Wire | None = None) -> bool:
         """Called before the commit. Returns False, so the caller commits."""
         self.is_taken = True
         if _core(transaction).write_count:
@@ -288,4 +292,4 @@ def head(row: bytes) -> tuple[int, float]:
 
 def _core(transaction: KeyTransaction | TransactionCore) -> TransactionCore:
     core: Any = getattr(transaction, "core", transaction)
-    return core                                              # type: ignore[no-any-return]
+    return core  # type: ignore[no-any-return]

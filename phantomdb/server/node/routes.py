@@ -1,4 +1,5 @@
 """What tells a client where rows lie (client/routes.py)."""
+
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
@@ -15,6 +16,7 @@ if TYPE_CHECKING:
 def of_statement(sql: SqlSession, text: str, parameters: list[Any]) -> Route | None:
     """Only a fast statement that takes no value of a sequence is certain to leave nothing in its session."""
     from phantomdb.frontends.sql.syntax.parse import split
+
     fast = sql.known(text, parameters)
     if not (type(fast) is FastRead or (type(fast) is FastChange and not fast.takes_numbers)):
         return None
@@ -24,6 +26,7 @@ def of_statement(sql: SqlSession, text: str, parameters: list[Any]) -> Route | N
 def of_collection(session: Session, name: str) -> Route | None:
     """Its only parameter is the _id."""
     from phantomdb.frontends.document.storage.names import find
+
     table = find(session, session.catalog, name)
     if table is None or not table.is_flexible or not is_routed(table) or table.spread_by != table.primary_key:
         return None

@@ -3,6 +3,7 @@
 However many there are, they are parts of two temporary files: the upload has those that are read, the output those that
 are written. A COPY that reads what an earlier one has written gets that.
 """
+
 from __future__ import annotations
 
 import io
@@ -27,7 +28,7 @@ class _Part(io.RawIOBase):
     def readinto(self, buffer: Any) -> int:
         self._file.seek(self._at)
         data = self._file.read(min(len(buffer), self._stop - self._at))
-        buffer[:len(data)] = data
+        buffer[: len(data)] = data
         self._at += len(data)
         return len(data)
 
@@ -36,12 +37,18 @@ class ScriptFiles:
     """`sizes` has the path and bytes of each part of the upload; `written` the paths that the client expects. Raises
     InvalidArgument."""
 
-    def __init__(self, upload: IO[bytes] | None, sizes: Iterable[tuple[str, int]], output: IO[bytes] | None,
-                 written: Iterable[str], temporary: Callable[[], IO[bytes]]) -> None:
+    def __init__(
+        self,
+        upload: IO[bytes] | None,
+        sizes: Iterable[tuple[str, int]],
+        output: IO[bytes] | None,
+        written: Iterable[str],
+        temporary: Callable[[], IO[bytes]],
+    ) -> None:
         self._output, self._written, self._temporary = output, frozenset(written), temporary
-        self._parts: dict[str, tuple[IO[bytes], int, int]] = {}          # by path: file, start and size
-        self._open: tuple[str, IO[bytes]] | None = None      # being written; some formats need a file of their own
-        self.sizes: list[tuple[str, int]] = []               # of the parts of the output
+        self._parts: dict[str, tuple[IO[bytes], int, int]] = {}  # by path: file, start and size
+        self._open: tuple[str, IO[bytes]] | None = None  # being written; some formats need a file of their own
+        self.sizes: list[tuple[str, int]] = []  # of the parts of the output
         start = 0
         for path, size in sizes:
             if upload is None or type(size) is not int or size < 0:

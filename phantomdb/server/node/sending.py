@@ -1,4 +1,5 @@
 """A connection's output: sent at once as far as the socket takes it, and the rest when the client has read."""
+
 from __future__ import annotations
 
 import contextlib
@@ -9,10 +10,10 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from phantomdb.server.node.server_state import ServerState
 
-RECEIVED_BYTES = 1 << 16                 # at a time
-STRANGER_BYTES_MAX = 1 << 16             # of a message before its client has logged in
-UNREAD_BYTES = 16 << 20                  # of answers; beyond it no call begins until the client has read half
-UNSENT_BYTES_MAX = 1 << 30               # answers that a client may leave unread
+RECEIVED_BYTES = 1 << 16  # at a time
+STRANGER_BYTES_MAX = 1 << 16  # of a message before its client has logged in
+UNREAD_BYTES = 16 << 20  # of answers; beyond it no call begins until the client has read half
+UNSENT_BYTES_MAX = 1 << 30  # answers that a client may leave unread
 
 
 class Sender:
@@ -20,10 +21,10 @@ class Sender:
 
     def __init__(self, server: ServerState, connection: socket.socket) -> None:
         self._server, self.connection = server, connection
-        self._mutex = threading.Lock()                       # guards what is below
+        self._mutex = threading.Lock()  # guards what is below
         self._unsent = bytearray()
         self._is_gone = False
-        self.is_paused = False                               # the loop does not read the connection
+        self.is_paused = False  # the loop does not read the connection
 
     @property
     def has_unsent(self) -> bool:
@@ -46,7 +47,7 @@ class Sender:
 
     def hang_up(self) -> None:
         """Ends the connection; the loop notices. TLS is bypassed, whose shutdown() is for the reading thread."""
-        with contextlib.suppress(OSError):                   # it has ended already
+        with contextlib.suppress(OSError):  # it has ended already
             socket.socket.shutdown(self.connection, socket.SHUT_RDWR)
 
     def end_output(self) -> None:
@@ -66,7 +67,7 @@ class Sender:
         if not self._unsent:
             try:
                 sent = self.connection.send(data)
-            except OSError:                                  # the loop notices if the client is gone
+            except OSError:  # the loop notices if the client is gone
                 sent = 0
             if sent == len(data):
                 return

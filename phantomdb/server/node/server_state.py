@@ -1,4 +1,5 @@
 """What the connections of one server share, and what they may ask of its loop (loop.py)."""
+
 from __future__ import annotations
 
 import contextlib
@@ -21,16 +22,23 @@ if TYPE_CHECKING:
     from phantomdb.server.cluster.database_host import DatabaseHost
     from phantomdb.server.node.across_nodes import AcrossNodes
 
-STRANGER_S = 10.0                        # the time to say hello
+STRANGER_S = 10.0  # the time to say hello
 
 
 class ServerState:
     """The base of NodeServer. Any thread may call its methods."""
 
-    def __init__(self, database: Database, admission: Admission, secret: bytes | None, host: DatabaseHost | None, *,
-                 has_fast_path: bool) -> None:
-        self.host = host                                     # set if the server may join a cluster
-        self.secret = secret                                 # for encrypted connections; without it there are none
+    def __init__(
+        self,
+        database: Database,
+        admission: Admission,
+        secret: bytes | None,
+        host: DatabaseHost | None,
+        *,
+        has_fast_path: bool,
+    ) -> None:
+        self.host = host  # set if the server may join a cluster
+        self.secret = secret  # for encrypted connections; without it there are none
         self.database, self.admission, self.sessions = database, admission, Sessions(database)
         self.pool = Workers("phantomdb-call")
         self.submit = self.pool.submit
@@ -39,16 +47,17 @@ class ServerState:
         self.across_nodes: AcrossNodes | None = None
         if member is not None and has_fast_path:
             from phantomdb.server.node import across_nodes  # it loads the cluster's modules
+
             self.across_nodes = across_nodes.AcrossNodes(member)
         self.brief_waits = BriefWaits(self.soon)
         self._poller = new_poller()
         self._waker, self._woken = socket.socketpair()
         self._waker.setblocking(False)
-        self._tasks: deque[Callable[[], object]] = deque()   # of soon()
+        self._tasks: deque[Callable[[], object]] = deque()  # of soon()
         self._loop_thread = 0
-        self._mutex = threading.Lock()                       # guards the next two; in both the oldest is first
-        self._strangers: dict[socket.socket, float] = {}     # deadline for each pending hello
-        self._guests: dict[socket.socket, None] = {}         # may stay without a login, as a driver's monitor does
+        self._mutex = threading.Lock()  # guards the next two; in both the oldest is first
+        self._strangers: dict[socket.socket, float] = {}  # deadline for each pending hello
+        self._guests: dict[socket.socket, None] = {}  # may stay without a login, as a driver's monitor does
 
     def soon(self, task: Callable[[], object]) -> None:
         """Has the loop call `task` at the end of a round. It never blocks."""
@@ -57,7 +66,7 @@ class ServerState:
             self._wake()
 
     def _wake(self) -> None:
-        with contextlib.suppress(OSError):                   # it is closed, or has enough to read
+        with contextlib.suppress(OSError):  # it is closed, or has enough to read
             self._waker.send(b"x")
 
     def admit(self, connection: socket.socket) -> None:

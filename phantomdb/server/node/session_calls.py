@@ -1,4 +1,5 @@
 """A connection's session and its transaction, which both the general path (calls.py) and the fast path use."""
+
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
@@ -18,7 +19,7 @@ if TYPE_CHECKING:
     from phantomdb.server.admission.client import Client
     from phantomdb.server.node.receipts import Receipts
 
-COLLECTIONS_MAX = 1000                   # cached by one connection
+COLLECTIONS_MAX = 1000  # cached by one connection
 # Plain numbers, because operators of enums are slow.
 _IN_TRANSACTION, _FAILED, _HOLDS_STATE = State.IN_TRANSACTION.value, State.FAILED.value, State.HOLDS_STATE.value
 _HOLDS_AFTER_END, _HOLDS_AFTER_COMMIT = State.HOLDS_AFTER_END.value, State.HOLDS_AFTER_COMMIT.value
@@ -31,16 +32,16 @@ class SessionCalls(FileCalls):
         super().__init__()
         self.database, self.client = database, client
         self._session: Session | None = None
-        self._inner: Session | None = None                   # of the last transaction
+        self._inner: Session | None = None  # of the last transaction
         # The fast path leaves nothing in a session but sequence values, so the next transaction may have the same one.
-        self._is_inner_used = False                          # by the general path
-        self._savepoints: list[Savepoint] = []               # of that one, by their marks from 1
+        self._is_inner_used = False  # by the general path
+        self._savepoints: list[Savepoint] = []  # of that one, by their marks from 1
         self.sql: Any = None
-        self._version = 1                                    # of the protocol, as hello has agreed
+        self._version = 1  # of the protocol, as hello has agreed
         self.transaction: Transaction | None = None
-        self.collections: Bounded[str, Any] = Bounded(COLLECTIONS_MAX)       # for use outside transactions
-        self._interruption = Cancellation()                  # of the call that runs
-        self.generation_checked = 0                          # of the keys, at the last check of its key
+        self.collections: Bounded[str, Any] = Bounded(COLLECTIONS_MAX)  # for use outside transactions
+        self._interruption = Cancellation()  # of the call that runs
+        self.generation_checked = 0  # of the keys, at the last check of its key
         self.receipts: Receipts | None = None
 
     @property
@@ -89,8 +90,9 @@ class SessionCalls(FileCalls):
             self.call_rollback()
             self.session.rollback()
             if self.receipts is not None and self.receipts.has_split(number):
-                raise LimitExceeded(f"the text has committed changes, but its last transaction was rolled back: {error}"
-                                    ) from None
+                raise LimitExceeded(
+                    f"the text has committed changes, but its last transaction was rolled back: {error}"
+                ) from None
             raise
 
     def call_begin(self, isolation: str = "serializable", turn: int | None = None, holds: bool = False) -> Done:
@@ -102,17 +104,17 @@ class SessionCalls(FileCalls):
             turn, holds = None, False
         if self.transaction is not None:
             raise InvalidArgument("this connection already has a transaction; end it first")
-        transaction = self.database.transaction(isolation=isolation)         # type: ignore[arg-type]
+        transaction = self.database.transaction(isolation=isolation)  # type: ignore[arg-type]
         inner = self._inner
         if inner is None or self._is_inner_used or inner.sequence_values:
             inner = self._inner = self.database.session(session.name, *session.login, session.settings.get(CLAIMS))
-            if session.role != session.login[1]:             # after SET ROLE
+            if session.role != session.login[1]:  # after SET ROLE
                 inner.take_identity(session)
             inner.backend = session.backend.shared_with(inner)
-        inner.within, self._is_inner_used = self._interruption, turn is not None     # it may wait for its turn
+        inner.within, self._is_inner_used = self._interruption, turn is not None  # it may wait for its turn
         transaction.use(inner)
         self.transaction, self._savepoints = transaction, []
-        if turn is not None and session.may_write:           # a reader meets no conflict, and may take no lock
+        if turn is not None and session.may_write:  # a reader meets no conflict, and may take no lock
             try:
                 transaction.sql("SELECT pg_advisory_xact_lock(?)", [turn])
             except BaseException:

@@ -4,6 +4,7 @@ A session that reconnects must not have anything committed behind its back. On o
 and waits for that one's call. In a cluster that connection may be at any node, even one that is cut off. So the session
 also puts a new value into its *fence*, a row that each of its commits validates (receipts.py).
 """
+
 from __future__ import annotations
 
 import contextlib
@@ -25,9 +26,9 @@ if TYPE_CHECKING:
     from phantomdb.core.database import Database
 
 KEPT_S = 24 * 3600
-SWEEP_S = 3600                           # between removals of old receipts
-SWEPT = 1000                             # rows in one transaction
-FENCE_TIMEOUT_S = 30.0                   # for the call of an earlier connection to end
+SWEEP_S = 3600  # between removals of old receipts
+SWEPT = 1000  # rows in one transaction
+FENCE_TIMEOUT_S = 30.0  # for the call of an earlier connection to end
 
 
 class Holder(Protocol):
@@ -42,8 +43,8 @@ class Sessions:
     def __init__(self, database: Database) -> None:
         self._database = database
         self._mutex = threading.Lock()
-        self._holders: dict[bytes, tuple[Holder, threading.Lock]] = {}   # the lock is released when it leaves
-        self._next_sweep_s = 0.0                             # sweep soon, since a shared folder's server is short-lived
+        self._holders: dict[bytes, tuple[Holder, threading.Lock]] = {}  # the lock is released when it leaves
+        self._next_sweep_s = 0.0  # sweep soon, since a shared folder's server is short-lived
 
     def enter(self, identity: bytes, holder: Holder) -> None:
         """Raises PhantomError if the call of an earlier connection does not end."""
@@ -68,10 +69,10 @@ class Sessions:
     @staticmethod
     def _end(holder: Holder, ended: threading.Lock) -> None:
         with contextlib.suppress(OSError):
-            holder.connection.shutdown(socket.SHUT_RDWR)     # the loop notices
+            holder.connection.shutdown(socket.SHUT_RDWR)  # the loop notices
         if not ended.acquire(timeout=FENCE_TIMEOUT_S):
             raise PhantomError("a call of an earlier connection of this session still runs")
-        ended.release()                                      # others may wait for the same
+        ended.release()  # others may wait for the same
 
     def fence(self, identity: bytes) -> bytes | None:
         """From now on no earlier connection of this session commits anything, at any node. Returns the new row; None
@@ -80,8 +81,10 @@ class Sessions:
             return None
         require_identity(identity)
         row = packed([0, int(time.time()), os.urandom(8)])
-        self._database.run(lambda transaction: TransactionKeySpace(transaction.core, PREFIX).put(
-            fence_key(identity), row), timeout_s=FENCE_TIMEOUT_S)
+        self._database.run(
+            lambda transaction: TransactionKeySpace(transaction.core, PREFIX).put(fence_key(identity), row),
+            timeout_s=FENCE_TIMEOUT_S,
+        )
         return row
 
     def outcome(self, identity: bytes, number: int, asking: Holder) -> int | None:
@@ -104,8 +107,9 @@ class Sessions:
 
     def _committed(self, keys: KeySpace, key: bytes) -> int:
         now = self._database.timestamp
-        return bisect_left(range(now + 1), True, key=lambda timestamp: not keys.changed_since(
-            timestamp, key, key + b"\0"))
+        return bisect_left(
+            range(now + 1), True, key=lambda timestamp: not keys.changed_since(timestamp, key, key + b"\0")
+        )
 
     @property
     def is_sweep_due(self) -> bool:
@@ -114,7 +118,7 @@ class Sessions:
     def sweep(self) -> None:
         """Removes old receipts."""
         self._next_sweep_s = time.monotonic() + SWEEP_S
-        with contextlib.suppress(GroupUnavailable, NotLeader, SnapshotTooOld):       # the next sweep goes on
+        with contextlib.suppress(GroupUnavailable, NotLeader, SnapshotTooOld):  # the next sweep goes on
             self._sweep(time.time() - KEPT_S)
 
     def _sweep(self, oldest: float) -> None:
@@ -123,6 +127,6 @@ class Sessions:
             for start in range(0, len(old), SWEPT):
                 with contextlib.suppress(RetryableConflict), self._database.transaction() as transaction:
                     keys = TransactionKeySpace(transaction.core, prefix)
-                    for key in old[start:start + SWEPT]:
+                    for key in old[start : start + SWEPT]:
                         if (row := keys.get(key)) is not None and head(row)[1] < oldest:
                             keys.delete(key)

@@ -6,6 +6,7 @@ It talks to the program that started it in lines, on its standard files:
     <- idle                               it holds nothing now, and ends with that program or after a minute
     -> create, or open                    that program connects again, which spares it the start of an interpreter
 """
+
 from __future__ import annotations
 
 import contextlib
@@ -26,17 +27,18 @@ from phantomdb.protocol.errors import described
 from phantomdb.protocol.sockets import SOCKET_NAME, short
 
 IDLE_S = 60.0
-WATCH_S = 0.1                            # between looks at the folder and the installation
+WATCH_S = 0.1  # between looks at the folder and the installation
 
 
 def main() -> None:
     from phantomdb.server.listening import take_all_files
+
     folder, request = sys.argv[1], sys.argv[2] if len(sys.argv) > 2 else "create"
     starter, installation = _Starter(), _Installation()
     sys.meta_path.insert(0, installation)
     take_all_files()
     os.umask(0o077)
-    signal.signal(signal.SIGINT, signal.SIG_IGN)             # Ctrl-C is for the program that started it
+    signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C is for the program that started it
     while request and _serve(folder, request == "create", starter, installation):
         gc.collect()
         request = starter.listen(IDLE_S)
@@ -47,12 +49,13 @@ def _serve(folder: str, creates: bool, starter: _Starter, installation: _Install
     from phantomdb.core.database import Database
     from phantomdb.core.options import Options
     from phantomdb.server.node.loop import NodeServer
+
     path = os.path.join(folder, SOCKET_NAME)
     with contextlib.ExitStack() as stack:
         try:
             database = stack.enter_context(Database(folder, Options(create=creates)))
             listener = stack.enter_context(listening(path))
-        except BaseException as error:       # noqa: BLE001 - reported to the program that started this process
+        except BaseException as error:  # noqa: BLE001 - reported to the program that started this process
             starter.say(msgspec.json.encode(described(error)))
             return False
         server, own = NodeServer(database, [listener]), _identity(path)
@@ -69,7 +72,7 @@ def _serve(folder: str, creates: bool, starter: _Starter, installation: _Install
             server.run(linger_s=0.0)
         # The announcement comes first, so that whoever finds no server waits for the lock.
         database.store.announce_close()
-        with contextlib.suppress(StorageError):              # the store finds its own folder under any name, or none
+        with contextlib.suppress(StorageError):  # the store finds its own folder under any name, or none
             database.store.file_system.unlink(database.store.path(SOCKET_NAME))
         listener.close()
         if not dismissed.is_set():
@@ -112,7 +115,7 @@ class _Installation:
         self._files = self._look()
 
     def _look(self) -> list[tuple[int, int]]:
-        with contextlib.suppress(OSError):                   # our package and another, which may lie elsewhere
+        with contextlib.suppress(OSError):  # our package and another, which may lie elsewhere
             return [(status.st_ino, status.st_mtime_ns) for status in map(os.stat, (__file__, msgspec.__file__))]
         return []
 
@@ -137,7 +140,7 @@ class _Starter:
         with open(os.devnull, "r+b") as nothing:
             for number in (0, 1, 2):
                 os.dup2(nothing.fileno(), number)
-        with contextlib.suppress(OSError):                   # it has ended
+        with contextlib.suppress(OSError):  # it has ended
             os.write(self._output, line + b"\n")
 
     def listen(self, timeout_s: float) -> str:
@@ -156,7 +159,7 @@ def removed_at_end(path: str) -> Iterator[None]:
         yield
     finally:
         with contextlib.suppress(FileNotFoundError):
-            if os.stat(path).st_ino == own:                  # otherwise the folder was removed and recreated
+            if os.stat(path).st_ino == own:  # otherwise the folder was removed and recreated
                 os.unlink(path)
 
 
@@ -165,8 +168,8 @@ def listening(path: str) -> socket.socket:
     listener = socket.socket(socket.AF_UNIX)
     try:
         with contextlib.suppress(FileNotFoundError):
-            os.unlink(path)                                  # left by a killed server: we hold the lock
-        before = os.umask(0o077)                             # other users are not let in
+            os.unlink(path)  # left by a killed server: we hold the lock
+        before = os.umask(0o077)  # other users are not let in
         try:
             with short(path) as name:
                 listener.bind(name)
@@ -176,12 +179,19 @@ def listening(path: str) -> socket.socket:
     except OSError as error:
         listener.close()
         if error.errno == errno.EROFS:
-            raise StorageError("this disk is read-only, so there is nothing to share: any number of programs "
-                               "may phantomdb.open() it", path=path, errno=error.errno) from None
-        raise StorageError("cannot create the socket by which programs share a folder; phantomdb serve --node-port "
-                           f"works without it ({error.strerror})", path=path, errno=error.errno) from None
+            raise StorageError(
+                "this disk is read-only, so there is nothing to share: any number of programs may phantomdb.open() it",
+                path=path,
+                errno=error.errno,
+            ) from None
+        raise StorageError(
+            "cannot create the socket by which programs share a folder; phantomdb serve --node-port "
+            f"works without it ({error.strerror})",
+            path=path,
+            errno=error.errno,
+        ) from None
     return listener
 
 
-if __name__ == "__main__" and not os.fork():                 # fork, so that the starter has no child to wait for
+if __name__ == "__main__" and not os.fork():  # fork, so that the starter has no child to wait for
     main()

@@ -1,4 +1,5 @@
 """A connection's subscriptions, whose items the client pulls one by one (phantomdb/client/streams.py)."""
+
 from __future__ import annotations
 
 import threading
@@ -20,10 +21,10 @@ if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.tables.changes import RowBatch
 
-LOOK_S = 1.0                             # how soon a watch notices that it was closed
-NOTIFIED_BYTES = 1 << 20                 # in one item, roughly
-POSITIONS_VERSION = 2                    # of the protocol: from then on an answer without an item has a position
-POSITIONS_PER_RETENTION = 4              # so that the last one is recent enough to resume from
+LOOK_S = 1.0  # how soon a watch notices that it was closed
+NOTIFIED_BYTES = 1 << 20  # in one item, roughly
+POSITIONS_VERSION = 2  # of the protocol: from then on an answer without an item has a position
+POSITIONS_PER_RETENTION = 4  # so that the last one is recent enough to resume from
 POSITION_S_MIN, POSITION_S_MAX = 0.2, 10.0
 
 
@@ -47,7 +48,7 @@ class Stream:
         every_s = self.database.store.options.retention_s / POSITIONS_PER_RETENTION
         item = self.next(min(timeout_s, POSITION_S_MAX, max(every_s, POSITION_S_MIN)))
         if item is None:
-            timestamp = self.database.timestamp              # first: next() takes all that is committed by its start
+            timestamp = self.database.timestamp  # first: next() takes all that is committed by its start
             item = self.next(0.0)
             if item is None and not self.is_closed():
                 return Item(None, False, self.position_at(timestamp))
@@ -61,8 +62,14 @@ def opened(database: Database, session: Session, kind: str, arguments: tuple[Any
     """Raises InvalidArgument and the errors of the subscription."""
     if kind == "live":
         query = session.frontend("sql").live(*arguments)
-        return Stream(database, query.next, query.close, lambda: query.is_closed, _live_update,
-                      about=[list(query.names), [type_to_wire(type_) for type_ in query.types]])
+        return Stream(
+            database,
+            query.next,
+            query.close,
+            lambda: query.is_closed,
+            _live_update,
+            about=[list(query.names), [type_to_wire(type_) for type_ in query.types]],
+        )
     if kind == "changes":
         changes = session.changes(*arguments)
         return Stream(database, changes.next, changes.close, lambda: changes.is_closed, _row_batch, int)
@@ -73,25 +80,40 @@ def opened(database: Database, session: Session, kind: str, arguments: tuple[Any
         return _watched(database, arguments[0] if arguments else None)
     if kind == "documents":
         from phantomdb.frontends.document.watching import token_after
+
         collection, named = arguments
         documents = session.frontend("document")
         events = (documents if collection is None else documents.collection(collection)).watch(**named)
-        return Stream(database, events._poll, events.close, lambda: not events.alive,
-                      lambda event: [event, events.resume_token], token_after, events.resume_token)
+        return Stream(
+            database,
+            events._poll,
+            events.close,
+            lambda: not events.alive,
+            lambda event: [event, events.resume_token],
+            token_after,
+            events.resume_token,
+        )
     raise InvalidArgument(f"there is no subscription {kind!r}")
 
 
 def _listened(database: Database, session: Session, channels: list[str], since: int | None = None) -> Stream:
     """An item has whole commits, since a client resumes after a commit."""
     from phantomdb.core.notifications.hub import Listener
+
     listener = Listener(session.engine, session.name, channels, since)
 
     def next_item(timeout_s: float) -> list[Notification] | None:
         first = listener.next(timeout_s)
         return None if first is None else [first, *listener.take_all(NOTIFIED_BYTES)]
 
-    return Stream(database, next_item, listener.close, lambda: listener.is_closed,
-                  lambda notifications: [notifications[-1].timestamp, list(map(list, notifications))], int)
+    return Stream(
+        database,
+        next_item,
+        listener.close,
+        lambda: listener.is_closed,
+        lambda notifications: [notifications[-1].timestamp, list(map(list, notifications))],
+        int,
+    )
 
 
 def _watched(database: Database, since: int | None) -> Stream:
@@ -111,9 +133,15 @@ def _watched(database: Database, since: int | None) -> Stream:
                 return batch
         return None
 
-    next(database.watch(token, timeout_s=0.0), None)         # raise FeedLost now rather than later
-    return Stream(database, next_item, closed.set, closed.is_set,
-                  lambda batch: [batch.timestamp, [list(change) for change in batch.changes]], int)
+    next(database.watch(token, timeout_s=0.0), None)  # raise FeedLost now rather than later
+    return Stream(
+        database,
+        next_item,
+        closed.set,
+        closed.is_set,
+        lambda batch: [batch.timestamp, [list(change) for change in batch.changes]],
+        int,
+    )
 
 
 def _live_update(update: LiveUpdate) -> list[Any]:
@@ -131,9 +159,18 @@ def _row_batch(batch: RowBatch) -> list[Any]:
             shown[number] = [at for at in shown[number] if not rows or any(row[at] is not HIDDEN for row in rows)]
             for change in [change for change in changes if change[0] == number]:
                 change[2:] = [_shown(row, shown[number]) for row in change[2:]]
-    return [batch.timestamp,
-            [[number, table.name, [[table.columns[at].name, type_to_wire(table.columns[at].type)]
-                                   for at in shown[number]]] for number, table in tables.items()], changes]
+    return [
+        batch.timestamp,
+        [
+            [
+                number,
+                table.name,
+                [[table.columns[at].name, type_to_wire(table.columns[at].type)] for at in shown[number]],
+            ]
+            for number, table in tables.items()
+        ],
+        changes,
+    ]
 
 
 def _shown(row: Any, positions: Sequence[int]) -> list[Any] | None:

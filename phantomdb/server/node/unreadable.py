@@ -1,4 +1,5 @@
 """Messages that cannot become calls, because they are damaged or too large. Each still gets an answer, in its turn."""
+
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
@@ -10,14 +11,14 @@ from phantomdb.protocol.values import codec
 if TYPE_CHECKING:
     from phantomdb.protocol._ext.zmtp import Frames
 
-NAME = "unreadable"                      # of the call that stands for one; its argument is the error
-HEAD_BYTES = 16                          # of a message, with room for any call's number
+NAME = "unreadable"  # of the call that stands for one; its argument is the error
+HEAD_BYTES = 16  # of a message, with room for any call's number
 
 
 def call_for(head: bytes, error: Exception) -> list[Any]:
     """The call that stands for the message that begins with `head`. Its number is None if not even that can be read."""
     try:
-        number, = codec.head(bytes(head[:HEAD_BYTES]), 1)
+        (number,) = codec.head(bytes(head[:HEAD_BYTES]), 1)
     except CorruptionError:
         number = None
     return [number if type(number) is int else None, NAME, error]
@@ -40,5 +41,5 @@ class Oversized:
         """Drops what has arrived; returns whether that was all."""
         data = self._frames.take(min(self._left, len(self._frames))) or b""
         self._left -= len(data)
-        self.head += data[:HEAD_BYTES - len(self.head)]
+        self.head += data[: HEAD_BYTES - len(self.head)]
         return not self._left

@@ -3,6 +3,7 @@
 ThreadPoolExecutor would keep every thread that a thousand waiting clients once needed, and its futures, which nobody
 reads here, cost about as much as a short call.
 """
+
 from __future__ import annotations
 
 import logging
@@ -12,7 +13,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from queue import Empty, SimpleQueue
 
-IDLE_S = 30.0                            # after which a thread ends
+IDLE_S = 30.0  # after which a thread ends
 Task = tuple[Callable[..., object], tuple[object, ...]]
 log = logging.getLogger("phantomdb.server")
 
@@ -22,8 +23,8 @@ class Workers:
 
     def __init__(self, name: str) -> None:
         self._name = name
-        self._idle: deque[SimpleQueue[Task | None]] = deque()            # the last one has the warmest caches
-        self._backlog: deque[Task] = deque()                 # for which the system had no further thread
+        self._idle: deque[SimpleQueue[Task | None]] = deque()  # the last one has the warmest caches
+        self._backlog: deque[Task] = deque()  # for which the system had no further thread
         self._threads: set[threading.Thread] = set()
         self._is_closed = False
 
@@ -36,7 +37,7 @@ class Workers:
             self._idle.pop().put((work, arguments))
         except IndexError:
             self._backlog.append((work, arguments))
-            with suppress(RuntimeError):                     # one of the others takes it when it is done
+            with suppress(RuntimeError):  # one of the others takes it when it is done
                 threading.Thread(target=self._run, name=self._name, daemon=True).start()
 
     def _run(self) -> None:
@@ -47,7 +48,7 @@ class Workers:
                 task[0](*task[1])
             except Exception:
                 log.exception("worker")
-            del task                                         # or an idle thread would keep a connection's memory
+            del task  # or an idle thread would keep a connection's memory
         self._threads.discard(threading.current_thread())
 
     def _next(self, inbox: SimpleQueue[Task | None]) -> Task | None:
@@ -61,7 +62,7 @@ class Workers:
         except Empty:
             try:
                 self._idle.remove(inbox)
-            except ValueError:                               # a task is on its way
+            except ValueError:  # a task is on its way
                 return inbox.get()
             return None
 

@@ -1,4 +1,5 @@
 """GET /catalog: the tables, collections and views, for tools that display them or build queries."""
+
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Literal
@@ -100,15 +101,19 @@ def _database(session: Session, catalog: Catalog, database: Database) -> Catalog
     relations: list[Relation] = []
     rights = session.limits(catalog)
     for schema in catalog.schemas(database.id):
-        relations += [_view(schema, item) if isinstance(item, View) else _table(session, catalog, schema, item)
-                  for item in catalog.relations(schema.id) if isinstance(item, Table | View)
-                  and (rights is None or (rights.may_use(item) and rights.may_any("select", item)))]
+        relations += [
+            _view(schema, item) if isinstance(item, View) else _table(session, catalog, schema, item)
+            for item in catalog.relations(schema.id)
+            if isinstance(item, Table | View)
+            and (rights is None or (rights.may_use(item) and rights.may_any("select", item)))
+        ]
     return CatalogDatabase(database.name, relations)
 
 
 def _view(schema: Schema, view: View) -> Relation:
-    columns = [CatalogColumn(name, str(type_)) for name, type_ in zip(view.column_names, view.column_types,
-                                                                      strict=True)]
+    columns = [
+        CatalogColumn(name, str(type_)) for name, type_ in zip(view.column_names, view.column_types, strict=True)
+    ]
     return Relation("view", schema.name, view.name, columns)
 
 
@@ -116,27 +121,66 @@ def _table(session: Session, catalog: Catalog, schema: Schema, table: Table) -> 
     def names(of: Table, numbers: tuple[int, ...]) -> list[str]:
         return [of.column_by_id(number).name for number in numbers]
 
-    columns = [CatalogColumn(field.name, str(field.type), not field.is_required)
-               for field in session.known_fields(table)] if table.is_flexible else [CatalogColumn(
-        column.name, str(column.type), column.is_nullable, default_of(catalog, column),
-        None if column.generated is None else column.generated.text, bool(column.identity), column.comment)
-        for column in table.columns]
-    indexes = [CatalogIndex(
-        index.name, [index_part(catalog, table, part) for part in index.columns],
-        index_definition(catalog, table, index), index.is_unique, index.state.value) for index in table.indexes]
-    references = [Reference(
-        relation.name, [".".join(map(str, path_of(table, path))) for path in relation.places],
-        catalog.schema_by_id(relation.target.schema).name, relation.target.name,
-        [".".join(map(str, path_of(relation.target, path))) for path in relation.target_places])
-        for relation in relations_from(catalog, table)]
+    columns = (
+        [CatalogColumn(field.name, str(field.type), not field.is_required) for field in session.known_fields(table)]
+        if table.is_flexible
+        else [
+            CatalogColumn(
+                column.name,
+                str(column.type),
+                column.is_nullable,
+                default_of(catalog, column),
+                None if column.generated is None else column.generated.text,
+                bool(column.identity),
+                column.comment,
+            )
+            for column in table.columns
+        ]
+    )
+    indexes = [
+        CatalogIndex(
+            index.name,
+            [index_part(catalog, table, part) for part in index.columns],
+            index_definition(catalog, table, index),
+            index.is_unique,
+            index.state.value,
+        )
+        for index in table.indexes
+    ]
+    references = [
+        Reference(
+            relation.name,
+            [".".join(map(str, path_of(table, path))) for path in relation.places],
+            catalog.schema_by_id(relation.target.schema).name,
+            relation.target.name,
+            [".".join(map(str, path_of(relation.target, path))) for path in relation.target_places],
+        )
+        for relation in relations_from(catalog, table)
+    ]
     return Relation(
-        "collection" if table.is_flexible else "table", schema.name, table.name, columns,
-        [] if table.has_hidden_key else names(table, table.primary_key), indexes, references,
-        _row_estimate(session, catalog, table), table.comment,
+        "collection" if table.is_flexible else "table",
+        schema.name,
+        table.name,
+        columns,
+        [] if table.has_hidden_key else names(table, table.primary_key),
+        indexes,
+        references,
+        _row_estimate(session, catalog, table),
+        table.comment,
         [Rule(check.name, f"CHECK ({check.condition.text})") for check in table.checks],
-        [Rule(trigger.name, trigger_definition(catalog, table, trigger, is_pretty=True).removeprefix(
-            f"CREATE TRIGGER {quote_ident(trigger.name)} ") + ("" if trigger.is_enabled else " -- disabled"))
-         for trigger in table.triggers], list(map(_policy, table.policies)), table.has_row_security)
+        [
+            Rule(
+                trigger.name,
+                trigger_definition(catalog, table, trigger, is_pretty=True).removeprefix(
+                    f"CREATE TRIGGER {quote_ident(trigger.name)} "
+                )
+                + ("" if trigger.is_enabled else " -- disabled"),
+            )
+            for trigger in table.triggers
+        ],
+        list(map(_policy, table.policies)),
+        table.has_row_security,
+    )
 
 
 def _row_estimate(session: Session, catalog: Catalog, table: Table) -> int | None:
@@ -148,11 +192,24 @@ def _row_estimate(session: Session, catalog: Catalog, table: Table) -> int | Non
 
 
 def _policy(policy: Policy) -> Rule:
-    return Rule(policy.name, " ".join(filter(None, [
-        "AS RESTRICTIVE" if policy.is_restrictive else "", f"FOR {policy.command.upper()} TO {', '.join(policy.roles)}",
-        "" if policy.using is None else f"USING ({policy.using.text})",
-        "" if policy.check is None else f"WITH CHECK ({policy.check.text})"])))
+    return Rule(
+        policy.name,
+        " ".join(
+            filter(
+                None,
+                [
+                    "AS RESTRICTIVE" if policy.is_restrictive else "",
+                    f"FOR {policy.command.upper()} TO {', '.join(policy.roles)}",
+                    "" if policy.using is None else f"USING ({policy.using.text})",
+                    "" if policy.check is None else f"WITH CHECK ({policy.check.text})",
+                ],
+            )
+        ),
+    )
 
 
-OPERATIONS = (HttpOperation("GET", "/catalog", get, "Tables, collections and views, with columns, keys and indexes",
-                            answer=CatalogAnswer),)
+OPERATIONS = (
+    HttpOperation(
+        "GET", "/catalog", get, "Tables, collections and views, with columns, keys and indexes", answer=CatalogAnswer
+    ),
+)

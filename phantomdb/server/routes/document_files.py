@@ -2,6 +2,7 @@
 
 The columns of a table are only known after the last document, so the documents are spooled to a temporary file.
 """
+
 from __future__ import annotations
 
 import datetime
@@ -21,13 +22,14 @@ if TYPE_CHECKING:
     from phantomdb.server.routes.streams import Pieces
 
 MEDIA_TYPES = (LINES, FOR_PEOPLE, CSV, EXCEL)
-SIGN_BATCHES = 50                        # batches between two keep-alives while spooling
+SIGN_BATCHES = 50  # batches between two keep-alives while spooling
 _SIZE = struct.Struct("<I")
-Fetch = Callable[[int], list[Any]]       # returns that many documents; fewer at the end
+Fetch = Callable[[int], list[Any]]  # returns that many documents; fewer at the end
 
 
-def write_documents(fetch: Fetch, file: Pieces, media_type: str, encode: Callable[[Any], bytes], folder: str | None
-                    ) -> None:
+def write_documents(
+    fetch: Fetch, file: Pieces, media_type: str, encode: Callable[[Any], bytes], folder: str | None
+) -> None:
     """`encode` writes JSON, also for nested values in a table. `folder` is for the temporary file."""
     if media_type == LINES:
         while batch := fetch(BATCH_ROWS):
@@ -54,20 +56,23 @@ def write_documents(fetch: Fetch, file: Pieces, media_type: str, encode: Callabl
 class _Table:
     """Documents as rows of text; with `has_numbers`, numbers and booleans keep their types."""
 
-    def __init__(self, names: tuple[str, ...], file: IO[bytes], encode: Callable[[Any], bytes], *, has_numbers: bool
-                 ) -> None:
+    def __init__(
+        self, names: tuple[str, ...], file: IO[bytes], encode: Callable[[Any], bytes], *, has_numbers: bool
+    ) -> None:
         self.names, self.types = names, (ANY if has_numbers else TEXT,) * len(names)
         self._documents, self._encode = _documents(file), encode
         self._unconverted = (str, bool, int, float, Decimal) if has_numbers else (str,)
 
     def fetchmany(self, size: int = 1) -> list[tuple[Any, ...]]:
-        return [tuple([self._cell(fields.get(name)) for name in self.names])
-                for _, fields in zip(range(size), self._documents, strict=False)]
+        return [
+            tuple([self._cell(fields.get(name)) for name in self.names])
+            for _, fields in zip(range(size), self._documents, strict=False)
+        ]
 
     def _cell(self, value: Any) -> Any:
         if value is None or isinstance(value, self._unconverted):
             return value
-        if isinstance(value, datetime.datetime):             # datetimes in documents are UTC
+        if isinstance(value, datetime.datetime):  # datetimes in documents are UTC
             return value.isoformat() + ("Z" if value.tzinfo is None else "")
         return self._encode(value).decode() if isinstance(value, dict | list | bool | float) else str(value)
 

@@ -6,6 +6,7 @@
 A call is just `collection.<method>(**arguments)`: the document frontend decides what it accepts and which errors it
 raises.
 """
+
 from __future__ import annotations
 
 import json
@@ -40,18 +41,19 @@ _MISREAD = (TypeError, ValueError, ArithmeticError, LookupError, AttributeError,
 
 # -------------------------------------------------------------------- documents as text
 
+
 def _default(value: Any) -> Any:
     """Encodes the types that JSON lacks."""
     try:
         return json_util.default(value, _OPTIONS)
     except TypeError:
-        return str(value)                                    # SQL's dates and times, which BSON lacks
+        return str(value)  # SQL's dates and times, which BSON lacks
 
 
 def encode(value: Any) -> bytes:
     try:
         text = json.dumps(value, default=_default, allow_nan=False, ensure_ascii=False, separators=(",", ":"))
-    except ValueError:                                       # NaN, infinity
+    except ValueError:  # NaN, infinity
         text = json_util.dumps(value, json_options=_OPTIONS)
     return text.encode()
 
@@ -81,15 +83,25 @@ def identity(text: str) -> Any:
 
 # -------------------------------------------------------------------- calls
 
+
 def _members(*names: str) -> Callable[[Any], dict[str, Any]]:
     """A function that picks these attributes from a PyMongo result."""
     return lambda result: {name: getattr(result, name) for name in names}
 
 
-_FIND = {"filter": dict[str, Any], "projection?": dict[str, Any] | list[str], "sort?": dict[str, Any], "skip?": int,
-          "limit?": int}
-_UPDATE = {"filter": dict[str, Any], "update": dict[str, Any] | list[dict[str, Any]], "upsert?": bool,
-           "array_filters?": list[dict[str, Any]]}
+_FIND = {
+    "filter": dict[str, Any],
+    "projection?": dict[str, Any] | list[str],
+    "sort?": dict[str, Any],
+    "skip?": int,
+    "limit?": int,
+}
+_UPDATE = {
+    "filter": dict[str, Any],
+    "update": dict[str, Any] | list[dict[str, Any]],
+    "upsert?": bool,
+    "array_filters?": list[dict[str, Any]],
+}
 _REPLACE = {"filter": dict[str, Any], "replacement": dict[str, Any], "upsert?": bool}
 _FILTER = {"filter": dict[str, Any]}
 
@@ -112,20 +124,26 @@ def _as(name: str) -> Callable[[Any], dict[str, Any]]:
 
 METHODS = {
     "find": Method({**_FIND, "batch_size?": int}),
-    "aggregate": Method({"pipeline": list[dict[str, Any]]}), "list_indexes": Method({}),
+    "aggregate": Method({"pipeline": list[dict[str, Any]]}),
+    "list_indexes": Method({}),
     "find_one": Method(_FIND, _as("document")),
     "find_one_and_update": Method(_UPDATE, _as("document")),
     "find_one_and_replace": Method(_REPLACE, _as("document")),
     "find_one_and_delete": Method(_FILTER, _as("document")),
-    "count_documents": Method(_FILTER, _as("count")), "estimated_document_count": Method({}, _as("count")),
+    "count_documents": Method(_FILTER, _as("count")),
+    "estimated_document_count": Method({}, _as("count")),
     "distinct": Method({"key": str, "filter?": dict[str, Any]}, _as("values")),
     "insert_one": Method({"document": dict[str, Any]}, _members("inserted_id")),
     "insert_many": Method({"documents": list[dict[str, Any]], "ordered?": bool}, _members("inserted_ids")),
-    "update_one": Method(_UPDATE, _updated), "update_many": Method(_UPDATE, _updated),
+    "update_one": Method(_UPDATE, _updated),
+    "update_many": Method(_UPDATE, _updated),
     "replace_one": Method(_REPLACE, _updated),
-    "delete_one": Method(_FILTER, _deleted), "delete_many": Method(_FILTER, _deleted),
+    "delete_one": Method(_FILTER, _deleted),
+    "delete_many": Method(_FILTER, _deleted),
     "create_index": Method({"keys": str | dict[str, Any], "unique?": bool}, _as("name")),
-    "drop_index": Method({"index_or_name": str}, lambda _: {}), "drop": Method({}, lambda _: {})}
+    "drop_index": Method({"index_or_name": str}, lambda _: {}),
+    "drop": Method({}, lambda _: {}),
+}
 
 
 def call_method(session: Session, collection: str, method: str, arguments: Mapping[str, Any]) -> Any:
@@ -145,37 +163,59 @@ def _checked(work: Callable[[], Any]) -> Any:
         raise Invalid(str(error)) from None
 
 
-async def _answer(call: Call[Any], collection: str, method: str, arguments: dict[str, Any], limit: int | None = None
-                  ) -> Response:
+async def _answer(
+    call: Call[Any], collection: str, method: str, arguments: dict[str, Any], limit: int | None = None
+) -> Response:
     to_answer = METHODS[method].to_answer
     if to_answer is None:
         media_type = wanted(call.request.headers.get("accept", ""), MEDIA_TYPES)
         if media_type is not None:
             return await streamed(call, media_type, partial(_write, collection, method, arguments, media_type))
         return await Pages(call, limit, partial(_documents, collection, method, arguments)).answer(call.request)
-    return Response(await call.service.run(
-        call.request, lambda session: encode(to_answer(call_method(session, collection, method, arguments)))),
-        media_type=JSON)
+    return Response(
+        await call.service.run(
+            call.request, lambda session: encode(to_answer(call_method(session, collection, method, arguments)))
+        ),
+        media_type=JSON,
+    )
 
 
-def _write(collection: str, method: str, arguments: dict[str, Any], media_type: str, session: Session, file: Pieces,
-           _is_alone: bool) -> None:
+def _write(
+    collection: str,
+    method: str,
+    arguments: dict[str, Any],
+    media_type: str,
+    session: Session,
+    file: Pieces,
+    _is_alone: bool,
+) -> None:
     cursor = call_method(session, collection, method, arguments)
     try:
-        write_documents(partial(_fetch, iter(cursor)), file, media_type, encode,
-                        session.engine.store.options.temporary_folder)
+        write_documents(
+            partial(_fetch, iter(cursor)), file, media_type, encode, session.engine.store.options.temporary_folder
+        )
     finally:
         if hasattr(cursor, "close"):
             cursor.close()
 
 
-def _documents(collection: str, method: str, arguments: dict[str, Any], session: Session, pages: Pages,
-               give: Callable[[bytes], None]) -> bytes:
+def _documents(
+    collection: str,
+    method: str,
+    arguments: dict[str, Any],
+    session: Session,
+    pages: Pages,
+    give: Callable[[bytes], None],
+) -> bytes:
     cursor: Iterable[Any] = call_method(session, collection, method, arguments)
     documents = iter(cursor)
     try:
-        number, ahead = 1, _fetch(documents, 1) if method != "find" else session.backend.run(
-            session, "documents", f"{collection}.find", _fetch, documents, 1)
+        number, ahead = (
+            1,
+            _fetch(documents, 1)
+            if method != "find"
+            else session.backend.run(session, "documents", f"{collection}.find", _fetch, documents, 1),
+        )
         while True:
             text, _, ahead = pages.fill(partial(_fetch, documents), ahead, encode)
             page = msgspec.json.encode({"documents": text, **pages.after(number, bool(ahead))})
@@ -194,6 +234,7 @@ def _fetch(documents: Any, count: int) -> list[Any]:
 
 
 # -------------------------------------------------------------------- operations
+
 
 class CollectionPath(msgspec.Struct):
     name: str
@@ -246,10 +287,17 @@ def _method(name: str) -> HttpOperation:
         size = call.body.get("batch_size")
         return await _answer(call, call.path.name, name, call.body, size if isinstance(size, int) else None)
 
-    return HttpOperation("POST", f"/collections/{{name}}/{name}", run, f"{name}() of PyMongo's collections",
-                         path_types=CollectionPath, body=_body(name), read=decode,
-                         answer=Documents if METHODS[name].to_answer is None else dict,
-                         answer_types=(JSON, *MEDIA_TYPES) if METHODS[name].to_answer is None else (JSON,))
+    return HttpOperation(
+        "POST",
+        f"/collections/{{name}}/{name}",
+        run,
+        f"{name}() of PyMongo's collections",
+        path_types=CollectionPath,
+        body=_body(name),
+        read=decode,
+        answer=Documents if METHODS[name].to_answer is None else dict,
+        answer_types=(JSON, *MEDIA_TYPES) if METHODS[name].to_answer is None else (JSON,),
+    )
 
 
 async def search(call: Call[None]) -> Response:
@@ -259,13 +307,17 @@ async def search(call: Call[None]) -> Response:
         if text is not None:
             arguments[name] = decode(text)
     if query.limit is not None and wanted(call.request.headers.get("accept", ""), MEDIA_TYPES):
-        arguments["limit"] = query.limit                     # there are no pages
+        arguments["limit"] = query.limit  # there are no pages
     return await _answer(call, call.path.name, "find", arguments, query.limit)
 
 
 async def list_collections(call: Call[None]) -> Response:
-    return Response(await call.service.run(call.request, lambda session: encode(
-        {"collections": list(session.frontend("document").list_collections())})), media_type=JSON)
+    return Response(
+        await call.service.run(
+            call.request, lambda session: encode({"collections": list(session.frontend("document").list_collections())})
+        ),
+        media_type=JSON,
+    )
 
 
 def _by_id(call: Call[Any]) -> dict[str, Any]:
@@ -284,8 +336,9 @@ async def get_document(call: Call[None]) -> Response:
 
 
 async def put_document(call: Call[dict[str, Any]]) -> Response:
-    return await _answer(call, call.path.name, "replace_one", {
-        "filter": _by_id(call), "replacement": call.body, "upsert": True})
+    return await _answer(
+        call, call.path.name, "replace_one", {"filter": _by_id(call), "replacement": call.body, "upsert": True}
+    )
 
 
 async def delete_document(call: Call[None]) -> Response:
@@ -293,15 +346,38 @@ async def delete_document(call: Call[None]) -> Response:
 
 
 _OPERATIONS = (
-    HttpOperation("GET", "/collections", list_collections, "Collections, including SQL tables",
-                  answer=Collections),
-    HttpOperation("GET", "/collections/{name}", search, "Documents, page by page", path_types=CollectionPath,
-                  query=Search, answer=Documents, answer_types=(JSON, *MEDIA_TYPES)),
-    HttpOperation("GET", "/collections/{name}/{id:path}", get_document, "A document", path_types=DocumentPath,
-                  answer=dict),
-    HttpOperation("PUT", "/collections/{name}/{id:path}", put_document, "Replace or add a document",
-                  path_types=DocumentPath, body=dict, read=decode, answer=dict),
-    HttpOperation("DELETE", "/collections/{name}/{id:path}", delete_document, "Remove a document",
-                  path_types=DocumentPath, answer=dict),
-    *map(_method, METHODS))
+    HttpOperation("GET", "/collections", list_collections, "Collections, including SQL tables", answer=Collections),
+    HttpOperation(
+        "GET",
+        "/collections/{name}",
+        search,
+        "Documents, page by page",
+        path_types=CollectionPath,
+        query=Search,
+        answer=Documents,
+        answer_types=(JSON, *MEDIA_TYPES),
+    ),
+    HttpOperation(
+        "GET", "/collections/{name}/{id:path}", get_document, "A document", path_types=DocumentPath, answer=dict
+    ),
+    HttpOperation(
+        "PUT",
+        "/collections/{name}/{id:path}",
+        put_document,
+        "Replace or add a document",
+        path_types=DocumentPath,
+        body=dict,
+        read=decode,
+        answer=dict,
+    ),
+    HttpOperation(
+        "DELETE",
+        "/collections/{name}/{id:path}",
+        delete_document,
+        "Remove a document",
+        path_types=DocumentPath,
+        answer=dict,
+    ),
+    *map(_method, METHODS),
+)
 OPERATIONS = tuple(replace(operation, admits_users=True) for operation in _OPERATIONS)

@@ -1,4 +1,5 @@
 """POST /import: loads a file into a table, like `phantomdb import`. The console uses it."""
+
 from __future__ import annotations
 
 from typing import IO, Any, Literal
@@ -49,27 +50,57 @@ async def post(call: Call[None]) -> Response:
         raise WrongMediaType(f"send the file with Content-Type: {MEDIA_TYPE}")
     caller, options = call.service.caller(call.request), call.service.database.options
     with system.temporary_file(options.temporary_folder) as file:
-        async for piece in call.request.stream():            # 64 KiB
+        async for piece in call.request.stream():  # 64 KiB
             call.service.callers.require(caller)
             file.write(piece)
         file.flush()
-        return json_response(await call.service.run(
-            call.request, lambda session: _load(session, call.query, file), call.service.options.file_timeout_s))
+        return json_response(
+            await call.service.run(
+                call.request, lambda session: _load(session, call.query, file), call.service.options.file_timeout_s
+            )
+        )
 
 
 def _load(session: Session, upload: Upload, file: IO[bytes]) -> Imported:
     from phantomdb.core.files.detection.source import Form
     from phantomdb.core.files.importing import Import, Importer, Quiet
     from phantomdb.core.files.names import Name
+
     session.require_writing("load files")
-    form = Form(upload.format, upload.delimiter, None, upload.null, upload.header, upload.encoding, upload.skip,
-                upload.decimal, upload.dates, upload.sheet)
-    job = Import(system.path_of(file), form, Name.parse(upload.table), upload.mode,
-                 file_name=upload.file or "file", is_dry_run=upload.dry_run, caller="request")
+    form = Form(
+        upload.format,
+        upload.delimiter,
+        None,
+        upload.null,
+        upload.header,
+        upload.encoding,
+        upload.skip,
+        upload.decimal,
+        upload.dates,
+        upload.sheet,
+    )
+    job = Import(
+        system.path_of(file),
+        form,
+        Name.parse(upload.table),
+        upload.mode,
+        file_name=upload.file or "file",
+        is_dry_run=upload.dry_run,
+        caller="request",
+    )
     done = Importer(session.frontend("sql"), job, Quiet).run()
     preview: list[Any] = [list(row) for row in done.shown]
     return Imported(done.rows, done.created, list(done.notes), preview)
 
 
-OPERATIONS = (HttpOperation("POST", "/import", post, "Load a file into a table; the body is the file", query=Upload,
-                            file_type=MEDIA_TYPE, answer=Imported),)
+OPERATIONS = (
+    HttpOperation(
+        "POST",
+        "/import",
+        post,
+        "Load a file into a table; the body is the file",
+        query=Upload,
+        file_type=MEDIA_TYPE,
+        answer=Imported,
+    ),
+)

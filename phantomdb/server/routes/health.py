@@ -1,4 +1,5 @@
 """Liveness and readiness probes."""
+
 from __future__ import annotations
 
 import asyncio
@@ -38,4 +39,5 @@ async def ready(call: Call[None]) -> Response:
 
 OPERATIONS = (
     HttpOperation("GET", "/health", health, "Whether the server is alive", answer=Health),
-    HttpOperation("GET", "/ready", ready, "Whether the server is ready for requests", answer=Health))
+    HttpOperation("GET", "/ready", ready, "Whether the server is ready for requests", answer=Health),
+)

@@ -3,6 +3,7 @@
 msgspec writes a whole answer in one call; only the columns that it would write differently are converted value by
 value. A client that keeps numbers as doubles, as JavaScript does, loses digits beyond 2**53; it can select `x::text`.
 """
+
 from __future__ import annotations
 
 import math

@@ -1,4 +1,5 @@
 """GET /keys: the names and roles of the keys. Only `phantomdb keys`, on the server's machine, changes them."""
+
 from __future__ import annotations
 
 from datetime import datetime

@@ -2,6 +2,7 @@
 
 How each has ended is remembered for a while, so that a commit or rollback whose answer was lost can be sent again.
 """
+
 from __future__ import annotations
 
 import asyncio
@@ -49,8 +50,8 @@ class Lease:
     forget: Callable[[], None]
     token: str
     receipt: TokenReceipt
-    term: Term                                               # it is lost with this
-    failure: PhantomError | None = None                      # of its commit
+    term: Term  # it is lost with this
+    failure: PhantomError | None = None  # of its commit
     timer: asyncio.TimerHandle | None = None
 
 
@@ -73,7 +74,7 @@ class Leases:
         loop, term = asyncio.get_running_loop(), session.all_rows.transaction.term
 
         def lose() -> None:
-            with suppress(RuntimeError):                     # the loop has ended
+            with suppress(RuntimeError):  # the loop has ended
                 loop.call_soon_threadsafe(self._revoke, lease)
 
         watches = ExitStack()
@@ -116,8 +117,11 @@ class Leases:
                 self._revoke(lease)
         else:
             receipt = lease.receipt
-            self._end(lease, lease.failure or ("rolled_back" if not receipt.is_taken else None if receipt.is_written
-                                               else "committed"))
+            self._end(
+                lease,
+                lease.failure
+                or ("rolled_back" if not receipt.is_taken else None if receipt.is_written else "committed"),
+            )
 
     def _begin(self, lease: Lease) -> None:
         lease.timer = asyncio.get_running_loop().call_later(lease.duration_s, self._expire, lease)

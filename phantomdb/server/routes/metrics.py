@@ -2,6 +2,7 @@
 
 Requests are counted as they come (admission/counters.py); all other figures are collected at each scrape.
 """
+
 from __future__ import annotations
 
 import asyncio
@@ -25,9 +26,11 @@ if TYPE_CHECKING:
 
 _BOUNDS = (*(str(float(bound)) for bound in BOUNDS_S), "+Inf")
 # Figures of Database.stats() that only grow while the database is open.
-_COUNTERS = frozenset("""
+_COUNTERS = frozenset(
+    """
     commits bytes_written stall_ns cache_inserts cache_evictions block_reads block_read_bytes fingerprint_misses flushes
-    flushed_bytes compactions compacted_bytes compaction_seconds expired_rows_removed""".split())
+    flushed_bytes compactions compacted_bytes compaction_seconds expired_rows_removed""".split()
+)
 
 
 class _Figures:
@@ -45,8 +48,9 @@ class _Figures:
         counts, times = self._admission.counters.read()
         requests = Metric("phantomdb_requests", "Answers by protocol or HTTP method, route and status", "counter")
         for (protocol, route, method, status), count in counts.items():
-            requests.add_sample("phantomdb_requests_total", _labels(protocol, route=route, method=method,
-                                                                    status=status), count)
+            requests.add_sample(
+                "phantomdb_requests_total", _labels(protocol, route=route, method=method, status=status), count
+            )
         seconds = Metric("phantomdb_request_seconds", "Time from a request's arrival to its answer", "histogram")
         for (protocol, route), (buckets, total_s) in times.items():
             labels = _labels(protocol, route=route)
@@ -57,8 +61,11 @@ class _Figures:
         return requests, seconds
 
     def _failures(self) -> Metric:
-        failed = CounterMetricFamily("phantomdb_statements_failed", "Statements that have failed, whatever the answer",
-                                     labels=["language", "code"])
+        failed = CounterMetricFamily(
+            "phantomdb_statements_failed",
+            "Statements that have failed, whatever the answer",
+            labels=["language", "code"],
+        )
         for labels, count in self._service.database.queries.shared(Backends).history.failures().items():
             failed.add_metric(labels, count)
         return failed
@@ -66,13 +73,17 @@ class _Figures:
     def _gauges(self) -> Iterable[Metric]:
         admission, turns = self._admission, self._admission.all_turns
         for name, meaning, value in (
-                ("requests_running", "Requests that have a turn", sum(one.running for one in turns)),
-                ("requests_waiting", "Requests that wait for a turn", sum(one.waiting for one in turns)),
-                ("requests_blocked", "Requests that wait for a lock or for changes", sum(one.blocked for one in turns)),
-                ("transactions_open", "Transactions over several requests", sum(map(len, admission.all_transactions))),
-                ("clients_connected", "Connections that have logged in, of other protocols than HTTP",
-                 sum(map(len, {admission.programs.connections, admission.plugins.connections}))),
-                ("results_open", "Results that are read in pages or as streams", len(self._service.flows))):
+            ("requests_running", "Requests that have a turn", sum(one.running for one in turns)),
+            ("requests_waiting", "Requests that wait for a turn", sum(one.waiting for one in turns)),
+            ("requests_blocked", "Requests that wait for a lock or for changes", sum(one.blocked for one in turns)),
+            ("transactions_open", "Transactions over several requests", sum(map(len, admission.all_transactions))),
+            (
+                "clients_connected",
+                "Connections that have logged in, of other protocols than HTTP",
+                sum(map(len, {admission.programs.connections, admission.plugins.connections})),
+            ),
+            ("results_open", "Results that are read in pages or as streams", len(self._service.flows)),
+        ):
             yield GaugeMetricFamily(f"phantomdb_{name}", meaning, value)
 
     def _store(self) -> Iterable[Metric]:
@@ -93,8 +104,9 @@ class _Figures:
 
 def _labels(protocol: str, **others: str) -> dict[str, str]:
     """The series of HTTP have no label for their protocol, and the others none for a method."""
-    return {name: value for name, value in {"protocol": "" if protocol == "http" else protocol, **others}.items()
-            if value}
+    return {
+        name: value for name, value in {"protocol": "" if protocol == "http" else protocol, **others}.items() if value
+    }
 
 
 async def get(call: Call[None]) -> Response:
@@ -105,14 +117,16 @@ async def get(call: Call[None]) -> Response:
         now.register(_Figures(service))
         if service.host is not None and (member := service.host.member) is not None:
             from phantomdb.server.cluster.figures import ClusterFigures
+
             now.register(ClusterFigures(member))
         if (backups := call.request.app.state.backups) is not None:
             now.register(backups)
         return generate_latest(now)
 
-    require(service.caller(call.request).role, Role.READER, "read the metrics")      # a busy server answers, too
+    require(service.caller(call.request).role, Role.READER, "read the metrics")  # a busy server answers, too
     return Response(await asyncio.to_thread(figures), headers={"Content-Type": CONTENT_TYPE_LATEST})
 
 
-OPERATIONS = (HttpOperation("GET", "/metrics", get, "Figures for Prometheus", answer=str,
-                            answer_types=("text/plain",)),)
+OPERATIONS = (
+    HttpOperation("GET", "/metrics", get, "Figures for Prometheus", answer=str, answer_types=("text/plain",)),
+)

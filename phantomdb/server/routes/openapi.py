@@ -1,4 +1,5 @@
 """GET /openapi.json: the table of operations as an OpenAPI 3.1 description, for programs that make clients or tests."""
+
 from __future__ import annotations
 
 import re
@@ -53,9 +54,12 @@ def description(operations: Iterable[HttpOperation]) -> dict[str, Any]:
         path = re.sub(r":\w+}", "}", operation.path)
         paths.setdefault(path, {})[operation.method.lower()] = _operation(operation, schemas)
     return {
-        "openapi": "3.1.0", "info": {"title": "PhantomDB", "version": __version__}, "paths": paths,
+        "openapi": "3.1.0",
+        "info": {"title": "PhantomDB", "version": __version__},
+        "paths": paths,
         "components": {"schemas": components, "securitySchemes": {"key": {"type": "http", "scheme": "bearer"}}},
-        "security": [{}, {"key": []}]}
+        "security": [{}, {"key": []}],
+    }
 
 
 def _operation(operation: HttpOperation, schemas: dict[type, Any]) -> dict[str, Any]:
@@ -65,8 +69,11 @@ def _operation(operation: HttpOperation, schemas: dict[type, Any]) -> dict[str, 
         "summary": operation.summary,
         "operationId": re.sub(r"\W+", "_", f"{operation.method} {operation.path}").strip("_"),
         "parameters": [*_parameters(operation.path_types, "path"), *_parameters(operation.query, "query")],
-        "responses": {str(operation.status): {"description": "Done", "content": content},
-                      "default": {"description": "Refused", "content": {JSON: {"schema": schemas[Error]}}}}}
+        "responses": {
+            str(operation.status): {"description": "Done", "content": content},
+            "default": {"description": "Refused", "content": {JSON: {"schema": schemas[Error]}}},
+        },
+    }
     if operation.body is not None:
         description["requestBody"] = {"content": {JSON: {"schema": schemas.get(operation.body, {"type": "object"})}}}
         description["requestBody"]["required"] = operation.body is dict or _has_required(operation.body)
@@ -84,5 +91,12 @@ def _parameters(type_: type | None, location: str) -> Sequence[dict[str, Any]]:
         return ()
     [_], components = msgspec.json.schema_components([type_], ref_template=_REFERENCE)
     schema = components[type_.__name__]
-    return [{"name": name, "in": location, "required": location == "path" or name in schema.get("required", ()),
-             "schema": type_schema} for name, type_schema in schema["properties"].items()]
+    return [
+        {
+            "name": name,
+            "in": location,
+            "required": location == "path" or name in schema.get("required", ()),
+            "schema": type_schema,
+        }
+        for name, type_schema in schema["properties"].items()
+    ]

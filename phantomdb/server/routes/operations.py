@@ -1,10 +1,11 @@
 """The server's routes as a table: each operation declares its input and output by types.
 
-    HttpOperation("POST", "/sql", handler, summary, body=Statement, answer=Rows)
-        |                                       |
-        |                                       '--> checked by msgspec before the handler is called; Invalid says where
-        '--> a route, and a part of /openapi.json (openapi.py)
+HttpOperation("POST", "/sql", handler, summary, body=Statement, answer=Rows)
+    |                                       |
+    |                                       '--> checked by msgspec before the handler is called; Invalid says where
+    '--> a route, and a part of /openapi.json (openapi.py)
 """
+
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterable, Sequence
@@ -62,17 +63,23 @@ def routes(operations: Iterable[HttpOperation]) -> list[Route]:
     by_path: dict[str, dict[str, HttpOperation]] = {}
     for operation in operations:
         by_path.setdefault(operation.path, {})[operation.method] = operation
-    return [Route(address, _endpoint(methods), methods=[*methods]) for path, methods in by_path.items()
-            for address in ([path] if path.endswith(":path}") else [path, f"{path}/"])]
+    return [
+        Route(address, _endpoint(methods), methods=[*methods])
+        for path, methods in by_path.items()
+        for address in ([path] if path.endswith(":path}") else [path, f"{path}/"])
+    ]
 
 
 def _endpoint(operations: dict[str, HttpOperation]) -> Callable[[Request], Awaitable[Response]]:
-    readers = {method: operation.read or msgspec.json.Decoder(operation.body).decode
-               for method, operation in operations.items() if operation.body is not None}
+    readers = {
+        method: operation.read or msgspec.json.Decoder(operation.body).decode
+        for method, operation in operations.items()
+        if operation.body is not None
+    }
 
     async def handle(request: Request) -> Response:
         method = "GET" if request.method == "HEAD" else request.method
-        operation = operations[method]                       # Starlette has refused all other methods
+        operation = operations[method]  # Starlette has refused all other methods
         request.state.admits_users = operation.admits_users
         path = _converted(request.path_params, operation.path_types, NotFound)
         query = _converted(dict(request.query_params), operation.query, Invalid)

@@ -5,6 +5,7 @@
 Memory holds one page, however large the result. The statement stays open while there are more pages, so all come from
 one snapshot. The latest page can be fetched again in case it was lost.
 """
+
 from __future__ import annotations
 
 import asyncio
@@ -26,7 +27,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
     from phantomdb.server.admission.authentication import Caller
 
-FIRST_BATCH = 8                          # items encoded at first; later as many as their size allows
+FIRST_BATCH = 8  # items encoded at first; later as many as their size allows
 BATCH = 1000
 
 
@@ -34,14 +35,15 @@ class Pages:
     """The pages of one result. `work(session, pages, give)` passes each page to `give`, except the last, which it
     returns."""
 
-    def __init__(self, call: Call[Any], limit: int | None,
-                 work: Callable[[Session, Pages, Callable[[bytes], None]], bytes]) -> None:
+    def __init__(
+        self, call: Call[Any], limit: int | None, work: Callable[[Session, Pages, Callable[[bytes], None]], bytes]
+    ) -> None:
         self._service, self._caller = call.service, call.service.caller(call.request)
         options = call.service.options
         self._bytes_max = options.page_bytes_max
         self._limit = min(max(limit or options.page_rows_max, 1), options.page_rows_max)
         member = None if call.service.host is None else call.service.host.member
-        self._token = ("" if member is None else f"{member.replica}.") + secrets.token_urlsafe(16)   # see relay.py
+        self._token = ("" if member is None else f"{member.replica}.") + secrets.token_urlsafe(16)  # see relay.py
         self._address = f"{call.request.scope.get('root_path', '')}/pages/{self._token}"
         self._flow: Flow[bytes] = Flow(call.service, call.request, lambda session, give: work(session, self, give))
         self._number, self._text = 0, b""
@@ -64,7 +66,7 @@ class Pages:
         self._text = await self._flow.next(partial(left, request))
         if number > 1 or not self._flow.is_ended:
             self._make_room()
-            cursors[self._token] = self                      # the newest is the last
+            cursors[self._token] = self  # the newest is the last
             self._timer = asyncio.get_running_loop().call_later(self._service.options.page_lease_s, self.close)
         return self._text
 
@@ -104,11 +106,14 @@ class Pages:
 
     def after(self, number: int, has_more: bool) -> dict[str, Any]:
         """The fields of a page that refer to the next one."""
-        return {"next": f"{self._address}/{number + 1}" if has_more and self.is_alone else None,
-                "truncated": has_more and not self.is_alone}
+        return {
+            "next": f"{self._address}/{number + 1}" if has_more and self.is_alone else None,
+            "truncated": has_more and not self.is_alone,
+        }
 
-    def fill(self, fetch: Callable[[int], list[Any]], ahead: list[Any], encode: Callable[[list[Any]], bytes]
-             ) -> tuple[msgspec.Raw, int, list[Any]]:
+    def fill(
+        self, fetch: Callable[[int], list[Any]], ahead: list[Any], encode: Callable[[list[Any]], bytes]
+    ) -> tuple[msgspec.Raw, int, list[Any]]:
         """(a JSON array, its length, the item after it). `fetch` returns that many items, or fewer at the end. `ahead`
         holds the item that was already fetched, if any. `encode` turns items into an array."""
         texts, count, size, batch = [], 0, 0, FIRST_BATCH
@@ -134,5 +139,14 @@ async def get(call: Call[None]) -> Response:
     return await pages.answer(call.request, call.path.page)
 
 
-OPERATIONS = (HttpOperation("GET", "/pages/{token}/{page}", get, "The next page of a result: what `next` says",
-                            path_types=PagePath, answer=dict, admits_users=True),)
+OPERATIONS = (
+    HttpOperation(
+        "GET",
+        "/pages/{token}/{page}",
+        get,
+        "The next page of a result: what `next` says",
+        path_types=PagePath,
+        answer=dict,
+        admits_users=True,
+    ),
+)

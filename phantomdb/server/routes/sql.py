@@ -1,8 +1,9 @@
 """POST /sql: statements in, rows out, as a JSON document with pages, or as a stream.
 
-    a query --> rows, computed as they are asked for --> pages (pages.py), JSON
-                                                    '--> pieces of JSON lines, CSV, Arrow or Excel (streams.py)
+a query --> rows, computed as they are asked for --> pages (pages.py), JSON
+                                                '--> pieces of JSON lines, CSV, Arrow or Excel (streams.py)
 """
+
 from __future__ import annotations
 
 import time
@@ -65,10 +66,13 @@ async def post(call: Call[Statement]) -> Response:
 
 def _run(session: Session, body: Statement, is_alone: bool, use: Callable[[RowStream], T]) -> T:
     """Run the statements, and return `use` of the last one's result."""
+
     def checked(rows: RowStream) -> T:
         if is_alone and session.in_transaction:
-            raise InvalidTransactionState("the transaction was left open, and has been rolled back; one that is to last"
-                                          " longer than a request begins with POST /transactions")
+            raise InvalidTransactionState(
+                "the transaction was left open, and has been rolled back; one that is to last"
+                " longer than a request begins with POST /transactions"
+            )
         return use(rows)
 
     result: T = session.frontend("sql").run_with(body.sql, body.parameters, checked)
@@ -85,14 +89,20 @@ def _paged(body: Statement) -> Callable[[Session, Pages, Callable[[bytes], None]
             columns = [Column(name, str(type_)) for name, type_ in zip(rows.names, rows.types, strict=True)]
             number, ahead = 1, rows.fetchmany(1) if columns else []
             while True:
-                texts, count, ahead = pages.fill(rows.fetchmany, ahead,
-                                                 lambda some: encode(converted(rows.types, some)))
-                page = encode({
-                    "columns": columns, "rows": texts,
-                    "row_count": count if columns else max(0, getattr(rows, "row_count", 0)),
-                    "tag": getattr(rows, "tag", "") or "SELECT",
-                    "time_ms": round((time.perf_counter() - started) * 1000, 3), "notices": list(map(str, notices)),
-                    **pages.after(number, bool(ahead))})
+                texts, count, ahead = pages.fill(
+                    rows.fetchmany, ahead, lambda some: encode(converted(rows.types, some))
+                )
+                page = encode(
+                    {
+                        "columns": columns,
+                        "rows": texts,
+                        "row_count": count if columns else max(0, getattr(rows, "row_count", 0)),
+                        "tag": getattr(rows, "tag", "") or "SELECT",
+                        "time_ms": round((time.perf_counter() - started) * 1000, 3),
+                        "notices": list(map(str, notices)),
+                        **pages.after(number, bool(ahead)),
+                    }
+                )
                 if not (ahead and pages.is_alone):
                     return page
                 give(page)
@@ -119,5 +129,13 @@ async def _stream(call: Call[Statement], media_type: str) -> Response:
 
 
 OPERATIONS = (
-    HttpOperation("POST", "/sql", post, "Run SQL; each statement is a transaction, unless the text begins one",
-                  body=Statement, answer=Rows, answer_types=(JSON, *FORMS)),)
+    HttpOperation(
+        "POST",
+        "/sql",
+        post,
+        "Run SQL; each statement is a transaction, unless the text begins one",
+        body=Statement,
+        answer=Rows,
+        answer_types=(JSON, *FORMS),
+    ),
+)

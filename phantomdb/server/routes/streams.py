@@ -5,6 +5,7 @@
 Memory holds one piece, however large the result. An error before the first piece is a normal error answer; a later one
 cuts the connection, so that half a result is never taken for the whole.
 """
+
 from __future__ import annotations
 
 import io
@@ -25,16 +26,23 @@ if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
 
 log = logging.getLogger("phantomdb.server")
-BATCH_ROWS = 1000                        # written at a time
+BATCH_ROWS = 1000  # written at a time
 PIECE_BYTES = 256 << 10
-LINES, CSV, ARROW, EXCEL = ("application/x-ndjson", "text/csv", "application/vnd.apache.arrow.stream",
-                            "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet")
+LINES, CSV, ARROW, EXCEL = (
+    "application/x-ndjson",
+    "text/csv",
+    "application/vnd.apache.arrow.stream",
+    "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet",
+)
 FOR_PEOPLE = "text/csv;for=spreadsheets"  # so that they read accents, and take no text for a formula
 # By media type; the first match counts. The caller writes JSON lines itself; COPY's writers do the others.
 FORMS = {
-    LINES: None, ARROW: FileFormat("arrow stream"), EXCEL: FileFormat("excel"),
+    LINES: None,
+    ARROW: FileFormat("arrow stream"),
+    EXCEL: FileFormat("excel"),
     FOR_PEOPLE: FileFormat("csv", ",", "", has_header=True, encoding="utf-8-sig", is_for_people=True),
-    CSV: FileFormat("csv", ",", "", has_header=True)}
+    CSV: FileFormat("csv", ",", "", has_header=True),
+}
 
 
 def wanted(accept: str, offered: Collection[str]) -> str | None:
@@ -74,6 +82,7 @@ class Pieces(io.RawIOBase):
 
 async def streamed(call: Call[Any], media_type: str, write: Callable[[Session, Pieces, bool], None]) -> Response:
     """Calls `write(session, file, is_alone)`; `is_alone` means outside a client's transaction."""
+
     def work(session: Session, give: Callable[[bytes], None]) -> bytes:
         file = Pieces(give)
         write(session, file, flow.lease is None)
@@ -86,7 +95,7 @@ async def streamed(call: Call[Any], media_type: str, write: Callable[[Session, P
         try:
             yield first
             while not flow.is_ended:
-                yield await flow.next()                      # Starlette ends this when the client leaves
+                yield await flow.next()  # Starlette ends this when the client leaves
             flow.check()
         except PhantomError as error:
             log.warning("a stream was cut", extra={"facts": {"code": code_of(error)}})

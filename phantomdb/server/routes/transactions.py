@@ -5,6 +5,7 @@
 
 A client that is gone does not keep a transaction open: when the lease runs out it is rolled back (leases.py).
 """
+
 from __future__ import annotations
 
 import asyncio
@@ -73,6 +74,7 @@ async def begin(call: Call[Begin]) -> Response:
 
 async def commit(call: Call[None]) -> Response:
     """A client that lost the answer may repeat the request, and gets the same."""
+
     def work(lease: Lease) -> None:
         session = lease.session
         session.commits = lease.receipt = TokenReceipt(lease.token, session)
@@ -82,7 +84,7 @@ async def commit(call: Call[None]) -> Response:
                 raise TransactionAborted("a statement of the transaction had failed; it has been rolled back")
             session.commit()
         except (RetryableConflict, QueryError) as error:
-            if isinstance(error, RetryableConflict) or not lease.receipt.is_taken:   # otherwise it may be committed
+            if isinstance(error, RetryableConflict) or not lease.receipt.is_taken:  # otherwise it may be committed
                 lease.failure = error
             raise
 
@@ -114,7 +116,7 @@ async def _end(call: Call[None], work: Callable[[Lease], None]) -> Outcome:
     except NotFound:
         if (outcome := service.leases.outcome(token, caller)) is not None:
             return outcome
-        await asyncio.to_thread(service.require)             # the leader may have the receipt, which is kept for a day
+        await asyncio.to_thread(service.require)  # the leader may have the receipt, which is kept for a day
         if not TokenReceipt(token).is_there(service.database):
             raise
         return "committed"
@@ -123,9 +125,18 @@ async def _end(call: Call[None], work: Callable[[Lease], None]) -> Outcome:
 
 
 OPERATIONS = (
-    HttpOperation("POST", "/transactions", begin, "Begin a transaction for several requests", body=Begin, answer=Begun,
-                  status=201),
-    HttpOperation("POST", "/transactions/{token}/commit", commit, "Commit a transaction",
-                  path_types=TransactionPath, answer=Ended),
-    HttpOperation("POST", "/transactions/{token}/rollback", rollback, "Roll a transaction back",
-                  path_types=TransactionPath, answer=Ended))
+    HttpOperation(
+        "POST", "/transactions", begin, "Begin a transaction for several requests", body=Begin, answer=Begun, status=201
+    ),
+    HttpOperation(
+        "POST", "/transactions/{token}/commit", commit, "Commit a transaction", path_types=TransactionPath, answer=Ended
+    ),
+    HttpOperation(
+        "POST",
+        "/transactions/{token}/rollback",
+        rollback,
+        "Roll a transaction back",
+        path_types=TransactionPath,
+        answer=Ended,
+    ),
+)

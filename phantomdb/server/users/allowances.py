@@ -3,6 +3,7 @@
 Requests and seconds of work are token buckets that hold a minute's worth and refill evenly. The cost of a request is
 known only at its end, so it may leave a debt, and the user's next requests are refused until that is paid.
 """
+
 from __future__ import annotations
 
 import asyncio
@@ -16,9 +17,9 @@ from phantomdb.server.failures import RateLimited
 if TYPE_CHECKING:
     from phantomdb.server.options import ServerOptions
 
-FREE_S = 0.02                            # of each request: the rate limits short ones, and a busy server slows them all
-WAITING_MAX = 100                        # requests of one user that wait for the earlier ones
-PRUNED_FROM = 1000                       # users; from here on those at rest are forgotten whenever their number doubles
+FREE_S = 0.02  # of each request: the rate limits short ones, and a busy server slows them all
+WAITING_MAX = 100  # requests of one user that wait for the earlier ones
+PRUNED_FROM = 1000  # users; from here on those at rest are forgotten whenever their number doubles
 
 
 class _Bucket:
@@ -52,8 +53,11 @@ class Allowance:
         """Counts a request, and waits while too many others of the user run. Call the result at its end. Raises
         RateLimited."""
         if wait_s := self._requests.wait_s(1):
-            raise RateLimited(f"a user may send {self._options.user_requests_per_minute:,} requests a minute "
-                              "(--user-requests-per-minute)", wait_s)
+            raise RateLimited(
+                f"a user may send {self._options.user_requests_per_minute:,} requests a minute "
+                "(--user-requests-per-minute)",
+                wait_s,
+            )
         self._requests.add(-1)
         release = self.hold("requests", self._options.user_threads + WAITING_MAX)
         try:
@@ -74,8 +78,11 @@ class Allowance:
 
         if wait_s := self.debt_s:
             end()
-            raise RateLimited(f"the requests of a user may work for {self._options.user_seconds_per_minute:g} s a "
-                              "minute (--user-seconds-per-minute)", wait_s)
+            raise RateLimited(
+                f"the requests of a user may work for {self._options.user_seconds_per_minute:g} s a "
+                "minute (--user-seconds-per-minute)",
+                wait_s,
+            )
         return end
 
     def charge(self, duration_s: float) -> None:
@@ -98,6 +105,7 @@ class Allowance:
             nonlocal is_held
             self._held[what] -= is_held
             is_held = False
+
         return release
 
     @property

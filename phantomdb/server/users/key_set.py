@@ -2,6 +2,7 @@
 
 Each key has one algorithm, its `alg` or the usual one of its type. A token cannot choose another.
 """
+
 from __future__ import annotations
 
 import logging
@@ -19,9 +20,9 @@ import msgspec
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.server.watched_files import WatchedFiles
 
-SECRET_BYTES_MIN = 32                    # of HS256, as RFC 7518 demands; a shorter one can be guessed from any token
-FRESH_S = 300.0                          # a provider's keys are fetched again after this
-PAUSE_S = 5.0                            # between two fetches, whatever key ids the tokens name
+SECRET_BYTES_MIN = 32  # of HS256, as RFC 7518 demands; a shorter one can be guessed from any token
+FRESH_S = 300.0  # a provider's keys are fetched again after this
+PAUSE_S = 5.0  # between two fetches, whatever key ids the tokens name
 FETCH_TIMEOUT_S = 5.0
 log = logging.getLogger("phantomdb.server")
 
@@ -29,10 +30,10 @@ log = logging.getLogger("phantomdb.server")
 class SigningKey(NamedTuple):
     id: str | None
     algorithm: str
-    key: Any                             # as PyJWT takes it
+    key: Any  # as PyJWT takes it
 
 
-SigningKeys = dict[bytes, SigningKey]    # by their JWK, which tells whether a key is still the same
+SigningKeys = dict[bytes, SigningKey]  # by their JWK, which tells whether a key is still the same
 
 
 class KeySet(Protocol):
@@ -63,7 +64,7 @@ def signing_keys(document: object, source: object) -> SigningKeys:
             keys[msgspec.json.encode(one, order="sorted")] = _signing_key(one)
         except KeyError as error:
             reasons.append(f"one lacks {error}")
-        except jwt.PyJWTError:                               # its message may quote the key
+        except jwt.PyJWTError:  # its message may quote the key
             reasons.append(f"one of the type {one['kty']} is malformed, or has an unknown algorithm")
         except (ValueError, TypeError, NotImplementedError) as error:
             reasons.append(str(error))
@@ -105,8 +106,9 @@ class _Provider:
     """The first token has the keys fetched. While the provider cannot be reached, those that it gave last stay."""
 
     def __init__(self, url: str) -> None:
-        self._client = jwt.PyJWKClient(url, cache_jwk_set=False, timeout=FETCH_TIMEOUT_S,
-                                       headers={"User-Agent": "phantomdb"})
+        self._client = jwt.PyJWKClient(
+            url, cache_jwk_set=False, timeout=FETCH_TIMEOUT_S, headers={"User-Agent": "phantomdb"}
+        )
         self._keys: SigningKeys | None = None
         self._fetching = threading.Lock()
         self._tried_s = self._due_s = -math.inf

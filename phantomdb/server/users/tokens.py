@@ -1,4 +1,5 @@
 """Verifies users' tokens (JWT, RFC 7519), and turns them into callers."""
+
 from __future__ import annotations
 
 import math
@@ -19,7 +20,7 @@ if TYPE_CHECKING:
 
 TOKEN_CHARACTERS_MAX = 32_768
 CACHED_TOKENS = 10_000
-LEEWAY_S = 30                            # for `nbf` and `iat`: the provider's clock may be ahead. `exp` has none
+LEEWAY_S = 30  # for `nbf` and `iat`: the provider's clock may be ahead. `exp` has none
 _EXPIRED = "the token has expired"
 
 
@@ -60,8 +61,11 @@ class Tokens:
         except jwt.ExpiredSignatureError:
             raise Unauthorized(_EXPIRED) from None
         except jwt.InvalidAudienceError:
-            raise Unauthorized("the token is for another audience" if self._options.jwt_audience else
-                               "the token names an audience, and the server has no --jwt-audience") from None
+            raise Unauthorized(
+                "the token is for another audience"
+                if self._options.jwt_audience
+                else "the token names an audience, and the server has no --jwt-audience"
+            ) from None
         except (jwt.PyJWTError, ValueError, TypeError, OverflowError, RecursionError) as error:
             raise Unauthorized(f"the token is not valid: {error}") from None
         expires_at, role = claims["exp"], claims.get("role", self._options.anonymous_role)
@@ -70,16 +74,20 @@ class Tokens:
         if expires_at <= time.time():
             raise Unauthorized(_EXPIRED)
         if not is_users_role(role):
-            raise Unauthorized("the token needs the claim role, with a name from CREATE ROLE; it cannot be reader, "
-                               "writer or admin")
+            raise Unauthorized(
+                "the token needs the claim role, with a name from CREATE ROLE; it cannot be reader, writer or admin"
+            )
         subject = f"sub {claims['sub']}" if claims.get("sub") is not None else f"token {token.rpartition('.')[0]}"
         return Caller(role, role, None, User(subject, text, expires_at, signer, self._has))
 
     def _signed(self, token: str) -> tuple[bytes, dict[str, Any]]:
         """(the key that has signed it, its claims)"""
         header = jwt.get_unverified_header(token)
-        named = {signer: key for signer, key in (self._key_set.keys or {}).items()
-                 if None in (key.id, header.get("kid")) or key.id == header["kid"]}
+        named = {
+            signer: key
+            for signer, key in (self._key_set.keys or {}).items()
+            if None in (key.id, header.get("kid")) or key.id == header["kid"]
+        }
         if not named:
             raise UnknownKey("the token is signed by a key that the server does not have")
         for signer, key in named.items():
@@ -90,9 +98,15 @@ class Tokens:
         raise (Unauthorized if "kid" in header else UnknownKey)("the signature of the token is not valid")
 
     def _claims(self, token: str, key: SigningKey) -> dict[str, Any]:
-        return jwt.decode(token, key.key, [key.algorithm], {"require": ["exp"], "verify_sub": False},
-                          audience=self._options.jwt_audience or None, issuer=self._options.jwt_issuer or None,
-                          leeway=LEEWAY_S)
+        return jwt.decode(
+            token,
+            key.key,
+            [key.algorithm],
+            {"require": ["exp"], "verify_sub": False},
+            audience=self._options.jwt_audience or None,
+            issuer=self._options.jwt_issuer or None,
+            leeway=LEEWAY_S,
+        )
 
     def _has(self, signer: bytes) -> bool:
         return signer in (self._key_set.keys or ())

@@ -1,4 +1,5 @@
 """What the server knows of a user."""
+
 from __future__ import annotations
 
 import ipaddress
@@ -22,7 +23,7 @@ class User(NamedTuple):
     has_key: Callable[[bytes], bool] | None = None
 
     def __repr__(self) -> str:
-        return f"User({self.subject!r})"                     # `signer` may be a secret
+        return f"User({self.subject!r})"  # `signer` may be a secret
 
     @property
     def refusal(self) -> str | None:

@@ -1,4 +1,5 @@
 """The nodes of a simulation, where their groups are, and the connections between them."""
+
 from __future__ import annotations
 
 from collections import Counter
@@ -9,7 +10,7 @@ from phantomdb.cluster.replica import ROOT
 from phantomdb.testing.transactions.node import SimulatedNode
 from phantomdb.testing.world import Network, World
 
-NOTICED = 0.8                        # the share of lost frames that end their connection, as TCP's losses do
+NOTICED = 0.8  # the share of lost frames that end their connection, as TCP's losses do
 
 
 class Cluster:
@@ -20,8 +21,8 @@ class Cluster:
         numbers = tuple(sorted({node for nodes in places.values() for node in nodes}))
         self.places = {ROOT: numbers, **places}
         self.sync_s, self.slow_share, self.padding = 0.002, 0.0, 0
-        self.notices_pauses = True                           # as after SIGSTOP; otherwise only the interpreter is busy
-        self.intercept: Callable[[int, int, bytes], bool] | None = None      # True: it has taken this frame of requests
+        self.notices_pauses = True  # as after SIGSTOP; otherwise only the interpreter is busy
+        self.intercept: Callable[[int, int, bytes], bool] | None = None  # True: it has taken this frame of requests
         self._breaks: Counter[frozenset[int]] = Counter()
         self.machines = {number: SimulatedNode(self, number) for number in numbers}
         for number, node in self.machines.items():
@@ -45,8 +46,9 @@ class Cluster:
 
     def leader_of(self, group: int) -> SimulatedNode | None:
         """That of the newest term, once it serves requests."""
-        leading = [node for node in self.running if node.is_up and group in node.replicas
-                   and node.replicas[group].is_leading]
+        leading = [
+            node for node in self.running if node.is_up and group in node.replicas and node.replicas[group].is_leading
+        ]
         return max(leading, key=lambda node: node.replicas[group].raft.term, default=None)
 
     def leader(self) -> SimulatedNode | None:
@@ -57,9 +59,14 @@ class Cluster:
 
     def connected(self, node: int) -> dict[int, int]:
         """For each node to which this one has a connection: a number that differs if that has broken in between."""
-        return {number: other.life + self._breaks[frozenset((node, number))] for number, other in self.machines.items()
-                if number != node and other.is_up and not {(node, number), (number, node)} & self.network.cut
-                and not (self.notices_pauses and other.paused_until > self.world.now)}
+        return {
+            number: other.life + self._breaks[frozenset((node, number))]
+            for number, other in self.machines.items()
+            if number != node
+            and other.is_up
+            and not {(node, number), (number, node)} & self.network.cut
+            and not (self.notices_pauses and other.paused_until > self.world.now)
+        }
 
     def send_requests(self, source: int, target: int, frame: bytes) -> bool:
         self.world.record(b"%d>%d %b" % (source, target, frame))

@@ -2,6 +2,7 @@
 
 Each transaction writes its own number. So the committed logs say which are committed, and at which timestamps.
 """
+
 from __future__ import annotations
 
 from bisect import bisect_right
@@ -18,13 +19,13 @@ from phantomdb.core._ext.spread.batches import decode
 from phantomdb.core.errors import PhantomError
 from phantomdb.testing.invariants import Violation
 
-KEYSPACES = b"kt"                    # of keys in the root, and in groups
+KEYSPACES = b"kt"  # of keys in the root, and in groups
 Outcome = Literal["committed", "aborted", "unknown"]
 _ENTRY = Struct("<QQ")
 
 
 class Key(NamedTuple):
-    group: int                       # its tree, and so its group unless that has yet to be split off
+    group: int  # its tree, and so its group unless that has yet to be split off
     number: int
 
     @property
@@ -36,11 +37,11 @@ class Key(NamedTuple):
 class Transaction:
     number: int
     began: float
-    is_past: bool = False                                    # it reads AS OF an earlier moment
-    snapshot: int = 0                                        # of its last statement
+    is_past: bool = False  # it reads AS OF an earlier moment
+    snapshot: int = 0  # of its last statement
     first_snapshot: int = 0
-    reads: list[tuple[Key, int, int | None]] = field(default_factory=list)   # (.., snapshot, the writer that it saw)
-    guarded: list[tuple[Key, int]] = field(default_factory=list)     # nobody else may write it from then to the commit
+    reads: list[tuple[Key, int, int | None]] = field(default_factory=list)  # (.., snapshot, the writer that it saw)
+    guarded: list[tuple[Key, int]] = field(default_factory=list)  # nobody else may write it from then to the commit
     writes: set[Key] = field(default_factory=set)
     outcome: Outcome = "unknown"
     error: PhantomError | None = None
@@ -56,8 +57,8 @@ def versions_in(log: StoreLog, until: int) -> Iterator[tuple[bytes, int, int]]:
         while at < len(data):
             ts, size = index, _ = _ENTRY.unpack_from(data, at)
             at += _ENTRY.size + size
-            for key, value, late in decode(data[at - size:at]):
-                if late is not None:                         # late versions begin, or end
+            for key, value, late in decode(data[at - size : at]):
+                if late is not None:  # late versions begin, or end
                     ts = int.from_bytes(late[:8], "big") or index
                 elif key[0] in KEYSPACES and value is not None:
                     yield key, ts, int(value)
@@ -105,8 +106,10 @@ class History:
     def _check_reads(self, one: Transaction) -> None:
         for key, snapshot, seen in one.reads:
             if seen != self.value(key, snapshot):
-                raise Violation(f"reads: transaction {one.number} saw {seen} in {key} at {snapshot}, where "
-                                f"{self.value(key, snapshot)} is")
+                raise Violation(
+                    f"reads: transaction {one.number} saw {seen} in {key} at {snapshot}, where "
+                    f"{self.value(key, snapshot)} is"
+                )
 
     def _check_guards(self, one: Transaction) -> None:
         ts = self.committed.get(one.number)
@@ -118,8 +121,11 @@ class History:
 
     def _check_real_time(self) -> None:
         """What was acknowledged, or read, before a transaction began is in its snapshot."""
-        ends = sorted((one.ended, one.told_ts or self._newest_seen(one), one.number) for one in self._transactions
-                      if one.outcome == "committed")
+        ends = sorted(
+            (one.ended, one.told_ts or self._newest_seen(one), one.number)
+            for one in self._transactions
+            if one.outcome == "committed"
+        )
         newest, at = (0, 0), 0
         for one in sorted(self._transactions, key=lambda one: one.began):
             while at < len(ends) and ends[at][0] < one.began:

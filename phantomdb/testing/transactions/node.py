@@ -1,4 +1,5 @@
 """A simulated node: its replicas, and the Agent of the protocol, for which it is the Host."""
+
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
@@ -24,7 +25,7 @@ T = TypeVar("T")
 TICK_S = 0.05
 # The engine stamps the root's commits by the real clock unless the floor is higher. In the year 2200 it always is.
 EPOCH_S = 7_258_118_400
-REQUESTS = b"r"                      # the first byte of a frame; otherwise it is the group's number plus one
+REQUESTS = b"r"  # the first byte of a frame; otherwise it is the group's number plus one
 
 
 class Surroundings(Protocol):
@@ -34,9 +35,9 @@ class Surroundings(Protocol):
     network: Network
     settings: Settings
     sync_s: float
-    places: dict[int, tuple[int, ...]]                       # the nodes of the root and of each group
-    padding: int                                             # of some values, which then go to the value log
-    slow_share: float                                        # of the engine's calls, which wait for a disk
+    places: dict[int, tuple[int, ...]]  # the nodes of the root and of each group
+    padding: int  # of some values, which then go to the value log
+    slow_share: float  # of the engine's calls, which wait for a disk
 
     def connected(self, node: int) -> dict[int, int]: ...
     def send_requests(self, source: int, target: int, frame: bytes) -> bool: ...
@@ -46,10 +47,13 @@ class SimulatedNode(Process):
     def __init__(self, cluster: Surroundings, number: int) -> None:
         super().__init__(cluster.world, number, cluster.sync_s)
         self.cluster, self.number = cluster, number
-        self.clock_error_s = 0.0                             # of the clock that gives timestamps
-        self.replicas = {group: SimulatedReplica(self, group, nodes, self.turn)
-                         for group, nodes in cluster.places.items() if number in nodes}
-        self.known = [group for group in cluster.places if group != ROOT]    # its map, which a split outdates
+        self.clock_error_s = 0.0  # of the clock that gives timestamps
+        self.replicas = {
+            group: SimulatedReplica(self, group, nodes, self.turn)
+            for group, nodes in cluster.places.items()
+            if number in nodes
+        }
+        self.known = [group for group in cluster.places if group != ROOT]  # its map, which a split outdates
         self.first_trees = {group: following - group for group, following in pairwise([*sorted(self.known), TREES])}
 
     def start(self) -> None:
@@ -58,7 +62,7 @@ class SimulatedNode(Process):
             replica.start(self.cluster.settings)
         self.agent = Agent(self, self.world.random.getrandbits(56))
         self.replicas[ROOT].log.before_leading = self.agent.clock.before_leading
-        self.sessions = 0                                    # transactions that run here
+        self.sessions = 0  # transactions that run here
         self._connections: dict[int, int] = {}
         self.plan(TICK_S * self.world.random.random(), self._tick)
 
@@ -143,7 +147,7 @@ class SimulatedNode(Process):
         random = self.world.random
 
         def run() -> None:
-            if replica.raft.leading and not replica.raft.accepts:        # a real node pauses its store's commits
+            if replica.raft.leading and not replica.raft.accepts:  # a real node pauses its store's commits
                 self.plan(TICK_S / 5, resume)
                 return
             try:

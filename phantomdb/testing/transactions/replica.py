@@ -1,4 +1,5 @@
 """A simulated node's replica of the root or of a group: Raft over a real store, whose disk can lose power."""
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -19,15 +20,21 @@ from phantomdb.core.storage.spread.splits import copy_trees
 from phantomdb.core.storage.store import LocalStore
 from phantomdb.testing.process import Process
 
-LARGE_BYTES = 1000                   # of a value for the value log; above that of any prepared part without such values
+LARGE_BYTES = 1000  # of a value for the value log; above that of any prepared part without such values
 CRASH_MODES: tuple[CrashMode, ...] = ("lost", "kept", "torn")
 
 
 class SimulatedReplica:
     """Does what LocalReplica does, in simulated time. Its log keeps all entries, so it needs no checkpoints."""
 
-    def __init__(self, process: Process, group: int, nodes: tuple[int, ...], synced: Callable[[], None],
-                 disk: MemoryFileSystem | None = None) -> None:
+    def __init__(
+        self,
+        process: Process,
+        group: int,
+        nodes: tuple[int, ...],
+        synced: Callable[[], None],
+        disk: MemoryFileSystem | None = None,
+    ) -> None:
         self._process, self.group, self._synced = process, group, synced
         self._disk = disk or MemoryFileSystem()
         self._open()
@@ -38,10 +45,21 @@ class SimulatedReplica:
         self.requests = 0
 
     def _open(self) -> None:
-        self.log = StoreLog((LocalStore if self.group == ROOT else GroupStore)(f"/{self.group}", Options(
-            file_system=self._disk, replicated=True, partitions=1 if self.group == ROOT else TREES, retention_s=0,
-            memtable_bytes=1 << 20, block_cache_bytes=1 << 20, log_segment_bytes=64 << 10,
-            value_threshold_bytes=LARGE_BYTES)))
+        self.log = StoreLog(
+            (LocalStore if self.group == ROOT else GroupStore)(
+                f"/{self.group}",
+                Options(
+                    file_system=self._disk,
+                    replicated=True,
+                    partitions=1 if self.group == ROOT else TREES,
+                    retention_s=0,
+                    memtable_bytes=1 << 20,
+                    block_cache_bytes=1 << 20,
+                    log_segment_bytes=64 << 10,
+                    value_threshold_bytes=LARGE_BYTES,
+                ),
+            )
+        )
 
     @property
     def store(self) -> LocalStore:
@@ -55,8 +73,9 @@ class SimulatedReplica:
     def split_off(self, group: Group) -> SimulatedReplica:
         """The new replica has a disk of its own, with what a power loss would leave of its folder."""
         copy_trees(self.store, f"/{group.number}", group.first_trees, group.split_at)
-        return SimulatedReplica(self._process, group.number, group.founders, self._synced,
-                                self._disk.crash_image("lost"))
+        return SimulatedReplica(
+            self._process, group.number, group.founders, self._synced, self._disk.crash_image("lost")
+        )
 
     def start(self, settings: Settings) -> None:
         self.raft = Raft(self._process.replica, self.log, self._process.now(), settings)

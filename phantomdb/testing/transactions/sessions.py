@@ -1,5 +1,6 @@
 """A transaction on a simulated node. It does what the engine's routing does for a statement's thread: it reads at a
 snapshot, divides its keys into parts, and hands these to the node's coordinator."""
+
 from __future__ import annotations
 
 from collections import defaultdict
@@ -24,12 +25,14 @@ from phantomdb.core.storage.transactions import Isolation
 from phantomdb.testing.transactions.history import Key, Transaction
 from phantomdb.testing.transactions.node import SimulatedNode
 
-KEYS = 3                             # in the root, and in each group
+KEYS = 3  # in the root, and in each group
 
 
 def batch_of(keys: Iterable[Key], value: bytes | None = None) -> bytes:
-    return b"".join(encode([(key.stored, value)], -1 if key.group == ROOT else key.group * SLOTS_PER_TREE | 1)
-                    for key in sorted(keys))
+    return b"".join(
+        encode([(key.stored, value)], -1 if key.group == ROOT else key.group * SLOTS_PER_TREE | 1)
+        for key in sorted(keys)
+    )
 
 
 def _trees(keys: Iterable[Key]) -> int:
@@ -43,7 +46,7 @@ class Session:
         self.node, self.record, self._isolation = node, record, isolation
         self._agent, self._root = node.agent, node.replicas[ROOT]
         self._holder = record.number if isolation == "read committed" else 0
-        self._read: set[Key] = set()                         # and not claimed yet
+        self._read: set[Key] = set()  # and not claimed yet
         self._held: set[int] = set()
         self._snapshots = ExitStack()
 
@@ -66,16 +69,23 @@ class Session:
 
     async def read(self, keys: Iterable[Key]) -> list[int | None]:
         keys, snapshot = list(keys), self.record.snapshot
-        answers = await self._agent.coordinator.read([
-            (group, encode_request(Read.KEYS, _trees(its), snapshot, 0, batch_of(its)))
-            for group, its in sorted(self._divided(keys).items()) if group != ROOT])
+        answers = await self._agent.coordinator.read(
+            [
+                (group, encode_request(Read.KEYS, _trees(its), snapshot, 0, batch_of(its)))
+                for group, its in sorted(self._divided(keys).items())
+                if group != ROOT
+            ]
+        )
         rows = {key: value for answer in answers for key, value, _ in decode(answer)}
-        return [self._note(key, self._in_root.get(key.stored[1:]) if key.group == ROOT else rows.get(key.stored))
-                for key in keys]
+        return [
+            self._note(key, self._in_root.get(key.stored[1:]) if key.group == ROOT else rows.get(key.stored))
+            for key in keys
+        ]
 
     async def scan(self, group: int) -> list[int | None]:
-        [answer] = await self._agent.coordinator.read([(group, encode_request(
-            Read.PAGE, 1 << group, self.record.snapshot, 100, encode_range(b"t", b"u")))])
+        [answer] = await self._agent.coordinator.read(
+            [(group, encode_request(Read.PAGE, 1 << group, self.record.snapshot, 100, encode_range(b"t", b"u")))]
+        )
         rows = {key: value for key, value, _ in decode(decode_page(answer)[0])}
         return [self._note(key, rows.get(key.stored)) for key in (Key(group, number) for number in range(KEYS))]
 
@@ -92,10 +102,22 @@ class Session:
         value = b"%d%b" % (number, b" " * self.node.cluster.padding * (number % 5 == 0))
         read, written = self._divided(reads), self._divided(writes)
         writers = tuple(sorted(written))
-        return Work(snapshot, {group: Part(
-            snapshot, self._holder, _trees(read[group] + written[group]), flags | (group in self._held) * HAS_CLAIMS,
-            batch_of(read[group]), batch_of(written[group], value)).encode()
-            for group in sorted({*others, *read, *written})}, writers, self._holder)
+        return Work(
+            snapshot,
+            {
+                group: Part(
+                    snapshot,
+                    self._holder,
+                    _trees(read[group] + written[group]),
+                    flags | (group in self._held) * HAS_CLAIMS,
+                    batch_of(read[group]),
+                    batch_of(written[group], value),
+                ).encode()
+                for group in sorted({*others, *read, *written})
+            },
+            writers,
+            self._holder,
+        )
 
     def _guard(self, writes: set[Key]) -> None:
         guarded = self._read | (set() if self._isolation == "serializable" else writes)
@@ -119,7 +141,7 @@ class Session:
         record.writes |= writes
         if record.writes:
             work, pieces = self._work(self._read, record.writes, self._held), []
-            if in_pieces:                                    # the root's keys come with the decision
+            if in_pieces:  # the root's keys come with the decision
                 groups = [{key} for key in sorted(record.writes) if key.group != ROOT]
                 pieces = [self._work(set(), keys).parts for keys in groups]
                 rest = self._work(self._read, {key for key in record.writes if key.group == ROOT}, {ROOT, *work.parts})

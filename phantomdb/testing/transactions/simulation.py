@@ -6,6 +6,7 @@ For some seconds everything fails while clients work at all isolation levels. Th
 on, and nothing may stay prepared or claimed. With --splits, groups are split meanwhile.
 history.py checks what the clients were told.
 """
+
 from __future__ import annotations
 
 import logging
@@ -44,18 +45,21 @@ from phantomdb.testing.transactions.splits import Splits
 from phantomdb.testing.world import World
 
 PLACES: tuple[dict[int, tuple[int, ...]], ...] = (
-    {0: (1, 2, 3), 16: (1, 2, 3)}, {0: (1, 2, 3), 16: (3, 4, 5)}, {0: (1, 2, 3), 8: (2, 3, 4), 16: (1, 3, 4)})
-HALVES = (0, 4, 8, 16, 24)           # the groups that there are after all splits
-PATIENCE_S = 90                      # simulated time in which the cluster must recover once the faults end
+    {0: (1, 2, 3), 16: (1, 2, 3)},
+    {0: (1, 2, 3), 16: (3, 4, 5)},
+    {0: (1, 2, 3), 8: (2, 3, 4), 16: (1, 3, 4)},
+)
+HALVES = (0, 4, 8, 16, 24)  # the groups that there are after all splits
+PATIENCE_S = 90  # simulated time in which the cluster must recover once the faults end
 EXPECTED = RetryableConflict, GroupUnavailable, NotLeader, CommitUnknown, SnapshotTooOld, Moved
 
 
 class Report(NamedTuple):
     seed: int
     fingerprint: str
-    seconds: float                   # simulated
+    seconds: float  # simulated
     events: int
-    outcomes: dict[str, int]         # of transactions
+    outcomes: dict[str, int]  # of transactions
 
 
 class Scene(Cluster):
@@ -72,8 +76,9 @@ class Scene(Cluster):
         self.splits = Splits(self, prompt_share)
         return self.splits
 
-    def begin(self, node: SimulatedNode, steps: Callable[[Session], Work[object]],
-              isolation: Isolation = "serializable") -> Transaction:
+    def begin(
+        self, node: SimulatedNode, steps: Callable[[Session], Work[object]], isolation: Isolation = "serializable"
+    ) -> Transaction:
         """Begin a transaction, which `steps` takes up to its commit."""
         record = Transaction(len(self.transactions) + 1, self.world.now)
         self.transactions.append(record)
@@ -114,8 +119,12 @@ class Scene(Cluster):
             if not leadership or not leadership.ready.is_done or leadership.is_over:
                 return False
             participant, last = leadership.ready.value, leadership.replica.raft.log.last
-            if participant.prepared or participant.holders() or participant.is_handing_over or any(
-                    self.machines[node].replicas[group].visible != last for node in nodes):
+            if (
+                participant.prepared
+                or participant.holders()
+                or participant.is_handing_over
+                or any(self.machines[node].replicas[group].visible != last for node in nodes)
+            ):
                 return False
         return True
 
@@ -126,18 +135,23 @@ class Scene(Cluster):
         for transaction in self.transactions:
             if not isinstance(transaction.error, (*EXPECTED, type(None))):
                 raise Violation(f"errors: transaction {transaction.number} got {transaction.error!r}")
-        replicas = {group: [self.machines[node].replicas[group] for node in nodes]
-                    for group, nodes in sorted(self.places.items())}
-        history = History(self.transactions, [
-            version for first, *_ in replicas.values() for version in versions_in(first.log, first.visible)])
+        replicas = {
+            group: [self.machines[node].replicas[group] for node in nodes]
+            for group, nodes in sorted(self.places.items())
+        }
+        history = History(
+            self.transactions,
+            [version for first, *_ in replicas.values() for version in versions_in(first.log, first.visible)],
+        )
         history.check()
         for key in self.keys:
             group = max(group for group in replicas if group <= key.group)
             for replica in replicas[group]:
                 rows = decode(LeadingEngine(replica.store.engine, group, leads=False).get(batch_of([key]), 0, True))
                 if (int(rows[0][1] or 0) if rows else None) != history.value(key):
-                    raise Violation(f"replicas: {key} is {rows} at node {replica.raft.replica}, and "
-                                    f"{history.value(key)} in the log")
+                    raise Violation(
+                        f"replicas: {key} is {rows} at node {replica.raft.replica}, and {history.value(key)} in the log"
+                    )
         return history
 
 
@@ -182,6 +196,7 @@ class _Faults(ProcessFaults[SimulatedNode]):
 
     def hand_over(self) -> None:
         """As the balancer does it."""
+
         def begin(raft: Raft, now: float) -> bool:
             raft.transfer(0, now)
             return True
@@ -199,9 +214,18 @@ class TransactionSimulation(Scene):
         world = World(seed)
         random = world.random
         election_s = random.choice([0.2, 0.6])
-        super().__init__(world, random.choice(PLACES), Settings(
-            heartbeat_s=election_s / 4, election_min_s=election_s, election_max_s=2 * election_s,
-            retry_s=election_s / 2, lease_reads=random.random() < 0.8, held_up_s=election_s * random.choice([2, 5])))
+        super().__init__(
+            world,
+            random.choice(PLACES),
+            Settings(
+                heartbeat_s=election_s / 4,
+                election_min_s=election_s,
+                election_max_s=2 * election_s,
+                retry_s=election_s / 2,
+                lease_reads=random.random() < 0.8,
+                held_up_s=election_s * random.choice([2, 5]),
+            ),
+        )
         self.seed = seed
         self.sync_s, self.slow_share = random.choice([0.001, 0.01, 0.03]), random.choice([0, 0.02, 0.2])
         self.notices_pauses = random.random() < 0.5
@@ -209,12 +233,12 @@ class TransactionSimulation(Scene):
         for node in self.running:
             node.sync_s, node.clock_rate = self.sync_s, random.uniform(0.88, 1.15)
             node.clock_error_s = random.choice([-100, -0.3, 0, 0, 0, 0.3])
-        self._pause_s = random.choice([0.02, 0.05])          # between the beginnings of two transactions
+        self._pause_s = random.choice([0.02, 0.05])  # between the beginnings of two transactions
         self._is_busy = True
         self.faults = _Faults(self)
         if has_splits:
             self.allow_splits(random.choice([0.1, 0.5, 1.0]))
-        elif self.faults.compact not in self.faults.kinds:   # it drops large values, and the log with them
+        elif self.faults.compact not in self.faults.kinds:  # it drops large values, and the log with them
             self.padding = LARGE_BYTES
 
     def run(self, seconds: float = 5.0) -> Report:
@@ -232,8 +256,13 @@ class TransactionSimulation(Scene):
                 self.check()
         except (AssertionError, Impossible) as error:
             raise Violation(f"seed {self.seed}, at {self.world.now:.4f} s: {error}") from error
-        return Report(self.seed, self.world.fingerprint, self.world.now, self.world.events,
-                      dict(Counter(one.outcome for one in self.transactions)))
+        return Report(
+            self.seed,
+            self.world.fingerprint,
+            self.world.now,
+            self.world.events,
+            dict(Counter(one.outcome for one in self.transactions)),
+        )
 
     def _split(self, group: int) -> None:
         assert self.splits is not None
@@ -251,7 +280,7 @@ class TransactionSimulation(Scene):
         deadline = self.world.now + PATIENCE_S
         while self.world.now < deadline:
             record = self.begin(self.world.random.choice(self.running), write_everywhere)
-            self.run_until(lambda record=record: record.ended <= self.world.now, step_s=0.2)     # type: ignore[misc]
+            self.run_until(lambda record=record: record.ended <= self.world.now, step_s=0.2)  # type: ignore[misc]
             if record.outcome == "committed":
                 break
         else:
@@ -269,8 +298,13 @@ class TransactionSimulation(Scene):
         node = (self.leader_of(ROOT) if random.random() < 0.3 else None) or random.choice(self.running)
         if node.is_up and node.sessions < 4:
             kinds: list[tuple[Callable[[Session], Work[None]], Isolation]] = [
-                (self._change, "serializable"), (self._change, "serializable"), (self._change, "snapshot"),
-                (self._look, "serializable"), (self._look, "snapshot"), (self._statements, "read committed")]
+                (self._change, "serializable"),
+                (self._change, "serializable"),
+                (self._change, "snapshot"),
+                (self._look, "serializable"),
+                (self._look, "snapshot"),
+                (self._statements, "read committed"),
+            ]
             self.begin(node, *random.choice(kinds))
 
     def _some(self, most: int) -> list[Key]:
@@ -292,8 +326,11 @@ class TransactionSimulation(Scene):
         random = self.world.random
         await session.begin(random.choice([0] * 5 + [2, 2 * ROOM, 4000 * ROOM]))
         for _ in range(2):
-            await (session.scan(random.choice(session.node.groups())) if random.random() < 0.3
-                   else session.read(self._some(len(self.keys))))
+            await (
+                session.scan(random.choice(session.node.groups()))
+                if random.random() < 0.3
+                else session.read(self._some(len(self.keys)))
+            )
             await self._think(session)
         await session.commit()
 

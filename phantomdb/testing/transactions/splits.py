@@ -1,5 +1,6 @@
 """Splits in a simulation. It stands in for the map and the nodes' keepers, each of which is late by chance; the steps
 themselves are the product's."""
+
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
@@ -23,10 +24,10 @@ class Splits:
 
     def __init__(self, cluster: Cluster, prompt_share: float = 1.0) -> None:
         self._cluster, self.prompt_share = cluster, prompt_share
-        self._wished: dict[int, int] = {}                    # by group: its trees before the split
+        self._wished: dict[int, int] = {}  # by group: its trees before the split
         self._made: dict[int, Group] = {}
         self._led: set[int] = set()
-        self.unaware: set[int] = set()                       # nodes whose maps stay old
+        self.unaware: set[int] = set()  # nodes whose maps stay old
         cluster.world.after(TURN_S, self._turn)
 
     def wish(self, group: int) -> None:
@@ -37,8 +38,10 @@ class Splits:
     @property
     def is_at_rest(self) -> bool:
         return not self._wished and all(
-            group.number in self._led and all(group.number in self._cluster.machines[node].replicas
-                                              for node in group.replicas) for group in self._made.values())
+            group.number in self._led
+            and all(group.number in self._cluster.machines[node].replicas for node in group.replicas)
+            for group in self._made.values()
+        )
 
     def _trees(self, group: int) -> int:
         return min((other for other in self._cluster.places if other > group), default=TREES) - group
@@ -73,8 +76,9 @@ class Splits:
         if split.is_handing_over:
             if group + trees in self._led:
                 node.agent.tasks.start(splitting.hand_over(group, trees)).then(report)
-        elif replica.is_stable and all(other.number in node.replicas for other in self._made.values()
-                                        if other.parent == group):
+        elif replica.is_stable and all(
+            other.number in node.replicas for other in self._made.values() if other.parent == group
+        ):
             drop_trees(replica.store, group)
 
     def _note(self, parent: int, trees: int, stamp: int) -> None:

@@ -1,4 +1,5 @@
 """The balancer, and a seeded simulation in which it runs with the code that mends maps and steers groups."""
+
 from __future__ import annotations
 
 from collections import Counter
@@ -37,9 +38,9 @@ class World:
         self.members = {group.number: Members(group.replicas, newest_id=max(group.replicas)) for group in first.groups}
         self.has_data = {group.number: {*group.replicas} for group in first.groups}
         self.bytes = dict.fromkeys(self.members, 0)
-        self._known_at = dict.fromkeys(self.members, 0)      # the newest map that each group has seen
+        self._known_at = dict.fromkeys(self.members, 0)  # the newest map that each group has seen
         self._reported: dict[int, Led] = {}
-        self._splits: dict[int, tuple[int, int]] = {}        # the last that each group has committed
+        self._splits: dict[int, tuple[int, int]] = {}  # the last that each group has committed
         self.reasons: Counter[str] = Counter()
         self.turn(is_prompt=True)
 
@@ -74,11 +75,19 @@ class World:
             self._steer(self.maps[self._known_at[number]].by_number[number])
             if is_prompt or self.random.random() < 0.6:
                 noise = self.random.uniform(0.98, 1.02)
-                self._reported[number] = Led(self.members[number], (*self.sound(number),),
-                                             int(self.bytes[number] * noise), self._splits.get(number))
-        after = mended(self.map, {number: led.members for number, led in self._reported.items()},
-                       lambda _, replica: node_of(replica) not in self.silent_s,
-                       [*filter(self.view.answers, self.silent_s)], self.zones)
+                self._reported[number] = Led(
+                    self.members[number],
+                    (*self.sound(number),),
+                    int(self.bytes[number] * noise),
+                    self._splits.get(number),
+                )
+        after = mended(
+            self.map,
+            {number: led.members for number, led in self._reported.items()},
+            lambda _, replica: node_of(replica) not in self.silent_s,
+            [*filter(self.view.answers, self.silent_s)],
+            self.zones,
+        )
         after = with_splits(after, self._reported)
         if after == self.map and (step := balancer.next_step(self.map, self.view)):
             after = step.after
@@ -95,7 +104,8 @@ class World:
         """A founder that is down misses the split, and gets a copy later."""
         number, nodes = group.number, {*map(node_of, self.has_data[group.parent])}
         assert self._splits[group.parent] == (group.split_at, group.trees) and group.first_trees == range(
-            number, number + group.trees), "a tree has two owners, or none"
+            number, number + group.trees
+        ), "a tree has two owners, or none"
         self.members[number] = members = Members(group.founders, newest_id=max(group.founders))
         self.has_data[number] = {replica for replica in group.founders if node_of(replica) in nodes}
         assert members.has_majority(self.has_data[number]), "a new group lacks its majority"
@@ -107,17 +117,24 @@ class World:
 
     def _steer(self, group: Group) -> None:
         number, before = group.number, self.members[group.number]
-        if group.is_splitting and self._splits.get(number, (0, group.trees))[1] == group.trees and (
-                self.random.random() < 0.5):
+        if (
+            group.is_splitting
+            and self._splits.get(number, (0, group.trees))[1] == group.trees
+            and (self.random.random() < 0.5)
+        ):
             self._splits[number] = len(self.maps), group.trees // 2
-        self.has_data[number] |= {replica for replica in before.all
-                                  if self.silent_s.get(node_of(replica)) == 0 and self.random.random() < 0.5}
+        self.has_data[number] |= {
+            replica for replica in before.all if self.silent_s.get(node_of(replica)) == 0 and self.random.random() < 0.5
+        }
         sound = self.sound(number)
 
         peers = {replica: SimpleNamespace(streaming=replica in sound, is_lost=False, match=1) for replica in before.all}
         raft: Any = SimpleNamespace(
-            members=before, replica=min(sound.intersection(before.voters)),
-            leading=SimpleNamespace(peers=peers, first=1), term_index=SimpleNamespace(newest=SimpleNamespace(last=1)))
+            members=before,
+            replica=min(sound.intersection(before.voters)),
+            leading=SimpleNamespace(peers=peers, first=1),
+            term_index=SimpleNamespace(newest=SimpleNamespace(last=1)),
+        )
         voters, learners = steering.next_members(group, raft) or (before.voters, before.learners)
         if not any(map(before.is_gone, voters + learners)):
             self.members[number] = Members(voters, learners, (), max(before.newest_id, *voters, *learners))
@@ -180,7 +197,7 @@ def simulate(seed: int) -> Counter[str]:
         world.disturb()
         for _ in range(random.choice([0, 1, 2, 8])):
             world.turn()
-    for node in world.silent_s:                              # those that no majority needs stay dead
+    for node in world.silent_s:  # those that no majority needs stay dead
         if any(not members.has_majority(world.sound(number)) for number, members in world.members.items()):
             world.silent_s[node] = 0
     while len(world.view.usable(world.map)) < copies:
@@ -207,9 +224,13 @@ def test_the_balancer_converges_for_many_seeds(first: int) -> None:
         simulate(seed)
 
 
-@pytest.mark.parametrize(("name", "mutant", "failure"), [
-    ("phantomdb.cluster.groups.steering._has_caught_up", lambda *_: True, "was taken"),
-    ("phantomdb.cluster.groups.balancer.TOLERANCE", -0.1, "does not come to rest")])
+@pytest.mark.parametrize(
+    ("name", "mutant", "failure"),
+    [
+        ("phantomdb.cluster.groups.steering._has_caught_up", lambda *_: True, "was taken"),
+        ("phantomdb.cluster.groups.balancer.TOLERANCE", -0.1, "does not come to rest"),
+    ],
+)
 def test_the_simulation_finds_faults(monkeypatch: pytest.MonkeyPatch, name: str, mutant: object, failure: str) -> None:
     world = World(0, 4)
     world.join()
@@ -303,7 +324,7 @@ def test_impossible_drain_move_lead_and_balance_orders_are_refused() -> None:
     refused("node 5 does not hold", "move", 0, 5, 4)
     refused("node 5 does not hold", "lead", 0, 5)
     world.order("move", 0, 1, 4)
-    world.order("move", 0, 1, 4)                             # again, after a lost answer
+    world.order("move", 0, 1, 4)  # again, after a lost answer
     refused("being moved already", "move", 0, 2, 5)
     world.order("drain", 5)
     refused("being drained", "move", 8, 1, 5)

@@ -1,4 +1,5 @@
 """The life of groups and their replicas, on nodes in this process."""
+
 from __future__ import annotations
 
 import os
@@ -34,8 +35,11 @@ def test_groups_are_made_shown_and_found_again_after_a_restart(three: Cluster) -
         ask(nodes_at(three.any.address), "spread", 5)
     eventually(three.leaders_are_as_mapped)
     eventually(three.is_whole)
-    eventually(lambda: all(replica["bytes"] for group in status(three.any)["spread"]["groups"]
-                           for replica in group["replicas"]))
+    eventually(
+        lambda: all(
+            replica["bytes"] for group in status(three.any)["spread"]["groups"] for replica in group["replicas"]
+        )
+    )
     shown = CliRunner().invoke(app, ["cluster", "status", three.any.address]).output
     assert "have 3 replicas, and survive the failure of 1 node" in shown and shown.count("holds") == 8
     for number in (3, 2, 1):
@@ -113,8 +117,9 @@ def test_a_change_of_the_map_moves_a_replica_even_the_leader(three: Cluster) -> 
     ask(nodes_at(three.any.address), "balance", True, None)
     three.start(4)
     old = three.leader(24).raft.replica
-    three.change_map(lambda known: known.with_group(
-        replace(known.by_number[24].without(old).with_replica_on(4), leader=4)))
+    three.change_map(
+        lambda known: known.with_group(replace(known.by_number[24].without(old).with_replica_on(4), leader=4))
+    )
     folder = three.folder / str(members.node_of(old)) / "groups"
     eventually(lambda: sorted(name[:2] for name in os.listdir(folder)) == ["00", "08", "16"])
     eventually(lambda: three.leader(24).raft.replica == 2000004)
@@ -146,7 +151,7 @@ def test_groups_share_threads_and_the_budgets_of_memory(three: Cluster) -> None:
     stores = [replica.store for replica in three.groups(1).node.replicas.values()]
     assert len(stores) == 5
     eventually(lambda: 0.8 * allowed < sum(store.stats()["cache_budget_bytes"] for store in stores) <= allowed)
-    with three.connect() as db:                              # many times a memtable of its tree
+    with three.connect() as db:  # many times a memtable of its tree
         db.sql("CREATE TABLE line (head int, id int, text text, PRIMARY KEY (head, id)) PARTITION BY HASH (head)")
         db.sql("INSERT INTO line SELECT 1, n, repeat(md5(n::text), 100) FROM generate_series(1, 3000) n")
         assert db.sql("SELECT count(*) FROM line WHERE head = 1").fetchone() == (3000,)
@@ -186,8 +191,10 @@ def test_what_prepared_transactions_have_stored_is_freed(tmp_path: Path) -> None
         cluster.begin(3).spread_accounts()
         with cluster.connect() as db:
             for first in range(100, 3100, 300):
-                db.sql("INSERT INTO account SELECT n, 0, ? FROM generate_series(?::int, ?) n",
-                       [os.urandom(1000), first, first + 299])
+                db.sql(
+                    "INSERT INTO account SELECT n, 0, ? FROM generate_series(?::int, ?) n",
+                    [os.urandom(1000), first, first + 299],
+                )
 
         def value_bytes() -> int:
             for replica in cluster.groups(1).held():

@@ -1,5 +1,6 @@
 """Three, five and three processes under a bank, list-append and a subscriber, with kill -9 at each step of a split
 and of a move."""
+
 from __future__ import annotations
 
 import signal
@@ -26,7 +27,7 @@ from tests.support.cluster.servers import Server, are_equal, eventually, is_whol
 
 pytestmark = pytest.mark.long
 
-STEPS = ("joins", "leaves")              # the new replica does not vote yet; it does, and the old one is still there
+STEPS = ("joins", "leaves")  # the new replica does not vote yet; it does, and the old one is still there
 VICTIMS = ("target", "source", "leader of the group", "leader of the root")
 
 
@@ -36,18 +37,24 @@ class Processes:
     def __init__(self, folder: Path, stack: ExitStack) -> None:
         self._folder, self._stack = folder, stack
         self.servers: dict[int, Server] = {}
-        self._ports = {number: [stack.enter_context(reserve("127.0.0.1")).getsockname()[1] for _ in range(2)]
-                       for number in range(1, 6)}
+        self._ports = {
+            number: [stack.enter_context(reserve("127.0.0.1")).getsockname()[1] for _ in range(2)]
+            for number in range(1, 6)
+        }
         self.url = "phantomdb://" + ",".join(f"127.0.0.1:{ports[0]}" for ports in self._ports.values())
 
     def start(self, number: int) -> None:
         node_port, peer_port = self._ports[number]
         join = ["--join", self.url] if self.servers else []
         self.servers[number] = server = Server(
-            self._folder / str(number), f"--node-port={node_port}", f"--peer-port={peer_port}",
-            f"--zone={'abc'[(number - 1) % 3]}", *join,
-            "--retention-s=3600",                            # on a slow machine the subscriber resumes from far behind
-            python=(sys.executable, dying_in_splits.__file__, str(self._folder)))
+            self._folder / str(number),
+            f"--node-port={node_port}",
+            f"--peer-port={peer_port}",
+            f"--zone={'abc'[(number - 1) % 3]}",
+            *join,
+            "--retention-s=3600",  # on a slow machine the subscriber resumes from far behind
+            python=(sys.executable, dying_in_splits.__file__, str(self._folder)),
+        )
         self._stack.callback(lambda: server.process.returncode is None and server.kill())
 
     def ask(self, *words: object) -> Any:
@@ -73,8 +80,12 @@ class Processes:
         count = len(self.settle()["groups"]) + 1
         (self._folder / step).touch()
         self.limit_groups(count)
-        number = eventually(lambda: next((number for number, server in self.servers.items()
-                                          if server.process.poll() is not None), None), 300)
+        number = eventually(
+            lambda: next(
+                (number for number, server in self.servers.items() if server.process.poll() is not None), None
+            ),
+            300,
+        )
         assert self.servers[number].process.returncode == -signal.SIGKILL
         print(f"kill -9 of node {number} when {step}")
         self.servers[number].process.communicate()
@@ -83,6 +94,7 @@ class Processes:
 
     def kill_in_a_move(self, step: str, victim: str) -> bool:
         """False: all came to rest before any move was seen at that step."""
+
         def find() -> Any:
             status = self.ask("status")
             groups, balance = status["spread"]["groups"], status["spread"]["balance"]
@@ -90,8 +102,9 @@ class Processes:
                 if (move["target"] is None) == (step == "leaves"):
                     group = next(group for group in groups if group["group"] == move["group"])
                     newest = move["target"] or max(replica["node"] for replica in group["replicas"])
-                    return dict(zip(VICTIMS, (newest, move["source"], group["leader"], status["leader"]), strict=True)
-                                )[victim]
+                    return dict(zip(VICTIMS, (newest, move["source"], group["leader"], status["leader"]), strict=True))[
+                        victim
+                    ]
             return balance["is_at_rest"]
 
         if (number := eventually(find)) is True:
@@ -154,25 +167,33 @@ def processes(tmp_path: Path) -> Iterator[Processes]:
 
 
 @pytest.mark.parametrize(("seed", "is_thorough"), [(0, False), (1, True)])
-def test_a_cluster_grows_to_five_and_shrinks_to_three_under_kills(processes: Processes, tmp_path: Path, seed: int,
-                                                                  is_thorough: bool) -> None:
+def test_a_cluster_grows_to_five_and_shrinks_to_three_under_kills(
+    processes: Processes, tmp_path: Path, seed: int, is_thorough: bool
+) -> None:
     with phantomdb.connect(processes.url) as db:
         db.sql("CREATE TABLE first (id int PRIMARY KEY)")
         since = db.timestamp
     bank = Bank([f"{processes.url}?read=nearest", processes.url])
-    with (closing(Subscriber(processes.url, since)) as subscriber,
-          closing(Workload(processes.url, tmp_path / "history", is_spread=True)) as lists):
+    with (
+        closing(Subscriber(processes.url, since)) as subscriber,
+        closing(Workload(processes.url, tmp_path / "history", is_spread=True)) as lists,
+    ):
         processes.limit_groups(4)
         for number in (4, 5):
             processes.start(number)
-        for step in [*dying_in_splits.STEPS][4 * seed:4 * seed + 4]:             # five nodes take four splits
+        for step in [*dying_in_splits.STEPS][4 * seed : 4 * seed + 4]:  # five nodes take four splits
             processes.kill_in_a_split(step)
             bank.goes_on()
         processes.limit_groups(None)
         assert processes.kill_in_a_move("joins", "leader of the root")
         found = processes.settle()
         assert Counter(replica["node"] for group in found["groups"] for replica in group["replicas"]) == {
-            1: 4, 4: 4, 2: 4, 5: 4, 3: 8}, "each group has one replica in each zone"
+            1: 4,
+            4: 4,
+            2: 4,
+            5: 4,
+            3: 8,
+        }, "each group has one replica in each zone"
         if is_thorough:
             kill_at_each_step(processes, bank, Random(seed))
         for number, victim in ((1, "target"), (2, "source")):
@@ -195,7 +216,7 @@ def kill_at_each_step(processes: Processes, bank: Bank, random: Random) -> None:
     processes.ask("balance", True, None)
     for step in STEPS:
         for victim in VICTIMS:
-            for _ in range(20):                              # the second step is over in a moment
+            for _ in range(20):  # the second step is over in a moment
                 group = random.choice(processes.settle()["groups"])
                 nodes = {replica["node"] for replica in group["replicas"]}
                 processes.ask("move", group["group"], random.choice(sorted(nodes)), max({*processes.servers} - nodes))

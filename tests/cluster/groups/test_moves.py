@@ -1,4 +1,5 @@
 """Nodes come and go, and the commands that move groups; on nodes in this process."""
+
 from __future__ import annotations
 
 import os
@@ -38,8 +39,9 @@ def balance(cluster: Cluster) -> dict[str, Any]:
 
 
 def held(cluster: Cluster) -> Counter[int]:
-    return Counter(replica["node"] for group in status(cluster.any)["spread"]["groups"]
-                   for replica in group["replicas"])
+    return Counter(
+        replica["node"] for group in status(cluster.any)["spread"]["groups"] for replica in group["replicas"]
+    )
 
 
 def test_a_node_takes_its_share_and_another_is_drained_and_removed(three: Cluster) -> None:
@@ -60,7 +62,7 @@ def test_a_node_takes_its_share_and_another_is_drained_and_removed(three: Cluste
     three.stop(1)
     eventually(lambda: not balance(three)["draining"])
     eventually(three.is_whole)
-    for node in (2, 3, 4):                                   # one of them leads the root
+    for node in (2, 3, 4):  # one of them leads the root
         with pytest.raises(InvalidArgument, match=r"no place to go|would have no majority"):
             order(three, "remove", node)
     three.stop(4)
@@ -71,23 +73,33 @@ def test_a_node_takes_its_share_and_another_is_drained_and_removed(three: Cluste
 
 
 @pytest.mark.parametrize("loses_replica", [False, True])
-def test_a_leader_that_has_to_leave_waits_for_read_committed(three: Cluster, monkeypatch: pytest.MonkeyPatch,
-                                                             loses_replica: bool) -> None:
+def test_a_leader_that_has_to_leave_waits_for_read_committed(
+    three: Cluster, monkeypatch: pytest.MonkeyPatch, loses_replica: bool
+) -> None:
     monkeypatch.setattr("phantomdb.cluster.transactions.draining.PATIENCE_S", 3600.0)
     three.spread_accounts()
     order(three, "balance", True, None)
     eventually(three.leaders_are_as_mapped)
     group = three.groups(1).map.by_number[8]
     target = 4 if loses_replica else group.leader % 3 + 1
-    replicas = tuple(2_000_004 if loses_replica and node_of(replica) == group.leader else replica
-                     for replica in group.replicas)
+    replicas = tuple(
+        2_000_004 if loses_replica and node_of(replica) == group.leader else replica for replica in group.replicas
+    )
     if loses_replica:
         three.start(4)
     with three.connect() as db, db.transaction(isolation="read committed") as holding:
         holding.sql("UPDATE account SET note = 'held'")
-        three.change_map(lambda known: known.with_group(replace(
-            group, leader=target, replicas=replicas, leaving=tuple({*group.replicas} - {*replicas}),
-            serial=group.serial + loses_replica)))
+        three.change_map(
+            lambda known: known.with_group(
+                replace(
+                    group,
+                    leader=target,
+                    replicas=replicas,
+                    leaving=tuple({*group.replicas} - {*replicas}),
+                    serial=group.serial + loses_replica,
+                )
+            )
+        )
         eventually(lambda: "Held up: the change of leader of group 8 waits for open" in command(three, "status"))
     eventually(lambda: three.groups(1).leader(8) == target)
     with three.connect() as db:
@@ -99,7 +111,7 @@ def test_status_says_who_answers_after_the_leader_is_lost_and_without_one(three:
         return re.findall(r"(?m)^[123] +\S+ +\w+ +(yes|not for|no|\?)", command(three, "status"))
 
     leader = three.nodes[1].host.member.node
-    leader.hand_over = lambda _timeout_s: False              # so the next leader never hears from it
+    leader.hand_over = lambda _timeout_s: False  # so the next leader never hears from it
     three.stop(1)
     eventually(lambda: status(three.any)["leader"] in (2, 3) and answers() == ["not for", "yes", "yes"])
     three.stop(2)
@@ -108,16 +120,23 @@ def test_status_says_who_answers_after_the_leader_is_lost_and_without_one(three:
 
 def test_status_names_a_zone_whose_loss_stops_something() -> None:
     def cluster(zones: str, *groups: tuple[int, ...]) -> dict[str, Any]:
-        return {"nodes": [{"node": node, "zone": zone, "role": "voter"} for node, zone in enumerate(zones, 1)],
-                "spread": {"groups": [{"group": number, "replicas": [{"node": node, "role": "leader"} for node in its]}
-                                      for number, its in enumerate(groups)]}}
+        return {
+            "nodes": [{"node": node, "zone": zone, "role": "voter"} for node, zone in enumerate(zones, 1)],
+            "spread": {
+                "groups": [
+                    {"group": number, "replicas": [{"node": node, "role": "leader"} for node in its]}
+                    for number, its in enumerate(groups)
+                ]
+            },
+        }
 
     assert [_stopped_without(zone, cluster("abcab", (1, 2, 3), (1, 2, 5))) for zone in "abc"] == ["", "group 1", ""]
     assert [_stopped_without(zone, cluster("aab", (1, 2, 3))) for zone in "ab"] == ["the whole cluster", ""]
 
 
-def test_a_move_shows_how_far_it_is_and_ends_if_its_target_is_lost(three: Cluster, monkeypatch: pytest.MonkeyPatch
-                                                                   ) -> None:
+def test_a_move_shows_how_far_it_is_and_ends_if_its_target_is_lost(
+    three: Cluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
     three.spread_accounts()
     assert "balancing is paused" in command(three, "balance", "--pause")
     with three.connect() as db:
@@ -127,9 +146,11 @@ def test_a_move_shows_how_far_it_is_and_ends_if_its_target_is_lost(three: Cluste
         replica.store.flush()
     three.start(4)
     answer = checkpoints.answer
-    with monkeypatch.context() as patch:                     # only the first file arrives
-        patch.setattr("phantomdb.cluster.copying.answer",
-                      lambda request, source: None if request.file else answer(request, source))
+    with monkeypatch.context() as patch:  # only the first file arrives
+        patch.setattr(
+            "phantomdb.cluster.copying.answer",
+            lambda request, source: None if request.file else answer(request, source),
+        )
         eventually(lambda: not balance(three)["waits"])
         order(three, "move", 8, 2, 4)
         eventually(lambda: any(0 < move["copied"] < move["bytes"] for move in balance(three)["moves"]))

@@ -1,4 +1,5 @@
 """Where the replicas and leaders of groups go."""
+
 from __future__ import annotations
 
 from collections import Counter
@@ -25,8 +26,10 @@ def test_replicas_and_leaders_are_even(copies: int) -> None:
         assert len(known.groups) == min(32, next(power for power in (4, 8, 16, 32, 64) if power >= count))
         assert len(known.owners) == 32 and all(known.owners[group.number] == group.number for group in known.groups)
         assert all(len(group.nodes) == copies and group.leader in group.nodes for group in known.groups)
-        for chosen in ([node for group in known.groups for node in group.nodes],
-                       [group.leader for group in known.groups]):
+        for chosen in (
+            [node for group in known.groups for node in group.nodes],
+            [group.leader for group in known.groups],
+        ):
             counts = [chosen.count(node) for node in nodes]
             assert max(counts) - min(counts) <= 1 and counts[-1] == min(counts), (count, counts)
 

@@ -1,4 +1,5 @@
 """Groups at rest give up their logs, but not while a replica may need them."""
+
 from __future__ import annotations
 
 import os

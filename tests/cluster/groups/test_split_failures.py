@@ -1,4 +1,5 @@
 """A split meets transactions and old maps, one scripted case each; and a rule left out is noticed (scenes.py)."""
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
@@ -18,7 +19,7 @@ from phantomdb.testing.transactions.splits import Splits
 from tests.support.cluster.mutants import Mutant
 from tests.support.cluster.scenes import A1, B1, B2, SWEPT_S, A, Script, script
 
-UPPER = 8                                # the group that comes from A
+UPPER = 8  # the group that comes from A
 U1, U2 = Key(UPPER, 1), Key(UPPER, 2)
 
 
@@ -26,7 +27,7 @@ U1, U2 = Key(UPPER, 1), Key(UPPER, 2)
 def splitting() -> Iterator[tuple[Script, Splits]]:
     with script() as scene:
         splits = scene.allow_splits()
-        assert scene.change([], [U1]).outcome == "committed"                     # transaction 2
+        assert scene.change([], [U1]).outcome == "committed"  # transaction 2
         try:
             yield scene, splits
         finally:
@@ -64,7 +65,7 @@ def test_a_split_succeeds_in_a_group_that_always_has_claims() -> None:
     with splitting() as (scene, splits):
         _, go_on = scene.paused([], [A1], isolation="read committed")
         splits.wish(A)
-        for number in range(2, 12):                          # each ends only after the next has begun
+        for number in range(2, 12):  # each ends only after the next has begun
             go_on, before = scene.paused([], [Key(A, number % 3)], isolation="read committed")[1], go_on
             before()
         assert UPPER in scene.places
@@ -127,14 +128,29 @@ def test_an_anchor_with_an_old_map_keeps_the_outcome_that_the_new_group_needs() 
         assert scene.look(U1, B1) == [record.number] * 2
 
 
-@pytest.mark.parametrize(("mutant", "case"), [
-    (Mutant(Participant, "_keep", "if_unclaimed and", "False and", "atomic|reads|replicas|liveness"),
-     test_a_split_waits_for_a_prepared_transaction_and_lets_others_pass),
-    (Mutant(Participant, "__init__", "None if group == ROOT else", "None if True else", "reads|replicas|timestamps"),
-     partial(test_a_node_with_an_old_map_is_refused_by_each_leader, 3)),
-    (Mutant(Serving, "_prepared", "asked.count > participant.tree_count", "False", "atomic"),
-     test_an_anchor_with_an_old_map_keeps_the_outcome_that_the_new_group_needs)])
+@pytest.mark.parametrize(
+    ("mutant", "case"),
+    [
+        (
+            Mutant(Participant, "_keep", "if_unclaimed and", "False and", "atomic|reads|replicas|liveness"),
+            test_a_split_waits_for_a_prepared_transaction_and_lets_others_pass,
+        ),
+        (
+            Mutant(
+                Participant, "__init__", "None if group == ROOT else", "None if True else", "reads|replicas|timestamps"
+            ),
+            partial(test_a_node_with_an_old_map_is_refused_by_each_leader, 3),
+        ),
+        (
+            Mutant(Serving, "_prepared", "asked.count > participant.tree_count", "False", "atomic"),
+            test_an_anchor_with_an_old_map_keeps_the_outcome_that_the_new_group_needs,
+        ),
+    ],
+)
 def test_a_rule_of_splits_that_is_left_out_breaks_a_promise(mutant: Mutant, case: Callable[[], None]) -> None:
-    with (mutant.patch(), mock.patch("phantomdb.cluster.transactions.splitting._held", return_value=set()),
-          pytest.raises(Violation, match=f"^({mutant.complaint}):")):
+    with (
+        mutant.patch(),
+        mock.patch("phantomdb.cluster.transactions.splitting._held", return_value=set()),
+        pytest.raises(Violation, match=f"^({mutant.complaint}):"),
+    ):
         case()

@@ -1,4 +1,5 @@
 """Groups split as nodes come; on nodes in this process."""
+
 from __future__ import annotations
 
 import itertools
@@ -42,8 +43,11 @@ def without_new_replicas(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
 
 
 def copies_by_checkpoint(caplog: pytest.LogCaptureFixture) -> list[tuple[int, int]]:
-    return [(facts["node"], facts["group"]) for record in caplog.records
-            if "another node's tables" in (facts := getattr(record, "facts", {})).get("is", "") and "group" in facts]
+    return [
+        (facts["node"], facts["group"])
+        for record in caplog.records
+        if "another node's tables" in (facts := getattr(record, "facts", {})).get("is", "") and "group" in facts
+    ]
 
 
 @pytest.mark.long
@@ -60,10 +64,11 @@ def test_a_fifth_node_doubles_the_groups(three: Cluster) -> None:
 
 
 def test_rows_scans_transactions_feeds_and_the_past_outlive_two_splits(
-        three: Cluster, tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+    three: Cluster, tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
     caplog.set_level("INFO", "phantomdb.cluster")
     three.spread_accounts()
-    notes = {number: os.urandom(9000) for number in range(1, ACCOUNTS + 1)}              # for value files
+    notes = {number: os.urandom(9000) for number in range(1, ACCOUNTS + 1)}  # for value files
     with three.connect(1) as db, three.connect(2) as other, db.changes(["account"], timeout_s=120) as stream:
         db.sql("CREATE TABLE event (id int PRIMARY KEY) PARTITION BY HASH (id)")
         db.sql("INSERT INTO event SELECT generate_series(1, 9000)")
@@ -82,14 +87,18 @@ def test_rows_scans_transactions_feeds_and_the_past_outlive_two_splits(
                 split(three, 12, 2)
             assert [first, *forwards] == whole == [last, *backwards][::-1] and len(whole) > 9000
         assert db.sql("SELECT id, money, note FROM account ORDER BY id").fetchall() == [
-            (number, 100, note) for number, note in notes.items()]
+            (number, 100, note) for number, note in notes.items()
+        ]
         assert db.sql(f"SELECT sum(money) FROM account AS OF SYSTEM TIME {between}").fetchone() == (99 * ACCOUNTS,)
         with other.changes(["account"], since, timeout_s=120) as resumed:
-            for batches in ([*itertools.islice(resumed, 2)], [*itertools.islice(
-                    itertools.dropwhile(lambda batch: batch.timestamp <= since, stream), 2)]):
-                assert [sorted((change.key[0], change.old[1], change.new[1]) for change in batch.changes)
-                        for batch in batches] == [[(number, *money) for number in notes]
-                                                  for money in ((100, 99), (99, 100))]
+            for batches in (
+                [*itertools.islice(resumed, 2)],
+                [*itertools.islice(itertools.dropwhile(lambda batch: batch.timestamp <= since, stream), 2)],
+            ):
+                assert [
+                    sorted((change.key[0], change.old[1], change.new[1]) for change in batch.changes)
+                    for batch in batches
+                ] == [[(number, *money) for number in notes] for money in ((100, 99), (99, 100))]
     eventually(three.is_whole)
     assert not copies_by_checkpoint(caplog), "each replica has made the new groups from its own files"
     assert CliRunner().invoke(app, ["backup", f"phantomdb://{three.any.address}", str(tmp_path / "b")]).exit_code == 0
@@ -101,8 +110,10 @@ def test_rows_scans_transactions_feeds_and_the_past_outlive_two_splits(
 @pytest.mark.long
 def test_a_call_that_is_sent_again_after_a_split_takes_effect_once(three: Cluster) -> None:
     three.spread_accounts()
-    calls = [(os.urandom(16), ("sql", f"UPDATE account SET money = money + 1 WHERE id = {number}", []))
-             for number in range(1, ACCOUNTS + 1)]
+    calls = [
+        (os.urandom(16), ("sql", f"UPDATE account SET money = money + 1 WHERE id = {number}", []))
+        for number in range(1, ACCOUNTS + 1)
+    ]
     for session, call in calls:
         assert Raw(three.nodes[1], session=session, unreachable=[], resumes=False).call(1, *call)
     split(three, 8, 4)
@@ -113,8 +124,9 @@ def test_a_call_that_is_sent_again_after_a_split_takes_effect_once(three: Cluste
 
 
 @pytest.mark.long
-def test_status_shows_each_step_and_a_truncate_waits_for_the_last(three: Cluster, monkeypatch: pytest.MonkeyPatch
-                                                                  ) -> None:
+def test_status_shows_each_step_and_a_truncate_waits_for_the_last(
+    three: Cluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr("phantomdb.cluster.transactions.leaders.PATIENCE_S", 120)
     three.spread_accounts()
     with three.connect(1) as db, three.connect(2) as other, ThreadPoolExecutor() as threads:
@@ -124,8 +136,9 @@ def test_status_shows_each_step_and_a_truncate_waits_for_the_last(three: Cluster
             with other.transaction(isolation="read committed") as holding:
                 holding.sql("UPDATE account SET note = 'held'")
                 begin_split(three, 0)
-                eventually(lambda: "Held up: the split of group 0 waits for open transactions" in command(
-                    three, "status"))
+                eventually(
+                    lambda: "Held up: the split of group 0 waits for open transactions" in command(three, "status")
+                )
                 assert "Splitting group 0 into 0 and 4.\n" in command(three, "status")
                 db.sql("UPDATE event SET id = id + 500")
             eventually(lambda: "Splitting group 0 into 0 and 4, which elects its leader." in command(three, "status"))
@@ -145,7 +158,8 @@ def test_status_shows_each_step_and_a_truncate_waits_for_the_last(three: Cluster
 @pytest.mark.long
 @pytest.mark.parametrize("truncates", [False, True])
 def test_a_replica_that_was_away_uses_its_own_files_if_they_are_as_at_the_split(
-        three: Cluster, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch, truncates: bool) -> None:
+    three: Cluster, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch, truncates: bool
+) -> None:
     caplog.set_level("INFO", "phantomdb.cluster")
     three.spread_accounts()
     with three.connect(1) as db:
@@ -181,8 +195,9 @@ def test_a_lone_survivor_recovers_all_rows(three: Cluster, monkeypatch: pytest.M
         (three.folder / "old").rename(three.folder / "3")
     else:
         if survivor == "has not heard of it":
-            three.change_map(lambda known: replace(known.with_group(replace(known.by_number[8], leader=1)),
-                                                   is_paused=True))
+            three.change_map(
+                lambda known: replace(known.with_group(replace(known.by_number[8], leader=1)), is_paused=True)
+            )
             eventually(three.leaders_are_as_mapped)
             three.groups(3).replica(8).freeze()
         with without_new_replicas(monkeypatch):

@@ -1,4 +1,5 @@
 """What concerns all groups at once: feeds, backups, comparison, recovery."""
+
 from __future__ import annotations
 
 import itertools
@@ -59,8 +60,11 @@ def transfers(cluster: Cluster, node: int) -> Iterator[list[int]]:
 def test_a_feed_has_each_transfer_whole_and_in_order_while_leaders_change(three: Cluster) -> None:
     three.spread_accounts()
     money = dict.fromkeys(range(1, ACCOUNTS + 1), 100)
-    with (three.connect(2) as db, db.changes(["account"], timeout_s=120) as stream,
-          db.live("SELECT count(*) FROM account") as query):
+    with (
+        three.connect(2) as db,
+        db.changes(["account"], timeout_s=120) as stream,
+        db.live("SELECT count(*) FROM account") as query,
+    ):
         next(query)
         with transfers(three, 1) as done:
             eventually(lambda: len(done) > 20)
@@ -76,17 +80,21 @@ def test_a_feed_has_each_transfer_whole_and_in_order_while_leaders_change(three:
         assert money == dict(db.sql("SELECT id, money FROM account").fetchall())
         with three.connect(1) as other, other.changes(["account"], batches[9].timestamp, timeout_s=120) as resumed:
             assert [batch.timestamp for batch in itertools.islice(resumed, len(done) - 10)] == sorted(
-                batch.timestamp for batch in batches[10:])
+                batch.timestamp for batch in batches[10:]
+            )
             other.sql("INSERT INTO account VALUES (99, 0)")
         assert [step.row for step in query.next(120).steps if step.row] == [(ACCOUNTS + 1,)]
 
 
 def test_a_backup_under_transfers_goes_into_a_folder_and_into_a_new_cluster(
-        three: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    three: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     three.spread_accounts()
     with three.connect() as db:
-        db.sql("CREATE TABLE visit (id serial PRIMARY KEY, name text UNIQUE) PARTITION BY HASH (id); "
-               "CREATE TABLE small (id int PRIMARY KEY); INSERT INTO small VALUES (1)")
+        db.sql(
+            "CREATE TABLE visit (id serial PRIMARY KEY, name text UNIQUE) PARTITION BY HASH (id); "
+            "CREATE TABLE small (id int PRIMARY KEY); INSERT INTO small VALUES (1)"
+        )
         db.sql("INSERT INTO visit (name) SELECT 'n' || n FROM generate_series(1, 300) n")
         db.kv.put(b"key", b"value")
     with transfers(three, 1) as done:
@@ -102,7 +110,7 @@ def test_a_backup_under_transfers_goes_into_a_folder_and_into_a_new_cluster(
     with closing(Cluster(tmp_path / "new")) as new:
         spread(new.begin(3).any)
         with monkeypatch.context() as patch:
-            patch.setattr(restoring, "_end", lambda *_: Path("/").read_bytes())      # any failure, at the last step
+            patch.setattr(restoring, "_end", lambda *_: Path("/").read_bytes())  # any failure, at the last step
             assert command("restore", tmp_path / "backup", f"phantomdb://{new.any.address}").exit_code
         assert command("restore", tmp_path / "backup", f"phantomdb://{new.nodes[2].address}").exit_code == 0
         eventually(new.is_whole)
@@ -124,8 +132,10 @@ def test_a_replica_that_differs_is_shown_by_verify_and_rebuilt(three: Cluster, m
     eventually(three.leaders_are_as_mapped)
     wrong = three.leader(8)
     node, own_rows = wrong.raft.replica % 10, comparison.slice_digest.__globals__["own_rows"]
-    monkeypatch.setattr("phantomdb.server.cluster.digest.own_rows", lambda engine, *more: itertools.islice(
-        own_rows(engine, *more), int(engine is wrong.store.engine), None))
+    monkeypatch.setattr(
+        "phantomdb.server.cluster.digest.own_rows",
+        lambda engine, *more: itertools.islice(own_rows(engine, *more), int(engine is wrong.store.engine), None),
+    )
     shown = command("cluster", "verify", three.any.address)
     assert shown.exit_code == 1 and shown.output.count("something else") == 1
     comparing = three.nodes[node].host.member.group_comparison
@@ -141,8 +151,12 @@ def test_groups_go_on_from_one_replica_while_the_root_has_its_majority(tmp_path:
         stopped = [group for group in five.groups(1).map.groups if {4, 5} <= {*group.nodes}]
         five.stop(4)
         five.stop(5)
-        eventually(lambda: [group["group"] for group in status(five.any)["spread"]["groups"] if not group["leader"]]
-                   == [group.number for group in stopped])
+        eventually(
+            lambda: (
+                [group["group"] for group in status(five.any)["spread"]["groups"] if not group["leader"]]
+                == [group.number for group in stopped]
+            )
+        )
         with pytest.raises(InvalidArgument, match="cluster recover"):
             ask(nodes_at(five.any.address), "remove", 4)
         for node in sorted({node for group in stopped for node in group.nodes} - {4, 5}):
@@ -195,7 +209,9 @@ def test_a_stored_spread_cluster_starts_with_its_groups_and_rows(tmp_path: Path,
         assert [group["group"] for group in status(stored.any)["spread"]["groups"]] == groups
         with stored.connect() as db:
             assert db.sql("SELECT money, count(*) FROM account GROUP BY 1 ORDER BY 1").fetchall() == [
-                (99, 20), (101, 20)]
+                (99, 20),
+                (101, 20),
+            ]
             assert db.sql("SELECT account, id FROM line WHERE name = 'line 9'").fetchall() == [(3, 9)]
             assert db.sql("SELECT count(*) FROM line WHERE account = 3").fetchone() == (5,)
             db.verify()

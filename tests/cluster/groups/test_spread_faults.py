@@ -1,4 +1,5 @@
 """Five processes with spread tables, under kill -9, SIGSTOP and cut links: what clients see keeps every promise."""
+
 from __future__ import annotations
 
 import time
@@ -17,8 +18,16 @@ from tests.support.cluster.servers import eventually, is_whole
 
 pytestmark = pytest.mark.long
 
-FAULTS: list[Callable[[Host], None]] = [Host.kill, Host.freeze, cut_from_nodes, one_link, deaf, lossy, cut_from_all,
-                                        hands_over]
+FAULTS: list[Callable[[Host], None]] = [
+    Host.kill,
+    Host.freeze,
+    cut_from_nodes,
+    one_link,
+    deaf,
+    lossy,
+    cut_from_all,
+    hands_over,
+]
 
 
 def under_faults(folder: Path, seed: int, kinds: int, rounds: int) -> None:
@@ -46,7 +55,9 @@ def under_faults(folder: Path, seed: int, kinds: int, rounds: int) -> None:
     assert not errors
 
 
-@pytest.mark.parametrize(("seed", "kinds", "rounds"), [
-    pytest.param(0, 3, 1, marks=pytest.mark.sample), (1, 3, 8), (2, len(FAULTS), 3), (3, len(FAULTS), 3)])
+@pytest.mark.parametrize(
+    ("seed", "kinds", "rounds"),
+    [pytest.param(0, 3, 1, marks=pytest.mark.sample), (1, 3, 8), (2, len(FAULTS), 3), (3, len(FAULTS), 3)],
+)
 def test_every_isolation_level_keeps_its_promises(tmp_path: Path, seed: int, kinds: int, rounds: int) -> None:
     inside(under_faults, tmp_path, seed, kinds, rounds)

@@ -1,4 +1,5 @@
 """Checkpoints in pieces: lost answers, damage, a sender that has moved on, a receiver that starts anew."""
+
 from __future__ import annotations
 
 from random import Random
@@ -23,7 +24,7 @@ class Source:
         return self.current
 
     def read(self, key: str, file: int, offset: int, size: int) -> bytes | None:
-        return self.files[file][offset:offset + size] if key == self.current.key else None
+        return self.files[file][offset : offset + size] if key == self.current.key else None
 
 
 class Target:

@@ -1,4 +1,5 @@
 """The keys between nodes are replaced while the cluster runs, whoever fails meanwhile."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -32,6 +33,7 @@ FIRST = KeySet(Keys(*zmq.curve_keypair()))
 
 # ---- step by step --------------------------------------------------------------------------------
 
+
 class Renewing(Group):
     def __init__(self) -> None:
         self.stored = dict.fromkeys((1, 2, 3), FIRST)
@@ -41,8 +43,9 @@ class Renewing(Group):
         super().__init__()
 
     def restart(self, replica: int) -> None:
-        self.renewals[replica] = KeyRenewal(super().restart(replica), self.stored[replica],
-                                            partial(self._store, replica), self.on_the_way.append)
+        self.renewals[replica] = KeyRenewal(
+            super().restart(replica), self.stored[replica], partial(self._store, replica), self.on_the_way.append
+        )
 
     def _store(self, replica: int, keys: KeySet) -> None:
         if replica in self.full:
@@ -103,15 +106,24 @@ def test_any_two_nodes_can_talk_whatever_fails(seed: int) -> None:
     assert group.stored[1].stage is Stage.DONE and group.stored[1].generation
 
 
-@pytest.mark.parametrize("change", [{"stage": 1}, {"previous": FIRST.newest}, {"newest": (b"a", b"b")},
-                                    {"newest": (zmq.curve_keypair()[0], FIRST.newest.secret)},
-                                    {"newest": (b"~" * 40, b"\xff" * 40)}], ids=lambda change: next(iter(change)))
+@pytest.mark.parametrize(
+    "change",
+    [
+        {"stage": 1},
+        {"previous": FIRST.newest},
+        {"newest": (b"a", b"b")},
+        {"newest": (zmq.curve_keypair()[0], FIRST.newest.secret)},
+        {"newest": (b"~" * 40, b"\xff" * 40)},
+    ],
+    ids=lambda change: next(iter(change)),
+)
 def test_an_invalid_key_set_is_refused_when_decoded(change: dict[str, object]) -> None:
     with pytest.raises(msgspec.ValidationError):
         msgspec.msgpack.decode(msgspec.msgpack.encode(msgspec.structs.asdict(FIRST) | change), type=KeySet)
 
 
 # ---- servers -------------------------------------------------------------------------------------
+
 
 class Encrypted:
     """Three nodes, as if 127.0.0.1 were an address of the network."""
@@ -131,8 +143,12 @@ class Encrypted:
         """Until so many nodes have a new commit."""
         with phantomdb.connect(self.url) as db:
             db.kv.put(b"token", token := Random().randbytes(8))
-        eventually(lambda: sum(node["is_alive"] and node["lag_s"] == 0
-                               for node in ask(nodes_at(self.url), "status")["nodes"]) == count)
+        eventually(
+            lambda: (
+                sum(node["is_alive"] and node["lag_s"] == 0 for node in ask(nodes_at(self.url), "status")["nodes"])
+                == count
+            )
+        )
         eventually(lambda: all(node.host.database.kv.get(b"token") == token for node in self.nodes.values()))
 
     def identity(self, number: int) -> identities.Identity:
@@ -187,7 +203,7 @@ def test_a_node_that_was_down_gets_them_though_the_command_has_ended(cluster: En
     done = cluster.renew(timeout_s=1)
     assert done.exit_code == 1 and "3, and the old keys" in done.output
     cluster.wait(2)
-    cluster.start(3)                                         # at another address, which it has to tell the others
+    cluster.start(3)  # at another address, which it has to tell the others
     eventually(lambda: all(cluster.identity(number).key_set.stage is Stage.DONE for number in (1, 2, 3)))
     assert cluster.identity(1).keys == cluster.identity(2).keys == cluster.identity(3).keys != old.keys
     cluster.wait(3)

@@ -1,4 +1,5 @@
 """Three processes on this machine, with real databases, disks and sockets."""
+
 from __future__ import annotations
 
 import json
@@ -30,8 +31,12 @@ from tests.support.cluster import node_process
 class Process:
     def __init__(self, folder: Path, replica: int) -> None:
         self.replica = replica
-        self.process = subprocess.Popen([sys.executable, node_process.__file__, str(folder),
-                                         str(replica)], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        self.process = subprocess.Popen(
+            [sys.executable, node_process.__file__, str(folder), str(replica)],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            text=True,
+        )
         self._answers: dict[int, Future[Any]] = {}
         self._numbers = count()
         self._mutex = threading.Lock()
@@ -43,7 +48,7 @@ class Process:
         assert self.process.stdout
         for line in self.process.stdout:
             if not line.endswith("\n"):
-                break                                    # killed in the middle of an answer
+                break  # killed in the middle of an answer
             number, answer, error = json.loads(line)
             future = self._answers.pop(number)
             if error:
@@ -62,7 +67,7 @@ class Process:
                 raise RuntimeError("killed")
             number = next(self._numbers)
             future = self._answers[number] = Future()
-            with suppress(OSError):                      # the reader will find out
+            with suppress(OSError):  # the reader will find out
                 self.process.stdin.write(json.dumps([number, *command]) + "\n")
                 self.process.stdin.flush()
         return future.result(120)
@@ -214,8 +219,19 @@ def test_what_is_committed_is_visible_here_before_others_hear_of_it() -> None:
     steps.raft.turn.return_value = Turn([mock.Mock()], 5, [], 0, [])
     steps.transport.send.return_value = ()
     root, node = LocalReplica.__new__(LocalReplica), Node.__new__(Node)
-    vars(root).update(log=steps.log, raft=steps.raft, commit_times=mock.Mock(), visible=0, is_due=True, _ready=[],
-                      is_syncing=False, is_installing=False, is_leading=False, _is_recovering=False, _arrived=None)
+    vars(root).update(
+        log=steps.log,
+        raft=steps.raft,
+        commit_times=mock.Mock(),
+        visible=0,
+        is_due=True,
+        _ready=[],
+        is_syncing=False,
+        is_installing=False,
+        is_leading=False,
+        _is_recovering=False,
+        _arrived=None,
+    )
     vars(node).update(root=root, replicas={ROOT: root}, transport=steps.transport)
     node._turn()
     assert [name for name, _, _ in steps.mock_calls][-3:] == ["log.commit", "transport.send", "log.replica.lease"]
@@ -234,7 +250,7 @@ class Clients:
     def __init__(self, cluster: Cluster, seed: int) -> None:
         self.cluster = cluster
         self.calls: dict[str, list[Call]] = {"a": [], "b": [], "c": []}
-        self.unknown: dict[str, list[Call]] = {"a": [], "b": [], "c": []}        # writes without a clear answer
+        self.unknown: dict[str, list[Call]] = {"a": [], "b": [], "c": []}  # writes without a clear answer
         self.is_active = True
         self._values = count(1)
         self.threads = [threading.Thread(target=self._work, args=(Random(seed * 100 + number),)) for number in range(6)]
@@ -253,8 +269,11 @@ class Clients:
                     self.unknown[key].append(Call(start, float("inf"), "write", value, 0, 1))
             else:
                 end = time.monotonic()
-                self.calls[key].append(Call(start, end, "read", 0, 0, int(found or 0)) if is_read else
-                                       Call(start, end, "write", value, 0, 1))
+                self.calls[key].append(
+                    Call(start, end, "read", 0, 0, int(found or 0))
+                    if is_read
+                    else Call(start, end, "write", value, 0, 1)
+                )
 
     def history(self, key: str) -> list[Call]:
         """A write of unknown outcome had taken effect when the first read that saw it ended; if none did, it is as if
@@ -282,8 +301,8 @@ def test_registers_stay_linearizable_while_nodes_are_killed_stopped_and_cut_off(
             node.kill()
             time.sleep(random.uniform(0.0, 1.5))
             cluster.start(node.replica)
-        elif fault == "cut":                             # nothing of it reaches one other node, or both
-            others = [other for other in cluster.nodes.values() if other is not node][random.randint(0, 1):]
+        elif fault == "cut":  # nothing of it reaches one other node, or both
+            others = [other for other in cluster.nodes.values() if other is not node][random.randint(0, 1) :]
             for other in others:
                 node.ask("forget", other.replica)
             time.sleep(random.uniform(0.1, 2.0))

@@ -1,4 +1,5 @@
 """Requests between nodes: what arrives, in which order, and what the asker learns when something is lost."""
+
 from __future__ import annotations
 
 from math import inf
@@ -27,8 +28,8 @@ class Pair:
         self.now = 0.0
         self.tasks = Tasks(lambda: self.now)
         self.frames: list[tuple[int, bytes]] = []
-        self.carried: list[tuple[int, int]] = []             # (to, bytes)
-        self.closed: set[int] = set()                        # nothing can be sent to these
+        self.carried: list[tuple[int, int]] = []  # (to, bytes)
+        self.closed: set[int] = set()  # nothing can be sent to these
         self.seen: list[bytes] = []
         self.one, self.two = (Requests(node, self.tasks, self._send, 1000 * node) for node in (1, 2))
         self.two.serve(ECHO, self._echo)

@@ -1,4 +1,5 @@
 """Messages between nodes: what arrives, what is refused, and who is let in."""
+
 from __future__ import annotations
 
 import socket
@@ -27,6 +28,7 @@ def make() -> Iterator[Make]:
     def new(cluster: bytes = CLUSTER, keys: Keys | None = None, address: str = "127.0.0.1:0") -> Transport:
         made.append(Transport(cluster, address, keys))
         return made[-1]
+
     yield new
     for transport in made:
         transport.close()
@@ -44,8 +46,9 @@ def connected(source: Transport, target: Transport, seconds: float, address: str
     return False
 
 
-def passes(source: Transport, target: Transport, messages: list[AnyMessage], seconds: float,
-           address: str = "") -> list[AnyMessage]:
+def passes(
+    source: Transport, target: Transport, messages: list[AnyMessage], seconds: float, address: str = ""
+) -> list[AnyMessage]:
     """Send them as soon as there is a connection; return what arrives in time."""
     arrived: list[AnyMessage] = []
     if connected(source, target, seconds, address):
@@ -141,6 +144,7 @@ def test_a_port_in_use_is_an_error(make: Make) -> None:
 
 # ---- large frames --------------------------------------------------------------------------------
 
+
 def test_an_entry_above_the_largest_frame_arrives_and_holds_up_no_heartbeat(make: Make) -> None:
     large, small, heartbeat = append(65 << 20), append(1), Heartbeat(1, 2, 3, 4, 5)
     assert passes(make(), make(), [large, small, heartbeat], 60) == [heartbeat, large, small]
@@ -173,8 +177,14 @@ def test_pieces_that_do_not_fit_are_refused() -> None:
     whole = bytes(range(256)) * 600
     first, second, third = map(memoryview, pieces.split(b"", whole))
     assembly = pieces.Assembly()
-    for wrong in ([second], [first, third], [first, second, second], [memoryview(b"")],
-                  [memoryview(b"\xff\xff\xff\xff\0\0\0\0x")], [memoryview(b"\1\0\0\0\0\0\0\0xx")]):
+    for wrong in (
+        [second],
+        [first, third],
+        [first, second, second],
+        [memoryview(b"")],
+        [memoryview(b"\xff\xff\xff\xff\0\0\0\0x")],
+        [memoryview(b"\1\0\0\0\0\0\0\0xx")],
+    ):
         with pytest.raises(ValueError):
             for piece in wrong:
                 assembly.add(b"a", piece, 0)
@@ -187,6 +197,7 @@ def test_pieces_that_do_not_fit_are_refused() -> None:
 
 
 # ---- names and addresses -------------------------------------------------------------------------
+
 
 @pytest.fixture
 def hosts(monkeypatch: pytest.MonkeyPatch) -> Iterator[dict[str, list[str]]]:
@@ -244,6 +255,7 @@ def test_messages_arrive_over_ipv6(make: Make) -> None:
 
 # ---- other keys ----------------------------------------------------------------------------------
 
+
 def test_a_node_that_listens_with_new_keys_ends_connections_made_with_the_old(make: Make) -> None:
     old, new, message = new_keys(), new_keys(), Heartbeat(1, 2, 3, 4, 5)
     target, informed, left_out = make(keys=old), make(keys=old), make(keys=old)
@@ -259,12 +271,13 @@ def test_a_node_that_listens_with_new_keys_ends_connections_made_with_the_old(ma
 
 # ---- one way -------------------------------------------------------------------------------------
 
+
 def test_both_ends_know_of_a_link_that_works_one_way(make: Make) -> None:
     """Each knows the other as replica 2."""
     old, new = new_keys(), new_keys()
     one, other = make(keys=old), make(keys=old)
     assert connected(one, other, 20) and passes(other, one, [Heartbeat(2, 2, 3, 4, 5)], 20)
-    other.use_keys((new, old))                               # `one` is locked out, but `other` stays connected
+    other.use_keys((new, old))  # `one` is locked out, but `other` stays connected
 
     def is_there() -> list[bool]:
         assert not [*one.receive(), *other.receive()]

@@ -1,4 +1,5 @@
 """Checkers that have never failed prove nothing: each is shown a mistake."""
+
 from __future__ import annotations
 
 import re
@@ -65,6 +66,7 @@ def test_replicas_that_end_up_different_are_found() -> None:
 
 # ---- registers -----------------------------------------------------------------------------------
 
+
 def write(start: float, end: float, value: int) -> Call:
     return Call(start, end, "write", value, 0, 1)
 
@@ -77,21 +79,24 @@ def swap(start: float, end: float, expected: int, value: int, result: int) -> Ca
     return Call(start, end, "swap", value, expected, result)
 
 
-@pytest.mark.parametrize(("calls", "verdict"), [
-    ([], True),
-    ([read(0, 1, 0)], True),
-    ([read(0, 1, 5)], False),                                                # from nowhere
-    ([write(0, 1, 5), read(2, 3, 5)], True),
-    ([write(0, 1, 5), read(2, 3, 0)], False),                                # stale
-    ([write(0, 4, 5), read(1, 2, 0), read(2.5, 3, 5)], True),                # it took effect between the two
-    ([write(0, 4, 5), read(1, 2, 5), read(2.5, 3, 0)], False),               # and back again
-    ([write(0, 1, 5), write(0, 1, 6), read(2, 3, 5), read(4, 5, 5)], True),
-    ([write(0, 1, 5), write(0, 1, 6), read(2, 3, 5), read(4, 5, 6)], False),
-    ([swap(0, 1, 0, 5, 1), swap(0, 1, 0, 6, 0), read(2, 3, 5)], True),
-    ([swap(0, 1, 0, 5, 1), swap(0, 1, 0, 6, 1)], False),                     # two winners
-    ([write(0, 9, 1), write(0, 9, 2), write(0, 9, 3), read(1, 2, 3), read(3, 4, 1), read(5, 6, 2)], True),
-    ([write(0, 9, 1), write(0, 9, 2), read(1, 2, 1), read(3, 4, 2), read(5, 6, 1)], False),
-])
+@pytest.mark.parametrize(
+    ("calls", "verdict"),
+    [
+        ([], True),
+        ([read(0, 1, 0)], True),
+        ([read(0, 1, 5)], False),  # from nowhere
+        ([write(0, 1, 5), read(2, 3, 5)], True),
+        ([write(0, 1, 5), read(2, 3, 0)], False),  # stale
+        ([write(0, 4, 5), read(1, 2, 0), read(2.5, 3, 5)], True),  # it took effect between the two
+        ([write(0, 4, 5), read(1, 2, 5), read(2.5, 3, 0)], False),  # and back again
+        ([write(0, 1, 5), write(0, 1, 6), read(2, 3, 5), read(4, 5, 5)], True),
+        ([write(0, 1, 5), write(0, 1, 6), read(2, 3, 5), read(4, 5, 6)], False),
+        ([swap(0, 1, 0, 5, 1), swap(0, 1, 0, 6, 0), read(2, 3, 5)], True),
+        ([swap(0, 1, 0, 5, 1), swap(0, 1, 0, 6, 1)], False),  # two winners
+        ([write(0, 9, 1), write(0, 9, 2), write(0, 9, 3), read(1, 2, 3), read(3, 4, 1), read(5, 6, 2)], True),
+        ([write(0, 9, 1), write(0, 9, 2), read(1, 2, 1), read(3, 4, 2), read(5, 6, 1)], False),
+    ],
+)
 def test_known_histories_get_the_right_verdict_on_linearizability(calls: list[Call], verdict: bool) -> None:
     assert is_linearizable(calls) is verdict
     assert is_linearizable(reversed(calls)) is verdict

@@ -1,4 +1,5 @@
 """Who leads: terms, votes, pre-votes, the leader lease, stepping down, handing over."""
+
 from __future__ import annotations
 
 from random import Random
@@ -26,9 +27,17 @@ def test_a_leader_is_elected_in_one_round(count: int) -> None:
     assert {raft.leader for raft in group.rafts.values()} == {1}
 
 
-@pytest.mark.parametrize(("count", "reached", "leads"), [
-    (3, [1, 2], True), (3, [1], False), (4, [1, 2], False), (4, [1, 2, 3], True), (5, [1, 2], False),
-    (5, [1, 4, 5], True)])
+@pytest.mark.parametrize(
+    ("count", "reached", "leads"),
+    [
+        (3, [1, 2], True),
+        (3, [1], False),
+        (4, [1, 2], False),
+        (4, [1, 2, 3], True),
+        (5, [1, 2], False),
+        (5, [1, 4, 5], True),
+    ],
+)
 def test_a_candidate_wins_only_with_a_majority(count: int, reached: list[int], leads: bool) -> None:
     group = Group(count)
     assert group.campaign(1, reached) is leads
@@ -96,12 +105,13 @@ def test_impossible_timeouts_are_refused(times: tuple[float, float, float]) -> N
         Settings(*times)
 
 
-@pytest.mark.parametrize(("last_term", "last", "granted"), [
-    (2, 100, True), (1, 1000, False), (2, 2, False), (3, 2, True)])
+@pytest.mark.parametrize(
+    ("last_term", "last", "granted"), [(2, 100, True), (1, 1000, False), (2, 2, False), (3, 2, True)]
+)
 def test_a_vote_is_granted_only_to_an_up_to_date_log(last_term: int, last: int, granted: bool) -> None:
     group = Group()
     group.campaign(1)
-    group.campaign(1)                                # the newest entry is of term 2
+    group.campaign(1)  # the newest entry is of term 2
     group.wait()
     mine = group.logs[3].last
     group[3].step(VoteRequest(2, 3, 9, mine if last == 100 else last, last_term), group.now)
@@ -134,8 +144,9 @@ def test_a_candidate_asks_when_its_own_vote_is_on_disk() -> None:
     group = Group()
     group.hanging = {1}
     assert not group.campaign(1)
-    assert group[1].term == 1 and not any(isinstance(message, VoteRequest) and not message.pre_vote
-                                          for message in group.passed)
+    assert group[1].term == 1 and not any(
+        isinstance(message, VoteRequest) and not message.pre_vote for message in group.passed
+    )
 
 
 def test_a_candidate_that_missed_entries_loses() -> None:
@@ -210,7 +221,7 @@ def test_a_restarted_replica_keeps_the_lease_of_a_leader_it_forgot() -> None:
 def test_a_stuck_candidate_of_a_newer_term_is_freed() -> None:
     group = Group()
     group.campaign(1)
-    group.logs[3].save(State(5, 3))                  # it had campaigned when nobody heard it
+    group.logs[3].save(State(5, 3))  # it had campaigned when nobody heard it
     group.restart(3)
     group.beat()
     assert not group.leaders() and group[1].term == 5
@@ -252,7 +263,7 @@ def test_followers_wait_for_a_connected_but_silent_leader_up_to_a_limit() -> Non
         for replica in (2, 3):
             group[replica].tick(group.now)
             assert group.turn(replica).messages == []
-    group[1].tick(group.now)                         # it was busy itself, and has heard nothing either
+    group[1].tick(group.now)  # it was busy itself, and has heard nothing either
     group.exchange()
     assert group.leaders() == [1] and group[1].term == group[2].term == 1
     for _ in range(60):
@@ -273,7 +284,7 @@ def test_followers_of_a_dead_leader_campaign_one_after_the_other() -> None:
             group[replica].tick(group.now)
         group.exchange((2, 3))
     assert group.leaders() == [1, 2] and group[2].term == 2
-    group[2].lost(2, group.now)                      # nobody is connected to himself
+    group[2].lost(2, group.now)  # nobody is connected to himself
     assert group[2].leader == 2
     assert group.now - began < group.settings.election_min_s + group.settings.heartbeat_s
 
@@ -319,6 +330,7 @@ def test_two_leaders_of_a_term_are_impossible() -> None:
 
 
 # ---- handing over --------------------------------------------------------------------------------
+
 
 def test_a_transfer_makes_the_target_leader_and_keeps_the_log() -> None:
     group = Group()
@@ -372,7 +384,7 @@ def test_a_transfer_that_takes_too_long_is_given_up() -> None:
     assert not group[1].accepts
     group.beat(0.7)
     assert group[1].accepts and group.leaders() == [1]
-    group[1].transfer(2, group.now)                  # and to another, after that
+    group[1].transfer(2, group.now)  # and to another, after that
     group.exchange()
     assert group.leaders() == [2]
 
@@ -460,13 +472,16 @@ def test_each_change_of_role_is_reported_with_its_reason() -> None:
     group.campaign(1)
     assert group.role_changes[1] == [
         (Role.PRE_CANDIDATE, 0, "it has heard from no leader for 3.6 s"),
-        (Role.CANDIDATE, 1, "a majority would vote for it"), (Role.LEADER, 1, "it has the votes of 1, 2")]
+        (Role.CANDIDATE, 1, "a majority would vote for it"),
+        (Role.LEADER, 1, "it has the votes of 1, 2"),
+    ]
     group[1].transfer(2, group.now)
     group.beat()
     group.beat()
     assert group.role_changes[1][3:] == [
         (Role.FOLLOWER, 2, "it has handed over to node 2"),
-        (Role.FOLLOWER, 2, "node 2 leads")]
+        (Role.FOLLOWER, 2, "node 2 leads"),
+    ]
     assert group.role_changes[3] == [(Role.FOLLOWER, 1, "node 1 leads"), (Role.FOLLOWER, 2, "node 2 leads")]
     assert group.role_changes[2][1] == (Role.CANDIDATE, 2, "node 1 has asked it to take over")
     group.isolate(2)
@@ -486,8 +501,10 @@ def test_a_leader_waits_longer_for_followers_and_a_disk_that_write_a_large_entry
     group.campaign(1)
     group.hanging.add(1)
     group.commit(1, bytes(60 << 20))
-    assert [[message.to for message in group.turn(1).messages if isinstance(message, Append) and message.data]
-            for _ in range(2)] == [[2], [3]], "a turn reads it only once"
+    assert [
+        [message.to for message in group.turn(1).messages if isinstance(message, Append) and message.data]
+        for _ in range(2)
+    ] == [[2], [3]], "a turn reads it only once"
     for _ in range(65):
         group.wait(0.1)
         group[1].tick(group.now)

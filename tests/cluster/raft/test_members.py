@@ -1,4 +1,5 @@
 """Who belongs to the group: learners, joint changes, removal, numbers that are never used again."""
+
 from __future__ import annotations
 
 import msgspec
@@ -26,18 +27,23 @@ def join(group: Group, replica: int) -> None:
 
 # ---- what a majority is --------------------------------------------------------------------------
 
-@pytest.mark.parametrize(("voters", "outgoing", "values", "agreed"), [
-    ((1,), (), {1: 7}, 7),
-    ((1, 2), (), {1: 7, 2: 3}, 3),
-    ((1, 2, 3), (), {1: 7, 2: 3, 3: 5}, 5),
-    ((1, 2, 3, 4), (), {1: 1, 2: 2, 3: 3, 4: 4}, 2),
-    ((1, 2, 3, 4, 5), (), {1: 1, 2: 2, 3: 3, 4: 4, 5: 5}, 3),
-    ((1, 2, 3), (3, 4, 5), {1: 9, 2: 9, 3: 1, 4: 2, 5: 3}, 2),
-    ((3, 4, 5), (1, 2, 3), {1: 9, 2: 9, 3: 1, 4: 2, 5: 3}, 2),
-    ((1,), (1, 2, 3), {1: 9, 2: 0, 3: 0}, 0),
-])
-def test_the_agreed_index_is_held_by_a_majority(voters: tuple[int, ...], outgoing: tuple[int, ...],
-                                                values: dict[int, int], agreed: int) -> None:
+
+@pytest.mark.parametrize(
+    ("voters", "outgoing", "values", "agreed"),
+    [
+        ((1,), (), {1: 7}, 7),
+        ((1, 2), (), {1: 7, 2: 3}, 3),
+        ((1, 2, 3), (), {1: 7, 2: 3, 3: 5}, 5),
+        ((1, 2, 3, 4), (), {1: 1, 2: 2, 3: 3, 4: 4}, 2),
+        ((1, 2, 3, 4, 5), (), {1: 1, 2: 2, 3: 3, 4: 4, 5: 5}, 3),
+        ((1, 2, 3), (3, 4, 5), {1: 9, 2: 9, 3: 1, 4: 2, 5: 3}, 2),
+        ((3, 4, 5), (1, 2, 3), {1: 9, 2: 9, 3: 1, 4: 2, 5: 3}, 2),
+        ((1,), (1, 2, 3), {1: 9, 2: 0, 3: 0}, 0),
+    ],
+)
+def test_the_agreed_index_is_held_by_a_majority(
+    voters: tuple[int, ...], outgoing: tuple[int, ...], values: dict[int, int], agreed: int
+) -> None:
     members = Members(voters, (), outgoing, 5)
     assert members.agreed(values.__getitem__) == agreed
     assert members.has_majority({replica for replica, value in values.items() if value >= agreed})
@@ -47,16 +53,28 @@ def test_an_empty_group_has_no_majority() -> None:
     assert not Members().has_majority({1, 2, 3})
 
 
-@pytest.mark.parametrize("wrong", [
-    [[1, 1], [], [], 3], [[1], [1], [], 3], [[1], [2, 2], [], 3], [[1], [2], [2], 3], [[0], [], [], 3],
-    [[4], [], [], 3], [[], [1], [], 3], [list(range(1, MEMBERS_MAX + 2)), [], [], 99], [[-1], [], [], 3],
-    [["1"], [], [], 3]])
+@pytest.mark.parametrize(
+    "wrong",
+    [
+        [[1, 1], [], [], 3],
+        [[1], [1], [], 3],
+        [[1], [2, 2], [], 3],
+        [[1], [2], [2], 3],
+        [[0], [], [], 3],
+        [[4], [], [], 3],
+        [[], [1], [], 3],
+        [list(range(1, MEMBERS_MAX + 2)), [], [], 99],
+        [[-1], [], [], 3],
+        [["1"], [], [], 3],
+    ],
+)
 def test_members_from_outside_are_checked(wrong: list[object]) -> None:
     with pytest.raises(msgspec.ValidationError):
         msgspec.convert(wrong, Members)
 
 
 # ---- changes -------------------------------------------------------------------------------------
+
 
 def test_a_learner_takes_entries_and_does_not_count() -> None:
     group = led_by_1(1)
@@ -76,7 +94,7 @@ def test_an_entry_that_only_a_learner_has_survives_the_loss_of_the_leader() -> N
     group = led_by_1(3)
     join(group, 4)
     group.commit(1, b"a")
-    group.exchange([1, 4])                           # then replica 1 is lost, and nobody else has the entry
+    group.exchange([1, 4])  # then replica 1 is lost, and nobody else has the entry
     del group.rafts[1], group.logs[1]
     group.wait(13)
     group[4].tick(group.now)
@@ -161,13 +179,17 @@ def test_a_new_leader_commits_before_it_changes_members() -> None:
         raft.change((1, 2), (), group.now)
 
 
-@pytest.mark.parametrize(("voters", "learners", "why"), [
-    ((), (), "last voter"),
-    ((1, 2, 3, 4), (), "as a learner"),
-    ((1, 2, 3), (3,), "does not vote"),
-])
-def test_impossible_changes_of_members_are_refused(voters: tuple[int, ...], learners: tuple[int, ...],
-                                                   why: str) -> None:
+@pytest.mark.parametrize(
+    ("voters", "learners", "why"),
+    [
+        ((), (), "last voter"),
+        ((1, 2, 3, 4), (), "as a learner"),
+        ((1, 2, 3), (3,), "does not vote"),
+    ],
+)
+def test_impossible_changes_of_members_are_refused(
+    voters: tuple[int, ...], learners: tuple[int, ...], why: str
+) -> None:
     group = led_by_1(3)
     with pytest.raises(ChangeRefused, match=why):
         group[1].change(voters, learners, group.now)
@@ -176,7 +198,7 @@ def test_impossible_changes_of_members_are_refused(voters: tuple[int, ...], lear
 
 def test_a_learner_that_has_not_caught_up_does_not_vote_yet() -> None:
     group = led_by_1(3)
-    group[1].change((1, 2, 3), (4,), group.now)      # nobody answers there
+    group[1].change((1, 2, 3), (4,), group.now)  # nobody answers there
     group.exchange()
     with pytest.raises(ChangeRefused, match="caught up"):
         group[1].change((1, 2, 3, 4), (), group.now)
@@ -195,6 +217,7 @@ def test_a_change_that_would_stop_the_group_is_refused() -> None:
 
 
 # ---- removal -------------------------------------------------------------------------------------
+
 
 def test_the_number_of_a_removed_replica_cannot_be_added_again() -> None:
     group = led_by_1(3)
@@ -252,7 +275,7 @@ def test_a_removed_leader_completes_the_change_whose_last_entry_only_it_has() ->
     group = led_by_1(2)
     group[1].change((2,), (), group.now)
     messages = group.turn(1).messages
-    while group[1].members.outgoing:                 # the change begins, and its end reaches nobody
+    while group[1].members.outgoing:  # the change begins, and its end reaches nobody
         for message in messages:
             group[message.to].step(message, group.now)
         for message in group.turn(2).messages:

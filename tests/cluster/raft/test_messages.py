@@ -1,4 +1,5 @@
 """Messages from outside: what is not one is refused, whatever its bytes."""
+
 from __future__ import annotations
 
 from random import Random
@@ -12,8 +13,13 @@ from phantomdb.cluster.messages import Append, Gone, Heartbeat, Refusal, VoteReq
 from phantomdb.cluster.term_index import TermIndex
 
 MEMBERS = Members((1, 2), (3,), (), 3)
-MESSAGES = [VoteRequest(1, 2, 3, 4, 5, True), Heartbeat(1, 2, 3, 4, 5), Gone(1, 2, 3),
-            Append(1, 2, 3, 4, 3, 9, 4, Section(5, 3, MEMBERS, 5), b"data"), Refusal(1, 2, 3, 4, ((3, 9), (1, 2)))]
+MESSAGES = [
+    VoteRequest(1, 2, 3, 4, 5, True),
+    Heartbeat(1, 2, 3, 4, 5),
+    Gone(1, 2, 3),
+    Append(1, 2, 3, 4, 3, 9, 4, Section(5, 3, MEMBERS, 5), b"data"),
+    Refusal(1, 2, 3, 4, ((3, 9), (1, 2))),
+]
 
 
 @pytest.mark.parametrize("message", MESSAGES, ids=lambda message: type(message).__name__)
@@ -28,7 +34,7 @@ def test_damaged_messages_are_refused_or_whole() -> None:
         data = bytearray(encode(random.choice(MESSAGES)))
         data[random.randrange(len(data))] = random.randrange(256)
         try:
-            message = decode(bytes(data[:random.randint(1, len(data))] if random.random() < 0.3 else data))
+            message = decode(bytes(data[: random.randint(1, len(data))] if random.random() < 0.3 else data))
         except (msgspec.DecodeError, UnicodeDecodeError):
             refused += 1
         else:
@@ -42,6 +48,7 @@ def test_a_newer_version_may_add_fields() -> None:
 
 
 # ---- terms by sections ---------------------------------------------------------------------------
+
 
 def make_index(*sections: tuple[int, int, int]) -> TermIndex:
     return TermIndex([Section(index, term, MEMBERS, last) for index, term, last in sections])
@@ -59,10 +66,10 @@ def test_the_term_index_knows_the_term_of_every_entry() -> None:
 def test_the_term_index_finds_the_last_entry_that_two_logs_share(seed: int) -> None:
     """Against a comparison entry by entry. Leaders write logs as Raft does: each goes on from some log of before."""
     random = Random(seed)
-    logs: list[list[tuple[int, int]]] = [[(0, 0)]]           # (index, term)
+    logs: list[list[tuple[int, int]]] = [[(0, 0)]]  # (index, term)
     for term in range(1, random.randint(2, 12)):
         log = list(random.choice(logs))
-        log = log[:random.randint(1, len(log))]
+        log = log[: random.randint(1, len(log))]
         for _ in range(random.randint(1, 6)):
             log.append((log[-1][0] + random.randint(1, 3), term))
             logs.append(list(log))
@@ -71,6 +78,11 @@ def test_the_term_index_finds_the_last_entry_that_two_logs_share(seed: int) -> N
 
     def index_of(log: list[tuple[int, int]]) -> TermIndex:
         terms = sorted({term for _, term in log})
-        return make_index(*((min(index for index, of in log if of == term), term,
-                             max(index for index, of in log if of == term)) for term in terms))
+        return make_index(
+            *(
+                (min(index for index, of in log if of == term), term, max(index for index, of in log if of == term))
+                for term in terms
+            )
+        )
+
     assert index_of(one).shared(index_of(other).terms(99, 99)) == common

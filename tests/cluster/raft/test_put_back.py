@@ -1,4 +1,5 @@
 """A follower whose folder was put back from a copy: it has forgotten entries that it acknowledged, and its vote."""
+
 from __future__ import annotations
 
 from random import Random

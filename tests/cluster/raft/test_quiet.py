@@ -1,4 +1,5 @@
 """An idle leader sends few heartbeats, and nobody takes it for gone."""
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -47,9 +48,15 @@ def test_an_idle_leaders_lease_lapses_and_a_read_waits_for_a_round(group: Group)
     assert group.reads == [(1, 7, group[1].committed)] and group[1].lease_until > group.now
 
 
-@pytest.mark.parametrize("event", [
-    lambda group: group.commit(1, b"entry") and group.exchange(), lambda group: group[1].lost(3, group.now),
-    lambda group: group[2].read(1, group.now) or group.exchange()], ids=["a commit", "a lost follower", "a read"])
+@pytest.mark.parametrize(
+    "event",
+    [
+        lambda group: group.commit(1, b"entry") and group.exchange(),
+        lambda group: group[1].lost(3, group.now),
+        lambda group: group[2].read(1, group.now) or group.exchange(),
+    ],
+    ids=["a commit", "a lost follower", "a read"],
+)
 def test_work_makes_an_idle_leader_send_heartbeats_again(group: Group, event: Callable[[Group], object]) -> None:
     event(group)
     assert idle(group, 1.5) >= 10

@@ -1,4 +1,5 @@
 """Reads that see all that was committed before them: by a round of heartbeats, by lease, on followers."""
+
 from __future__ import annotations
 
 import pytest
@@ -36,7 +37,7 @@ def test_reads_share_a_round() -> None:
 def test_replies_to_earlier_heartbeats_do_not_confirm_a_read() -> None:
     group = led_by_1(lease_reads=False)
     group.wait(0.1)
-    heartbeats = group.turn(1).messages              # sent before the read
+    heartbeats = group.turn(1).messages  # sent before the read
     group[1].read(1, group.now)
     for heartbeat in heartbeats:
         group[heartbeat.to].step(heartbeat, group.now)
@@ -54,7 +55,7 @@ def test_a_leader_answers_reads_alone_until_its_lease_expires() -> None:
     group[1].read(1, group.now)
     group.turn(1)
     assert group.reads == [(1, 1, group[1].committed)]
-    group.wait(0.02)                                 # three quarters of 0.6 s are over
+    group.wait(0.02)  # three quarters of 0.6 s are over
     group[1].read(2, group.now)
     group.turn(1)
     assert len(group.reads) == 1
@@ -79,7 +80,7 @@ def test_a_leader_that_hands_over_gives_up_its_lease() -> None:
     group.beat()
     assert group[1].lease_until > group.now
     group[1].transfer(2, group.now)
-    group.turn(1)                                    # "take over" is on its way
+    group.turn(1)  # "take over" is on its way
     assert group[1].lease_until == 0
     group.cut = {(1, 2), (2, 1)}
     group.beat()
@@ -94,7 +95,7 @@ def test_a_new_leader_does_not_answer_before_its_first_entry_is_committed() -> N
     group.cut = {(2, 1), (3, 1)}
     raft.read(1, group.now)
     group.exchange()
-    for replica in (2, 3):                           # they answer heartbeats, and entries do not arrive
+    for replica in (2, 3):  # they answer heartbeats, and entries do not arrive
         raft.step(HeartbeatReply(replica, 1, raft.term, raft.leading.rounds.newest), group.now)
     group.turn(1)
     assert group.reads == [] and raft.lease_until == 0 and raft.leading.rounds.lease_until > group.now

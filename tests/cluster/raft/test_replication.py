@@ -1,4 +1,5 @@
 """How entries get everywhere and are committed: appending, cutting, flow control, disks that are slow or full."""
+
 from __future__ import annotations
 
 from random import Random
@@ -42,8 +43,10 @@ def test_commits_of_a_turn_share_a_message() -> None:
     assert len(appends(group)) == 2
 
 
-@pytest.mark.parametrize(("count", "reached", "is_committed"), [
-    (1, [1], True), (3, [1], False), (3, [1, 3], True), (4, [1, 3], False), (5, [1, 2, 5], True)])
+@pytest.mark.parametrize(
+    ("count", "reached", "is_committed"),
+    [(1, [1], True), (3, [1], False), (3, [1, 3], True), (4, [1, 3], False), (5, [1, 2, 5], True)],
+)
 def test_an_entry_is_committed_once_a_majority_has_it(count: int, reached: list[int], is_committed: bool) -> None:
     group = led_by_1(count)
     group.commit(1, b"a")
@@ -65,15 +68,18 @@ def test_entries_of_an_earlier_term_are_committed_only_by_one_of_this_term() -> 
     assert raft.committed == group.logs[1].last > old
 
 
-@pytest.mark.parametrize("follower", [
-    [(1, 3), (4, 2), (5, 2), (6, 2)],                                # lacks the last one
-    [(1, 3), (4, 1)],                                                # lacks more
-    [(1, 3), (4, 2), (5, 2), (6, 4)],                                # has too many
-    [(1, 3), (4, 2), (5, 2), (6, 3), (7, 2)],                        # and of another term
-    [(1, 3), (4, 4)],
-    [(1, 3), (2, 3), (3, 5)],
-    [],
-])
+@pytest.mark.parametrize(
+    "follower",
+    [
+        [(1, 3), (4, 2), (5, 2), (6, 2)],  # lacks the last one
+        [(1, 3), (4, 1)],  # lacks more
+        [(1, 3), (4, 2), (5, 2), (6, 4)],  # has too many
+        [(1, 3), (4, 2), (5, 2), (6, 3), (7, 2)],  # and of another term
+        [(1, 3), (4, 4)],
+        [(1, 3), (2, 3), (3, 5)],
+        [],
+    ],
+)
 def test_a_leader_overwrites_the_diverging_log_of_a_follower(follower: list[tuple[int, int]]) -> None:
     """Figure 7 of the paper."""
     group = Group()
@@ -147,6 +153,7 @@ def test_a_leader_that_comes_back_loses_what_was_not_committed() -> None:
 
 # ---- messages that get lost, and followers that are slow -----------------------------------------
 
+
 def test_a_lost_entry_is_sent_again_after_a_heartbeat() -> None:
     group = led_by_1()
     group.cut = {(1, 2)}
@@ -165,7 +172,7 @@ def test_a_gap_is_filled_without_waiting_for_a_heartbeat() -> None:
     group.commit(1, b"a")
     group.exchange()
     group.cut = set()
-    group[1].leading.peers[2]._window = 9            # as after much traffic
+    group[1].leading.peers[2]._window = 9  # as after much traffic
     for data in (b"b", b"c", b"d"):
         group.commit(1, data)
         group.exchange()
@@ -174,7 +181,7 @@ def test_a_gap_is_filled_without_waiting_for_a_heartbeat() -> None:
 
 def test_the_window_is_limited_in_messages() -> None:
     group = led_by_1(append_bytes=1, window_messages=4)
-    group.commit(1, *(b"x" for _ in range(100)))     # opens the window
+    group.commit(1, *(b"x" for _ in range(100)))  # opens the window
     group.exchange()
     group.hanging = {2}
     group.commit(1, *(b"x" for _ in range(100)))
@@ -229,6 +236,7 @@ def test_a_leader_stops_accepting_commits_at_its_limit_of_uncommitted_bytes() ->
 
 
 # ---- disks ---------------------------------------------------------------------------------------
+
 
 def test_an_answer_waits_for_the_sync() -> None:
     group = led_by_1()
@@ -293,6 +301,7 @@ def test_a_full_leader_refuses_commits_and_stays_whole() -> None:
 
 
 # ---- followers that lag behind the log's beginning -----------------------------------------------
+
 
 def test_a_follower_behind_the_log_fetches_a_checkpoint() -> None:
     group = led_by_1()

@@ -1,4 +1,5 @@
 """Consensus under all faults at once: many seeds, each a run of its own."""
+
 from __future__ import annotations
 
 import pytest

@@ -1,4 +1,5 @@
 """Consensus over the engine's own log, under all faults of the simulation, power cuts of real databases among them."""
+
 from __future__ import annotations
 
 import pytest
@@ -13,7 +14,7 @@ from tests.support.cluster.disk_log import PREFIX, DiskLog
 @pytest.fixture(autouse=True)
 def _real_logs(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(group, "MemoryLog", DiskLog)
-    monkeypatch.setattr(faults.Faults, "put_back", lambda _: None)       # test_outdated_folders.py has real copies
+    monkeypatch.setattr(faults.Faults, "put_back", lambda _: None)  # test_outdated_folders.py has real copies
 
 
 def run(seed: int, seconds: float = 2.0) -> None:
@@ -28,7 +29,7 @@ def run(seed: int, seconds: float = 2.0) -> None:
             machine.log.db.store.abandon()
 
 
-@pytest.mark.parametrize("seed", [*range(11), 46])      # in the last a replica takes entries back
+@pytest.mark.parametrize("seed", [*range(11), 46])  # in the last a replica takes entries back
 def test_simulated_faults_break_no_invariant_of_the_real_log(seed: int) -> None:
     run(seed)
 

@@ -1,4 +1,5 @@
 """Sessions, locks and statements of one node are seen, and stopped, at another."""
+
 from __future__ import annotations
 
 from concurrent.futures import ThreadPoolExecutor
@@ -38,8 +39,11 @@ def test_sessions_are_seen_and_stopped_from_another_node(tmp_path: Path, monkeyp
                 transaction.sql("SET LOCAL lock_timeout = '2min'")
                 transaction.sql(text)
 
-        for isolation, text in (("snapshot", LOCK), ("read committed", "UPDATE item SET n = n + 1"),
-                                ("snapshot", "SELECT pg_advisory_xact_lock(5)")):
+        for isolation, text in (
+            ("snapshot", LOCK),
+            ("read committed", "UPDATE item SET n = n + 1"),
+            ("snapshot", "SELECT pg_advisory_xact_lock(5)"),
+        ):
             holder = two.transaction(isolation=isolation)
             holder.sql(text)
             waiting = pool.submit(wait, isolation, text)

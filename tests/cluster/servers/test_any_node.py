@@ -1,4 +1,5 @@
 """Statements run at followers as at the leader: locks, sequences, definitions, and calls that take effect once."""
+
 from __future__ import annotations
 
 import datetime
@@ -70,8 +71,10 @@ def waiters(cluster: list[Nearby]) -> int:
 
 # -------------------------------------------------------------------- where a client stays
 
-def test_a_client_that_cannot_reach_the_leader_stays_at_a_follower(cluster: list[Nearby],
-                                                                   monkeypatch: pytest.MonkeyPatch) -> None:
+
+def test_a_client_that_cannot_reach_the_leader_stays_at_a_follower(
+    cluster: list[Nearby], monkeypatch: pytest.MonkeyPatch
+) -> None:
     connect, closed = Transport._connect_to, socket.socket()
 
     async def behind_a_firewall(transport: Transport, family: int, place: Any, patience: Any) -> None:
@@ -95,6 +98,7 @@ def test_a_follower_sends_clients_to_the_leader_until_tables_are_spread(cluster:
 
 
 # -------------------------------------------------------------------- statements
+
 
 @pytest.mark.parametrize("isolation", ISOLATIONS)
 def test_no_update_is_lost(at: list[Any], isolation: str) -> None:
@@ -151,6 +155,7 @@ def test_a_driver_of_mongodb_writes_at_a_follower(cluster: list[Nearby], at: lis
 
 
 # -------------------------------------------------------------------- locks
+
 
 @pytest.mark.parametrize(("first", "second"), [(1, 2), (0, 1), (1, 0)])
 def test_a_row_lock_holds_at_every_node(cluster: list[Nearby], at: list[Any], first: int, second: int) -> None:
@@ -232,8 +237,9 @@ ADD = "sql", "UPDATE account SET balance = balance + 1 WHERE id = -1", []
 
 @pytest.mark.parametrize(("first", "second"), [(1, 2), (0, 1), (1, 0)])
 @pytest.mark.parametrize("isolation", ISOLATIONS)
-def test_a_call_that_is_sent_to_two_nodes_takes_effect_once(cluster: list[Nearby], at: list[Any], first: int,
-                                                            second: int, isolation: str) -> None:
+def test_a_call_that_is_sent_to_two_nodes_takes_effect_once(
+    cluster: list[Nearby], at: list[Any], first: int, second: int, isolation: str
+) -> None:
     session = {"session": os.urandom(16), "unreachable": []}
     old = Raw(cluster[first], **session, resumes=False)
     old.call(0, "isolation", isolation)
@@ -246,8 +252,9 @@ def test_a_call_that_is_sent_to_two_nodes_takes_effect_once(cluster: list[Nearby
 
 
 @pytest.mark.parametrize("call", [("kv", "put", b"late", b""), ("run", 0, [])])
-def test_the_fast_path_commits_nothing_for_a_session_that_has_moved(cluster: list[Nearby], at: list[Any],
-                                                                     call: tuple[Any, ...]) -> None:
+def test_the_fast_path_commits_nothing_for_a_session_that_has_moved(
+    cluster: list[Nearby], at: list[Any], call: tuple[Any, ...]
+) -> None:
     session = {"session": os.urandom(16), "unreachable": []}
     old = Raw(cluster[0], **session, resumes=False)
     assert all((old.call(1, *ADD), *(old.call(number, *call) for number in range(2, 6))))
@@ -279,10 +286,11 @@ def test_a_client_of_an_older_version_connects_without_a_commit_until_tables_are
     assert (keyspaces(database)[0].get(fence_key(identity)) is not None) == database.store.is_spread
 
 
-def test_a_call_that_was_held_up_commits_nothing_in_a_later_term(cluster: list[Nearby], at: list[Any],
-                                                                 monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_call_that_was_held_up_commits_nothing_in_a_later_term(
+    cluster: list[Nearby], at: list[Any], monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Its client has sent it to the next leader by then, and may have left no fence."""
-    monkeypatch.setattr(Calls, "_end_with_term", lambda _: None)         # as if the call were on its way
+    monkeypatch.setattr(Calls, "_end_with_term", lambda _: None)  # as if the call were on its way
     old = Raw(cluster[0], session=os.urandom(16))
     lead(cluster, 2)
     assert old.call(1, *ADD) is None

@@ -1,4 +1,5 @@
 """Nodes compare their data in the background; one that differs serves nobody, and is rebuilt."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -40,15 +41,23 @@ def spoil(db: Any, monkeypatch: pytest.MonkeyPatch, *nodes: Nearby) -> None:
     with monkeypatch.context() as patch:
         for number, node in enumerate(nodes):
             log = node.host.member.node.log
-            patch.setattr(log, "append", lambda data, after, append=log.append, number=number: append(
-                data.replace(b"right again", b"wrong %05d" % number), after))
+            patch.setattr(
+                log,
+                "append",
+                lambda data, after, append=log.append, number=number: append(
+                    data.replace(b"right again", b"wrong %05d" % number), after
+                ),
+            )
         db.kv.put(b"key 0200", b"right again")
         eventually(lambda: all(b"wrong" in (node.host.database.kv.get(b"key 0200") or b"") for node in nodes))
 
 
 def figures(node: Nearby) -> dict[tuple[str, str], float]:
-    return {(sample.name.removeprefix("phantomdb_cluster_"), sample.labels.get("node", "")): sample.value
-            for metric in ClusterFigures(node.host.member).collect() for sample in metric.samples}
+    return {
+        (sample.name.removeprefix("phantomdb_cluster_"), sample.labels.get("node", "")): sample.value
+        for metric in ClusterFigures(node.host.member).collect()
+        for sample in metric.samples
+    }
 
 
 def is_rebuilt(node: Nearby) -> bool:
@@ -63,8 +72,11 @@ def test_slices_cover_every_row_once() -> None:
         return [digest for digest, _ in results]
 
     with phantomdb.open(":memory:") as database:
-        places = [(KeySpace(database.store.engine, prefix), b"%d" % number * (number > 0))
-                  for prefix in (0, 7, 254) for number in range(20)]
+        places = [
+            (KeySpace(database.store.engine, prefix), b"%d" % number * (number > 0))
+            for prefix in (0, 7, 254)
+            for number in range(20)
+        ]
         for space, key in places:
             space.put(key, b"a")
         before = digests(database)
@@ -75,8 +87,9 @@ def test_slices_cover_every_row_once() -> None:
             space.put(key, b"a")
 
 
-def test_a_follower_that_differs_serves_nobody_until_it_is_rebuilt(nodes: list[Nearby], db: Any, tmp_path: Path,
-                                                                    monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_follower_that_differs_serves_nobody_until_it_is_rebuilt(
+    nodes: list[Nearby], db: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     eventually(lambda: all(node["compared_s"] is not None for node in status(nodes[0])["nodes"]))
     with monkeypatch.context() as patch:
         patch.setattr(LocalReplica, "replace_from", lambda *_: None)
@@ -97,8 +110,9 @@ def test_a_follower_that_differs_serves_nobody_until_it_is_rebuilt(nodes: list[N
     assert [node.host.member.comparison.rebuilds for node in nodes] == [0, 0, 1]
 
 
-def test_a_leader_that_differs_hands_over_and_is_rebuilt(nodes: list[Nearby], db: Any,
-                                                         monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_leader_that_differs_hands_over_and_is_rebuilt(
+    nodes: list[Nearby], db: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
     with monkeypatch.context() as patch:
         patch.setattr(comparison.Comparison, "_compare", lambda _: None)
         spoil(db, monkeypatch, nodes[1])
@@ -121,8 +135,9 @@ def test_a_node_that_cannot_read_its_table_is_rebuilt(nodes: list[Nearby], db: A
     eventually(lambda: is_rebuilt(nodes[2]))
 
 
-def test_no_node_is_stopped_when_all_three_differ(nodes: list[Nearby], db: Any,
-                                                  monkeypatch: pytest.MonkeyPatch) -> None:
+def test_no_node_is_stopped_when_all_three_differ(
+    nodes: list[Nearby], db: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
     spoil(db, monkeypatch, nodes[1], nodes[2])
     eventually(lambda: {node["problem"] for node in status(nodes[0])["nodes"]} == {"disagrees"})
     assert not any(node.host.member.identity.differs for node in nodes)

@@ -1,4 +1,5 @@
 """Whichever node is asked over HTTP or by MongoDB's protocol, it answers as the leader would."""
+
 from __future__ import annotations
 
 import json
@@ -60,10 +61,12 @@ def test_a_follower_serves_sql_documents_graphql_and_the_console(follower: httpx
     assert follower.post("/collections/note/insert_one", json={"document": {"_id": 1}}).status_code == 200
     assert follower.get("/collections/note").json()["documents"] == [{"_id": 1}]
     assert follower.post("/graphql", json={"query": "{ itemById(id: 1) { name } }"}).json() == {
-        "data": {"itemById": {"name": "cup"}}}
+        "data": {"itemById": {"name": "cup"}}
+    }
     lines = b"id,name\n" + b"".join(b"%d,%s\n" % (number, b"x" * 100) for number in range(20_000))
-    answer = follower.post("/import?table=large&file=large.csv", content=lines,
-                           headers={"content-type": "application/octet-stream"})
+    answer = follower.post(
+        "/import?table=large&file=large.csv", content=lines, headers={"content-type": "application/octet-stream"}
+    )
     assert answer.json()["rows"] == 20_000, "more than is kept to be sent once more"
     assert follower.get("/").status_code == follower.get("/console/main.js").status_code == 200
 
@@ -85,16 +88,22 @@ def test_a_transaction_of_several_requests_works_through_a_follower(follower: ht
 
 
 def test_each_node_serves_streams_and_subscriptions(follower: httpx.Client) -> None:
-    with follower.stream("POST", "/graphql", headers={"accept": "text/event-stream"},
-                         json={"query": "subscription { itemById(id: 1) { name } }"}) as answer:
+    with follower.stream(
+        "POST",
+        "/graphql",
+        headers={"accept": "text/event-stream"},
+        json={"query": "subscription { itemById(id: 1) { name } }"},
+    ) as answer:
         events = (line for line in answer.iter_lines() if line.startswith("data: "))
         assert "cup" in next(events)
         rows(follower, "UPDATE item SET name = 'mug' WHERE id = 1 RETURNING id")
         assert "mug" in next(events)
     url = str(follower.base_url).replace("http", "ws")
     with connect(f"{url.rstrip('/')}/graphql", subprotocols=[Subprotocol("graphql-transport-ws")], proxy=None) as peer:
-        for message in ({"type": "connection_init"}, {"type": "subscribe", "id": "1", "payload": {
-                "query": "subscription { itemById(id: 1) { name } }"}}):
+        for message in (
+            {"type": "connection_init"},
+            {"type": "subscribe", "id": "1", "payload": {"query": "subscription { itemById(id: 1) { name } }"}},
+        ):
             peer.send(json.dumps(message))
         assert json.loads(peer.recv(120)) == {"type": "connection_ack"}
         assert json.loads(peer.recv(120))["payload"] == {"data": {"itemById": {"name": "mug"}}}
@@ -117,7 +126,7 @@ def test_a_follower_makes_a_backup(servers: list[Server], follower: httpx.Client
     assert "by node" in done.output and f"by node {leader}" not in done.output
     answer = follower.post("/backup", json={"path": str(tmp_path / "two"), "since": str(tmp_path / "one")})
     assert answer.status_code == 201, answer.text
-    for name in ("one", "two"):                              # one that stands alone, as it was when the command came
+    for name in ("one", "two"):  # one that stands alone, as it was when the command came
         with phantomdb.open(tmp_path / name) as copy:
             assert copy.sql("SELECT name FROM item WHERE id = 7").fetchall() == [("jug",)]
 
@@ -137,15 +146,22 @@ def test_metrics_show_each_node_and_the_lag_of_followers(servers: list[Server], 
     def figures(role: str) -> dict[str, str]:
         url = next(node["http"] for node in status(servers[0])["nodes"] if node["role"] == role)
         lines = httpx.get(f"{url}/metrics", timeout=120).text.splitlines()
-        return {name.removeprefix("phantomdb_cluster_"): value for name, value in (
-            line.rsplit(" ", 1) for line in lines if line.startswith("phantomdb_cluster_"))}
+        return {
+            name.removeprefix("phantomdb_cluster_"): value
+            for name, value in (line.rsplit(" ", 1) for line in lines if line.startswith("phantomdb_cluster_"))
+        }
 
     def agree() -> bool:
         """Not while a node is late with an answer, or another one begins to lead."""
         first, second = figures("leader"), figures("voter")
-        return (first["term"] == second["term"] != "0.0" and first["leads"] == "1.0" and second["leads"] == "0.0"
-                and first["survives"] == "1.0" and float(first["commit_seconds_count"]) > 0
-                and {f'node_lag_seconds{{node="{node}"}}' for node in (1, 2, 3)} <= first.keys())
+        return (
+            first["term"] == second["term"] != "0.0"
+            and first["leads"] == "1.0"
+            and second["leads"] == "0.0"
+            and first["survives"] == "1.0"
+            and float(first["commit_seconds_count"]) > 0
+            and {f'node_lag_seconds{{node="{node}"}}' for node in (1, 2, 3)} <= first.keys()
+        )
 
     eventually(agree)
 
@@ -162,11 +178,19 @@ def test_a_joined_node_enforces_api_keys_and_roles(tmp_path: Path) -> None:
     started = [first]
     try:
         started.append(Server(tmp_path / "2", "--join", f"phantomdb://{keys[Role.ADMIN]}@{first.address}"))
-        for sql, key, code in (("SELECT 1", "", 401), ("SELECT 1", "wrong", 401), ("SELECT 1", keys[Role.READER], 200),
-                               ("CREATE TABLE a (b text)", keys[Role.READER], 403),
-                               ("CREATE TABLE a (b text)", keys[Role.ADMIN], 200)):
-            answer = httpx.post(f"{started[1].http}/sql", json={"sql": sql}, timeout=120,
-                                headers={"authorization": f"Bearer {key}"} if key else {})
+        for sql, key, code in (
+            ("SELECT 1", "", 401),
+            ("SELECT 1", "wrong", 401),
+            ("SELECT 1", keys[Role.READER], 200),
+            ("CREATE TABLE a (b text)", keys[Role.READER], 403),
+            ("CREATE TABLE a (b text)", keys[Role.ADMIN], 200),
+        ):
+            answer = httpx.post(
+                f"{started[1].http}/sql",
+                json={"sql": sql},
+                timeout=120,
+                headers={"authorization": f"Bearer {key}"} if key else {},
+            )
             assert answer.status_code == code, (sql, answer.text)
     finally:
         for server in started:
@@ -175,16 +199,41 @@ def test_a_joined_node_enforces_api_keys_and_roles(tmp_path: Path) -> None:
 
 def test_a_new_certificate_is_shown_without_a_restart(tmp_path: Path) -> None:
     """By all nodes, which believe each other's; one that is broken is not taken."""
+
     def renew() -> ssl.SSLContext:
-        subprocess.run(["openssl", "req", "-x509", "-nodes", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256",
-                        "-days", "2", "-subj", "/CN=localhost", "-addext", "subjectAltName=IP:127.0.0.1", "-keyout",
-                        key, "-out", certificate], check=True, capture_output=True)
+        subprocess.run(
+            [
+                "openssl",
+                "req",
+                "-x509",
+                "-nodes",
+                "-newkey",
+                "ec",
+                "-pkeyopt",
+                "ec_paramgen_curve:P-256",
+                "-days",
+                "2",
+                "-subj",
+                "/CN=localhost",
+                "-addext",
+                "subjectAltName=IP:127.0.0.1",
+                "-keyout",
+                key,
+                "-out",
+                certificate,
+            ],
+            check=True,
+            capture_output=True,
+        )
         return ssl.create_default_context(cafile=certificate)
 
     def answers(trusted: ssl.SSLContext) -> bool:
         try:
-            return all(httpx.post(f"{server.http}/sql", json={"sql": "SELECT 1"}, verify=trusted, timeout=120).json()[
-                "rows"] == [[1]] for server in started)
+            return all(
+                httpx.post(f"{server.http}/sql", json={"sql": "SELECT 1"}, verify=trusted, timeout=120).json()["rows"]
+                == [[1]]
+                for server in started
+            )
         except httpx.ConnectError:
             return False
 

@@ -1,4 +1,5 @@
 """HTTP when the leader changes: requests go on, and what cannot ends so that its client comes again."""
+
 from __future__ import annotations
 
 import json
@@ -19,7 +20,7 @@ from phantomdb.core.storage.transactions import ISOLATIONS
 from phantomdb.protocol.questions import ask, nodes_at
 from tests.support.cluster.servers import Server, are_equal, eventually, status
 
-PATIENCE_S = 60                          # a guard against waiting for ever
+PATIENCE_S = 60  # a guard against waiting for ever
 
 
 class Cluster:
@@ -85,7 +86,7 @@ def test_requests_for_a_silent_leader_go_to_the_next_and_take_effect_once(cluste
         answers = [threads.submit(cluster.sql, number, f"INSERT INTO note VALUES ('{number}')") for number in (2, 3)]
         answers.append(threads.submit(cluster.client.get, f"{cluster.servers[2].http}/catalog"))
         assert [answer.result().status_code for answer in answers] == [200] * 3
-    cluster.lead(1)                                          # it has found the requests in its sockets meanwhile
+    cluster.lead(1)  # it has found the requests in its sockets meanwhile
     assert cluster.sql(1, "SELECT text FROM note ORDER BY 1").json()["rows"] == [["2"], ["3"]]
 
 
@@ -109,8 +110,11 @@ def test_a_running_request_ends_with_the_term(cluster: Cluster) -> None:
 def test_a_forwarded_request_that_has_done_nothing_goes_on_at_the_next_leader(cluster: Cluster) -> None:
     cluster.sql(1, "CREATE SEQUENCE tries")
     with ThreadPoolExecutor() as threads:
-        answer = threads.submit(cluster.sql, 3, "INSERT INTO note VALUES ('once');"
-                                "SELECT pg_sleep(CASE nextval('tries') WHEN 1 THEN 600 ELSE 0 END)")
+        answer = threads.submit(
+            cluster.sql,
+            3,
+            "INSERT INTO note VALUES ('once');SELECT pg_sleep(CASE nextval('tries') WHEN 1 THEN 600 ELSE 0 END)",
+        )
         eventually(lambda: cluster.sql(1, "SELECT is_called FROM tries").json()["rows"] == [[True]])
         cluster.lead(2)
         assert answer.result().status_code == 200
@@ -131,8 +135,10 @@ def test_a_transaction_is_gone_when_its_leader_returns(cluster: Cluster, isolati
 @pytest.mark.parametrize(("number", "how"), [(1, "transfer"), (3, "transfer"), (3, "silence")])
 def test_a_leader_change_closes_websockets_and_event_streams(cluster: Cluster, number: int, how: str) -> None:
     url, query = f"{cluster.servers[number - 1].http}/graphql", {"query": "subscription { item { id } }"}
-    with (connect(url.replace("http", "ws"), subprotocols=[Subprotocol("graphql-transport-ws")], proxy=None) as socket,
-          cluster.client.stream("POST", url, json=query, headers={"accept": "text/event-stream"}) as stream):
+    with (
+        connect(url.replace("http", "ws"), subprotocols=[Subprotocol("graphql-transport-ws")], proxy=None) as socket,
+        cluster.client.stream("POST", url, json=query, headers={"accept": "text/event-stream"}) as stream,
+    ):
         socket.send('{"type": "connection_init"}')
         socket.send(json.dumps({"id": "1", "type": "subscribe", "payload": query}))
         assert [json.loads(socket.recv(PATIENCE_S))["type"] for _ in range(2)] == ["connection_ack", "next"]

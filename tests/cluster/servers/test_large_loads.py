@@ -1,4 +1,5 @@
 """Loads that are larger than a transaction's memory, where all nodes share one log."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -12,7 +13,7 @@ import phantomdb
 from phantomdb.core.errors.statements import UniqueViolation
 from tests.support.cluster.servers import Nearby, eventually
 
-ROWS = 40_000                            # 5 MB, and a transaction spills beyond 1.2 MB
+ROWS = 40_000  # 5 MB, and a transaction spills beyond 1.2 MB
 
 
 @pytest.fixture

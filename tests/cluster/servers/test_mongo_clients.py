@@ -1,4 +1,5 @@
 """PyMongo follows the leader of a cluster, and each of its writes and transactions takes effect once."""
+
 from __future__ import annotations
 
 import signal
@@ -23,7 +24,7 @@ def url_of(nodes: list[Any]) -> str:
 
 
 def test_a_cluster_is_a_replica_set(nodes: list[Nearby]) -> None:
-    with phantomdb.MongoClient(url_of(nodes[2:])) as client:                 # one follower names the others
+    with phantomdb.MongoClient(url_of(nodes[2:])) as client:  # one follower names the others
         item = client.shop.item
         item.with_options(write_concern=WriteConcern(w=2)).insert_one({"_id": 1})
         assert client.primary == ("127.0.0.1", int(nodes[0].address.rpartition(":")[2]))
@@ -55,7 +56,7 @@ def test_a_new_leader_ends_cursors_and_repeats_transactions(nodes: list[Nearby])
             next(cursor)
             session.with_transaction(add)
             assert next(stream)["updateDescription"]["updatedFields"] == {"n": 1}
-            with pytest.raises(NotPrimaryError):             # it must not seem to be complete
+            with pytest.raises(NotPrimaryError):  # it must not seem to be complete
                 list(cursor)
         assert len(runs) == 2 and item.find_one({"_id": 1})["n"] == 1
 
@@ -79,9 +80,28 @@ def cluster(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[tuple[li
     options, query, started = [], "", []
     if request.param == "TLS":
         certificate, secret = tmp_path / "cert.pem", tmp_path / "key.pem"
-        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1",
-                        "-nodes", "-keyout", secret, "-out", certificate, "-subj", "/CN=test",
-                        "-addext", "subjectAltName=IP:127.0.0.1"], check=True, capture_output=True)
+        subprocess.run(
+            [
+                "openssl",
+                "req",
+                "-x509",
+                "-newkey",
+                "ec",
+                "-pkeyopt",
+                "ec_paramgen_curve:prime256v1",
+                "-nodes",
+                "-keyout",
+                secret,
+                "-out",
+                certificate,
+                "-subj",
+                "/CN=test",
+                "-addext",
+                "subjectAltName=IP:127.0.0.1",
+            ],
+            check=True,
+            capture_output=True,
+        )
         options, query = [f"--certificate={certificate}", f"--certificate-key={secret}"], f"?tlsCAFile={certificate}"
     try:
         for name in "123":
@@ -118,8 +138,11 @@ def test_writes_take_effect_once_through_a_transfer_a_silence_and_a_kill(cluster
         def go_on_after(event: Callable[[], object]) -> None:
             event()
             before = list(counts)
-            eventually(lambda: all(worker.done() or now > old + 5
-                                   for worker, now, old in zip(workers, counts, before, strict=True)))
+            eventually(
+                lambda: all(
+                    worker.done() or now > old + 5 for worker, now, old in zip(workers, counts, before, strict=True)
+                )
+            )
 
         workers = [pool.submit(work, number) for number in range(len(counts))]
         try:

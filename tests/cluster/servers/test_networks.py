@@ -1,4 +1,5 @@
 """A cluster on three hosts, with links that are slow, lose packets or work one way only."""
+
 from __future__ import annotations
 
 import time
@@ -28,8 +29,20 @@ from tests.support.cluster.isolation_checker import Workload
 pytestmark = pytest.mark.long
 
 
-FAULTS: list[Callable[[Host], None]] = [slow, lossy, all_lossy, deaf, mute, one_link, cut_from_nodes, cut_from_all,
-                                        hands_over, renews_keys_and_dies, Host.kill, Host.freeze]
+FAULTS: list[Callable[[Host], None]] = [
+    slow,
+    lossy,
+    all_lossy,
+    deaf,
+    mute,
+    one_link,
+    cut_from_nodes,
+    cut_from_all,
+    hands_over,
+    renews_keys_and_dies,
+    Host.kill,
+    Host.freeze,
+]
 
 
 def under_faults(folder: Path, seed: int, rounds: int, is_ipv6: bool) -> None:
@@ -43,7 +56,7 @@ def under_faults(folder: Path, seed: int, rounds: int, is_ipv6: bool) -> None:
             print(f"{time.monotonic():.1f} {fault.__name__} on host {host.number}")
             fault(host)
             time.sleep(random.uniform(1.5, 3) if number == 0 else random.uniform(0.3, 7))
-            workload.goes_on(3)                              # two nodes of three are a majority
+            workload.goes_on(3)  # two nodes of three are a majority
             for one in network.hosts.values():
                 one.mend()
             network.settle()
@@ -54,8 +67,9 @@ def under_faults(folder: Path, seed: int, rounds: int, is_ipv6: bool) -> None:
     assert len(leaders) == len({*leaders}) > 5
 
 
-@pytest.mark.parametrize(("seed", "rounds", "is_ipv6"), [
-    pytest.param(0, 1, False, marks=pytest.mark.sample), (1, 4, False), (2, 4, True)])
+@pytest.mark.parametrize(
+    ("seed", "rounds", "is_ipv6"), [pytest.param(0, 1, False, marks=pytest.mark.sample), (1, 4, False), (2, 4, True)]
+)
 def test_every_isolation_level_keeps_its_promises(tmp_path: Path, seed: int, rounds: int, is_ipv6: bool) -> None:
     inside(under_faults, tmp_path, seed, rounds, is_ipv6)
 
@@ -94,7 +108,7 @@ def on_ipv6(folder: Path) -> None:
     nodes = network.status()["nodes"]
     assert [node["address"] for node in nodes] == [f"[fd77::{number}]:8643" for number in (1, 2, 3)]
     with httpx.Client(headers={"Authorization": f"Bearer {network.key}"}, trust_env=False, timeout=60) as http:
-        for node in nodes:                                   # two of them forward it
+        for node in nodes:  # two of them forward it
             answer = http.post(f"{node['http']}/sql", json={"sql": f"CREATE TABLE t{node['node']} (id integer)"})
             assert answer.status_code == 200, answer.text
     with phantomdb.connect(network.hosts[3].url.replace("KEY@", f"{network.key}@")) as db:

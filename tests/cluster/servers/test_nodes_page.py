@@ -1,4 +1,5 @@
 """The console's page of a cluster's nodes, in Chromium."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -19,7 +20,7 @@ def browser(tmp_path: Path) -> Iterator[Browser]:
         servers += [Server(tmp_path / name, "--join", servers[0].address) for name in ("2", "3")]
         eventually(lambda: are_equal(servers[0], 3))
         found = Browser(servers[1].http, tmp_path / "chromium", 320, 800)
-        found.servers = servers                              # type: ignore[attr-defined]
+        found.servers = servers  # type: ignore[attr-defined]
         yield found
     finally:
         if found is not None:
@@ -37,19 +38,23 @@ def test_the_nodes_page_transfers_leadership_on_a_click(browser: Browser) -> Non
     browser.run("document.querySelector('[aria-label=\"Let node 3 lead\"]').click()")
     leader = "return document.querySelector('.leader [data-label=Node] span').textContent"
     browser.wait("new leader", lambda: browser.run(leader) == "3")
-    assert status(browser.servers[0])["leader"] == 3         # type: ignore[attr-defined]
+    assert status(browser.servers[0])["leader"] == 3  # type: ignore[attr-defined]
 
 
 @pytest.mark.long
 def test_groups_are_shown_by_node(browser: Browser) -> None:
-    spread(browser.servers[0])                               # type: ignore[attr-defined]
+    spread(browser.servers[0])  # type: ignore[attr-defined]
     browser.open("/#/nodes")
     browser.wait("groups", lambda: "have 3 replicas, and survive the failure of 1 node." in browser.text())
-    assert browser.run("return [...document.querySelectorAll('.groups tbody tr')].map("
-                       "row => [...row.querySelectorAll('.replica')].map(cell => cell.textContent).sort())"
-                       ) == [["holds", "holds", "leads"]] * 4
+    assert (
+        browser.run(
+            "return [...document.querySelectorAll('.groups tbody tr')].map("
+            "row => [...row.querySelectorAll('.replica')].map(cell => cell.textContent).sort())"
+        )
+        == [["holds", "holds", "leads"]] * 4
+    )
     assert browser.run("return document.querySelector('.nodes').scrollWidth") <= 320
-    browser.servers[2].process.kill()                        # type: ignore[attr-defined]
+    browser.servers[2].process.kill()  # type: ignore[attr-defined]
     browser.wait("a silent node", lambda: browser.run("return document.querySelectorAll('.troubled').length") == 4)
     browser.wait("the warning", lambda: "Spread tables survive no further failure." in browser.text())
     browser.wait("the reason", lambda: "Held up: node 3 does not answer; after 300 s its replicas" in browser.text())
@@ -62,6 +67,8 @@ def test_groups_are_shown_by_node(browser: Browser) -> None:
         window.shown = [...view.moves.children].slice(0, 3).map(item => item.textContent)
     }))""")
     browser.wait("a move", lambda: browser.run("return window.shown"))
-    assert browser.run("return window.shown") == ["Node 2 is being drained; groups left: 4.",
-                                                  "Group 8 moves from node 2 to node 4: 1.0 KiB of 4.0 KiB",
-                                                  "Group 16 splits into 16 and 20, which elects its leader"]
+    assert browser.run("return window.shown") == [
+        "Node 2 is being drained; groups left: 4.",
+        "Group 8 moves from node 2 to node 4: 1.0 KiB of 4.0 KiB",
+        "Group 16 splits into 16 and 20, which elects its leader",
+    ]

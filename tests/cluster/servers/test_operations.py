@@ -1,4 +1,5 @@
 """What people who run a cluster meet, with nodes in this process: docs/cluster.md, What failures look like."""
+
 from __future__ import annotations
 
 import asyncio
@@ -41,8 +42,9 @@ def test_a_cluster_survives_a_change_of_all_addresses(nodes: list[Nearby], tmp_p
         for place in places:
             nodes[place] = Nearby(tmp_path / str(place + 1))
         now = [node.address for node in nodes]
-        eventually(lambda now=now: are_equal(nodes[2], 3) and [
-            node["address"] for node in status(nodes[2])["nodes"]] == now)
+        eventually(
+            lambda now=now: are_equal(nodes[2], 3) and [node["address"] for node in status(nodes[2])["nodes"]] == now
+        )
 
 
 def test_a_client_of_one_node_gets_every_change_across_failovers(nodes: list[Nearby]) -> None:
@@ -141,19 +143,24 @@ def test_a_slow_comparison_does_not_time_out_its_caller(nodes: list[Nearby], mon
     assert set(compared(nodes[1].address).values()) == {"the same"}
 
 
-def test_a_machine_that_has_lost_its_disk_joins_anew(nodes: list[Nearby], tmp_path: Path,
-                                                     monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_machine_that_has_lost_its_disk_joins_anew(
+    nodes: list[Nearby], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """With an empty folder at its old address: it gets a new number, and the old one goes."""
     monkeypatch.setattr(membership, "REPLACED_S", 1.0)
     listener = nodes[2].listener()
     nodes[2].close()
     nodes[2] = Nearby(tmp_path / "new", nodes[0].address, listener)
-    assert eventually(lambda: [(node["node"], node["role"]) for node in status(nodes[0])["nodes"]] == [
-        (1, "leader"), (2, "voter"), (4, "voter")])
+    assert eventually(
+        lambda: (
+            [(node["node"], node["role"]) for node in status(nodes[0])["nodes"]]
+            == [(1, "leader"), (2, "voter"), (4, "voter")]
+        )
+    )
 
 
 def test_a_removal_that_cannot_end_is_refused_at_once(nodes: list[Nearby], monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(members, "CHANGE_S", 3600.0)         # for which it would try otherwise
+    monkeypatch.setattr(members, "CHANGE_S", 3600.0)  # for which it would try otherwise
     nodes[2].close()
     eventually(lambda: status(nodes[0])["survives"] == 0)
     with pytest.raises(InvalidArgument, match="no majority would be left, as these voters do not answer: 3\\."):
@@ -162,8 +169,9 @@ def test_a_removal_that_cannot_end_is_refused_at_once(nodes: list[Nearby], monke
     assert eventually(lambda: len(status(nodes[0])["nodes"]) == 2)
 
 
-def test_removing_a_leader_succeeds_if_it_ends_before_it_answers(nodes: list[Nearby],
-                                                                 monkeypatch: pytest.MonkeyPatch) -> None:
+def test_removing_a_leader_succeeds_if_it_ends_before_it_answers(
+    nodes: list[Nearby], monkeypatch: pytest.MonkeyPatch
+) -> None:
     ask_once, lost = questions.ask_once, []
 
     def lose_the_answer(target: Any, what: str, *arguments: Any) -> Any:
@@ -183,8 +191,9 @@ def test_removing_a_leader_succeeds_if_it_ends_before_it_answers(nodes: list[Nea
         CliRunner().invoke(app, ["cluster", "remove", nodes[1].address, "1"], catch_exceptions=False)
 
 
-def test_a_leader_without_room_lets_another_one_lead(nodes: list[Nearby], tmp_path: Path,
-                                                     monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_leader_without_room_lets_another_one_lead(
+    nodes: list[Nearby], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     full = {str(tmp_path / "1"), str(tmp_path / "2")}
     monkeypatch.setattr(condition, "free_bytes", lambda directory: 0 if directory in full else 1 << 40)
     assert eventually(lambda: status(nodes[1])["leader"] == 3), "the only one that has room"
@@ -199,8 +208,14 @@ def test_a_leader_without_room_lets_another_one_lead(nodes: list[Nearby], tmp_pa
 def test_a_leader_whose_clock_is_ahead_hands_over(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     conditions = Conditions(1, str(tmp_path), tmp_path, 1 << 20)
     monkeypatch.setattr(condition, "free_bytes", lambda _directory: 1 << 30)
-    for clocks, transferee in (((0, 0), 0), ((-3600, -3600), 2), ((-3600, 0), 0), ((3600, 3600), 0), ((-9, -1), 0),
-                         ((0, -3600, -3600, -3600), 3)):     # not one whose clock is ahead, too
+    for clocks, transferee in (
+        ((0, 0), 0),
+        ((-3600, -3600), 2),
+        ((-3600, 0), 0),
+        ((3600, 3600), 0),
+        ((-9, -1), 0),
+        ((0, -3600, -3600, -3600), 3),
+    ):  # not one whose clock is ahead, too
         for replica, ahead_s in enumerate(clocks, 2):
             conditions.learn(replica, packed(Condition(condition.now() + ahead_s, 1 << 30)))
         assert conditions.better(range(2, 2 + len(clocks)))[0] == transferee, clocks
@@ -209,6 +224,7 @@ def test_a_leader_whose_clock_is_ahead_hands_over(tmp_path: Path, monkeypatch: p
 def test_an_api_key_added_at_one_node_is_enforced_at_all(nodes: list[Nearby], tmp_path: Path) -> None:
     key = keys.add(tmp_path / "2", "ada", Role.ADMIN)
     for node in nodes:
+
         def is_known(node: Nearby = node) -> bool:
             with phantomdb.connect(f"phantomdb://{key}@{node.address}") as db:
                 db.kv.get(b"a")
@@ -217,6 +233,7 @@ def test_an_api_key_added_at_one_node_is_enforced_at_all(nodes: list[Nearby], tm
             except Unauthorized:
                 return True
             return False
+
         eventually(is_known)
 
 
@@ -225,10 +242,15 @@ def test_cluster_verify_reports_a_node_that_differs(nodes: list[Nearby], monkeyp
         db.kv.put(b"a", b"1")
     done = CliRunner().invoke(app, ["cluster", "verify", nodes[1].address])
     assert done.exit_code == 0 and done.output.count("the same") == 3, done.output
-    with phantomdb.open(":memory:") as other:                # as if one node had this instead
+    with phantomdb.open(":memory:") as other:  # as if one node had this instead
         other.kv.put(b"a", b"2")
-        monkeypatch.setattr(members, "digest", lambda store, timestamp: (
-            digest(other.store, 0) if store is nodes[2].host.database.store else digest(store, timestamp)))
+        monkeypatch.setattr(
+            members,
+            "digest",
+            lambda store, timestamp: (
+                digest(other.store, 0) if store is nodes[2].host.database.store else digest(store, timestamp)
+            ),
+        )
         done = CliRunner().invoke(app, ["cluster", "verify", nodes[1].address])
     assert done.exit_code == 1 and done.output.count("something else") == 1, done.output
 
@@ -261,6 +283,7 @@ def test_real_damage_names_the_file_and_the_way_out(nodes: list[Nearby], tmp_pat
 
 def test_a_node_without_a_majority_is_alive_but_not_ready(nodes: list[Nearby]) -> None:
     """A node without a majority is alive, so nobody kills it, and gets no requests."""
+
     async def ask() -> list[int]:
         transport = httpx.ASGITransport(application(nodes[2].host.database, host=nodes[2].host))
         async with httpx.AsyncClient(transport=transport, base_url="http://localhost") as client:

@@ -1,4 +1,5 @@
 """A server whose folder was lost, or put back from a copy, never serves as if nothing had happened."""
+
 from __future__ import annotations
 
 import shutil
@@ -36,13 +37,23 @@ class First:
 
     def __init__(self, folder: Path, ports: tuple[int, int]) -> None:
         self.folder, self.address = folder, f"127.0.0.1:{ports[0]}"
-        self._command = [sys.executable, "-m", "phantomdb.cli", "serve", str(folder), "--port=0", "--log-level=error",
-                         f"--node-port={ports[0]}", f"--peer-port={ports[1]}"]
+        self._command = [
+            sys.executable,
+            "-m",
+            "phantomdb.cli",
+            "serve",
+            str(folder),
+            "--port=0",
+            "--log-level=error",
+            f"--node-port={ports[0]}",
+            f"--peer-port={ports[1]}",
+        ]
         self.start()
 
     def start(self, *more: str) -> None:
-        self.process = subprocess.Popen([*self._command, *more], stdout=subprocess.PIPE, stderr=subprocess.PIPE,
-                                        text=True)
+        self.process = subprocess.Popen(
+            [*self._command, *more], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True
+        )
         assert self.process.stdout
         self.process.stdout.readline()
 
@@ -79,7 +90,7 @@ def test_a_first_node_without_its_disk_ends_and_then_joins(tmp_path: Path, ports
     db.kv.put(b"a", b"1")
     first.kill()
     shutil.rmtree(first.folder)
-    for _ in range(2):                                       # the second time it does not even open its database
+    for _ in range(2):  # the second time it does not even open its database
         first.start()
         words = first.last_words()
         assert "node 1 of its cluster" in words and "[node_outdated]" in words
@@ -108,7 +119,7 @@ def test_an_outdated_first_node_refuses_to_serve(tmp_path: Path, ports: Any, sta
     (tmp_path / "copy").rename(first.folder)
     first.start()
     assert "a new folder and --join" in first.last_words()
-    first.start("--join", others[0].address)                 # a folder that has data is never emptied
+    first.start("--join", others[0].address)  # a folder that has data is never emptied
     assert "[node_outdated]" in first.last_words()
     assert db.kv.get(b"a") == b"2"
 

@@ -1,4 +1,5 @@
 """What operators do when a majority is lost for good, and after an upgrade."""
+
 from __future__ import annotations
 
 from pathlib import Path
@@ -21,7 +22,7 @@ def test_recover_lets_the_last_survivor_run_as_a_new_cluster(nodes: list[Nearby]
     folder = str(tmp_path / "2")
     with pytest.raises(DatabaseLocked):
         recovery.look(folder)
-    for node in reversed(nodes):                             # the leader last: it has nobody left to hand over to
+    for node in reversed(nodes):  # the leader last: it has nobody left to hand over to
         node.close()
     look = CliRunner().invoke(app, ["cluster", "recover", folder])
     assert look.exit_code == 1 and "would be lost" in look.output and "--without 1,3" in look.output
@@ -41,8 +42,9 @@ def test_recover_lets_the_last_survivor_run_as_a_new_cluster(nodes: list[Nearby]
         ask(nodes_at(alone.address), "places", recovery.identities.read(str(tmp_path / "1")).cluster, 1, b"", b"")
 
 
-def test_finalize_waits_for_all_nodes_to_upgrade(nodes: list[Nearby], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-                                                 ) -> None:
+def test_finalize_waits_for_all_nodes_to_upgrade(
+    nodes: list[Nearby], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """As if the version after this one had another format."""
     first, now = nodes_at(nodes[0].address), members.FORMAT
     assert ask(first, "finalize") == now, "nothing to be done"

@@ -1,4 +1,5 @@
 """Three servers that agree, and programs that notice nothing of it."""
+
 from __future__ import annotations
 
 import json
@@ -72,8 +73,11 @@ def test_clients_go_on_when_the_leader_is_killed(servers: list[Server]) -> None:
         except BaseException as error:
             failures.append(error)
 
-    with phantomdb.connect(",".join(server.url.replace("phantomdb://", "" if place else "phantomdb://")
-                                    for place, server in enumerate(servers))) as db:
+    with phantomdb.connect(
+        ",".join(
+            server.url.replace("phantomdb://", "" if place else "phantomdb://") for place, server in enumerate(servers)
+        )
+    ) as db:
         threads = [threading.Thread(target=work, args=(number, db)) for number in range(CLIENTS)]
         for thread in threads:
             thread.start()
@@ -81,7 +85,7 @@ def test_clients_go_on_when_the_leader_is_killed(servers: list[Server]) -> None:
         leader.kill()
         before = list(done)
         eventually(lambda: failures or all(now > then + 1 for now, then in zip(done, before, strict=True)))
-        leader.start()                                       # it finds the others by what is in its folder
+        leader.start()  # it finds the others by what is in its folder
         time.sleep(1)
         is_over.set()
         for thread in threads:
@@ -89,7 +93,8 @@ def test_clients_go_on_when_the_leader_is_killed(servers: list[Server]) -> None:
         assert failures == []
         assert db.sql("SELECT balance FROM account ORDER BY id").fetchall() == [(count,) for count in done]
         assert db.sql("SELECT client, count(*), max(number) FROM entry GROUP BY client ORDER BY client").fetchall() == [
-            (number, count, count - 1) for number, count in enumerate(done)]
+            (number, count, count - 1) for number, count in enumerate(done)
+        ]
     eventually(partial(are_equal, servers[1], 3))
     assert [server.stop() for server in servers] == [0, 0, 0]
     first, *others = (everything(server.folder) for server in servers)
@@ -117,7 +122,10 @@ def test_nodes_join_hand_over_and_leave_by_commands(tmp_path: Path, capfd: pytes
             answer = httpx.post(f"{started[1].http}/sql", json={"sql": "SELECT * FROM item"})
             assert (answer.status_code, answer.json()["rows"]) == (200, [[1]]), "the leader's answer"
             assert [httpx.get(f"{started[1].http}/{page}").status_code for page in ("ready", "health", "metrics")] == [
-                200, 200, 200]
+                200,
+                200,
+                200,
+            ]
             with phantomdb.connect(f"{started[1].url}?read=nearest") as near:
                 for number in range(2, 12):
                     db.sql("INSERT INTO item VALUES (?)", [number])
@@ -132,10 +140,13 @@ def test_nodes_join_hand_over_and_leave_by_commands(tmp_path: Path, capfd: pytes
             cluster("remove", first.url, "2")
             assert started[1].process.wait(120) == 0, "it ends by itself, and is not to be restarted"
             started[1].kill()
-            ends = [event for line in capfd.readouterr().err.splitlines()
-                    if line.startswith("{") and (event := json.loads(line))["event"] == "end"]
+            ends = [
+                event
+                for line in capfd.readouterr().err.splitlines()
+                if line.startswith("{") and (event := json.loads(line))["event"] == "end"
+            ]
             assert [(end["status"], "was removed" in end["reason"]) for end in ends] == [(0, True)]
-            started[1].launch()                              # the others tell it before it prints its URLs, or after
+            started[1].launch()  # the others tell it before it prints its URLs, or after
             assert started[1].process.wait(120) == 1
             assert "[node_removed]" in capfd.readouterr().err
             assert [node["node"] for node in status(first)["nodes"]] == [1, 3]
@@ -156,6 +167,7 @@ def test_nodes_on_a_network_join_by_key_and_share_their_keys(tmp_path: Path, mon
     key = add(tmp_path / "1", "ops", Role.ADMIN)
     nodes = [Nearby(tmp_path / "1")]
     try:
+
         def url(node: Nearby) -> str:
             return f"phantomdb://{key}@{node.address}?server={public_of(nodes[0].secret)}"
 
@@ -165,7 +177,7 @@ def test_nodes_on_a_network_join_by_key_and_share_their_keys(tmp_path: Path, mon
         members = [node.host.member for node in nodes]
         assert members[0] and members[1] and members[0].identity.keys == tuple(members[1].identity.keys or ())
         assert all(os.stat(tmp_path / name).st_mode & 0o777 == 0o600 for name in ("1/NODE", "2/NODE", "2/server.key"))
-        with phantomdb.connect(url(nodes[1])) as db:         # with the same keys, and on to the leader
+        with phantomdb.connect(url(nodes[1])) as db:  # with the same keys, and on to the leader
             db.kv.put(b"a", b"1")
             eventually(lambda: nodes[1].host.database.kv.get(b"a") == b"1")
     finally:
@@ -211,8 +223,10 @@ def test_puts_take_the_fast_path_of_a_leader(nodes: list[Nearby]) -> None:
     """It needs no thread for a commit, and a sixth of the processor's time. Not only in its first term."""
     for leader in (2, 1):
         eventually(partial(ask, nodes_at(nodes[0].address), "transfer", leader))
-    with phantomdb.connect(f"phantomdb://{nodes[0].address}") as db, mock.patch.object(
-            Calls, "call_kv", autospec=True, side_effect=Calls.call_kv) as general_path:
+    with (
+        phantomdb.connect(f"phantomdb://{nodes[0].address}") as db,
+        mock.patch.object(Calls, "call_kv", autospec=True, side_effect=Calls.call_kv) as general_path,
+    ):
         for number in range(100):
             db.kv.put(b"%d" % number, b"value")
     assert general_path.call_count < 50, "only while the lease has lapsed"

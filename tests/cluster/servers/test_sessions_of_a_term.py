@@ -1,4 +1,5 @@
 """What a program of connect() sees when its leader's term ends."""
+
 from __future__ import annotations
 
 import datetime
@@ -25,8 +26,11 @@ def db(nodes: list[Nearby]) -> Iterator[Any]:
 
 def lead(nodes: list[Nearby], *numbers: int) -> None:
     for number in numbers:
-        eventually(lambda number=number: status(nodes[0])["leader"] == number or not ask(
-            nodes_at(nodes[0].address), "transfer", number))
+        eventually(
+            lambda number=number: (
+                status(nodes[0])["leader"] == number or not ask(nodes_at(nodes[0].address), "transfer", number)
+            )
+        )
         eventually(lambda: are_equal(nodes[0], 3))
 
 
@@ -43,7 +47,7 @@ def test_transactions_are_lost_though_their_leader_returns(nodes: list[Nearby], 
 
 @pytest.mark.parametrize("text", ["SELECT pg_advisory_lock(7)", "CREATE TEMPORARY TABLE mine (n integer)"])
 def test_session_state_lost_with_a_term_raises_connection_lost(nodes: list[Nearby], db: Any, text: str) -> None:
-    for _ in range(3):                                       # so that it takes the fast path
+    for _ in range(3):  # so that it takes the fast path
         db.sql("SELECT * FROM item WHERE id = ?", [1])
     db.sql(text)
     lead(nodes, 2, 1)
@@ -67,8 +71,9 @@ def test_a_call_that_waits_for_a_lock_goes_on_at_the_next_leader(nodes: list[Nea
         assert waiting.result(60).row_count == 1
 
 
-def test_a_commit_at_a_leader_that_is_cut_off_takes_effect_once(nodes: list[Nearby], db: Any,
-                                                                monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_commit_at_a_leader_that_is_cut_off_takes_effect_once(
+    nodes: list[Nearby], db: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """The others get the entry, and the leader hears nothing more of them."""
     transport = nodes[0].host.member.node.transport
     receive = transport.receive

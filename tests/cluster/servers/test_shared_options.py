@@ -1,4 +1,5 @@
 """The options that belong to the data are the same on all nodes, whoever has named them."""
+
 from __future__ import annotations
 
 from contextlib import ExitStack, closing

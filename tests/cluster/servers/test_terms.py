@@ -1,4 +1,5 @@
 """What a leader holds ends with its term, even if the same node is elected again. The test acts as consensus."""
+
 from __future__ import annotations
 
 import threading
@@ -98,10 +99,17 @@ def one(result: Any) -> Any:
 
 
 @pytest.mark.parametrize("isolation", ISOLATIONS)
-@pytest.mark.parametrize("then", [
-    lambda txn: txn.commit(), lambda txn: txn.sql("UPDATE account SET balance = 0"), lambda txn: txn.kv.get(b"a"),
-    lambda txn: txn.sql("SELECT balance FROM account WHERE id = 1"), lambda txn: txn.collection("c").insert_one({}),
-], ids=["commit", "update", "get", "select", "document"])
+@pytest.mark.parametrize(
+    "then",
+    [
+        lambda txn: txn.commit(),
+        lambda txn: txn.sql("UPDATE account SET balance = 0"),
+        lambda txn: txn.kv.get(b"a"),
+        lambda txn: txn.sql("SELECT balance FROM account WHERE id = 1"),
+        lambda txn: txn.collection("c").insert_one({}),
+    ],
+    ids=["commit", "update", "get", "select", "document"],
+)
 def test_a_transaction_is_lost_with_its_term(pair: Pair, isolation: Isolation, then: Callable[[Any], Any]) -> None:
     db = pair.dbs[0]
     txn = db.transaction(isolation=isolation)
@@ -121,7 +129,7 @@ def test_a_lost_transaction_holds_up_nobody_in_a_later_term(pair: Pair, isolatio
     with pair.dbs[0].transaction(isolation=isolation) as txn:
         txn.sql("SELECT * FROM account FOR UPDATE NOWAIT; UPDATE account SET balance = 5")
         assert one(txn.sql("SELECT pg_try_advisory_xact_lock(1)"))
-        lost.rollback()                                      # it releases nothing of the new term's
+        lost.rollback()  # it releases nothing of the new term's
         assert not one(pair.session().execute("SELECT pg_try_advisory_lock(1)"))
     assert one(pair.dbs[0].sql("SELECT balance FROM account")) == 5
 
@@ -160,9 +168,17 @@ def test_a_transaction_of_a_follower_only_reads_even_after_an_election(pair: Pai
         txn.sql("UPDATE account SET balance = 0")
 
 
-@pytest.mark.parametrize("text", [
-    "SELECT pg_try_advisory_lock(1)", "SELECT pg_advisory_xact_lock_shared(1)", "SELECT * FROM account FOR UPDATE",
-    "SELECT * FROM account FOR SHARE", "LOCK TABLE account", "SELECT nextval('item_id_seq')"])
+@pytest.mark.parametrize(
+    "text",
+    [
+        "SELECT pg_try_advisory_lock(1)",
+        "SELECT pg_advisory_xact_lock_shared(1)",
+        "SELECT * FROM account FOR UPDATE",
+        "SELECT * FROM account FOR SHARE",
+        "LOCK TABLE account",
+        "SELECT nextval('item_id_seq')",
+    ],
+)
 def test_a_follower_grants_no_lock_and_no_number(pair: Pair, text: str) -> None:
     pair.dbs[0].sql("INSERT INTO item DEFAULT VALUES")
     pair.elect(1)
@@ -182,9 +198,11 @@ def test_blocks_of_a_sequence_end_with_their_term(pair: Pair, move: str) -> None
 @pytest.mark.parametrize("take", ["SELECT pg_advisory_lock(7)", "SELECT take()"])
 def test_a_session_that_has_lost_an_advisory_lock_does_not_go_on(pair: Pair, take: str) -> None:
     holder, insert = pair.session(), "INSERT INTO account VALUES (?, 0, NULL)"
-    holder.execute("CREATE FUNCTION take() RETURNS boolean LANGUAGE plpgsql AS "
-                   "$$ BEGIN PERFORM pg_advisory_lock(7); RETURN true; END $$")
-    for number in (2, 3):                                    # so that the statement takes the fast path
+    holder.execute(
+        "CREATE FUNCTION take() RETURNS boolean LANGUAGE plpgsql AS "
+        "$$ BEGIN PERFORM pg_advisory_lock(7); RETURN true; END $$"
+    )
+    for number in (2, 3):  # so that the statement takes the fast path
         holder.execute(insert, [number])
     holder.execute(take)
     assert not one(pair.session().execute("SELECT pg_try_advisory_lock(7)"))
@@ -203,8 +221,9 @@ def test_a_session_that_held_nothing_takes_locks_in_the_next_term(pair: Pair) ->
     assert not one(pair.session().execute("SELECT pg_try_advisory_lock(7)"))
 
 
-@pytest.mark.parametrize("text", [
-    "SELECT pg_advisory_lock(1)", "SELECT * FROM account FOR UPDATE", "UPDATE account SET balance = 0"])
+@pytest.mark.parametrize(
+    "text", ["SELECT pg_advisory_lock(1)", "SELECT * FROM account FOR UPDATE", "UPDATE account SET balance = 0"]
+)
 def test_waits_for_locks_end_with_the_term(pair: Pair, text: str) -> None:
     holder, waiter, term = pair.session(), pair.session(), pair.dbs[0].store.term
     holder.execute("BEGIN ISOLATION LEVEL READ COMMITTED; SELECT pg_advisory_lock(1); UPDATE account SET balance = 1")
@@ -220,12 +239,18 @@ def test_a_commit_without_a_majority_is_answered_soon_after_the_step_down(pair: 
     waiting = pair.threads.submit(pair.dbs[0].sql, "UPDATE account SET balance = 0")
     eventually(lambda: pair.logs[0].last > last)
     pair.logs[0].follow()
-    assert isinstance(waiting.exception(20), CommitUnknown)              # its own time limit is 30 s
+    assert isinstance(waiting.exception(20), CommitUnknown)  # its own time limit is 30 s
 
 
-@pytest.mark.parametrize(("text", "error"), [
-    ("SELECT 1", NotLeader), ("BEGIN; UPDATE account SET balance = 0", NotLeader),
-    ("UPDATE account SET balance = 0", CommitUnknown), ("INSERT INTO account VALUES (2)", CommitUnknown)])
+@pytest.mark.parametrize(
+    ("text", "error"),
+    [
+        ("SELECT 1", NotLeader),
+        ("BEGIN; UPDATE account SET balance = 0", NotLeader),
+        ("UPDATE account SET balance = 0", CommitUnknown),
+        ("INSERT INTO account VALUES (2)", CommitUnknown),
+    ],
+)
 def test_a_request_says_not_leader_only_if_it_has_done_nothing(pair: Pair, text: str, error: type[Exception]) -> None:
     sql = pair.session()
     sql.session.within = cancellation = Cancellation()
@@ -240,7 +265,7 @@ def test_a_new_leader_finishes_index_builds_and_drops_old_temporary_tables(pair:
     pair.session().execute("CREATE TEMPORARY TABLE old (n integer); INSERT INTO old VALUES (1)")
     first.sql("INSERT INTO item SELECT generate_series(1, 20000)")
     session = first.session()
-    session.build = lambda builds: None                      # the leader is lost before it builds
+    session.build = lambda builds: None  # the leader is lost before it builds
     session.frontend("sql").execute("CREATE INDEX CONCURRENTLY by_id ON item ((id + 1))")
     is_valid = "SELECT indisvalid FROM pg_index WHERE indexrelid = 'by_id'::regclass"
     pair.elect(1)

@@ -1,4 +1,5 @@
 """A cluster of the released version is upgraded node by node, while its programs go on."""
+
 from __future__ import annotations
 
 import os
@@ -28,14 +29,16 @@ def stack() -> Iterator[ExitStack]:
 
 
 @pytest.mark.parametrize("order", [(3, 2, 1), (1, 2, 3)], ids=["the leader last", "the leader first"])
-def test_a_rolling_upgrade_loses_no_acknowledged_write(released: Release, tmp_path: Path, stack: ExitStack,
-                                                       order: tuple[int, ...]) -> None:
+def test_a_rolling_upgrade_loses_no_acknowledged_write(
+    released: Release, tmp_path: Path, stack: ExitStack, order: tuple[int, ...]
+) -> None:
     servers: dict[int, Server] = {}
     for number in (1, 2, 3):
         node, peer = (stack.enter_context(reserve("127.0.0.1")).getsockname()[1] for _ in range(2))
         join = [f"--join={servers[1].address}"] if servers else []
-        servers[number] = Server(tmp_path / str(number), f"--node-port={node}", f"--peer-port={peer}", *join,
-                                 python=released.python)
+        servers[number] = Server(
+            tmp_path / str(number), f"--node-port={node}", f"--peer-port={peer}", *join, python=released.python
+        )
         stack.callback(servers[number].kill)
     eventually(lambda: are_equal(servers[1], 3))
     url = "phantomdb://" + ",".join(server.address for server in servers.values())
@@ -53,8 +56,11 @@ def test_a_rolling_upgrade_loses_no_acknowledged_write(released: Release, tmp_pa
     def each_leads() -> None:
         """And sends the others small entries and a large one."""
         for number, server in servers.items():
-            eventually(lambda number=number, server=server: status(server)["leader"] == number
-                       or ask(nodes_at(url), "transfer", number) == number)
+            eventually(
+                lambda number=number, server=server: (
+                    status(server)["leader"] == number or ask(nodes_at(url), "transfer", number) == number
+                )
+            )
             workload.goes_on()
             with phantomdb.connect(url) as db:
                 db.kv.put(key := b"%d" % len(large), large.setdefault(key, os.urandom(3 << 20)))
@@ -62,7 +68,7 @@ def test_a_rolling_upgrade_loses_no_acknowledged_write(released: Release, tmp_pa
 
     restart(order[0])
     each_leads()
-    restart(order[0], python=released.python)                # it can still be downgraded
+    restart(order[0], python=released.python)  # it can still be downgraded
     restart(order[0])
     restart(order[1])
     each_leads()
@@ -80,8 +86,9 @@ def test_an_upgraded_cluster_spreads_tables_after_finalize(released: Release, tm
     for number in (1, 2, 3):
         node, peer = (stack.enter_context(reserve("127.0.0.1")).getsockname()[1] for _ in range(2))
         join = [f"--join={servers[1].address}"] if servers else []
-        servers[number] = Server(tmp_path / str(number), f"--node-port={node}", f"--peer-port={peer}", *join,
-                                 python=released.python)
+        servers[number] = Server(
+            tmp_path / str(number), f"--node-port={node}", f"--peer-port={peer}", *join, python=released.python
+        )
         stack.callback(lambda server=servers[number]: server.process.poll() is not None or server.kill())
     eventually(lambda: are_equal(servers[1], 3))
     url = "phantomdb://" + ",".join(server.address for server in servers.values())
@@ -100,12 +107,17 @@ def test_an_upgraded_cluster_spreads_tables_after_finalize(released: Release, tm
     spread(servers[1])
     with phantomdb.connect(url) as db:
         eventually(lambda: db.sql("ALTER TABLE list PARTITION BY HASH (id)") is not None)
-    workload.goes_on(30)                                     # its clients are still of the released version
+    workload.goes_on(30)  # its clients are still of the released version
     assert servers[2].stop() == 0
     workload.goes_on(30)
     workload.check()
-    refused = subprocess.run([*released.python, "-m", "phantomdb.cli", "serve", str(tmp_path / "2"), "--port=0",
-                              *servers[2].more], capture_output=True, text=True, timeout=120, check=False)
+    refused = subprocess.run(
+        [*released.python, "-m", "phantomdb.cli", "serve", str(tmp_path / "2"), "--port=0", *servers[2].more],
+        capture_output=True,
+        text=True,
+        timeout=120,
+        check=False,
+    )
     assert refused.returncode and "format" in refused.stderr.lower()
     servers[2].start()
     eventually(lambda: groups_are_whole(servers[1]))

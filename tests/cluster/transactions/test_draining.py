@@ -1,4 +1,5 @@
 """A planned change of a group's leader meets transactions at "read committed", one scripted case each (scenes.py)."""
+
 from __future__ import annotations
 
 from functools import partial
@@ -11,6 +12,7 @@ from tests.support.cluster.scenes import A1, A2, B1, A, B, Script, script
 
 def leave(scene: Script, group: int) -> None:
     """Node 3 is to lead."""
+
     def begin(raft: Raft, now: float) -> bool:
         raft.transfer(3, now)
         return True

@@ -1,6 +1,7 @@
 """The protocol of transactions under one scripted failure at a time, in simulated time. script() checks each history
 against all promises; the tests add what should happen beyond these. At the end the rules of the protocol are left
 out one at a time: a scripted failure then breaks a promise, and the checker of that promise says so."""
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -28,7 +29,7 @@ from phantomdb.testing.transactions.sessions import Session
 from tests.support.cluster.mutants import Mutant
 from tests.support.cluster.scenes import A1, A2, B1, B2, LEADERS, R1, R2, SWEPT_S, A, B, Script, script
 
-FREE_S = 3.0                         # after which a dead coordinator has left nothing locked
+FREE_S = 3.0  # after which a dead coordinator has left nothing locked
 
 
 def followers(scene: Script, group: int) -> list[int]:
@@ -41,6 +42,7 @@ def outcomes(scene: Script, group: int) -> int:
 
 # -------------------------------------------------------------------- the coordinator
 
+
 @pytest.mark.parametrize("isolation", ["serializable", "read committed"])
 def test_a_transaction_is_atomic_wherever_its_coordinator_dies(isolation: str) -> None:
     with script() as scene:
@@ -49,7 +51,7 @@ def test_a_transaction_is_atomic_wherever_its_coordinator_dies(isolation: str) -
             sent: list[int] = []
             scene.intercept = lambda source, *_, sent=sent: bool(source == 5 and sent.append(source))
             record = scene.start_change([A1, B1], [A1, B1], isolation=isolation)
-            scene.until(lambda: len(sent) >= messages or record.told_ts)     # noqa: B023
+            scene.until(lambda: len(sent) >= messages or record.told_ts)  # noqa: B023
             scene.machines[5].crash()
             scene.wait(FREE_S)
             assert not any(scene.participant(group).prepared or scene.participant(group).holders() for group in (A, B))
@@ -128,10 +130,12 @@ def test_a_program_does_not_conflict_with_its_own_last_commit() -> None:
 
 # -------------------------------------------------------------------- a group's leader
 
+
 @pytest.mark.parametrize("has_copy", [False, True], ids=["alone", "a follower has it"])
 @pytest.mark.parametrize(("entry", "group"), [("prepare", B), ("commit", A), ("finish", B)])
-def test_a_transaction_ends_soon_after_a_leader_dies_with_its_uncommitted_entry(entry: str, group: int,
-                                                                                has_copy: bool) -> None:
+def test_a_transaction_ends_soon_after_a_leader_dies_with_its_uncommitted_entry(
+    entry: str, group: int, has_copy: bool
+) -> None:
     with script() as scene:
         leader, others = scene.machines[LEADERS[group]], followers(scene, group)
         scene.hold(entry)
@@ -144,7 +148,7 @@ def test_a_transaction_ends_soon_after_a_leader_dies_with_its_uncommitted_entry(
         died = scene.world.now
         is_committed = entry == "finish" or (entry == "commit" and has_copy)
         assert scene.end_of(record) == ("committed" if is_committed else "aborted")
-        assert "committed" in (scene.change([], [A2, B2]).outcome for _ in range(2))     # one may go to the dead node
+        assert "committed" in (scene.change([], [A2, B2]).outcome for _ in range(2))  # one may go to the dead node
         assert scene.world.now - died < 1.5
         assert scene.look(A1, B1) == [record.number if is_committed else 1] * 2
         assert scene.world.now - died < FREE_S
@@ -174,7 +178,7 @@ def test_a_new_leader_holds_what_was_prepared(key: Key) -> None:
         scene.until(lambda: scene.held)
         scene.lead(B, 3)
         other = scene.change([], [key], node=3)
-        scene.look(A2)                                       # so the commit comes after it
+        scene.look(A2)  # so the commit comes after it
         scene.let_go()
         assert (scene.end_of(record), other.outcome) == ("committed", "aborted")
 
@@ -231,6 +235,7 @@ def test_a_read_at_the_very_timestamp_of_a_commit_waits_for_its_finish() -> None
 
 # -------------------------------------------------------------------- the root
 
+
 def test_timestamps_grow_when_the_root_fails_over_to_a_slow_clock() -> None:
     with script() as scene:
         for node in scene.running[1:]:
@@ -245,7 +250,7 @@ def test_timestamps_grow_when_the_root_fails_over_to_a_slow_clock() -> None:
 
 def test_the_roots_leader_sees_what_groups_have_committed() -> None:
     with script() as scene:
-        for _ in range(3):                                   # a new bound in the root would hide a mistake
+        for _ in range(3):  # a new bound in the root would hide a mistake
             record = scene.change([], [B1])
             assert scene.look(B1, node=1) == [record.number]
 
@@ -279,7 +284,7 @@ def test_a_writer_is_aborted_if_its_replica_of_the_root_lags_behind_a_definition
         writer, commit = scene.paused([R1], [B1])
         scene.drop(ROOT, [(1, 4)])
         scene.change([], [R1], node=3)
-        scene.start_change([B1], [], node=3)                 # so the commit comes after the definition
+        scene.start_change([B1], [], node=3)  # so the commit comes after the definition
         scene.look(A1)
         commit()
         scene.wait(0.3)
@@ -298,6 +303,7 @@ def test_a_commit_fails_when_the_term_of_its_locks_has_ended() -> None:
 
 
 # -------------------------------------------------------------------- failures are local
+
 
 def test_a_group_without_a_majority_stops_only_its_keys_and_those_prepared_with_it_as_anchor() -> None:
     with script() as scene:
@@ -319,6 +325,7 @@ def test_a_group_without_a_majority_stops_only_its_keys_and_those_prepared_with_
 
 
 # -------------------------------------------------------------------- read committed
+
 
 @pytest.mark.parametrize("group", [A, B, ROOT], ids=["written", "read", "the root"])
 def test_a_leader_change_drops_claims_and_aborts_their_transaction(group: int) -> None:
@@ -411,6 +418,7 @@ def test_the_settling_of_a_cancelled_statement_does_not_bring_lost_claims_back()
 
 # -------------------------------------------------------------------- what is kept, and for how long
 
+
 def test_outcomes_are_swept_and_then_nothing_is_written() -> None:
     with script() as scene:
         for keys in ([A1, B1], [B1], [R1]):
@@ -483,81 +491,123 @@ MUTANTS: dict[str, tuple[Mutant, Callable[[], None]]] = {
     # time
     "a call takes a tick that was asked for before it": (
         Mutant(Ticks, "_ask", "future.set(tick)", "future.set(tick); self._next and self._next.set(tick)", "real time"),
-        test_a_call_does_not_take_a_tick_that_was_asked_for_before_it),
+        test_a_call_does_not_take_a_tick_that_was_asked_for_before_it,
+    ),
     "a tick is answered while the root's entries before it lack a majority": (
         Mutant(_Term, "_issue", "await leadership.committed(index)", "index = leadership.replica.visible", "reads"),
-        test_a_tick_waits_for_the_roots_entries_before_it),
+        test_a_tick_waits_for_the_roots_entries_before_it,
+    ),
     "a tick is used before the root's replica has its entry": (
-        Mutant(Ticks, "adopt", "root.visible < tick.index", "self._host.number != 4 and root.visible < tick.index",
-               "isolation"),
-        test_a_writer_is_aborted_if_its_replica_of_the_root_lags_behind_a_definition),
+        Mutant(
+            Ticks,
+            "adopt",
+            "root.visible < tick.index",
+            "self._host.number != 4 and root.visible < tick.index",
+            "isolation",
+        ),
+        test_a_writer_is_aborted_if_its_replica_of_the_root_lags_behind_a_definition,
+    ),
     "a new leader of the root ignores the bound": (
         Mutant(Clock, "before_leading", "if rows else 0", "if False else 0", "real time|timestamps"),
-        test_timestamps_grow_when_the_root_fails_over_to_a_slow_clock),
+        test_timestamps_grow_when_the_root_fails_over_to_a_slow_clock,
+    ),
     "the root's leader takes its newest entry for the present": (
         Mutant(_Term, "_issue", "self._ticks.advance(ts + ROOM - 2)", "pass", "real time"),
-        test_the_roots_leader_sees_what_groups_have_committed),
+        test_the_roots_leader_sees_what_groups_have_committed,
+    ),
     "a group's new leader takes no tick": (
         Mutant(Serving, "_begin", "(await self._ticks.take(needs_room=True)).ts", "0", "reads"),
-        test_a_new_leader_stamps_above_what_the_old_one_let_be_read),
+        test_a_new_leader_stamps_above_what_the_old_one_let_be_read,
+    ),
     # reads
     "a leader reads without its lease": (
         Mutant(Serving, "_read", "await leadership.confirm()", "pass", "reads"),
-        test_a_deposed_leader_answers_no_read),
+        test_a_deposed_leader_answers_no_read,
+    ),
     "a read waits neither for a prepared writer nor for a majority": (
-        Mutant(Participant, "_read", "leading.close_past(batch, snapshot)\n        return leading.get",
-               "return leading.get", "reads"),
-        test_a_read_waits_for_a_prepared_writer_and_for_a_majority),
+        Mutant(
+            Participant,
+            "_read",
+            "leading.close_past(batch, snapshot)\n        return leading.get",
+            "return leading.get",
+            "reads",
+        ),
+        test_a_read_waits_for_a_prepared_writer_and_for_a_majority,
+    ),
     # commits
     "the anchor may stamp below a prepare": (
         Mutant(Serving, "_commit", "commit.above,", "0,", "reads"),
-        test_a_read_at_the_very_timestamp_of_a_commit_waits_for_its_finish),
+        test_a_read_at_the_very_timestamp_of_a_commit_waits_for_its_finish,
+    ),
     "the anchor does not validate what was read in the root": (
         Mutant(Serving, "_commit", "commit.root_part is None", "True", "isolation"),
-        test_a_writer_is_aborted_if_its_replica_of_the_root_lags_behind_a_definition),
+        test_a_writer_is_aborted_if_its_replica_of_the_root_lags_behind_a_definition,
+    ),
     "a finish gives its versions a timestamp of its own": (
         Mutant(Serving, "finish", "name, outcome.ts)", "name, outcome.ts and outcome.ts + 2)", "atomic"),
-        test_a_finish_is_taken_back_and_repeated),
+        test_a_finish_is_taken_back_and_repeated,
+    ),
     "a prepare is answered before it has a majority": (
         Mutant(Serving, "_prepare", "await leadership.committed(ts)", "pass", "atomic"),
-        partial(test_a_transaction_ends_soon_after_a_leader_dies_with_its_uncommitted_entry, "prepare", B, False)),
+        partial(test_a_transaction_ends_soon_after_a_leader_dies_with_its_uncommitted_entry, "prepare", B, False),
+    ),
     # recovery
     "a new leader holds nothing of what is prepared": (
-        Mutant(Participant, "_find_prepared", "self._leading.hold(prepared.holding, _claimed(part), stamp)", "pass",
-               "isolation"),
-        partial(test_a_new_leader_holds_what_was_prepared, B2)),
+        Mutant(
+            Participant,
+            "_find_prepared",
+            "self._leading.hold(prepared.holding, _claimed(part), stamp)",
+            "pass",
+            "isolation",
+        ),
+        partial(test_a_new_leader_holds_what_was_prepared, B2),
+    ),
     "the anchor says aborted, and writes nothing": (
         Mutant(Participant, "resolve", "entry = encode([(key, None)], self._slot)", "return 0, last", "atomic"),
-        test_a_commit_that_arrives_after_recovery_changes_nothing),
+        test_a_commit_that_arrives_after_recovery_changes_nothing,
+    ),
     "a coordinator aborts when the anchor does not answer": (
         Mutant(Coordinator, "_decide", "await self._resolve(anchor, attempt.name)", "ABORTED", "outcome|atomic"),
-        test_a_commit_without_an_answer_is_fenced_before_it_is_called_failed),
+        test_a_commit_without_an_answer_is_fenced_before_it_is_called_failed,
+    ),
     "nobody asks for a transaction that stays prepared": (
         Mutant(Recovery, "_note", "leadership not in self._watched", "False", "liveness"),
-        test_a_commit_that_arrives_after_recovery_changes_nothing),
+        test_a_commit_that_arrives_after_recovery_changes_nothing,
+    ),
     "outcomes are swept while a group is prepared": (
         Mutant(Sweeping, "sweep", " and name not in needed", "", "atomic"),
-        test_an_outcome_stays_while_a_group_is_prepared),
+        test_an_outcome_stays_while_a_group_is_prepared,
+    ),
     "an outcome that was swept counts as an abort": (
         Mutant(Coordinator, "_resolve", "not resolved.is_certain", "False", "outcome"),
-        test_a_coordinator_that_asks_after_the_sweep_is_not_told_aborted),
+        test_a_coordinator_that_asks_after_the_sweep_is_not_told_aborted,
+    ),
     # read committed
     "claims count whichever request has taken them": (
         Mutant(Coordinator, "_claims", "self._tokens.get(work.holder, {}).get(group, 0)", "0", "isolation"),
-        test_a_delayed_settle_does_not_bring_lost_claims_back),
+        test_a_delayed_settle_does_not_bring_lost_claims_back,
+    ),
     "the tokens of a cancelled statement count": (
-        Mutant(Coordinator, "settle", "dict(self._tokens.get(work.holder, ()))", "self._tokens.get(work.holder, {})",
-               "isolation"),
-        test_the_settling_of_a_cancelled_statement_does_not_bring_lost_claims_back),
+        Mutant(
+            Coordinator,
+            "settle",
+            "dict(self._tokens.get(work.holder, ()))",
+            "self._tokens.get(work.holder, {})",
+            "isolation",
+        ),
+        test_the_settling_of_a_cancelled_statement_does_not_bring_lost_claims_back,
+    ),
     "a group decides a transaction that has claims in the root": (
         Mutant(Coordinator, "_decide", "_anchor_of(work)", "work.written[0]", "isolation"),
-        test_claims_in_the_root_last_until_the_decision),
+        test_claims_in_the_root_last_until_the_decision,
+    ),
 }
-FIRSTS = {mutant.complaint: name for name, (mutant, _) in reversed(MUTANTS.items())}.values()    # one for each checker
+FIRSTS = {mutant.complaint: name for name, (mutant, _) in reversed(MUTANTS.items())}.values()  # one for each checker
 
 
-@pytest.mark.parametrize("name", [pytest.param(name, marks=[pytest.mark.long] * (name not in FIRSTS))
-                                  for name in MUTANTS])
+@pytest.mark.parametrize(
+    "name", [pytest.param(name, marks=[pytest.mark.long] * (name not in FIRSTS)) for name in MUTANTS]
+)
 def test_a_rule_of_the_protocol_that_is_left_out_breaks_a_promise(name: str) -> None:
     mutant, case = MUTANTS[name]
     with mutant.patch(), pytest.raises(Violation, match=f"^({mutant.complaint}):"):
@@ -565,8 +615,10 @@ def test_a_rule_of_the_protocol_that_is_left_out_breaks_a_promise(name: str) -> 
 
 
 def test_a_snapshot_fails_if_the_horizon_ignores_it() -> None:
-    with Mutant(Horizons, "_report", "oldest_snapshot(engine) or present", "present", "").patch(), pytest.raises(
-            AssertionError):
+    with (
+        Mutant(Horizons, "_report", "oldest_snapshot(engine) or present", "present", "").patch(),
+        pytest.raises(AssertionError),
+    ):
         test_groups_keep_the_versions_of_a_snapshot_unless_its_node_is_silent(False)
 
 
@@ -577,6 +629,9 @@ def test_a_replica_that_differs_from_its_log_is_found() -> None:
 
 
 def test_the_simulation_reports_an_exception_in_a_task_as_a_violation() -> None:
-    with (pytest.raises(Violation, match=r"^errors: KeyError"), script() as scene,
-          mock.patch.object(Participant, "finish", side_effect=KeyError)):
+    with (
+        pytest.raises(Violation, match=r"^errors: KeyError"),
+        script() as scene,
+        mock.patch.object(Participant, "finish", side_effect=KeyError),
+    ):
         scene.wait(scene.change([], [A1, B1]).began + 0.1 - scene.world.now)

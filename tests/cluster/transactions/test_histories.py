@@ -1,4 +1,5 @@
 """The checker of histories is shown what each level forbids, and what it allows."""
+
 from __future__ import annotations
 
 from pathlib import Path
@@ -56,8 +57,10 @@ def test_a_name_claimed_twice_or_lost_is_reported() -> None:
 
 @pytest.mark.parametrize(("level", "expected"), [*zip(LEVELS, ["a cycle", "right", "right"], strict=True)])
 def test_write_skew_is_a_cycle_only_at_serializable(level: str, expected: str) -> None:
-    history = [one(1, level, reads=[(1, []), (0, [1])], appends=[(0, 1)]),
-               one(2, level, reads=[(0, []), (1, [2])], appends=[(1, 2)])]
+    history = [
+        one(1, level, reads=[(1, []), (0, [1])], appends=[(0, 1)]),
+        one(2, level, reads=[(0, []), (1, [2])], appends=[(1, 2)]),
+    ]
     assert verdict(history, {0: [1], 1: [2]}) == expected
 
 

@@ -1,4 +1,5 @@
 """A change of one group runs at its leader before the node has a tick, and is committed in a batch after it."""
+
 from __future__ import annotations
 
 import os
@@ -93,8 +94,14 @@ class Client:
 
         patch.setattr(root, "step", hold_back)
         patch.setattr(LocalCommits, "add", then_catch_up(LocalCommits.add))
-        patch.setattr(Peer, "_awaits_tick", lambda peer, body, awaits=Peer._awaits_tick: (
-            peer.calls._identity == self.session and has_run.set(), awaits(peer, body))[1])
+        patch.setattr(
+            Peer,
+            "_awaits_tick",
+            lambda peer, body, awaits=Peer._awaits_tick: (
+                peer.calls._identity == self.session and has_run.set(),
+                awaits(peer, body),
+            )[1],
+        )
 
 
 @pytest.fixture
@@ -122,8 +129,9 @@ def test_a_local_commit_sees_a_row_of_the_root_that_its_node_lacked(client: Clie
     assert client.insert(2) and client.rows() == [(30,)]
 
 
-def test_a_local_commit_runs_again_after_any_change_of_the_catalog(client: Client,
-                                                                   monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_local_commit_runs_again_after_any_change_of_the_catalog(
+    client: Client, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Rights, for one, are no part of the table's definition."""
     general: list[object] = []
     answer = Peer.answer
@@ -151,10 +159,17 @@ def test_a_local_commit_waits_for_its_tick_where_reads_are_not_validated(client:
 
 def group_leader(cluster: Cluster) -> tuple[Nearby, int]:
     """A node, and a group that it leads."""
-    return eventually(lambda: next((
-        (node, leadership.group) for node in cluster.nodes.values()
-        for leadership in list(node.host.member.transactions.agent.leaderships.by_group.values())
-        if leadership.group != ROOT and leadership.ready.is_done), None))
+    return eventually(
+        lambda: next(
+            (
+                (node, leadership.group)
+                for node in cluster.nodes.values()
+                for leadership in list(node.host.member.transactions.agent.leaderships.by_group.values())
+                if leadership.group != ROOT and leadership.ready.is_done
+            ),
+            None,
+        )
+    )
 
 
 def test_a_local_commit_fails_when_the_leader_of_the_root_changes(cluster: Cluster) -> None:
@@ -181,8 +196,11 @@ def test_a_batch_shares_its_rounds_and_may_outgrow_a_room(cluster: Cluster, monk
     commits, outcomes = LocalCommits(transactions.agent, transactions.submit), SimpleQueue[PhantomError | None]()
     rounds: list[int] = []
     committed = Leadership.committed
-    monkeypatch.setattr(Leadership, "committed", lambda leadership, index: (
-        rounds.append(leadership.group), committed(leadership, index))[1])
+    monkeypatch.setattr(
+        Leadership,
+        "committed",
+        lambda leadership, index: (rounds.append(leadership.group), committed(leadership, index))[1],
+    )
     keys = [b"batch%d" % number + bytes((group,)) for number in range(700)]
     node.host.member.require()
     for key in keys:
@@ -205,14 +223,19 @@ def count_under(faults: list[Callable[[], object]], url: str) -> None:
     def add(number: int) -> None:
         with phantomdb.connect(url) as db:
             while not is_over.is_set():
-                with suppress(RetryableConflict, GroupUnavailable, NotLeader):       # each says that nothing was done
-                    seen[number] += db.sql("UPDATE counter SET n = n + 1 WHERE id = ? RETURNING n",
-                                           [number % counters]).fetchone()
+                with suppress(RetryableConflict, GroupUnavailable, NotLeader):  # each says that nothing was done
+                    seen[number] += db.sql(
+                        "UPDATE counter SET n = n + 1 WHERE id = ? RETURNING n", [number % counters]
+                    ).fetchone()
 
     def go_on() -> None:
         before = list(map(len, seen))
-        eventually(lambda: any(client.done() for client in clients) or all(
-            len(values) > length + 2 for values, length in zip(seen, before, strict=True)))
+        eventually(
+            lambda: (
+                any(client.done() for client in clients)
+                or all(len(values) > length + 2 for values, length in zip(seen, before, strict=True))
+            )
+        )
 
     with phantomdb.connect(url) as db:
         db.sql(f"""CREATE TABLE counter (id int PRIMARY KEY, n int) PARTITION BY HASH (id);
@@ -236,9 +259,13 @@ def count_under(faults: list[Callable[[], object]], url: str) -> None:
 @pytest.mark.long
 def test_each_increment_counts_once_while_leaders_hand_over(three: Cluster) -> None:
     spread(three.any)
-    count_under([*(node.host.member.node.hand_over for node in three.nodes.values()),
-                 lambda: eventually(lambda: ask(nodes_at(three.any.address), "transfer", None))],
-                f"phantomdb://{three.any.address}")
+    count_under(
+        [
+            *(node.host.member.node.hand_over for node in three.nodes.values()),
+            lambda: eventually(lambda: ask(nodes_at(three.any.address), "transfer", None)),
+        ],
+        f"phantomdb://{three.any.address}",
+    )
 
 
 @pytest.mark.long

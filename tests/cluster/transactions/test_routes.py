@@ -1,4 +1,5 @@
 """Clients send a statement about one row to the node that leads the row's group."""
+
 from __future__ import annotations
 
 import asyncio
@@ -21,8 +22,10 @@ from phantomdb.protocol.questions import ask, nodes_at
 from tests.support.cluster.servers import Nearby, are_equal, eventually, spread
 
 KEYS: dict[str, Callable[[int], Any]] = {
-    "bigint": lambda n: (n - 20) * 7 ** (n % 17), "text": lambda n: "\x01é" * (n % 3) + str(n),
-    "uuid": lambda n: uuid.UUID(int=n * 0x9E3779B97F4A7C15F39CC0605CEDC835 % (1 << 128))}
+    "bigint": lambda n: (n - 20) * 7 ** (n % 17),
+    "text": lambda n: "\x01é" * (n % 3) + str(n),
+    "uuid": lambda n: uuid.UUID(int=n * 0x9E3779B97F4A7C15F39CC0605CEDC835 % (1 << 128)),
+}
 
 
 @pytest.fixture(scope="module")
@@ -104,8 +107,9 @@ def test_tasks_of_asyncio_are_routed(cluster: list[Nearby], db: Any, trips: list
         runner.run(client.__aexit__(None, None, None))
 
 
-def test_a_routed_statement_has_its_errors_and_needs_no_coordinator(db: Any, trips: list[object],
-                                                                    monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_routed_statement_has_its_errors_and_needs_no_coordinator(
+    db: Any, trips: list[object], monkeypatch: pytest.MonkeyPatch
+) -> None:
     db.sql("CREATE TABLE item (id bigint PRIMARY KEY) PARTITION BY HASH (id)")
     commit = Coordinator.commit
     monkeypatch.setattr(Coordinator, "commit", lambda self, work: (trips.append(work), commit(self, work))[1])
@@ -137,8 +141,9 @@ def test_a_client_follows_the_leaders_of_groups(cluster: list[Nearby], db: Any, 
     until_routed(trips, lambda n: db.sql("INSERT INTO item VALUES (?)", [n]))
 
 
-def test_a_commit_whose_group_changes_its_leader_takes_effect_once(db: Any, trips: list[object],
-                                                                   monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_commit_whose_group_changes_its_leader_takes_effect_once(
+    db: Any, trips: list[object], monkeypatch: pytest.MonkeyPatch
+) -> None:
     def lose(_leadership: Leadership, _index: int) -> Future[None]:
         monkeypatch.setattr(Leadership, "committed", committed)
         lost: Future[None] = Future()

@@ -1,4 +1,5 @@
 """Transactions across groups under all faults at once: many seeds, each a run of its own."""
+
 from __future__ import annotations
 
 from collections import Counter

@@ -1,4 +1,5 @@
 """Statements over spread tables on running nodes, where the simulator has no threads, clients or SQL."""
+
 from __future__ import annotations
 
 import os
@@ -77,8 +78,13 @@ def unanswered(nodes: list[Nearby], method: Method[Any, Any]) -> Iterator[list[i
             transactions, gate = node.host.member.transactions, Future[None]()
             _, handler = transactions.agent.requests._handlers[method.name]
 
-            async def later(asker: int, request: object, handler: Any = handler, gate: Future[None] = gate,
-                            own: int = transactions.agent.host.number) -> object:
+            async def later(
+                asker: int,
+                request: object,
+                handler: Any = handler,
+                gate: Future[None] = gate,
+                own: int = transactions.agent.host.number,
+            ) -> object:
                 if asker != own:
                     askers.append(asker)
                     await gate
@@ -116,18 +122,19 @@ def test_write_skew_between_two_nodes_and_all_groups_is_refused(cluster: list[Ne
         second.commit()
 
 
-def test_a_statement_whose_claims_could_not_be_asked_for_leaves_no_write(cluster: list[Nearby],
-                                                                         monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_statement_whose_claims_could_not_be_asked_for_leaves_no_write(
+    cluster: list[Nearby], monkeypatch: pytest.MonkeyPatch
+) -> None:
     """The server's loop tries a statement without waiting, and then has a thread run it again."""
     db = inside(cluster[1])
-    for _ in range(3):                                       # it is compiled by then
+    for _ in range(3):  # it is compiled by then
         db.sql(ADD, [1, 1])
     before = total(db)
     with db.transaction(isolation="read committed") as txn:
         txn.sql(ADD, [1, 1])
         with monkeypatch.context() as patch:
             patch.setattr(stopping.thread, "may_wait", False)
-            with pytest.raises(WouldBlock):                  # its row is known from the first, so it gets far
+            with pytest.raises(WouldBlock):  # its row is known from the first, so it gets far
                 txn.sql(ADD, [1, 1])
         txn.sql(ADD, [1, 1])
     assert total(db) == before + 2
@@ -218,7 +225,7 @@ def test_a_group_without_a_majority_stops_its_own_rows_only(tmp_path: Path) -> N
             nodes[number - 1].close()
         eventually(nodes[0].host.member.require)
         agents = [node.host.member.transactions.agent for number, node in enumerate(nodes, 1) if number not in gone]
-        until(lambda: not any(down & {*agent.leaderships.by_group} for agent in agents))     # or a commit is unknown
+        until(lambda: not any(down & {*agent.leaderships.by_group} for agent in agents))  # or a commit is unknown
         errors = [error for error in threads.map(error_of, range(1, ROWS + 1)) if error]
         assert 0 < len(errors) < ROWS
         for error in errors:
@@ -240,7 +247,10 @@ def test_a_group_without_a_majority_stops_its_own_rows_only(tmp_path: Path) -> N
         with closing(own.session()) as session:
             (database,) = described(session).databases
         assert {relation.name: relation.row_estimate for relation in database.relations} == {
-            "account": None, "notes": None, "plain": 1}
+            "account": None,
+            "notes": None,
+            "plain": 1,
+        }
 
 
 def test_a_sequence_is_shared_by_the_nodes(cluster: list[Nearby]) -> None:
@@ -272,8 +282,9 @@ def test_a_feed_follows_a_table_into_the_groups_and_back(cluster: list[Nearby]) 
 
 @pytest.mark.parametrize("way", [inside, connect])
 @pytest.mark.parametrize("clause", ["", "PARTITION BY HASH (id)"])
-def test_ddl_completes_despite_steady_writes(cluster: list[Nearby], monkeypatch: pytest.MonkeyPatch, way: Any,
-                                             clause: str) -> None:
+def test_ddl_completes_despite_steady_writes(
+    cluster: list[Nearby], monkeypatch: pytest.MonkeyPatch, way: Any, clause: str
+) -> None:
     def disturbed(rows: Any, items: Any) -> Any:
         """Another node writes a row during each attempt, until it is kept out."""
         catalog = execute(rows, items)
@@ -287,8 +298,11 @@ def test_ddl_completes_despite_steady_writes(cluster: list[Nearby], monkeypatch:
     db.sql(f"CREATE TABLE busy (id integer PRIMARY KEY, n integer) {clause}; INSERT INTO busy VALUES (1, 0), (2, 0)")
     with monkeypatch.context() as patch:
         patch.setattr(work, "execute", disturbed)
-        for text in ("CREATE INDEX ON busy (n)", "ALTER TABLE busy ADD CHECK (n >= 0)",
-                     "SELECT 1; ALTER TABLE busy ALTER n SET NOT NULL"):
+        for text in (
+            "CREATE INDEX ON busy (n)",
+            "ALTER TABLE busy ADD CHECK (n >= 0)",
+            "SELECT 1; ALTER TABLE busy ALTER n SET NOT NULL",
+        ):
             attempts.clear()
             eventually(cluster[2].host.member.require)
             db.sql(text)

@@ -1,4 +1,5 @@
 """A database of notes with owners."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator

@@ -1,4 +1,5 @@
 """Grants and policies in PyMongo's methods."""
+
 from __future__ import annotations
 
 from typing import Any
@@ -13,11 +14,18 @@ from tests.support.tables.notes import SUB, error_of, ids, user
 
 @pytest.fixture
 def db(db: Any) -> Any:
-    db["post"].insert_many([{"_id": 1, "owner": "ada", "n": 1}, {"_id": 2, "owner": "bob", "n": "x", "diary": True},
-                            {"_id": 3, "owner": "ada", "n": 3}])
+    db["post"].insert_many(
+        [
+            {"_id": 1, "owner": "ada", "n": 1},
+            {"_id": 2, "owner": "bob", "n": "x", "diary": True},
+            {"_id": 3, "owner": "ada", "n": 3},
+        ]
+    )
     db["post"].create_index("n")
-    db.sql(f"GRANT SELECT, INSERT, UPDATE, DELETE ON post TO member; ALTER TABLE post ENABLE ROW LEVEL SECURITY;"
-           f"CREATE POLICY own ON post USING (owner = {SUB})")
+    db.sql(
+        f"GRANT SELECT, INSERT, UPDATE, DELETE ON post TO member; ALTER TABLE post ENABLE ROW LEVEL SECURITY;"
+        f"CREATE POLICY own ON post USING (owner = {SUB})"
+    )
     return db
 
 
@@ -37,8 +45,10 @@ def test_hidden_documents_are_missing(db: Any, name: str, role: str) -> None:
         assert mine.count_documents({}) == mine.estimated_document_count() == 2
         assert list(mine.aggregate([{"$group": {"_id": "$owner", "n": {"$sum": 1}}}])) == [{"_id": "ada", "n": 2}]
         assert sorted(keys(mine.aggregate([{"$sample": {"size": 9}}]))) == [1, 3]
-        assert [keys(found["all"]) for found in mine.aggregate([
-            {"$limit": 1}, {"$lookup": {"from": "post", "pipeline": [], "as": "all"}}])] == [[1, 3]]
+        assert [
+            keys(found["all"])
+            for found in mine.aggregate([{"$limit": 1}, {"$lookup": {"from": "post", "pipeline": [], "as": "all"}}])
+        ] == [[1, 3]]
         assert mine.update_one({"_id": 2}, {"$set": {"owner": "ada"}}).matched_count == 0
         assert mine.delete_one({"_id": 2}).deleted_count == 0
         assert mine.find_one_and_delete({"owner": "bob"}) is None
@@ -52,15 +62,18 @@ def test_hidden_documents_are_missing(db: Any, name: str, role: str) -> None:
 def test_new_documents_are_checked(db: Any, name: str) -> None:
     mine = user(db)[name]
     mine.insert_one({"_id": 4, "owner": "ada"})
-    for change in (lambda: mine.insert_one({"_id": 5, "owner": "bob"}),
-                   lambda: mine.insert_many([{"_id": number, "owner": "bob"} for number in range(10, 400)]),
-                   lambda: mine.update_one({"_id": 1}, {"$set": {"owner": "bob"}}),
-                   lambda: mine.replace_one({"_id": 1}, {"owner": "bob"}),
-                   lambda: mine.bulk_write([UpdateOne({}, {"$set": {"owner": "bob"}})]),
-                   lambda: mine.aggregate([{"$set": {"owner": "bob"}}, {"$merge": name}]),
-                   lambda: mine.aggregate([{"$out": name}]), mine.drop,
-                   lambda: mine.create_index([("owner", 1), ("title", 1)]),
-                   lambda: user(db)["new"].insert_one({})):
+    for change in (
+        lambda: mine.insert_one({"_id": 5, "owner": "bob"}),
+        lambda: mine.insert_many([{"_id": number, "owner": "bob"} for number in range(10, 400)]),
+        lambda: mine.update_one({"_id": 1}, {"$set": {"owner": "bob"}}),
+        lambda: mine.replace_one({"_id": 1}, {"owner": "bob"}),
+        lambda: mine.bulk_write([UpdateOne({}, {"$set": {"owner": "bob"}})]),
+        lambda: mine.aggregate([{"$set": {"owner": "bob"}}, {"$merge": name}]),
+        lambda: mine.aggregate([{"$out": name}]),
+        mine.drop,
+        lambda: mine.create_index([("owner", 1), ("title", 1)]),
+        lambda: user(db)["new"].insert_one({}),
+    ):
         with pytest.raises((InsufficientPrivilege, PyMongoError), match=r"row-level security|permission denied"):
             change()
     with pytest.raises(DuplicateKeyError):
@@ -86,10 +99,14 @@ def test_hidden_columns_are_no_fields_and_keep_their_values(db: Any) -> None:
     notes = user(db)["note"]
     assert notes.find_one(1) == {"_id": 1, "id": 1, "owner": "ada", "title": "1"}
     notes.replace_one({"_id": 1}, {"owner": "ada", "title": "new"})
-    assert "secret" not in notes.find_one_and_update({"_id": 1}, {"$set": {"title": "t"}},
-                                                     return_document=ReturnDocument.AFTER)
-    for call in (lambda: list(notes.find({"secret": "s1"})), lambda: list(notes.find().sort("secret")),
-                 lambda: notes.update_one({}, {"$set": {"secret": None}})):
+    assert "secret" not in notes.find_one_and_update(
+        {"_id": 1}, {"$set": {"title": "t"}}, return_document=ReturnDocument.AFTER
+    )
+    for call in (
+        lambda: list(notes.find({"secret": "s1"})),
+        lambda: list(notes.find().sort("secret")),
+        lambda: notes.update_one({}, {"$set": {"secret": None}}),
+    ):
         assert error_of(call).sqlstate == "42501"
     assert ids(db, "SELECT secret FROM note WHERE id = 1") == ["s1"]
     db.sql("GRANT UPDATE (secret) ON note TO member")
@@ -110,8 +127,10 @@ def test_fields_of_hidden_documents_are_not_shown_as_columns(db: Any) -> None:
 @pytest.mark.parametrize("name", ["share", "post"])
 @pytest.mark.parametrize("role", ["member", "writer"])
 def test_out_removes_no_hidden_document(db: Any, name: str, role: str) -> None:
-    db.sql("INSERT INTO share VALUES (2, 'bob'); ALTER TABLE share ENABLE ROW LEVEL SECURITY;"
-           "GRANT ALL ON post, share TO PUBLIC")
+    db.sql(
+        "INSERT INTO share VALUES (2, 'bob'); ALTER TABLE share ENABLE ROW LEVEL SECURITY;"
+        "GRANT ALL ON post, share TO PUBLIC"
+    )
     before = list(db[name].find())
     with pytest.raises(InsufficientPrivilege, match=r"use \$merge"):
         db.session(role=role, claims={"sub": "ada"}).collection(name).aggregate([{"$out": name}])

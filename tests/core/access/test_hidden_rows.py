@@ -1,4 +1,5 @@
 """Two databases that differ only in what a user may not see give that user the same answers, errors included."""
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -18,13 +19,31 @@ SCHEMA = f"""
     CREATE ROLE member; GRANT SELECT (id, owner, n, word), UPDATE (n, word), DELETE ON t TO member;
     GRANT SELECT ON mine TO member; ALTER TABLE t ENABLE ROW LEVEL SECURITY;
     CREATE POLICY own ON t USING (owner = {SUB})"""
-CONDITIONS = ("id = {0}", "id > {0}", "n = {0}", "n < {0}", "100 / (n - {0}) > 1", "word::integer > {0}",
-              "id = {0} AND 1 / 0 = n", "n + 2147483640 > {0}", "word LIKE 'x%'", "sqrt(n - 1) > 1", "n IS NULL",
-              "id IN (SELECT n FROM t)", "n = (SELECT id FROM t WHERE n > {0})", "id = {0} AND word::date IS NULL")
-STATEMENTS = ("SELECT id, n FROM t WHERE {0} ORDER BY id", "SELECT count(*), max(n) FROM t WHERE {0}",
-              "SELECT * FROM mine WHERE {0} ORDER BY id", "UPDATE t SET n = n WHERE {0}",
-              "SELECT id FROM t JOIN (SELECT id FROM t) other USING (id) WHERE {0} ORDER BY 1",
-              "DELETE FROM t WHERE {0} AND id % 7 = 0 RETURNING id", "SELECT secret FROM t WHERE {0}")
+CONDITIONS = (
+    "id = {0}",
+    "id > {0}",
+    "n = {0}",
+    "n < {0}",
+    "100 / (n - {0}) > 1",
+    "word::integer > {0}",
+    "id = {0} AND 1 / 0 = n",
+    "n + 2147483640 > {0}",
+    "word LIKE 'x%'",
+    "sqrt(n - 1) > 1",
+    "n IS NULL",
+    "id IN (SELECT n FROM t)",
+    "n = (SELECT id FROM t WHERE n > {0})",
+    "id = {0} AND word::date IS NULL",
+)
+STATEMENTS = (
+    "SELECT id, n FROM t WHERE {0} ORDER BY id",
+    "SELECT count(*), max(n) FROM t WHERE {0}",
+    "SELECT * FROM mine WHERE {0} ORDER BY id",
+    "UPDATE t SET n = n WHERE {0}",
+    "SELECT id FROM t JOIN (SELECT id FROM t) other USING (id) WHERE {0} ORDER BY 1",
+    "DELETE FROM t WHERE {0} AND id % 7 = 0 RETURNING id",
+    "SELECT secret FROM t WHERE {0}",
+)
 
 
 def answer(call: Callable[[], object]) -> str:
@@ -54,12 +73,24 @@ def answers(seed: int, hidden: Random) -> list[str]:
         for turn in range(40):
             number = random.randrange(40)
             text = random.choice(STATEMENTS).format(random.choice(CONDITIONS).format(number))
-            where = random.choice([{"_id": number}, {"n": {"$lt": number}}, {"secret": number % 9}, {"word": "x"},
-                                   {"$expr": {"$gt": [{"$divide": [1, {"$subtract": ["$n", number]}]}, 0]}}])
-            calls += [partial(sql, f"SET phantom.executor = {'vector' if turn % 4 == 0 else 'rows'}"),
-                      partial(sql, text), partial(sql, text), partial(notes.count_documents, where),
-                      partial(notes.find_one, where, sort=[("id", 1)]), notes.estimated_document_count,
-                      partial(ada.graphql, f"{{ t(where: {{n: {{lt: {number}}}}}, orderBy: {{id: ASC}}) {{ id n }} }}")]
+            where = random.choice(
+                [
+                    {"_id": number},
+                    {"n": {"$lt": number}},
+                    {"secret": number % 9},
+                    {"word": "x"},
+                    {"$expr": {"$gt": [{"$divide": [1, {"$subtract": ["$n", number]}]}, 0]}},
+                ]
+            )
+            calls += [
+                partial(sql, f"SET phantom.executor = {'vector' if turn % 4 == 0 else 'rows'}"),
+                partial(sql, text),
+                partial(sql, text),
+                partial(notes.count_documents, where),
+                partial(notes.find_one, where, sort=[("id", 1)]),
+                notes.estimated_document_count,
+                partial(ada.graphql, f"{{ t(where: {{n: {{lt: {number}}}}}, orderBy: {{id: ASC}}) {{ id n }} }}"),
+            ]
         found = list(map(answer, calls))
         db.sql("UPDATE t SET word = 'last'")
         with feed:
@@ -72,6 +103,7 @@ def answers(seed: int, hidden: Random) -> list[str]:
 def test_hidden_rows_change_no_answer(seed: int) -> None:
     first = answers(seed, Random(1000 + seed))
     assert first == answers(seed, Random(2000 + seed))
-    assert not [text for text in first if text.startswith(("undefined", "syntax", "invalid_parameter"))
-                or "'errors'" in text]
+    assert not [
+        text for text in first if text.startswith(("undefined", "syntax", "invalid_parameter")) or "'errors'" in text
+    ]
     assert "last" in first[-1]

@@ -1,4 +1,5 @@
 """The ways in which hidden rows and columns could show, one by one, in SQL."""
+
 from __future__ import annotations
 
 import io
@@ -24,16 +25,38 @@ def by(db: Any, executor: str, name: str = "ada") -> Any:
 
 
 def test_a_new_role_may_do_nothing(db: Any) -> None:
-    db.sql("CREATE ROLE new; CREATE SEQUENCE s; CREATE VIEW v AS SELECT 1; CREATE TABLE plain (a int);"
-           "CREATE FUNCTION f() RETURNS int LANGUAGE sql AS 'SELECT 1';"
-           "CREATE PROCEDURE p() LANGUAGE sql AS 'SELECT 1'")
+    db.sql(
+        "CREATE ROLE new; CREATE SEQUENCE s; CREATE VIEW v AS SELECT 1; CREATE TABLE plain (a int);"
+        "CREATE FUNCTION f() RETURNS int LANGUAGE sql AS 'SELECT 1';"
+        "CREATE PROCEDURE p() LANGUAGE sql AS 'SELECT 1'"
+    )
     new = db.session(role="new")
-    for text in ["SELECT 1 FROM plain", "INSERT INTO plain DEFAULT VALUES", "UPDATE plain SET a = 1", "TABLE v",
-                 "DELETE FROM plain", "TRUNCATE plain", "SELECT nextval('s')", "SELECT setval('s', 1)", "TABLE s",
-                 "ALTER SEQUENCE s RESTART", "SELECT f()", "CALL p()", "CREATE TABLE x ()", "CREATE TEMP TABLE x ()",
-                 "GRANT ALL ON plain TO new", "SET ROLE member", "SET ROLE admin", "ANALYZE plain", "CHECKPOINT",
-                 "SET SESSION AUTHORIZATION phantomdb", "SELECT set_config('role', 'writer', false)",
-                 "SELECT pg_advisory_lock(1)", "BEGIN; LOCK plain", "DO $$ BEGIN DELETE FROM plain; END $$"]:
+    for text in [
+        "SELECT 1 FROM plain",
+        "INSERT INTO plain DEFAULT VALUES",
+        "UPDATE plain SET a = 1",
+        "TABLE v",
+        "DELETE FROM plain",
+        "TRUNCATE plain",
+        "SELECT nextval('s')",
+        "SELECT setval('s', 1)",
+        "TABLE s",
+        "ALTER SEQUENCE s RESTART",
+        "SELECT f()",
+        "CALL p()",
+        "CREATE TABLE x ()",
+        "CREATE TEMP TABLE x ()",
+        "GRANT ALL ON plain TO new",
+        "SET ROLE member",
+        "SET ROLE admin",
+        "ANALYZE plain",
+        "CHECKPOINT",
+        "SET SESSION AUTHORIZATION phantomdb",
+        "SELECT set_config('role', 'writer', false)",
+        "SELECT pg_advisory_lock(1)",
+        "BEGIN; LOCK plain",
+        "DO $$ BEGIN DELETE FROM plain; END $$",
+    ]:
         assert state_of(new, text) == "42501", text
         new.rollback()
     assert state_of(db.session(role="nobody"), "SELECT 1") == "42501"
@@ -56,15 +79,20 @@ def test_a_writer_gains_nothing_by_temporary_objects(db: Any) -> None:
 
 
 def test_views_read_as_their_owner_unless_they_say_otherwise(db: Any) -> None:
-    db.sql("CREATE VIEW every AS SELECT id FROM note; CREATE VIEW mine WITH (security_invoker) AS SELECT id FROM note;"
-           "CREATE VIEW over AS SELECT id FROM mine; GRANT SELECT ON mine, over TO member")
+    db.sql(
+        "CREATE VIEW every AS SELECT id FROM note; CREATE VIEW mine WITH (security_invoker) AS SELECT id FROM note;"
+        "CREATE VIEW over AS SELECT id FROM mine; GRANT SELECT ON mine, over TO member"
+    )
     sql = db.frontend("sql")
     assert not sql.notices or "over" in sql.notices[0]
     db.sql("GRANT SELECT ON every TO member")
     assert 'shows the rows that the policies of "note" hide' in sql.notices[0]
     ada = user(db)
     assert [ids(ada, f"SELECT id FROM {view} ORDER BY 1") for view in ("every", "mine", "over")] == [
-        [1, 2, 3], [1, 3], [1, 3]]
+        [1, 2, 3],
+        [1, 3],
+        [1, 3],
+    ]
     db.sql("ALTER VIEW every SET (security_invoker = true); ALTER VIEW mine RESET (security_invoker)")
     assert [len(ids(ada, f"TABLE {view}")) for view in ("every", "mine", "over")] == [2, 3, 3]
     db.sql("CREATE OR REPLACE VIEW mine AS SELECT id FROM note WHERE id > 1")
@@ -100,9 +128,11 @@ def test_a_function_runs_as_its_caller_unless_it_is_a_definer(db: Any, executor:
 
 
 def test_a_function_that_duckdb_calls_keeps_the_role(db: Any) -> None:
-    db.sql("CREATE FUNCTION seen(int) RETURNS bigint STABLE LANGUAGE plpgsql AS "
-           "'BEGIN RETURN (SELECT count(*) FROM note); END'; GRANT EXECUTE ON FUNCTION seen TO member;"
-           "ALTER ROLE member REPLICATION")
+    db.sql(
+        "CREATE FUNCTION seen(int) RETURNS bigint STABLE LANGUAGE plpgsql AS "
+        "'BEGIN RETURN (SELECT count(*) FROM note); END'; GRANT EXECUTE ON FUNCTION seen TO member;"
+        "ALTER ROLE member REPLICATION"
+    )
     assert ids(user(db), "SELECT seen(id) FROM note AS OF SYSTEM TIME ?", db.timestamp) == [2, 2]
 
 
@@ -113,7 +143,7 @@ def test_triggers_run_as_the_role_and_a_reader_changes_nothing_by_a_definer(db: 
               CREATE TRIGGER logged AFTER UPDATE ON note FOR EACH ROW EXECUTE FUNCTION logged();
               CREATE FUNCTION add() RETURNS void SECURITY DEFINER LANGUAGE sql AS 'INSERT INTO log VALUES (1)'""")
     ada, change = user(db), "UPDATE note SET title = 'x' WHERE id = 1"
-    for session in (db, db, db):                             # the trigger's statements have their fast paths
+    for session in (db, db, db):  # the trigger's statements have their fast paths
         session.sql(change)
     assert [state_of(ada, change) for _ in range(3)] == ["42501"] * 3
     db.sql("ALTER FUNCTION logged() SECURITY DEFINER; TRUNCATE log")
@@ -128,8 +158,10 @@ def test_a_policy_that_reads_its_own_table_is_refused(db: Any) -> None:
 
 
 def test_a_policy_follows_its_function(db: Any) -> None:
-    db.sql(f"CREATE SCHEMA auth; CREATE FUNCTION auth.uid() RETURNS text STABLE LANGUAGE sql AS $$ SELECT {SUB} $$;"
-           "ALTER POLICY own ON note USING (owner = (SELECT auth.uid()))")
+    db.sql(
+        f"CREATE SCHEMA auth; CREATE FUNCTION auth.uid() RETURNS text STABLE LANGUAGE sql AS $$ SELECT {SUB} $$;"
+        "ALTER POLICY own ON note USING (owner = (SELECT auth.uid()))"
+    )
     assert ids(user(db)) == [1, 3]
     db.sql("CREATE OR REPLACE FUNCTION auth.uid() RETURNS text STABLE LANGUAGE sql AS $$ SELECT 'bob' $$")
     assert ids(user(db)) == [2]
@@ -139,17 +171,23 @@ def test_a_policy_follows_its_function(db: Any) -> None:
 @EXECUTORS
 @pytest.mark.parametrize("policy", ["", SHARING, "ALTER POLICY own ON note USING (id IN (SELECT 1 UNION SELECT 3))"])
 def test_conditions_that_fail_never_meet_a_hidden_row(db: Any, executor: str, policy: str) -> None:
-    db.sql(f"{policy}; CREATE VIEW v AS SELECT id, title, title::int AS n FROM note WHERE owner <> lower('Bob') || '';"
-           "GRANT SELECT, UPDATE ON v TO member")
+    db.sql(
+        f"{policy}; CREATE VIEW v AS SELECT id, title, title::int AS n FROM note WHERE owner <> lower('Bob') || '';"
+        "GRANT SELECT, UPDATE ON v TO member"
+    )
     ada = by(db, executor)
-    for text in ["SELECT id FROM note WHERE title::int = 1", "SELECT id FROM note WHERE id < 3 AND 1 / (id - 2) < 0",
-                 "SELECT id FROM (SELECT id, title::int AS n FROM note) q WHERE n = 1", "SELECT id FROM v WHERE n = 1",
-                 "SELECT id FROM note JOIN (VALUES (1)) AS one (n) ON title::int = n",
-                 "SELECT id FROM note a WHERE EXISTS (SELECT FROM note b WHERE b.title::int = a.id AND a.id = 1)",
-                 "SELECT min(id) FROM note GROUP BY title HAVING title::int = 1",
-                 "SELECT id FROM v WHERE title::int = 1",
-                 "UPDATE note SET title = '1' WHERE title::int = 1 RETURNING id",
-                 "UPDATE v SET title = '1' WHERE title::int = 1 RETURNING id"]:
+    for text in [
+        "SELECT id FROM note WHERE title::int = 1",
+        "SELECT id FROM note WHERE id < 3 AND 1 / (id - 2) < 0",
+        "SELECT id FROM (SELECT id, title::int AS n FROM note) q WHERE n = 1",
+        "SELECT id FROM v WHERE n = 1",
+        "SELECT id FROM note JOIN (VALUES (1)) AS one (n) ON title::int = n",
+        "SELECT id FROM note a WHERE EXISTS (SELECT FROM note b WHERE b.title::int = a.id AND a.id = 1)",
+        "SELECT min(id) FROM note GROUP BY title HAVING title::int = 1",
+        "SELECT id FROM v WHERE title::int = 1",
+        "UPDATE note SET title = '1' WHERE title::int = 1 RETURNING id",
+        "UPDATE v SET title = '1' WHERE title::int = 1 RETURNING id",
+    ]:
         assert ids(ada, text) == [1], text
 
 
@@ -157,19 +195,25 @@ def test_conditions_that_fail_never_meet_a_hidden_row(db: Any, executor: str, po
 def test_a_constant_that_fails_tells_nothing_of_hidden_rows(db: Any, executor: str) -> None:
     db.sql(SHARING)
     ada = by(db, executor)
-    assert {state_of(ada, "SELECT id FROM note WHERE title = ? AND id = 1 / ?", title, 0)
-            for title in ("hidden", "nowhere")} == {"22012"}
+    assert {
+        state_of(ada, "SELECT id FROM note WHERE title = ? AND id = 1 / ?", title, 0) for title in ("hidden", "nowhere")
+    } == {"22012"}
 
 
 def test_keys_see_all_rows_but_errors_show_no_values(db: Any) -> None:
     ada = user(db)
-    db.sql("CREATE TABLE late (id int UNIQUE DEFERRABLE INITIALLY DEFERRED); INSERT INTO late VALUES (1);"
-           "GRANT INSERT ON late, share TO member; ALTER TABLE note ALTER title SET NOT NULL")
-    for text, state in [("INSERT INTO note VALUES (2, 'ada', 'new')", "23505"),
-                        ("INSERT INTO late VALUES (1)", "23505"),
-                        ("UPDATE note SET title = 'hidden' WHERE id = 1", "23505"),
-                        ("UPDATE note SET title = 'bad'", "23514"), ("UPDATE note SET title = NULL", "23502"),
-                        ("BEGIN; INSERT INTO late VALUES (1); COMMIT", "23505")]:
+    db.sql(
+        "CREATE TABLE late (id int UNIQUE DEFERRABLE INITIALLY DEFERRED); INSERT INTO late VALUES (1);"
+        "GRANT INSERT ON late, share TO member; ALTER TABLE note ALTER title SET NOT NULL"
+    )
+    for text, state in [
+        ("INSERT INTO note VALUES (2, 'ada', 'new')", "23505"),
+        ("INSERT INTO late VALUES (1)", "23505"),
+        ("UPDATE note SET title = 'hidden' WHERE id = 1", "23505"),
+        ("UPDATE note SET title = 'bad'", "23514"),
+        ("UPDATE note SET title = NULL", "23502"),
+        ("BEGIN; INSERT INTO late VALUES (1); COMMIT", "23505"),
+    ]:
         error = error_of(ada.sql, text)
         assert (error.sqlstate, error.detail) == (state, None), text
     assert error_of(db.sql, "UPDATE note SET title = 'bad'").detail
@@ -177,9 +221,11 @@ def test_keys_see_all_rows_but_errors_show_no_values(db: Any) -> None:
 
 
 def test_cascades_bypass_policies(db: Any) -> None:
-    db.sql("ALTER TABLE note ADD parent int REFERENCES note ON UPDATE CASCADE ON DELETE SET NULL;"
-           "UPDATE note SET parent = 3 WHERE id = 2; INSERT INTO share VALUES (1, 'cy');"
-           "ALTER TABLE share ENABLE ROW LEVEL SECURITY; GRANT UPDATE (id) ON note TO member")
+    db.sql(
+        "ALTER TABLE note ADD parent int REFERENCES note ON UPDATE CASCADE ON DELETE SET NULL;"
+        "UPDATE note SET parent = 3 WHERE id = 2; INSERT INTO share VALUES (1, 'cy');"
+        "ALTER TABLE share ENABLE ROW LEVEL SECURITY; GRANT UPDATE (id) ON note TO member"
+    )
     user(db).sql("UPDATE note SET id = 4 WHERE id = 3")
     assert ids(db, "SELECT parent FROM note WHERE id = 2") == [4]
     user(db).sql("DELETE FROM note")
@@ -205,18 +251,36 @@ def test_policies_check_repeated_batched_and_multi_row_changes(db: Any) -> None:
     assert state_of(ada, insert, 20, "bob") == "42501"
     assert state_of(ada, "UPDATE note SET owner = ? WHERE id = ?", "bob", 1) == "42501"
     assert error_of(ada.frontend("sql").execute_many, insert, [(21, "ada"), (22, "bob")]).sqlstate == "42501"
-    assert state_of(ada, "INSERT INTO note (id, owner) VALUES " + ", ".join(
-        f"({number}, '{'bob' if number == 90 else 'ada'}')" for number in range(30, 99))) == "42501"
+    assert (
+        state_of(
+            ada,
+            "INSERT INTO note (id, owner) VALUES "
+            + ", ".join(f"({number}, '{'bob' if number == 90 else 'ada'}')" for number in range(30, 99)),
+        )
+        == "42501"
+    )
     assert ids(db, "SELECT count(*) FROM note") == [8]
 
 
-@pytest.mark.parametrize("text", [
-    "SELECT * FROM note", "SELECT id FROM note WHERE secret = 's1'", "SELECT id FROM note ORDER BY secret",
-    "SELECT max(secret) FROM note", "SELECT note FROM note", "SELECT to_jsonb(note.*) FROM note",
-    "DECLARE c CURSOR WITH HOLD FOR SELECT secret FROM note", "UPDATE note SET title = secret",
-    "DELETE FROM note RETURNING secret", "UPDATE note SET secret = ''", "INSERT INTO note VALUES (9, 'ada', '', '')",
-    "SELECT 1 FROM note a NATURAL JOIN note b", "SELECT (SELECT secret) FROM note",
-    "INSERT INTO note VALUES (1, 'ada') ON CONFLICT (id) DO UPDATE SET title = note.secret"])
+@pytest.mark.parametrize(
+    "text",
+    [
+        "SELECT * FROM note",
+        "SELECT id FROM note WHERE secret = 's1'",
+        "SELECT id FROM note ORDER BY secret",
+        "SELECT max(secret) FROM note",
+        "SELECT note FROM note",
+        "SELECT to_jsonb(note.*) FROM note",
+        "DECLARE c CURSOR WITH HOLD FOR SELECT secret FROM note",
+        "UPDATE note SET title = secret",
+        "DELETE FROM note RETURNING secret",
+        "UPDATE note SET secret = ''",
+        "INSERT INTO note VALUES (9, 'ada', '', '')",
+        "SELECT 1 FROM note a NATURAL JOIN note b",
+        "SELECT (SELECT secret) FROM note",
+        "INSERT INTO note VALUES (1, 'ada') ON CONFLICT (id) DO UPDATE SET title = note.secret",
+    ],
+)
 def test_a_hidden_column_is_read_nowhere(db: Any, text: str) -> None:
     assert state_of(user(db), text) == "42501"
 
@@ -233,16 +297,20 @@ def test_caches_keep_roles_and_users_apart(db: Any, executor: str) -> None:
     sessions = db, by(db, executor), by(db, executor, "bob"), by(db, executor, "cy")
     for _ in range(2):
         assert [ids(session, "SELECT count(id) FROM note WHERE id < 5000") for session in sessions] == [
-            [4993], [2], [1], [4990]]
+            [4993],
+            [2],
+            [1],
+            [4990],
+        ]
         assert [ids(session, "SELECT id FROM note WHERE id = ?", 2) for session in sessions] == [[2], [], [2], []]
     db.sql("REVOKE SELECT ON note FROM member")
     assert state_of(sessions[2], "SELECT id FROM note WHERE id = ?", 2) == "42501"
 
 
 def test_set_role_and_claims_change_the_visible_rows_until_they_are_reset(db: Any) -> None:
-    db.sql("BEGIN; SET LOCAL ROLE member; SET LOCAL request.jwt.claims = '{\"sub\": \"ada\"}'; SAVEPOINT s")
+    db.sql('BEGIN; SET LOCAL ROLE member; SET LOCAL request.jwt.claims = \'{"sub": "ada"}\'; SAVEPOINT s')
     assert ids(db) == [1, 3]
-    db.sql("SET LOCAL request.jwt.claims = '{\"sub\": \"bob\"}'")
+    db.sql('SET LOCAL request.jwt.claims = \'{"sub": "bob"}\'')
     assert ids(db) == [2]
     db.sql("ROLLBACK TO s")
     assert ids(db) == [1, 3]
@@ -308,8 +376,9 @@ def test_truncate_has_its_own_right_and_copy_from_is_refused(db: Any) -> None:
 
 
 def test_schemas_sequences_and_databases_need_their_grants(db: Any) -> None:
-    db.sql("CREATE SCHEMA s; CREATE TABLE s.t (a serial, b int GENERATED ALWAYS AS IDENTITY);"
-           "GRANT ALL ON s.t TO member")
+    db.sql(
+        "CREATE SCHEMA s; CREATE TABLE s.t (a serial, b int GENERATED ALWAYS AS IDENTITY);GRANT ALL ON s.t TO member"
+    )
     ada, insert = user(db), "INSERT INTO s.t DEFAULT VALUES"
     assert "for schema s" in str(error_of(ada.sql, insert))
     db.sql("GRANT USAGE ON SCHEMA s TO member")
@@ -324,11 +393,17 @@ def test_a_frontend_that_knows_nothing_of_rules_gets_no_hidden_row(db: Any) -> N
     table, column = db.session().catalog.find_table("main", "public", "note"), plan.Column(INT, 1)
     query = plan.Query(plan.Scan(table.id, (plan.ScanColumn(column, 1),)), ("id",), (column,))
     assert [sorted(session.execute(query).fetchall()) for session in (db.session(), user(db), user(db, "bob"))] == [
-        [(1,), (2,), (3,)], [(1,), (3,)], [(2,)]]
+        [(1,), (2,), (3,)],
+        [(1,), (3,)],
+        [(2,)],
+    ]
     bob = user(db, "bob")
     assert bob.run(lambda rows: [row for _, row in rows.scan(rows.layout(table.id))]) == [(2, "bob", "hidden", HIDDEN)]
-    for work in (lambda rows: list(rows.space.scan()), lambda rows: rows.clear(rows.layout(table.id)),
-                 lambda rows: RowStatement(rows).writer(table.id).insert([9, "ada", None, DEFAULT])):
+    for work in (
+        lambda rows: list(rows.space.scan()),
+        lambda rows: rows.clear(rows.layout(table.id)),
+        lambda rows: RowStatement(rows).writer(table.id).insert([9, "ada", None, DEFAULT]),
+    ):
         with pytest.raises(InsufficientPrivilege):
             bob.run(work)
     assert not bob.run(lambda rows: RowStatement(rows).writer(table.id).delete(rows.layout(table.id).keys.encode([1])))
@@ -345,8 +420,15 @@ def test_a_writer_needs_a_grant_to_truncate_under_policies(db: Any, text: str) -
     assert ids(db) == []
 
 
-@pytest.mark.parametrize("body", ["BEGIN PERFORM {}; END", "DECLARE x text := {}; BEGIN END",
-                                  "BEGIN EXECUTE 'SELECT {}'; END", "BEGIN EXECUTE 'SELECT {}, $1' USING 1; END"])
+@pytest.mark.parametrize(
+    "body",
+    [
+        "BEGIN PERFORM {}; END",
+        "DECLARE x text := {}; BEGIN END",
+        "BEGIN EXECUTE 'SELECT {}'; END",
+        "BEGIN EXECUTE 'SELECT {}, $1' USING 1; END",
+    ],
+)
 def test_a_do_block_needs_the_rights_for_what_it_calls(db: Any, body: str) -> None:
     db.sql("""CREATE SCHEMA private; CREATE FUNCTION private.pepper() RETURNS text LANGUAGE sql AS $$ SELECT 'p' $$;
               GRANT EXECUTE ON FUNCTION private.pepper TO member;
@@ -359,8 +441,10 @@ def test_a_do_block_needs_the_rights_for_what_it_calls(db: Any, body: str) -> No
 
 
 def test_pg_sequences_shows_the_values_that_the_role_may_know(db: Any) -> None:
-    db.sql("CREATE SEQUENCE a; CREATE SEQUENCE b; CREATE SEQUENCE c; SELECT nextval('a'), nextval('b'), nextval('c');"
-           "GRANT USAGE ON SEQUENCE a TO member; GRANT SELECT ON SEQUENCE b TO member")
+    db.sql(
+        "CREATE SEQUENCE a; CREATE SEQUENCE b; CREATE SEQUENCE c; SELECT nextval('a'), nextval('b'), nextval('c');"
+        "GRANT USAGE ON SEQUENCE a TO member; GRANT SELECT ON SEQUENCE b TO member"
+    )
     assert ids(user(db), "SELECT last_value FROM pg_sequences ORDER BY sequencename") == [1, 1, None]
     assert state_of(user(db), "SELECT last_value FROM a") == "42501"
 

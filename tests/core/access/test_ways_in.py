@@ -1,4 +1,5 @@
 """The same rules hold for every protocol and client."""
+
 from __future__ import annotations
 
 import asyncio
@@ -34,10 +35,11 @@ def address(server: Server) -> str:
 
 def test_a_key_with_a_role_obeys_its_rules_in_each_protocol(server: Server) -> None:
     http, node, mongo = (server.client(kind, "member") for kind in (Http, Node, Mongo))
-    for _ in range(4):                                       # the server learns fast paths for repeated statements
+    for _ in range(4):  # the server learns fast paths for repeated statements
         assert http.sql("SELECT id FROM note ORDER BY id")["rows"] == [[1], [3]]
         assert mongo.command(find="note", filter={"id": {"$gt": 1}})["cursor"]["firstBatch"] == [
-            {"_id": 3, "id": 3, "owner": "ada", "title": "3"}]
+            {"_id": 3, "id": 3, "owner": "ada", "title": "3"}
+        ]
         assert mongo.command(count="note")["n"] == 2
     for client in (http, node):
         for text in ("SELECT secret FROM note", "SET ROLE other", "SET ROLE admin", "CREATE TABLE t ()", "TABLE item"):
@@ -49,8 +51,9 @@ def test_a_key_with_a_role_obeys_its_rules_in_each_protocol(server: Server) -> N
 
 def test_rules_hold_through_postgresqls_protocol(server: Server) -> None:
     def connect(role: str, user: str) -> psycopg.Connection[Any]:
-        return psycopg.connect(host="127.0.0.1", port=server.node[1], dbname="main", user=user,
-                               password=server.keys[role], autocommit=True)
+        return psycopg.connect(
+            host="127.0.0.1", port=server.node[1], dbname="main", user=user, password=server.keys[role], autocommit=True
+        )
 
     by_key = "SELECT title FROM note WHERE id = %s"
     with connect("admin", "admin") as admin, connect("member", "ada") as ada:
@@ -68,8 +71,10 @@ def test_rules_hold_through_postgresqls_protocol(server: Server) -> None:
 
 
 def test_rules_hold_through_connect(server: Server) -> None:
-    with phantomdb.connect(address(server), key=server.keys["admin"]) as db, db.session(
-            role="member", claims={"sub": "bob"}) as bob:
+    with (
+        phantomdb.connect(address(server), key=server.keys["admin"]) as db,
+        db.session(role="member", claims={"sub": "bob"}) as bob,
+    ):
         assert ids(db, "SELECT id FROM note WHERE id = ?", 1) == [1]
         assert (ids(bob), ids(bob, "SELECT id FROM note WHERE id = ?", 1)) == ([2], [])
         assert bob.collection("note").count_documents({}) == 1
@@ -83,8 +88,9 @@ def test_rules_hold_through_connect(server: Server) -> None:
             assert [step.row for step in live.next(PATIENCE_S).steps] == [(3,)]
 
 
-@pytest.mark.parametrize(("role", "wanted"), [("member", "other"), ("member", "admin"), ("reader", "member"),
-                                              ("writer", "admin")])
+@pytest.mark.parametrize(
+    ("role", "wanted"), [("member", "other"), ("member", "admin"), ("reader", "member"), ("writer", "admin")]
+)
 def test_a_key_gets_no_role_that_it_is_no_member_of(server: Server, role: str, wanted: str) -> None:
     with phantomdb.connect(address(server), key=server.keys[role]) as db:
         assert error_of(lambda: db.session(role=wanted).sql("SELECT 1")).code == "insufficient_privilege"
@@ -92,8 +98,10 @@ def test_a_key_gets_no_role_that_it_is_no_member_of(server: Server, role: str, w
 
 def test_rules_hold_through_aio(server: Server) -> None:
     async def own() -> Any:
-        async with aio.connect(address(server), key=server.keys["admin"]) as db, db.session(
-                role="member", claims={"sub": "bob"}) as bob:
+        async with (
+            aio.connect(address(server), key=server.keys["admin"]) as db,
+            db.session(role="member", claims={"sub": "bob"}) as bob,
+        ):
             return (await bob.sql("SELECT id FROM note")).fetchall()
 
     assert asyncio.run(own()) == [(2,)]

@@ -1,4 +1,5 @@
 """pg_advisory_lock() and its like: who holds what, and for how long."""
+
 from __future__ import annotations
 
 import threading
@@ -48,7 +49,7 @@ def test_locks_of_a_transaction_end_with_it(one: SqlSession, two: SqlSession) ->
         assert ask(one, "pg_try_advisory_xact_lock(7, 8)") is True and ask(one, "pg_advisory_unlock(7, 8)") is False
         assert ask(two, "pg_try_advisory_xact_lock(7, 8)") is False
         one.execute(ending)
-        assert ask(two, "pg_try_advisory_xact_lock(7, 8)") is True       # for this statement alone
+        assert ask(two, "pg_try_advisory_xact_lock(7, 8)") is True  # for this statement alone
         assert ask(one, "pg_try_advisory_xact_lock(7, 8)") is True
 
 
@@ -70,6 +71,7 @@ def test_locks_go_with_the_session(one: SqlSession, two: SqlSession) -> None:
         else:
             del three
             import gc
+
             gc.collect()
         assert ask(two, "pg_try_advisory_lock(1)") is True and ask(two, "pg_advisory_unlock(1)") is True
 

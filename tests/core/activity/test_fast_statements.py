@@ -1,4 +1,5 @@
 """Statements on the fast paths in pg_stat_statements and pg_stat_activity, by each way in."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -40,8 +41,10 @@ def client(port: int) -> Iterator[Any]:
 
 
 def counts(db: Any, *texts: str) -> list[tuple[int, int] | None]:
-    found = {text: (calls, rows) for text, calls, rows in db.sql(
-        "SELECT query, calls, rows FROM pg_stat_statements WHERE min_exec_time > 0")}
+    found = {
+        text: (calls, rows)
+        for text, calls, rows in db.sql("SELECT query, calls, rows FROM pg_stat_statements WHERE min_exec_time > 0")
+    }
     return [found.get(text) for text in texts]
 
 
@@ -61,7 +64,12 @@ def test_statistics_count_each_run_of_a_fast_statement_once(request: pytest.Fixt
         notes.update_one({"_id": number}, {"$set": {"a": 1}})
         notes.find_one({"_id": number} if number % 2 else {"a": {"$gt": 0}})
     assert counts(db, READ, CHANGE, "{ itemById(id: $1) { n } }", "note.write", "note.find") == [
-        (3 * RUNS, 2 * RUNS), (2 * RUNS, 2 * RUNS), (RUNS, 0), (2 * RUNS, 0), (RUNS, 0)]
+        (3 * RUNS, 2 * RUNS),
+        (2 * RUNS, 2 * RUNS),
+        (RUNS, 0),
+        (2 * RUNS, 0),
+        (RUNS, 0),
+    ]
     db.sql("SELECT pg_stat_statements_reset()")
     db.sql(READ, [1])
     assert counts(db, READ, CHANGE) == [(1, 1), None]
@@ -85,8 +93,9 @@ def test_statistics_count_runs_per_role_and_omit_nested_runs(opened: phantomdb.D
         opened.sql(f"SET ROLE {role}")
         for _ in range(runs):
             opened.sql(READ, [1])
-    assert opened.sql("SELECT rolname, calls FROM pg_stat_statements JOIN pg_roles ON oid = userid WHERE query = ? "
-                      "ORDER BY 1", [READ]).fetchall() == [("admin", 5), ("clerk", 4)]
+    assert opened.sql(
+        "SELECT rolname, calls FROM pg_stat_statements JOIN pg_roles ON oid = userid WHERE query = ? ORDER BY 1", [READ]
+    ).fetchall() == [("admin", 5), ("clerk", 4)]
 
 
 def test_many_texts_lose_no_run(opened: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -97,15 +106,18 @@ def test_many_texts_lose_no_run(opened: phantomdb.Database, monkeypatch: pytest.
 
 
 def test_a_change_that_needs_its_session_counts_with_its_errors(opened: phantomdb.Database) -> None:
-    opened.sql("CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS "
-               "'BEGIN PERFORM pg_advisory_xact_lock(1 / NEW.n); RETURN NEW; END';"
-               "CREATE TRIGGER f BEFORE UPDATE ON item FOR EACH ROW EXECUTE FUNCTION f()")
+    opened.sql(
+        "CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS "
+        "'BEGIN PERFORM pg_advisory_xact_lock(1 / NEW.n); RETURN NEW; END';"
+        "CREATE TRIGGER f BEFORE UPDATE ON item FOR EACH ROW EXECUTE FUNCTION f()"
+    )
     for _ in range(RUNS):
         opened.sql(CHANGE, [1, 1])
     with pytest.raises(PhantomError):
         opened.sql(CHANGE, [-RUNS, 1])
     assert opened.sql("SELECT calls, errors FROM pg_stat_statements WHERE query = ?", [CHANGE]).fetchall() == [
-        (RUNS, 1)]
+        (RUNS, 1)
+    ]
 
 
 def test_the_last_statement_of_a_session_is_shown(opened: phantomdb.Database, client: Any) -> None:
@@ -119,8 +131,9 @@ def test_the_last_statement_of_a_session_is_shown(opened: phantomdb.Database, cl
 
 @pytest.mark.parametrize("text", [CHANGE, "item.write"])
 @pytest.mark.parametrize(("function", "error"), [("cancel", StatementCancelled), ("terminate", SessionTerminated)])
-def test_a_clients_change_that_waits_is_seen_and_stopped(opened: phantomdb.Database, client: Any, text: str,
-                                                         function: str, error: type[Exception]) -> None:
+def test_a_clients_change_that_waits_is_seen_and_stopped(
+    opened: phantomdb.Database, client: Any, text: str, function: str, error: type[Exception]
+) -> None:
     def change() -> object:
         if text == CHANGE:
             return client.sql(CHANGE, [1, 1])
@@ -134,7 +147,8 @@ def test_a_clients_change_that_waits_is_seen_and_stopped(opened: phantomdb.Datab
             waiting = pool.submit(change)
             pid = pid_of(opened, f"wait_event_type = 'Lock' AND state = 'active' AND query = '{text}'")
             assert opened.sql("SELECT pg_blocking_pids(?)", [pid]).scalar() == [
-                holder.sql("SELECT pg_backend_pid()").scalar()]
+                holder.sql("SELECT pg_backend_pid()").scalar()
+            ]
             opened.sql(f"SELECT pg_{function}_backend(?)", [pid])
             assert type(waiting.exception(60)) is error
         pool.submit(change).result()

@@ -1,4 +1,5 @@
 """Seeing and stopping sessions: embedded and over HTTP."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -30,10 +31,11 @@ def pool() -> Iterator[ThreadPoolExecutor]:
 
 
 @pytest.mark.parametrize(("function", "error"), [("cancel", StatementCancelled), ("terminate", SessionTerminated)])
-def test_a_statement_is_seen_and_stopped(db: phantomdb.Database, pool: ThreadPoolExecutor, function: str,
-                                         error: type[Exception]) -> None:
+def test_a_statement_is_seen_and_stopped(
+    db: phantomdb.Database, pool: ThreadPoolExecutor, function: str, error: type[Exception]
+) -> None:
     session = db.session()
-    for _ in range(3):                                       # from the second on, its constant is lifted
+    for _ in range(3):  # from the second on, its constant is lifted
         running = pool.submit(session.sql, SLEEP)
         pid = pid_of(db, f"state = 'active' AND query = '{SLEEP}'")
         assert db.sql(f"SELECT pg_{function}_backend(?)", [pid]).scalar() is True
@@ -45,8 +47,10 @@ def test_a_statement_is_seen_and_stopped(db: phantomdb.Database, pool: ThreadPoo
 
 
 def test_cancel_backend_stops_graphql_and_document_calls(db: phantomdb.Database, pool: ThreadPoolExecutor) -> None:
-    db.sql("CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(120); RETURN NEW; END';"
-           "CREATE TRIGGER slow BEFORE INSERT OR UPDATE ON item FOR EACH ROW EXECUTE FUNCTION slow()")
+    db.sql(
+        "CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(120); RETURN NEW; END';"
+        "CREATE TRIGGER slow BEFORE INSERT OR UPDATE ON item FOR EACH ROW EXECUTE FUNCTION slow()"
+    )
     mutation = pool.submit(db.graphql, "mutation { insertItem(rows: {id: 2}) { id } }")
     db.sql("SELECT pg_cancel_backend(?)", [pid_of(db, "language = 'graphql' AND query LIKE 'mutation%'")])
     assert mutation.result(60).errors[0]["extensions"]["sqlstate"] == "57014"
@@ -56,11 +60,17 @@ def test_cancel_backend_stops_graphql_and_document_calls(db: phantomdb.Database,
     assert db.sql("SELECT * FROM item").fetchall() == [(1, 0)]
 
 
-@pytest.mark.parametrize(("isolation", "text", "kind"), [
-    ("serializable", LOCK, "tuple"), ("read committed", "UPDATE item SET n = n + 1", "transactionid"),
-    ("snapshot", "SELECT pg_advisory_xact_lock(5)", "advisory")])
-def test_the_catalog_shows_who_waits_for_whom(db: phantomdb.Database, pool: ThreadPoolExecutor, isolation: Any,
-                                              text: str, kind: str) -> None:
+@pytest.mark.parametrize(
+    ("isolation", "text", "kind"),
+    [
+        ("serializable", LOCK, "tuple"),
+        ("read committed", "UPDATE item SET n = n + 1", "transactionid"),
+        ("snapshot", "SELECT pg_advisory_xact_lock(5)", "advisory"),
+    ],
+)
+def test_the_catalog_shows_who_waits_for_whom(
+    db: phantomdb.Database, pool: ThreadPoolExecutor, isolation: Any, text: str, kind: str
+) -> None:
     first, second = db.session(), db.session()
     for session in (first, second):
         session.begin(isolation)
@@ -71,7 +81,8 @@ def test_the_catalog_shows_who_waits_for_whom(db: phantomdb.Database, pool: Thre
     assert pid == second.backend.number
     assert db.sql("SELECT pg_blocking_pids(?)", [pid]).scalar() == [first.backend.number]
     assert db.sql("SELECT locktype, relation::regclass::text, objid FROM pg_locks WHERE NOT granted").fetchall() == [
-        (kind, "item" if kind == "tuple" else None, 5 if kind == "advisory" else None)]
+        (kind, "item" if kind == "tuple" else None, 5 if kind == "advisory" else None)
+    ]
     first.rollback()
     waiting.result(60)
     second.rollback()
@@ -129,9 +140,12 @@ def test_a_role_sees_and_stops_only_its_own(db: phantomdb.Database) -> None:
 
 def test_http_requests_are_seen_stopped_and_counted(pool: ThreadPoolExecutor) -> None:
     def stop(function: str, condition: str) -> None:
-        eventually(lambda: client.rows(
-            f"SELECT pg_{function}_backend(pid) FROM pg_stat_activity WHERE protocol = 'http'"
-            f" AND client_addr = '127.0.0.1' AND pid <> pg_backend_pid() AND {condition}"))
+        eventually(
+            lambda: client.rows(
+                f"SELECT pg_{function}_backend(pid) FROM pg_stat_activity WHERE protocol = 'http'"
+                f" AND client_addr = '127.0.0.1' AND pid <> pg_backend_pid() AND {condition}"
+            )
+        )
 
     with served(SETUP) as client:
         running = pool.submit(client.post, "/sql", json={"sql": SLEEP})

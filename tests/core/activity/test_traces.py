@@ -1,4 +1,5 @@
 """Spans of OpenTelemetry."""
+
 from __future__ import annotations
 
 from pathlib import Path
@@ -27,7 +28,10 @@ def test_statements_are_spans_within_the_programs(tmp_path: Path) -> None:
             db["note"].distinct("id")
     *spans, order = exporter.get_finished_spans()
     assert [(span.name, span.attributes.get("error.type"), span.status.is_ok) for span in spans] == [
-        ("SELECT", None, True), ("mutation", "unique_violation", False), ("note.distinct", None, True)]
+        ("SELECT", None, True),
+        ("mutation", "unique_violation", False),
+        ("note.distinct", None, True),
+    ]
     assert spans[0].attributes["db.query.text"] == "select pg_sleep($1), $2"
     assert spans[0].end_time - spans[0].start_time >= 9_000_000
     assert {span.parent.span_id for span in spans} == {order.context.span_id}
@@ -42,7 +46,8 @@ def test_fast_statements_are_spans(tmp_path: Path) -> None:
         for _ in range(5):
             db.sql("SELECT id FROM note WHERE id = ?", [1])
     assert [span.attributes["db.query.text"] for span in exporter.get_finished_spans()] == [
-        "SELECT id FROM note WHERE id = $1"] * 5
+        "SELECT id FROM note WHERE id = $1"
+    ] * 5
 
 
 def test_a_server_continues_the_trace_of_a_request(monkeypatch: pytest.MonkeyPatch) -> None:

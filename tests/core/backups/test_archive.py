@@ -1,4 +1,5 @@
 """Writing an archive and restoring from it, without a server."""
+
 from __future__ import annotations
 
 import random
@@ -33,7 +34,7 @@ class Breaking(Folder):
     def write(self, name: str, data: bytes) -> None:
         self.whole -= 1
         if self.whole == -1:
-            super().write(name, data[:len(data) // 2])
+            super().write(name, data[: len(data) // 2])
             raise StorageError("broken off")
         super().write(name, data)
 
@@ -73,7 +74,8 @@ def test_restore_reaches_every_moment_without_retained_versions(db: phantomdb.Da
         lambda: db.ingest((b"%03d" % number, b"v") for number in range(100)),
         lambda: db.kv.delete_range(b"050"),
         lambda: db.sql("ALTER TABLE t ADD n int DEFAULT 7; TRUNCATE t; INSERT INTO t (v) VALUES ('d')"),
-        lambda: db.sql("DROP TABLE t")]
+        lambda: db.sql("DROP TABLE t"),
+    ]
     moments = []
     with closing(Writer(db.store, place)) as writer:
         writer.add_base()
@@ -134,7 +136,7 @@ def test_an_upload_that_breaks_off_is_not_believed(db: phantomdb.Database, place
     with closing(Writer(db.store, place)) as writer:
         writer.add_base()
         db.kv.put(b"new", b"")
-        place.whole = whole                                  # changes, three parts and more
+        place.whole = whole  # changes, three parts and more
         with pytest.raises(StorageError):
             writer.add_base()
     assert len(Contents(place.sizes()).bases) == 1
@@ -207,7 +209,7 @@ def test_restore_falls_back_or_fails_on_damaged_files(db: phantomdb.Database, pl
         writer.add_changes()
     [part], changes = (sorted(Path(place.name).glob(f"*-{kind}-*")) for kind in ("part", "changes"))
     part.write_bytes(part.read_bytes()[:-1] + b"?")
-    assert keys_at(place) == {b"k": b"2"}                    # from the earlier base
+    assert keys_at(place) == {b"k": b"2"}  # from the earlier base
     changes[0].write_bytes(changes[1].read_bytes())
     with pytest.raises(CorruptionError):
         restore(place, tmp_path / "new")
@@ -229,9 +231,19 @@ def test_the_stored_sample_is_restored(tmp_path: Path) -> None:
         assert db.sql("SELECT * FROM t").fetchall() == [(2, "changes")]
 
 
-@pytest.mark.parametrize("url", [
-    "", "ftp://127.0.0.1/x", "s3://", "s3://bucket", "s3://bucket?endpoint=127.0.0.1", "s3://[",
-    "s3://bucket?endpoint=http://127.0.0.1:1&secret=hidden", "s3://key:hidden@bucket?endpoint=http://127.0.0.1:1"])
+@pytest.mark.parametrize(
+    "url",
+    [
+        "",
+        "ftp://127.0.0.1/x",
+        "s3://",
+        "s3://bucket",
+        "s3://bucket?endpoint=127.0.0.1",
+        "s3://[",
+        "s3://bucket?endpoint=http://127.0.0.1:1&secret=hidden",
+        "s3://key:hidden@bucket?endpoint=http://127.0.0.1:1",
+    ],
+)
 def test_a_wrong_place_is_refused_without_quoting_it(url: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("AWS_ENDPOINT_URL", raising=False)
     for name in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_EC2_METADATA_DISABLED"):

@@ -1,4 +1,5 @@
 """Backups that share files, and databases as they were at a moment."""
+
 from __future__ import annotations
 
 import os
@@ -51,7 +52,7 @@ def test_the_next_backup_on_another_disk_copies_only_what_is_new(tmp_path: Path,
         db.kv.put(b"b", b"2" * 1000)
         db.checkpoint(second, since=first)
         (name,) = (name for name in before if name.endswith(".values"))
-        os.utime(second / name, (0, 0))                      # another file that has its name and size
+        os.utime(second / name, (0, 0))  # another file that has its name and size
         db.checkpoint(third, since=second)
     assert links(first)[name] == 2 and links(third)[name] == 1
     assert {**links(second), **before}.keys() == links(second).keys() > before.keys()
@@ -84,7 +85,7 @@ def test_restore_as_of_gives_the_database_of_that_moment(tmp_path: Path) -> None
         assert list((tmp_path / "never").iterdir()) == []
     with phantomdb.open(tmp_path / "then") as then:
         assert everything(then) == expected
-        then.sql("INSERT INTO item (name) VALUES ('c')")     # it lives on: sequences, indexes, all is whole
+        then.sql("INSERT INTO item (name) VALUES ('c')")  # it lives on: sequences, indexes, all is whole
         assert then.verify()["index_entries"] == 3
 
 

@@ -1,4 +1,5 @@
 """What is dropped, altered and renamed: what goes along, what is in the way, what is to be done to rows."""
+
 from __future__ import annotations
 
 from dataclasses import replace
@@ -33,6 +34,7 @@ from tests.support.tables.catalogs import PRIMARY, columns, find, fresh, make, u
 
 # -------------------------------------------------------------------- drop
 
+
 def test_dropping_a_table_takes_its_indexes_along() -> None:
     column = ColumnDefinition("a", INT, sequence=SequenceDefinition())
     catalog, table = make(fresh(), "t", KeyDefinition(("b",)), of=(column, *columns("b")))
@@ -43,14 +45,16 @@ def test_dropping_a_table_takes_its_indexes_along() -> None:
 
 def test_a_table_with_dependents_is_dropped_only_by_cascade() -> None:
     catalog, target = make(fresh(), "target", PRIMARY, ForeignKeyDefinition(("b",), key.SELF))
-    drop_relations(catalog, [target.id], cascade=False)          # a foreign key to itself is no obstacle
+    drop_relations(catalog, [target.id], cascade=False)  # a foreign key to itself is no obstacle
     catalog, user = make(catalog, "user", ForeignKeyDefinition(("a",), target.id), CheckDefinition(uses(1)))
     catalog = view_of(catalog, "v", (target.id, (1,)), (user.id, ())).catalog
     catalog = view_of(catalog, "w", views=(find(catalog, "v").id,)).catalog
     with pytest.raises(errors.DependentObjects) as caught:
         drop_relations(catalog, [target.id], cascade=False)
-    assert str(caught.value).startswith("cannot drop table target because other objects depend on it: view v, view w, "
-                                        "constraint user_a_fkey on table user; ")
+    assert str(caught.value).startswith(
+        "cannot drop table target because other objects depend on it: view v, view w, "
+        "constraint user_a_fkey on table user; "
+    )
     change = drop_relations(catalog, [target.id], cascade=True)
     assert change.work == (DropRange(target.id),)
     assert [item.name for item in change.catalog.relations(PUBLIC_ID)] == ["user"]
@@ -86,26 +90,33 @@ def test_a_sequence_in_use_is_dropped_only_by_cascade() -> None:
 
 # -------------------------------------------------------------------- alter table
 
+
 def test_a_column_is_added_with_the_work_that_it_needs() -> None:
     catalog, table = make(fresh(), "t", PRIMARY)
     change = alter.add_column(catalog, table.id, ColumnDefinition("d", TEXT, default=uses()), "x")
     after = change.catalog.table(table.id)
-    assert change.work == () and change.created == 4                             # instant
+    assert change.work == () and change.created == 4  # instant
     assert after.column_by_id(4).missing == "x" and after.record_columns == (2, 3, 4) and after.next_column_id == 5
     for definition, fill, work in (
-            (ColumnDefinition("d", INT, is_nullable=False), False, (ValidateNotNull(table.id, 4),)),
-            (ColumnDefinition("d", INT, generated=uses(1)), False, (FillColumn(table.id, 4),)),
-            (ColumnDefinition("d", INT, default=uses()), True, (FillColumn(table.id, 4),)),
-            (ColumnDefinition("d", INT, sequence=SequenceDefinition()), False,
-             (FillColumn(table.id, 4), ValidateNotNull(table.id, 4)))):
+        (ColumnDefinition("d", INT, is_nullable=False), False, (ValidateNotNull(table.id, 4),)),
+        (ColumnDefinition("d", INT, generated=uses(1)), False, (FillColumn(table.id, 4),)),
+        (ColumnDefinition("d", INT, default=uses()), True, (FillColumn(table.id, 4),)),
+        (
+            ColumnDefinition("d", INT, sequence=SequenceDefinition()),
+            False,
+            (FillColumn(table.id, 4), ValidateNotNull(table.id, 4)),
+        ),
+    ):
         change = alter.add_column(catalog, table.id, definition, fill=fill)
         assert change.work == work
         assert change.catalog.table(table.id).column_by_id(4).missing is None
     assert alter.add_column(catalog, table.id, ColumnDefinition("d", INT, False), 5).work == ()
-    for definition, error in ((ColumnDefinition("a", INT), errors.DuplicateColumn),
-                              (ColumnDefinition("d" * 64, INT), errors.ProgramLimitExceeded),
-                              (ColumnDefinition("d", INT, generated=uses(4)), errors.InvalidDefinition),
-                              (ColumnDefinition("d", ANY), errors.InvalidDefinition)):
+    for definition, error in (
+        (ColumnDefinition("a", INT), errors.DuplicateColumn),
+        (ColumnDefinition("d" * 64, INT), errors.ProgramLimitExceeded),
+        (ColumnDefinition("d", INT, generated=uses(4)), errors.InvalidDefinition),
+        (ColumnDefinition("d", ANY), errors.InvalidDefinition),
+    ):
         with pytest.raises(error):
             alter.add_column(catalog, table.id, definition)
 
@@ -118,10 +129,20 @@ def test_dropped_columns_count_towards_the_limit() -> None:
 
 
 def test_a_dropped_column_takes_its_constraints_along() -> None:
-    catalog, table = make(fresh(), "t", PRIMARY, KeyDefinition(("b", "c")), CheckDefinition(uses(2, 3)),
-                          CheckDefinition(uses(3)), ForeignKeyDefinition(("b",), key.SELF))
-    for definition in (IndexDefinition((IndexColumn(3),), "with_b", predicate=uses(2)),
-                       IndexDefinition((IndexColumn(expression=uses(2)),), "of_b"), IndexDefinition((IndexColumn(3),))):
+    catalog, table = make(
+        fresh(),
+        "t",
+        PRIMARY,
+        KeyDefinition(("b", "c")),
+        CheckDefinition(uses(2, 3)),
+        CheckDefinition(uses(3)),
+        ForeignKeyDefinition(("b",), key.SELF),
+    )
+    for definition in (
+        IndexDefinition((IndexColumn(3),), "with_b", predicate=uses(2)),
+        IndexDefinition((IndexColumn(expression=uses(2)),), "of_b"),
+        IndexDefinition((IndexColumn(3),)),
+    ):
         catalog = key.create_index(catalog, table.id, definition).catalog
     before = catalog.table(table.id)
     change = alter.drop_column(catalog, table.id, "b")
@@ -132,7 +153,7 @@ def test_a_dropped_column_takes_its_constraints_along() -> None:
     assert after.foreign_keys == ()
     assert change.work == tuple(DropRange(index.id) for index in before.indexes[:3])
     again = alter.add_column(change.catalog, table.id, ColumnDefinition("b", INT)).catalog.table(table.id)
-    assert again.record_columns == (0, 3, 4)                     # the old place is not used again
+    assert again.record_columns == (0, 3, 4)  # the old place is not used again
     with pytest.raises(errors.UndefinedColumn):
         alter.drop_column(change.catalog, table.id, "b")
 
@@ -160,9 +181,18 @@ def test_a_column_with_dependents_is_dropped_only_by_cascade() -> None:
     assert find(change.catalog, "v") is None and find(change.catalog, "w") is not None
     assert change.catalog.table(user.id).foreign_keys == ()
     index = table.indexes[0]
-    assert change.work == (DropRange(index.id), RewriteRows(replace(
-        table, columns=tuple(column for column in table.columns if column.name != "twice"), indexes=(),
-        record_columns=(2, 0, 4)), after))
+    assert change.work == (
+        DropRange(index.id),
+        RewriteRows(
+            replace(
+                table,
+                columns=tuple(column for column in table.columns if column.name != "twice"),
+                indexes=(),
+                record_columns=(2, 0, 4),
+            ),
+            after,
+        ),
+    )
     with pytest.raises(errors.DependentObjects, match="view w"):
         alter.drop_column(catalog, table.id, "b")
     alter.drop_column(catalog, table.id, "c")
@@ -175,16 +205,23 @@ def test_a_column_with_dependents_is_dropped_only_by_cascade() -> None:
 def test_dropping_a_column_takes_its_sequence_along() -> None:
     catalog, table = make(fresh(), "t", of=(ColumnDefinition("a", INT, sequence=SequenceDefinition()), *columns("b")))
     assert alter.drop_column(catalog, table.id, "a").catalog.sequences(PUBLIC_ID) == []
-    moved = alter.set_default(catalog, table.id, "a", None)      # still goes with the column
+    moved = alter.set_default(catalog, table.id, "a", None)  # still goes with the column
     assert alter.drop_column(moved, table.id, "a").catalog.sequences(PUBLIC_ID) == []
     assert len(alter.drop_column(catalog, table.id, "b").catalog.sequences(PUBLIC_ID)) == 1
 
 
 def test_defaults_and_not_null_are_altered() -> None:
-    catalog, table = make(fresh(), "t", PRIMARY, of=(
-        *columns("a", "b"), ColumnDefinition("g", INT, generated=uses(1)),
-        ColumnDefinition("i", INT, identity="always", sequence=SequenceDefinition()),
-        ColumnDefinition("s", INT, sequence=SequenceDefinition())))
+    catalog, table = make(
+        fresh(),
+        "t",
+        PRIMARY,
+        of=(
+            *columns("a", "b"),
+            ColumnDefinition("g", INT, generated=uses(1)),
+            ColumnDefinition("i", INT, identity="always", sequence=SequenceDefinition()),
+            ColumnDefinition("s", INT, sequence=SequenceDefinition()),
+        ),
+    )
 
     def column(of: Catalog, name: str) -> Any:
         return of.table(table.id).column(name)
@@ -206,24 +243,37 @@ def test_defaults_and_not_null_are_altered() -> None:
         alter.drop_not_null(catalog, table.id, "i")
     assert column(alter.set_comment(catalog, table.id, "hello", "b"), "b").comment == "hello"
     assert alter.set_comment(catalog, table.id, "hello").table(table.id).comment == "hello"
-    for attempt in (lambda: alter.set_default(catalog, table.id, "z", None),
-                    lambda: alter.set_not_null(catalog, table.id, "z"),
-                    lambda: alter.drop_not_null(catalog, table.id, "z"),
-                    lambda: alter.set_comment(catalog, table.id, "", "z")):
+    for attempt in (
+        lambda: alter.set_default(catalog, table.id, "z", None),
+        lambda: alter.set_not_null(catalog, table.id, "z"),
+        lambda: alter.drop_not_null(catalog, table.id, "z"),
+        lambda: alter.set_comment(catalog, table.id, "", "z"),
+    ):
         with pytest.raises(errors.UndefinedColumn):
             attempt()
 
 
 def test_a_rename_changes_only_the_name() -> None:
-    catalog, table = make(fresh(), "t", PRIMARY, KeyDefinition(("b",)), CheckDefinition(uses(1), "check"),
-                          ForeignKeyDefinition(("c",), key.SELF, name="foreign"))
+    catalog, table = make(
+        fresh(),
+        "t",
+        PRIMARY,
+        KeyDefinition(("b",)),
+        CheckDefinition(uses(1), "check"),
+        ForeignKeyDefinition(("c",), key.SELF, name="foreign"),
+    )
     catalog = key.create_index(catalog, table.id, IndexDefinition((IndexColumn(3),), "check")).catalog
     before = catalog.table(table.id)
     catalog = view_of(catalog, "v", (table.id, (1,))).catalog
     assert alter.rename_column(catalog, table.id, "a", "z").table(table.id).columns == (
-        replace(before.columns[0], name="z"), *before.columns[1:])
-    for wrong, error in (("b", errors.DuplicateColumn), ("a", errors.DuplicateColumn),
-                         ("a" * 64, errors.ProgramLimitExceeded)):
+        replace(before.columns[0], name="z"),
+        *before.columns[1:],
+    )
+    for wrong, error in (
+        ("b", errors.DuplicateColumn),
+        ("a", errors.DuplicateColumn),
+        ("a" * 64, errors.ProgramLimitExceeded),
+    ):
         with pytest.raises(error):
             alter.rename_column(catalog, table.id, "a", wrong)
     with pytest.raises(errors.UndefinedColumn):
@@ -241,16 +291,20 @@ def test_a_rename_changes_only_the_name() -> None:
         return [of.primary_key_name, *(item.name for item in (*of.indexes, *of.checks, *of.foreign_keys))]
 
     assert shown(catalog) == ["t_pkey", "t_b_key", "check", "check", "foreign"]
-    for name, expected in (("t_pkey", ["n", "t_b_key", "check", "check", "foreign"]),
-                           ("t_b_key", ["t_pkey", "n", "check", "check", "foreign"]),
-                           ("check", ["t_pkey", "t_b_key", "check", "n", "foreign"]),
-                           ("foreign", ["t_pkey", "t_b_key", "check", "check", "n"])):
+    for name, expected in (
+        ("t_pkey", ["n", "t_b_key", "check", "check", "foreign"]),
+        ("t_b_key", ["t_pkey", "n", "check", "check", "foreign"]),
+        ("check", ["t_pkey", "t_b_key", "check", "n", "foreign"]),
+        ("foreign", ["t_pkey", "t_b_key", "check", "check", "n"]),
+    ):
         after = key.rename_constraint(catalog, table.id, name, "n")
         assert shown(after) == expected
         assert after.is_taken(PUBLIC_ID, "n") is (name in ("t_pkey", "t_b_key"))
-    for name, expected in (("t_pkey", ["n", "t_b_key", "check", "check", "foreign"]),
-                           ("t_b_key", ["t_pkey", "n", "check", "check", "foreign"]),
-                           ("check", ["t_pkey", "t_b_key", "n", "check", "foreign"])):
+    for name, expected in (
+        ("t_pkey", ["n", "t_b_key", "check", "check", "foreign"]),
+        ("t_b_key", ["t_pkey", "n", "check", "check", "foreign"]),
+        ("check", ["t_pkey", "t_b_key", "n", "check", "foreign"]),
+    ):
         assert shown(key.rename_index(catalog, table.id, name, "n")) == expected
     for wrong in ("foreign", "nothing"):
         with pytest.raises(errors.UndefinedObject):

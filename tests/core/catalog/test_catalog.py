@@ -1,4 +1,5 @@
 """The catalog in the store: saved, loaded, as of a moment, inside transactions, under conflicts."""
+
 from __future__ import annotations
 
 import itertools
@@ -45,8 +46,11 @@ from phantomdb.core.values import BIGINT, INT, TEXT
 
 Opener = Callable[..., phantomdb.Database]
 
-ITEM = TableDefinition("item", (ColumnDefinition("id", BIGINT), ColumnDefinition("name", TEXT)),
-                       (KeyDefinition(("id",), is_primary=True), KeyDefinition(("name",))))
+ITEM = TableDefinition(
+    "item",
+    (ColumnDefinition("id", BIGINT), ColumnDefinition("name", TEXT)),
+    (KeyDefinition(("id",), is_primary=True), KeyDefinition(("name",))),
+)
 
 
 def cache_of(db: phantomdb.Database) -> CatalogCache:
@@ -85,6 +89,7 @@ def table_named(catalog: Catalog, name: str) -> Table:
 
 # -------------------------------------------------------------------- the value
 
+
 def test_a_new_catalog_has_only_the_public_schema() -> None:
     catalog = Catalog()
     assert catalog.version == 0
@@ -105,9 +110,9 @@ def test_objects_are_found_by_name_and_id() -> None:
     assert theirs is not None and mine.id != theirs.id
     assert catalog.find((PUBLIC_ID, other.id), "item") is mine
     assert catalog.find((other.id, PUBLIC_ID), "item") is theirs
-    assert catalog.find((999, PUBLIC_ID, other.id), "thing") is not None                 # a schema that is no more
+    assert catalog.find((999, PUBLIC_ID, other.id), "thing") is not None  # a schema that is no more
     assert catalog.find((PUBLIC_ID,), "thing") is None
-    assert catalog.find((PUBLIC_ID,), "item_pkey") is None                               # an index, no relation
+    assert catalog.find((PUBLIC_ID,), "item_pkey") is None  # an index, no relation
     assert catalog.find_index((PUBLIC_ID,), "item_pkey") == (mine, None)
     assert catalog.find_index((PUBLIC_ID,), "item_name_key") == (mine, mine.indexes[0])
     assert catalog.find_index((PUBLIC_ID,), "item") is None
@@ -157,6 +162,7 @@ def test_each_catalog_change_gets_a_distinct_higher_version() -> None:
 
 # -------------------------------------------------------------------- in the store
 
+
 def test_a_loaded_catalog_equals_the_saved_one(opened: Opener) -> None:
     with opened() as db:
         saved = make(db, cache_of(db), "a", "b", "c")
@@ -198,9 +204,9 @@ def test_a_transaction_sees_its_own_changes_and_others_do_not(opened: Opener) ->
     assert names(cache.at(txn)) == ["a", "b"]
     assert names(cache.at(other)) == []
     txn.commit()
-    assert names(cache.at(other)) == []                          # its snapshot is older
+    assert names(cache.at(other)) == []  # its snapshot is older
     assert names(cache.at(db.transaction())) == ["a", "b"]
-    assert names(cache_of(db).at(other)) == []                   # also from the disk
+    assert names(cache_of(db).at(other)) == []  # also from the disk
 
 
 def test_rollback_to_a_savepoint_restores_the_catalog(db: phantomdb.Database) -> None:
@@ -212,7 +218,7 @@ def test_rollback_to_a_savepoint_restores_the_catalog(db: phantomdb.Database) ->
         assert names(cache.at(txn)) == []
         cache.change(txn, with_table(cache.at(txn), "a"))
         with pytest.raises(KeyError), txn.savepoint():
-            for number in range(2 * storage.RECENT_COUNT):       # more than are kept in memory
+            for number in range(2 * storage.RECENT_COUNT):  # more than are kept in memory
                 cache.change(txn, with_table(cache.at(txn), f"gone{number}"))
             raise KeyError
         assert names(cache.at(txn)) == ["a"]
@@ -223,10 +229,10 @@ def test_rollback_to_a_savepoint_restores_the_catalog(db: phantomdb.Database) ->
 @pytest.mark.parametrize("isolation", ["serializable", "snapshot"])
 def test_two_changes_conflict(db: phantomdb.Database, isolation: str) -> None:
     cache = cache_of(db)
-    one = db.transaction(isolation=isolation)                    # type: ignore[arg-type]
-    other = db.transaction(isolation=isolation)                  # type: ignore[arg-type]
+    one = db.transaction(isolation=isolation)  # type: ignore[arg-type]
+    other = db.transaction(isolation=isolation)  # type: ignore[arg-type]
     cache.change(one, with_table(cache.at(one), "a"))
-    cache.change(other, with_table(cache.at(other), "b"))        # not even of one name
+    cache.change(other, with_table(cache.at(other), "b"))  # not even of one name
     one.commit()
     with pytest.raises(RetryableConflict):
         other.commit()
@@ -243,7 +249,7 @@ def test_a_change_over_another_catalog_is_refused(db: phantomdb.Database) -> Non
 def test_the_catalog_is_read_as_of_a_moment(opened: Opener) -> None:
     with opened(retention_s=3600) as db:
         cache = cache_of(db)
-        db.kv.put(b"a", b"b")                                    # before its first commit a database has no time
+        db.kv.put(b"a", b"b")  # before its first commit a database has no time
         moments = [db.timestamp]
         for number in range(3):
             make(db, cache, f"t{number}")
@@ -271,7 +277,12 @@ def test_an_older_transaction_keeps_its_catalog_after_a_newer_one_was_served(ope
     make(db, cache, "b")
     for _ in range(2):
         assert [len(names(cache.at(txn))) for txn in (old, db.transaction(), middle, db.transaction(), old)] == [
-            0, 2, 1, 2, 0]
+            0,
+            2,
+            1,
+            2,
+            0,
+        ]
 
 
 def test_a_transaction_keeps_its_catalog_beyond_the_retention_window(opened: Opener) -> None:
@@ -296,7 +307,7 @@ def test_the_cache_returns_the_same_object_for_an_unchanged_catalog(db: phantomd
 def test_reading_the_catalog_is_no_conflict(opened: Opener) -> None:
     """Otherwise each change of anything would end all that write."""
     db = opened(retention_s=3600)
-    db.kv.put(b"a", b"b")                                        # before its first commit a database has no time
+    db.kv.put(b"a", b"b")  # before its first commit a database has no time
     cache = cache_of(db)
     txn = db.transaction()
     cache.at(txn)
@@ -307,6 +318,7 @@ def test_reading_the_catalog_is_no_conflict(opened: Opener) -> None:
 
 
 # -------------------------------------------------------------------- fences
+
 
 def fenced(db: phantomdb.Database, table: int) -> phantomdb.Transaction:
     txn = db.transaction()
@@ -339,8 +351,14 @@ def test_a_new_foreign_key_refuses_concurrent_writers_of_its_target(db: phantomd
     writer, another = fenced(db, target), fenced(db, bystander)
     with db.transaction() as txn:
         now = cache.at(txn)
-        cache.change(txn, added if how == "added" else drop_constraint(now, user, "fk").catalog if how == "dropped"
-                     else drop_relations(now, [user], cascade=False).catalog)
+        cache.change(
+            txn,
+            added
+            if how == "added"
+            else drop_constraint(now, user, "fk").catalog
+            if how == "dropped"
+            else drop_relations(now, [user], cascade=False).catalog,
+        )
     another.commit()
     with pytest.raises(RetryableConflict):
         writer.commit()
@@ -348,10 +366,13 @@ def test_a_new_foreign_key_refuses_concurrent_writers_of_its_target(db: phantomd
 
 # -------------------------------------------------------------------- implied objects, rows that go along
 
+
 def test_public_can_be_renamed_dropped_and_made_again(opened: Opener) -> None:
-    for step in (lambda catalog: rename_schema(catalog, PUBLIC_ID, "mine"),
-                 lambda catalog: drop_schema(catalog, PUBLIC_ID).catalog,
-                 lambda catalog: create_schema(catalog, MAIN_ID, "public").catalog):
+    for step in (
+        lambda catalog: rename_schema(catalog, PUBLIC_ID, "mine"),
+        lambda catalog: drop_schema(catalog, PUBLIC_ID).catalog,
+        lambda catalog: create_schema(catalog, MAIN_ID, "public").catalog,
+    ):
         with opened() as db:
             cache = cache_of(db)
             with db.transaction() as txn:
@@ -380,8 +401,13 @@ def test_dropping_a_table_removes_its_sequence_counters_and_statistics(db: phant
     sequences.next(sequence)
     sequences.next_row_ids(table.id)
     save_statistics(keys, TableStatistics(table.id, 5, 50))
-    owned = [object_key(table.id), object_key(sequence.id), counter_key(sequence.id), counter_key(table.id),
-             statistics_key(table.id)]
+    owned = [
+        object_key(table.id),
+        object_key(sequence.id),
+        counter_key(sequence.id),
+        counter_key(table.id),
+        statistics_key(table.id),
+    ]
     assert None not in keys.multi_get(owned)
     with db.transaction() as txn:
         cache.change(txn, drop_relations(cache.at(txn), [table.id], cascade=False).catalog)
@@ -404,13 +430,17 @@ def test_statistics_are_stored_without_a_new_version(db: phantomdb.Database) -> 
 
 # -------------------------------------------------------------------- damage, threads
 
+
 def test_a_damaged_catalog_is_refused(db: phantomdb.Database) -> None:
     catalog = make(db, cache_of(db), "a", "b")
     keys = KeySpace(db.store.engine, CATALOG_PREFIX)
     a, b = (table_named(catalog, name).id for name in "ab")
     other = storage.encode(replace(table_named(catalog, "b"), id=a + 1000, name="c", primary_key_name="", indexes=()))
-    rows = {object_key(a): [b"\xc1", b"\x05", other], object_key(b): [storage.encode(Column(1, "a", INT))],
-            VERSION_KEY: [b"", b"x" * 15]}
+    rows = {
+        object_key(a): [b"\xc1", b"\x05", other],
+        object_key(b): [storage.encode(Column(1, "a", INT))],
+        VERSION_KEY: [b"", b"x" * 15],
+    }
     for key, bad in rows.items():
         good = keys.get(key)
         assert good is not None
@@ -419,7 +449,7 @@ def test_a_damaged_catalog_is_refused(db: phantomdb.Database) -> None:
             with keys.snapshot_at(0) as snapshot, pytest.raises(CorruptionError):
                 load(snapshot, catalog.new_id)
         keys.put(key, good)
-    keys.put(object_key(a), storage.encode(replace(table_named(catalog, "b"), id=a)))    # two tables of one name
+    keys.put(object_key(a), storage.encode(replace(table_named(catalog, "b"), id=a)))  # two tables of one name
     with keys.snapshot_at(0) as snapshot, pytest.raises(CorruptionError, match="contradicts itself"):
         load(snapshot, catalog.new_id)
 
@@ -433,6 +463,7 @@ def test_concurrent_readers_see_only_whole_changes(db: phantomdb.Database) -> No
         def function(txn: phantomdb.Transaction) -> None:
             for name in ("a", "b"):
                 cache.change(txn, with_table(cache.at(txn), f"t{number}_{name}"))
+
         try:
             db.run(function)
         except BaseException as error:

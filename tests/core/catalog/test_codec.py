@@ -1,4 +1,5 @@
 """The catalog's bytes: each class and each value comes back as it was, and nothing else is let in."""
+
 from __future__ import annotations
 
 import dataclasses
@@ -26,15 +27,44 @@ from phantomdb.core.plans import plan
 from phantomdb.core.values import BOOL, INT, TEXT, Interval
 from tests.support.paths import ROOT
 
-CLASSES = [kind for module in (objects, plan, values) for kind in vars(module).values()
-           if dataclasses.is_dataclass(kind) and isinstance(kind, type) and kind.__module__ == module.__name__]
+CLASSES = [
+    kind
+    for module in (objects, plan, values)
+    for kind in vars(module).values()
+    if dataclasses.is_dataclass(kind) and isinstance(kind, type) and kind.__module__ == module.__name__
+]
 
 VALUES = [
-    None, False, True, 0, -1, 1 << 62, -(1 << 63), (1 << 64) - 1, 1 << 64, -(10 ** 500), 0.5, float("inf"), "", "a\0ß",
-    b"", b"\xff\0", Decimal("1.10"), Decimal("-0"), Decimal("1E+400"), Decimal("-Infinity"), datetime.date(1, 1, 1),
-    datetime.time(23, 59, 59, 999999), datetime.datetime(9999, 12, 31, 23, 59, 59, 1),
-    datetime.datetime(2000, 1, 1, tzinfo=datetime.UTC), Interval(-1, 2, 1 << 70), UUID(int=7),
-    {"a": [1, None, {"b": []}], "": "t", "Column": ["Column", {}]}, [], ["t", "l"]]
+    None,
+    False,
+    True,
+    0,
+    -1,
+    1 << 62,
+    -(1 << 63),
+    (1 << 64) - 1,
+    1 << 64,
+    -(10**500),
+    0.5,
+    float("inf"),
+    "",
+    "a\0ß",
+    b"",
+    b"\xff\0",
+    Decimal("1.10"),
+    Decimal("-0"),
+    Decimal("1E+400"),
+    Decimal("-Infinity"),
+    datetime.date(1, 1, 1),
+    datetime.time(23, 59, 59, 999999),
+    datetime.datetime(9999, 12, 31, 23, 59, 59, 1),
+    datetime.datetime(2000, 1, 1, tzinfo=datetime.UTC),
+    Interval(-1, 2, 1 << 70),
+    UUID(int=7),
+    {"a": [1, None, {"b": []}], "": "t", "Column": ["Column", {}]},
+    [],
+    ["t", "l"],
+]
 
 
 def same(a: object, b: object) -> bool:
@@ -42,16 +72,17 @@ def same(a: object, b: object) -> bool:
     if type(a) is not type(b):
         return False
     if isinstance(a, (list, tuple)):
-        return len(a) == len(b) and all(map(same, a, b))         # type: ignore[arg-type]
+        return len(a) == len(b) and all(map(same, a, b))  # type: ignore[arg-type]
     if isinstance(a, dict):
-        return list(a) == list(b) and all(same(a[key], b[key]) for key in a)      # type: ignore[call-overload, index]
+        return list(a) == list(b) and all(same(a[key], b[key]) for key in a)  # type: ignore[call-overload, index]
     if dataclasses.is_dataclass(a):
         return all(same(getattr(a, field.name), getattr(b, field.name)) for field in dataclasses.fields(a))
     return str(a) == str(b) if isinstance(a, (Decimal, float)) else a == b
 
 
-@pytest.mark.parametrize("value", [*VALUES, -(10 ** 5000), (), (1, ("t",)), {3: 4}],
-                         ids=lambda value: type(value).__name__)
+@pytest.mark.parametrize(
+    "value", [*VALUES, -(10**5000), (), (1, ("t",)), {3: 4}], ids=lambda value: type(value).__name__
+)
 def test_a_decoded_value_equals_the_encoded_one(value: object) -> None:
     assert same(decode(encode(value), object), value)
 
@@ -64,7 +95,7 @@ def example(hint: Any, depth: int) -> Any:
         return example(wanted[0], depth) if depth or type(None) not in arguments else None
     if origin is tuple:
         if arguments[-1] is ...:
-            return (example(arguments[0], depth), ) * 2 if depth else ()
+            return (example(arguments[0], depth),) * 2 if depth else ()
         return tuple(example(part, depth) for part in arguments)
     if origin is dict:
         return {example(arguments[0], depth): example(arguments[1], depth)} if depth else {}
@@ -95,10 +126,15 @@ def test_the_list_of_classes_is_not_empty() -> None:
 expressions = st.recursive(
     st.builds(plan.Literal, st.sampled_from([INT, TEXT]), st.sampled_from(VALUES))
     | st.builds(plan.Column, st.just(INT), st.integers(1, 9), st.text(st.characters(codec="utf-8"))),
-    lambda inner: st.builds(plan.Call, st.just(BOOL), st.text(st.characters(codec="utf-8")),
-                            st.lists(inner, max_size=3).map(tuple))
-    | st.builds(plan.Cast, st.just(TEXT), inner, st.booleans())
-    | st.builds(plan.Case, st.just(TEXT), st.tuples(st.tuples(inner, inner)), inner), max_leaves=8)
+    lambda inner: (
+        st.builds(
+            plan.Call, st.just(BOOL), st.text(st.characters(codec="utf-8")), st.lists(inner, max_size=3).map(tuple)
+        )
+        | st.builds(plan.Cast, st.just(TEXT), inner, st.booleans())
+        | st.builds(plan.Case, st.just(TEXT), st.tuples(st.tuples(inner, inner)), inner)
+    ),
+    max_leaves=8,
+)
 
 
 @settings(max_examples=50, deadline=None)
@@ -114,7 +150,7 @@ def test_damaged_bytes_are_corruption(data: st.DataObject) -> None:
     """Whatever the damage: an object of the right class, or CorruptionError."""
     good = bytearray(encode(example(objects.Table, 2)))
     if data.draw(st.booleans()):
-        bad = bytes(good[:data.draw(st.integers(0, len(good) - 1))])
+        bad = bytes(good[: data.draw(st.integers(0, len(good) - 1))])
     else:
         good[data.draw(st.integers(0, len(good) - 1))] ^= data.draw(st.integers(1, 255))
         bad = bytes(good)
@@ -131,25 +167,52 @@ def packed(*parts: object) -> bytes:
 INT_PACKED = ["Type", {"kind": ["Kind", 2], "bits": 32}]
 
 
-@pytest.mark.parametrize("data", [
-    b"", b"\xc1", b"\xa2\xff\xff",                                               # no MessagePack
-    b"\x92\xa1t" * 100_000 + b"\0", b"\xdd\0\0\x10\0" * 2000,                  # too deep, lengths that lie
-    encode(5)[:-1], encode("abc")[:-1], encode("abc") + b"\0",
-    packed("Nothing", {}), packed("plan.Nothing", {}), packed("object", {}), packed(1, {}), packed(), packed(["t"]),
-    packed("Column"), packed("Column", 5), packed("Column", {}, {}),
-    packed("Column", {"id": 1, "name": "a"}),                                    # no type
-    packed("Column", {"id": 1, "name": "a", "type": 5}), packed("Column", {"id": "1", "name": "a", "type": INT_PACKED}),
-    packed("Column", {"id": True, "name": "a", "type": INT_PACKED}),
-    packed("Column", {"id": 1, "name": "a", "type": INT_PACKED, "later": 1}),
-    packed("Column", {"id": 1, "name": "a", "type": INT_PACKED, "default": ["Check", {}]}),
-    packed("Kind", 99), packed("Kind", "int"), packed("Kind"), packed("Action", "explode"),
-    packed("decimal", "x"), packed("decimal", 5, 5), packed("date", "2000-13-01"), packed("uuid", b"short"),
-    packed("interval", 1, 2, 3, 4), packed("int", "zz"), packed("timestamp", 5),
-    packed("t", {5.5: 1}), msgspec.msgpack.encode(msgspec.msgpack.Ext(5, b"")),
-    msgspec.msgpack.encode(datetime.datetime(2000, 1, 1, tzinfo=datetime.UTC)),
-    packed("IndexColumn", {"path": ["t", 1, None]}), packed("IndexColumn", {"path": ["l", 1]}),
-    packed("TableStatistics", {"table": 1, "row_count": 1, "bytes": 1, "columns": {1: 5}}),
-], ids=lambda data: repr(data)[:50])
+@pytest.mark.parametrize(
+    "data",
+    [
+        b"",
+        b"\xc1",
+        b"\xa2\xff\xff",  # no MessagePack
+        b"\x92\xa1t" * 100_000 + b"\0",
+        b"\xdd\0\0\x10\0" * 2000,  # too deep, lengths that lie
+        encode(5)[:-1],
+        encode("abc")[:-1],
+        encode("abc") + b"\0",
+        packed("Nothing", {}),
+        packed("plan.Nothing", {}),
+        packed("object", {}),
+        packed(1, {}),
+        packed(),
+        packed(["t"]),
+        packed("Column"),
+        packed("Column", 5),
+        packed("Column", {}, {}),
+        packed("Column", {"id": 1, "name": "a"}),  # no type
+        packed("Column", {"id": 1, "name": "a", "type": 5}),
+        packed("Column", {"id": "1", "name": "a", "type": INT_PACKED}),
+        packed("Column", {"id": True, "name": "a", "type": INT_PACKED}),
+        packed("Column", {"id": 1, "name": "a", "type": INT_PACKED, "later": 1}),
+        packed("Column", {"id": 1, "name": "a", "type": INT_PACKED, "default": ["Check", {}]}),
+        packed("Kind", 99),
+        packed("Kind", "int"),
+        packed("Kind"),
+        packed("Action", "explode"),
+        packed("decimal", "x"),
+        packed("decimal", 5, 5),
+        packed("date", "2000-13-01"),
+        packed("uuid", b"short"),
+        packed("interval", 1, 2, 3, 4),
+        packed("int", "zz"),
+        packed("timestamp", 5),
+        packed("t", {5.5: 1}),
+        msgspec.msgpack.encode(msgspec.msgpack.Ext(5, b"")),
+        msgspec.msgpack.encode(datetime.datetime(2000, 1, 1, tzinfo=datetime.UTC)),
+        packed("IndexColumn", {"path": ["t", 1, None]}),
+        packed("IndexColumn", {"path": ["l", 1]}),
+        packed("TableStatistics", {"table": 1, "row_count": 1, "bytes": 1, "columns": {1: 5}}),
+    ],
+    ids=lambda data: repr(data)[:50],
+)
 def test_malformed_bytes_raise_corruption(data: bytes) -> None:
     with pytest.raises(CorruptionError) as caught:
         decode(data, object)
@@ -201,12 +264,24 @@ def test_defaults_take_no_space() -> None:
     assert b"comment" in encode(Column(1, "a", INT, comment="x"))
 
 
-@pytest.mark.parametrize("wrong", [
-    object(), {1, 2}, bytearray(b"x"), {b"x": 1}, {(1,): 1}, Column,
-    Column("1", "a", INT), Column(1, "a", INT, is_nullable=1),                           # type: ignore[arg-type]
-    IndexColumn(path=["a"]), Index(1, "a", (5,)), IndexColumn(path=(1.5,)),              # type: ignore[arg-type]
-    "half \ud800",
-], ids=lambda wrong: repr(wrong)[:15])
+@pytest.mark.parametrize(
+    "wrong",
+    [
+        object(),
+        {1, 2},
+        bytearray(b"x"),
+        {b"x": 1},
+        {(1,): 1},
+        Column,
+        Column("1", "a", INT),
+        Column(1, "a", INT, is_nullable=1),  # type: ignore[arg-type]
+        IndexColumn(path=["a"]),
+        Index(1, "a", (5,)),
+        IndexColumn(path=(1.5,)),  # type: ignore[arg-type]
+        "half \ud800",
+    ],
+    ids=lambda wrong: repr(wrong)[:15],
+)
 def test_encoding_an_unsupported_or_mistyped_value_is_refused(wrong: object) -> None:
     with pytest.raises(InvalidArgument):
         encode(wrong)
@@ -234,6 +309,7 @@ def test_too_deep_nesting_is_refused() -> None:
 
 # -------------------------------------------------------------------- the page on the format
 
+
 def test_the_page_has_every_tag() -> None:
     page = (ROOT / "docs" / "formats-catalog.md").read_text("utf-8")
     for tag in ("t", "l", *(tag for tag, _, _ in codec._SCALARS.values())):
@@ -242,13 +318,34 @@ def test_the_page_has_every_tag() -> None:
 
 def test_bytes_are_what_the_page_says() -> None:
     column = Column(1, "a", INT, missing=[Decimal("1.50"), 1 << 70, datetime.date(2000, 2, 29), UUID(int=1)])
-    assert msgspec.msgpack.decode(encode(column)) == ["Column", {
-        "id": 1, "name": "a", "type": ["Type", {"kind": ["Kind", 2], "bits": 32}],
-        "missing": ["l", ["decimal", "1.50"], ["int", "400000000000000000"], ["date", "2000-02-29"],
-                    ["uuid", bytes(15) + b"\1"]]}]
+    assert msgspec.msgpack.decode(encode(column)) == [
+        "Column",
+        {
+            "id": 1,
+            "name": "a",
+            "type": ["Type", {"kind": ["Kind", 2], "bits": 32}],
+            "missing": [
+                "l",
+                ["decimal", "1.50"],
+                ["int", "400000000000000000"],
+                ["date", "2000-02-29"],
+                ["uuid", bytes(15) + b"\1"],
+            ],
+        },
+    ]
     check = objects.Check("c", StoredExpression("a", plan.Column(BOOL, 1, "a")))
-    assert msgspec.msgpack.decode(encode(check)) == ["Check", {
-        "name": "c", "condition": ["StoredExpression", {
-            "text": "a", "bound": ["plan.Column", {"type": ["Type", {"kind": ["Kind", 1]}], "id": 1, "name": "a"}]}]}]
+    assert msgspec.msgpack.decode(encode(check)) == [
+        "Check",
+        {
+            "name": "c",
+            "condition": [
+                "StoredExpression",
+                {
+                    "text": "a",
+                    "bound": ["plan.Column", {"type": ["Type", {"kind": ["Kind", 1]}], "id": 1, "name": "a"}],
+                },
+            ],
+        },
+    ]
     assert msgspec.msgpack.decode(encode(Interval(1, 2, 3))) == ["interval", 1, 2, 3]
     assert msgspec.msgpack.decode(encode(datetime.datetime(2000, 1, 1))) == ["timestamp", "2000-01-01T00:00:00"]

@@ -1,4 +1,5 @@
 """The persistent map is a dict, and a copy leaves the map before as it was."""
+
 from __future__ import annotations
 
 from hypothesis import given, settings

@@ -3,6 +3,7 @@
 The model knows nothing of maps, rows or versions: schemas with tables, each with columns, indexes and foreign keys by
 name. What the model says cannot be must raise, and leave everything as it was.
 """
+
 from __future__ import annotations
 
 from dataclasses import dataclass, field
@@ -34,13 +35,13 @@ NAMES = ("a", "b", "c")
 @dataclass
 class ModelTable:
     columns: list[str]
-    key: str                                             # its one column
+    key: str  # its one column
     key_name: str
     indexes: dict[str, str] = field(default_factory=dict)
-    foreign: dict[str, tuple[str, str]] = field(default_factory=dict)    # name -> (column, table)
+    foreign: dict[str, tuple[str, str]] = field(default_factory=dict)  # name -> (column, table)
 
 
-Model = dict[str, dict[str, ModelTable]]                 # schema -> table
+Model = dict[str, dict[str, ModelTable]]  # schema -> table
 
 
 class Refused(Exception):
@@ -57,8 +58,12 @@ def taken(tables: dict[str, ModelTable]) -> set[str]:
 
 
 def pointing(tables: dict[str, ModelTable], target: str) -> list[tuple[ModelTable, str]]:
-    return [(of, name) for other, of in tables.items() for name, (_, to) in of.foreign.items()
-            if to == target and other != target]
+    return [
+        (of, name)
+        for other, of in tables.items()
+        for name, (_, to) in of.foreign.items()
+        if to == target and other != target
+    ]
 
 
 def step_model(model: Model, step: tuple[Any, ...]) -> None:
@@ -126,9 +131,15 @@ def step_catalog(catalog: Catalog, step: tuple[Any, ...]) -> Catalog:
     if kind == "drop schema":
         return define.drop_schema(catalog, found.id, flag).catalog
     if kind == "create table":
-        return define.create_table(catalog, found.id, TableDefinition(
-            name, (ColumnDefinition(new, INT), ColumnDefinition(f"{new}2", INT)),
-            (KeyDefinition((new,), f"{name}_pkey", is_primary=True),))).catalog
+        return define.create_table(
+            catalog,
+            found.id,
+            TableDefinition(
+                name,
+                (ColumnDefinition(new, INT), ColumnDefinition(f"{new}2", INT)),
+                (KeyDefinition((new,), f"{name}_pkey", is_primary=True),),
+            ),
+        ).catalog
     table = catalog.find((found.id,), name)
     if not isinstance(table, Table):
         raise Refused
@@ -141,7 +152,7 @@ def step_catalog(catalog: Catalog, step: tuple[Any, ...]) -> Catalog:
         return alter.add_column(catalog, table.id, ColumnDefinition(new, INT), 5).catalog
     if kind == "drop column":
         if column.id in table.primary_key:
-            raise Refused                                # has tests of its own
+            raise Refused  # has tests of its own
         return alter.drop_column(catalog, table.id, column.name).catalog
     if kind == "rename column":
         return alter.rename_column(catalog, table.id, column.name, new)
@@ -166,28 +177,55 @@ def shown(catalog: Catalog) -> Model:
             assert catalog.table(table.id) is table is catalog.find((schema.id,), table.name)
             assert set(table.record_columns) - {0} == set(of) - set(table.primary_key)
             tables[table.name] = ModelTable(
-                list(of.values()), of[table.primary_key[0]], table.primary_key_name,
+                list(of.values()),
+                of[table.primary_key[0]],
+                table.primary_key_name,
                 {index.name: of[index.columns[0].column or 0] for index in table.indexes},
-                {foreign.name: (of[foreign.columns[0]], catalog.table(foreign.target).name)
-                 for foreign in table.foreign_keys})
+                {
+                    foreign.name: (of[foreign.columns[0]], catalog.table(foreign.target).name)
+                    for foreign in table.foreign_keys
+                },
+            )
             for user, foreign in catalog.referencing(table.id):
                 assert foreign in user.foreign_keys and user is catalog.table(user.id)
     return result
 
 
-KINDS = ["rename table", "drop column", "rename column", "create index", "create index", "add foreign key",
-         "add foreign key",
-         "add column", "drop index", "create table", "drop table", "create schema", "drop schema"]
+KINDS = [
+    "rename table",
+    "drop column",
+    "rename column",
+    "create index",
+    "create index",
+    "add foreign key",
+    "add foreign key",
+    "add column",
+    "drop index",
+    "create table",
+    "drop table",
+    "create schema",
+    "drop schema",
+]
 names = st.sampled_from(NAMES)
-steps = st.lists(st.tuples(st.sampled_from(KINDS), st.sampled_from(["public", "public", "public", "a"]), names,
-                           st.sampled_from("abcdef"), st.integers(0, 5), names, st.booleans()),
-                 min_size=10, max_size=40)
+steps = st.lists(
+    st.tuples(
+        st.sampled_from(KINDS),
+        st.sampled_from(["public", "public", "public", "a"]),
+        names,
+        st.sampled_from("abcdef"),
+        st.integers(0, 5),
+        names,
+        st.booleans(),
+    ),
+    min_size=10,
+    max_size=40,
+)
 BEGIN = [("create table", "public", name, "a", 0, "", False) for name in NAMES[:2]]
 ends = st.lists(st.sampled_from(["commit", "commit", "rollback", "reopen"]), min_size=40, max_size=40)
 
 
 def opened(disk: MemoryFileSystem) -> tuple[phantomdb.Database, CatalogCache]:
-    with mock.patch("phantomdb.core.instance.needs_upkeep", return_value=False):     # nobody builds the indexes
+    with mock.patch("phantomdb.core.instance.needs_upkeep", return_value=False):  # nobody builds the indexes
         db = disks.opened(disk)
     return db, CatalogCache(db.store, SequenceStore(db.store).new_id)
 
@@ -199,8 +237,13 @@ def test_any_definitions_equal_the_model(given_steps: list[tuple[Any, ...]], giv
     db, cache = opened(disk)
     model: Model = {"public": {}}
     for step, end in zip([*BEGIN, *given_steps], ["commit", "reopen", *given_ends], strict=False):
-        after = {schema: {name: ModelTable(list(of.columns), of.key, of.key_name, dict(of.indexes), dict(of.foreign))
-                          for name, of in tables.items()} for schema, tables in model.items()}
+        after = {
+            schema: {
+                name: ModelTable(list(of.columns), of.key, of.key_name, dict(of.indexes), dict(of.foreign))
+                for name, of in tables.items()
+            }
+            for schema, tables in model.items()
+        }
         txn = db.transaction()
         before = cache.at(txn)
         try:

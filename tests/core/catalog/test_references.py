@@ -1,4 +1,5 @@
 """Declared references: made, shown, followed both ways, gone with their tables; older catalogs open."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -34,9 +35,16 @@ def found(sql: SqlSession, name: str) -> set[tuple[str, str, str, bool, bool]]:
     catalog = sql.session.catalog
     table = catalog.find_table("main", "public", name)
     assert table is not None
-    return {(item.name, f"{item.table.name}.{'.'.join(map(str, path_of(item.table, item.places[0])))}",
-             f"{item.target.name}.{'.'.join(map(str, path_of(item.target, item.target_places[0])))}", item.is_enforced,
-             item.is_unique) for item in relations(catalog, table)}
+    return {
+        (
+            item.name,
+            f"{item.table.name}.{'.'.join(map(str, path_of(item.table, item.places[0])))}",
+            f"{item.target.name}.{'.'.join(map(str, path_of(item.target, item.target_places[0])))}",
+            item.is_enforced,
+            item.is_unique,
+        )
+        for item in relations(catalog, table)
+    }
 
 
 def test_references_are_found_from_both_ends(sql: SqlSession) -> None:
@@ -45,11 +53,17 @@ def test_references_are_found_from_both_ends(sql: SqlSession) -> None:
     person = ("visit_person_fkey", "visit.person", "people._id", False, True)
     name = ("town_name_fkey", "town.name", "people.address.town", False, False)
     assert found(sql, "people") == {home, friend, person, name}
-    assert found(sql, "town") == {home, name, ("town_boss_fkey", "town.boss", "town.id", True, True),
-                                  ("visit_town_fkey", "visit.town", "town.id", True, True)}
-    sql.execute("INSERT INTO visit (person) VALUES ('nobody')")              # nobody asks
-    assert sql.execute("SELECT constraint_name FROM information_schema.table_constraints WHERE enforced = 'NO' "
-                       "ORDER BY constraint_name").fetchall() == [(item[0],) for item in (home, friend, name, person)]
+    assert found(sql, "town") == {
+        home,
+        name,
+        ("town_boss_fkey", "town.boss", "town.id", True, True),
+        ("visit_town_fkey", "visit.town", "town.id", True, True),
+    }
+    sql.execute("INSERT INTO visit (person) VALUES ('nobody')")  # nobody asks
+    assert sql.execute(
+        "SELECT constraint_name FROM information_schema.table_constraints WHERE enforced = 'NO' "
+        "ORDER BY constraint_name"
+    ).fetchall() == [(item[0],) for item in (home, friend, name, person)]
 
 
 def test_references_are_dropped_with_what_they_name(sql: SqlSession) -> None:
@@ -64,18 +78,21 @@ def test_references_are_dropped_with_what_they_name(sql: SqlSession) -> None:
 def test_tables_stored_without_references_are_decoded(sql: SqlSession) -> None:
     table = sql.session.catalog.find_table("main", "public", "visit")
     assert table is not None and decode(encode(table), Table) == table
-    assert b"references" not in encode(Table(1, 2, "old", (), (0,), (), 1))      # as it was written then
+    assert b"references" not in encode(Table(1, 2, "old", (), (0,), (), 1))  # as it was written then
 
 
-@pytest.mark.parametrize(("text", "sqlstate"), [
-    ("ALTER TABLE people ADD FOREIGN KEY (a.b) REFERENCES town", "0A000"),
-    ("ALTER TABLE people ADD FOREIGN KEY (a, b) REFERENCES town NOT ENFORCED", "42830"),
-    ("ALTER TABLE visit ADD FOREIGN KEY (nothing) REFERENCES town NOT ENFORCED", "42703"),
-    ("ALTER TABLE visit ADD FOREIGN KEY (person) REFERENCES town (name.x) NOT ENFORCED", "42703"),
-    ("ALTER TABLE town ADD FOREIGN KEY (name) REFERENCES visit NOT ENFORCED", "42704"),
-    ("ALTER TABLE people ADD CONSTRAINT home FOREIGN KEY (x) REFERENCES town NOT ENFORCED", "42710"),
-    ("ALTER TABLE people ADD FOREIGN KEY (x) REFERENCES town ON DELETE CASCADE NOT ENFORCED", "42601"),
-])
+@pytest.mark.parametrize(
+    ("text", "sqlstate"),
+    [
+        ("ALTER TABLE people ADD FOREIGN KEY (a.b) REFERENCES town", "0A000"),
+        ("ALTER TABLE people ADD FOREIGN KEY (a, b) REFERENCES town NOT ENFORCED", "42830"),
+        ("ALTER TABLE visit ADD FOREIGN KEY (nothing) REFERENCES town NOT ENFORCED", "42703"),
+        ("ALTER TABLE visit ADD FOREIGN KEY (person) REFERENCES town (name.x) NOT ENFORCED", "42703"),
+        ("ALTER TABLE town ADD FOREIGN KEY (name) REFERENCES visit NOT ENFORCED", "42704"),
+        ("ALTER TABLE people ADD CONSTRAINT home FOREIGN KEY (x) REFERENCES town NOT ENFORCED", "42710"),
+        ("ALTER TABLE people ADD FOREIGN KEY (x) REFERENCES town ON DELETE CASCADE NOT ENFORCED", "42601"),
+    ],
+)
 def test_wrong_references_have_their_sqlstates(sql: SqlSession, text: str, sqlstate: str) -> None:
     with pytest.raises(QueryError) as caught:
         sql.execute(text)

@@ -1,4 +1,5 @@
 """Sequences: every value once, whatever threads, rollbacks and crashes do."""
+
 from __future__ import annotations
 
 import contextlib
@@ -153,7 +154,8 @@ def test_threads_get_each_value_once(db: phantomdb.Database, kind: str) -> None:
     call: dict[str, Callable[[SequenceStore], range]] = {
         "values": lambda store: range(value := store.next(PLAIN), value + 1),
         "rows": lambda store: store.next_row_ids(30, 97),
-        "ids": lambda store: range(value := store.new_id(), value + 1)}
+        "ids": lambda store: range(value := store.new_id(), value + 1),
+    }
 
     def work(mine: list[int], store: SequenceStore) -> None:
         for _ in range(400):
@@ -161,7 +163,7 @@ def test_threads_get_each_value_once(db: phantomdb.Database, kind: str) -> None:
 
     threads = [threading.Thread(target=work, args=(mine, stores[number % 2])) for number, mine in enumerate(found)]
     interval_s = sys.getswitchinterval()
-    sys.setswitchinterval(1e-6)                                  # threads take turns at nearly every step
+    sys.setswitchinterval(1e-6)  # threads take turns at nearly every step
     try:
         for thread in threads:
             thread.start()
@@ -179,7 +181,7 @@ def test_one_thread_reserves_at_a_time(db: phantomdb.Database, monkeypatch: pyte
 
     def run(function: Callable[[phantomdb.Transaction], Any]) -> Any:
         with contextlib.suppress(threading.BrokenBarrierError):
-            together.wait(0.2)                                   # would be passed if the other came, too
+            together.wait(0.2)  # would be passed if the other came, too
         reserved.append(original(function))
         return reserved[-1]
 
@@ -211,8 +213,13 @@ def test_no_value_is_given_out_twice_across_crashes(steps: list[tuple[str, int]]
             store = counters(db)
             old.close()
             continue
-        values = (take(store, PLAIN, count) if step == "take" else list(store.next_row_ids(30, count))
-                  if step == "rows" else [store.new_id() for _ in range(count)])
+        values = (
+            take(store, PLAIN, count)
+            if step == "take"
+            else list(store.next_row_ids(30, count))
+            if step == "rows"
+            else [store.new_id() for _ in range(count)]
+        )
         assert len(set(values)) == count and not seen[step] & set(values)
         seen[step] |= set(values)
     db.close()

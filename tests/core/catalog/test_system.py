@@ -1,4 +1,5 @@
 """information_schema, pg_catalog and the functions beside them, over a catalog that SQL has defined."""
+
 from __future__ import annotations
 
 from typing import Any
@@ -79,8 +80,14 @@ def call(sql: Sql, name: str, *arguments: Any) -> Any:
 
 
 def test_every_table_gives_values_of_its_types(sql: Sql) -> None:
-    classes: dict[Kind, type] = {Kind.BOOL: bool, Kind.INT: int, Kind.TEXT: str, Kind.FLOAT: float, Kind.ARRAY: list,
-                                 Kind.INTERVAL: Interval}
+    classes: dict[Kind, type] = {
+        Kind.BOOL: bool,
+        Kind.INT: int,
+        Kind.TEXT: str,
+        Kind.FLOAT: float,
+        Kind.ARRAY: list,
+        Kind.INTERVAL: Interval,
+    }
     for name, table in system.all_tables().items():
         assert table.name == name
         for row in table.rows(system.VirtualContext(sql.catalog, "main")):
@@ -96,8 +103,14 @@ def test_a_system_table_is_found_only_in_its_schema() -> None:
 
 
 def test_object_ids_are_distinct_and_stay(sql: Sql) -> None:
-    for table, column in (("pg_class", "oid"), ("pg_constraint", "oid"), ("pg_attrdef", "oid"), ("pg_type", "oid"),
-                          ("pg_proc", "oid"), ("pg_namespace", "oid")):
+    for table, column in (
+        ("pg_class", "oid"),
+        ("pg_constraint", "oid"),
+        ("pg_attrdef", "oid"),
+        ("pg_type", "oid"),
+        ("pg_proc", "oid"),
+        ("pg_namespace", "oid"),
+    ):
         made = [row[column] for row in rows(sql, table)]
         assert len(set(made)) == len(made), table
     before = {row["conname"]: row["oid"] for row in rows(sql, "pg_constraint")}
@@ -119,16 +132,26 @@ def test_no_schema_has_the_id_of_pg_catalog() -> None:
 def test_information_schema_lists_tables_and_columns(sql: Sql) -> None:
     found = rows(sql, "information_schema.tables")
     assert {(row["table_schema"], row["table_name"], row["table_type"]) for row in found} == {
-        ("s", "customer", "BASE TABLE"), ("public", "item", "BASE TABLE"), ("public", "note", "BASE TABLE"),
-        ("public", "v", "VIEW")}
+        ("s", "customer", "BASE TABLE"),
+        ("public", "item", "BASE TABLE"),
+        ("public", "note", "BASE TABLE"),
+        ("public", "v", "VIEW"),
+    }
     columns = {row["column_name"]: row for row in rows(sql, "information_schema.columns", table_name="item")}
     assert list(columns) == ["id", "price", "name", "twice", "n", "owner", "at", "tags"]
     price, number = columns["price"], columns["n"]
     assert (price["data_type"], price["numeric_precision"], price["numeric_scale"], price["column_default"]) == (
-        "numeric", 8, 2, "1.50")
+        "numeric",
+        8,
+        2,
+        "1.50",
+    )
     assert number["column_default"] == "nextval('item_n_seq'::regclass)" and number["is_nullable"] == "NO"
     assert (columns["id"]["is_identity"], columns["id"]["identity_generation"], columns["id"]["column_default"]) == (
-        "YES", "ALWAYS", None)
+        "YES",
+        "ALWAYS",
+        None,
+    )
     assert (columns["twice"]["is_generated"], columns["twice"]["generation_expression"]) == ("ALWAYS", "(id * 2)")
     assert (columns["tags"]["data_type"], columns["tags"]["udt_name"]) == ("ARRAY", "_text")
     code = rows(sql, "information_schema.columns", column_name="code")[0]
@@ -137,10 +160,19 @@ def test_information_schema_lists_tables_and_columns(sql: Sql) -> None:
 
 
 def test_information_schema_lists_constraints(sql: Sql) -> None:
-    kinds = {row["constraint_name"]: row["constraint_type"] for row in rows(sql, "information_schema.table_constraints")
-             if "not_null" not in row["constraint_name"]}
-    assert kinds == {"customer_pkey": "PRIMARY KEY", "customer_code_key": "UNIQUE", "item_pkey": "PRIMARY KEY",
-                     "item_price_check": "CHECK", "item_owner_fkey": "FOREIGN KEY", "note_pkey": "PRIMARY KEY"}
+    kinds = {
+        row["constraint_name"]: row["constraint_type"]
+        for row in rows(sql, "information_schema.table_constraints")
+        if "not_null" not in row["constraint_name"]
+    }
+    assert kinds == {
+        "customer_pkey": "PRIMARY KEY",
+        "customer_code_key": "UNIQUE",
+        "item_pkey": "PRIMARY KEY",
+        "item_price_check": "CHECK",
+        "item_owner_fkey": "FOREIGN KEY",
+        "note_pkey": "PRIMARY KEY",
+    }
     key = rows(sql, "information_schema.key_column_usage", constraint_name="item_pkey")
     assert [(row["column_name"], row["ordinal_position"]) for row in key] == [("name", 1), ("id", 2)]
     (foreign,) = rows(sql, "information_schema.key_column_usage", constraint_name="item_owner_fkey")
@@ -149,14 +181,21 @@ def test_information_schema_lists_constraints(sql: Sql) -> None:
     assert (usage["table_schema"], usage["table_name"], usage["column_name"]) == ("s", "customer", "id")
     (rule,) = rows(sql, "information_schema.referential_constraints")
     assert (rule["unique_constraint_schema"], rule["unique_constraint_name"], rule["delete_rule"]) == (
-        "s", "customer_pkey", "CASCADE")
+        "s",
+        "customer_pkey",
+        "CASCADE",
+    )
     (check,) = rows(sql, "information_schema.check_constraints", constraint_name="item_price_check")
     assert check["check_clause"] == "((price > (0)::numeric))"
 
 
 def test_information_schema_lists_schemas_sequences_and_views(sql: Sql) -> None:
     assert [row["schema_name"] for row in rows(sql, "information_schema.schemata")] == [
-        "pg_catalog", "information_schema", "public", "s"]
+        "pg_catalog",
+        "information_schema",
+        "public",
+        "s",
+    ]
     assert {row["sequence_name"] for row in rows(sql, "information_schema.sequences")} == {"item_n_seq", "q"}
     assert rows(sql, "information_schema.sequences", sequence_name="q")[0]["cycle_option"] == "YES"
     assert rows(sql, "information_schema.views")[0]["view_definition"] == " select id, name from item;"
@@ -166,7 +205,14 @@ def test_pg_class_and_pg_attribute_describe_tables(sql: Sql) -> None:
     kinds = {row["relname"]: row["relkind"] for row in rows(sql, "pg_class")}
     assert {name for name, kind in kinds.items() if kind == "r"} == {"customer", "item", "note"}
     assert {name for name, kind in kinds.items() if kind == "i"} == {
-        "customer_pkey", "customer_code_key", "item_pkey", "Odd Name", "old", "note_pkey", "note_author_name_idx"}
+        "customer_pkey",
+        "customer_code_key",
+        "item_pkey",
+        "Odd Name",
+        "old",
+        "note_pkey",
+        "note_author_name_idx",
+    }
     assert (kinds["v"], kinds["q"]) == ("v", "S")
     item = oid(sql.table("item").id)
     attributes = {row["attname"]: row for row in rows(sql, "pg_attribute", attrelid=item)}
@@ -180,9 +226,13 @@ def test_pg_class_and_pg_attribute_describe_tables(sql: Sql) -> None:
 def test_pg_index_describes_each_index(sql: Sql) -> None:
     (odd_class,) = rows(sql, "pg_class", relname="Odd Name")
     (odd,) = rows(sql, "pg_index", indexrelid=odd_class["oid"])
-    assert (odd["indkey"], odd["indoption"], odd["indisunique"], odd["indpred"]) == ([0, 0, 6], [3, 0, 2], True,
-                                                                                     "(price > (5)::numeric)")
-    assert not odd["indisvalid"]                             # it is not built yet
+    assert (odd["indkey"], odd["indoption"], odd["indisunique"], odd["indpred"]) == (
+        [0, 0, 6],
+        [3, 0, 2],
+        True,
+        "(price > (5)::numeric)",
+    )
+    assert not odd["indisvalid"]  # it is not built yet
     (primary,) = rows(sql, "pg_index", indrelid=oid(sql.table("item").id), indisprimary=True)
     assert primary["indkey"] == [3, 1] and primary["indisvalid"]
 
@@ -190,9 +240,13 @@ def test_pg_index_describes_each_index(sql: Sql) -> None:
 def test_pg_constraint_describes_each_constraint(sql: Sql) -> None:
     (foreign,) = rows(sql, "pg_constraint", contype="f")
     customer = oid(sql.table("customer", "s").id)
-    assert (foreign["confrelid"], foreign["conkey"], foreign["confkey"], foreign["confdeltype"],
-            foreign["condeferred"]) == (
-        customer, [6], [1], "c", True)
+    assert (
+        foreign["confrelid"],
+        foreign["conkey"],
+        foreign["confkey"],
+        foreign["confdeltype"],
+        foreign["condeferred"],
+    ) == (customer, [6], [1], "c", True)
     assert foreign["conindid"] == rows(sql, "pg_class", relname="customer_pkey")[0]["oid"]
     (check,) = rows(sql, "pg_constraint", contype="c")
     assert check["conkey"] == [2]
@@ -201,14 +255,19 @@ def test_pg_constraint_describes_each_constraint(sql: Sql) -> None:
 def test_pg_views_show_definitions(sql: Sql) -> None:
     assert rows(sql, "pg_indexes", indexname="Odd Name")[0]["indexdef"] == (
         'CREATE UNIQUE INDEX "Odd Name" ON public.item USING btree (lower(name) DESC, ((price + (1)::numeric)), '
-        "owner NULLS FIRST) WHERE (price > (5)::numeric)")
+        "owner NULLS FIRST) WHERE (price > (5)::numeric)"
+    )
     assert rows(sql, "pg_indexes", indexname="note_author_name_idx")[0]["indexdef"].endswith("btree (author.name)")
     assert {row["tablename"] for row in rows(sql, "pg_tables")} == {"customer", "item", "note"}
     assert rows(sql, "pg_stat_user_tables", relname="item")[0]["relid"] == oid(sql.table("item").id)
-    assert {row["objsubid"]: row["description"]
-            for row in rows(sql, "pg_description", classoid=1259)} == {0: "things", 2: "in euros"}
-    owned = {row["refobjsubid"]: row["deptype"]
-             for row in rows(sql, "pg_depend", classid=1259, objsubid=0, refobjid=oid(sql.table("item").id))}
+    assert {row["objsubid"]: row["description"] for row in rows(sql, "pg_description", classoid=1259)} == {
+        0: "things",
+        2: "in euros",
+    }
+    owned = {
+        row["refobjsubid"]: row["deptype"]
+        for row in rows(sql, "pg_depend", classid=1259, objsubid=0, refobjid=oid(sql.table("item").id))
+    }
     assert owned[1] == "i" and owned[5] == "a"
 
 
@@ -222,13 +281,40 @@ def test_index_definitions_can_be_read_again(sql: Sql) -> None:
             after = again.table(row["tablename"], schema).index(row["indexname"])
             assert before is not None and after is not None
             assert (before.ttl_s, before.is_multi_key, before.is_unique) == (
-                after.ttl_s, after.is_multi_key, after.is_unique)
+                after.ttl_s,
+                after.is_multi_key,
+                after.is_unique,
+            )
             assert rows(again, "pg_indexes", indexname=row["indexname"]) == [row]
 
 
-@pytest.mark.parametrize("type_", [
-    ANY, BIGINT, BOOL, BYTES, DATE, DOUBLE, INT, INTERVAL, JSON, NUMERIC, REAL, SMALLINT, TEXT, TIME, TIMESTAMP,
-    TIMESTAMPTZ, UUID_TYPE, char(3), varchar(20), decimal(10, 3), array(INT), array(varchar(5))])
+@pytest.mark.parametrize(
+    "type_",
+    [
+        ANY,
+        BIGINT,
+        BOOL,
+        BYTES,
+        DATE,
+        DOUBLE,
+        INT,
+        INTERVAL,
+        JSON,
+        NUMERIC,
+        REAL,
+        SMALLINT,
+        TEXT,
+        TIME,
+        TIMESTAMP,
+        TIMESTAMPTZ,
+        UUID_TYPE,
+        char(3),
+        varchar(20),
+        decimal(10, 3),
+        array(INT),
+        array(varchar(5)),
+    ],
+)
 def test_types_have_postgresqls_names(type_: Any) -> None:
     assert type_oid(type_) in TYPES
     assert format_type(type_oid(type_), type_modifier(type_)) == (str(type_) if type_ is not ANY else '"any"')
@@ -236,11 +322,16 @@ def test_types_have_postgresqls_names(type_: Any) -> None:
 
 def test_type_names_and_oids_convert_both_ways() -> None:
     assert (oid_of_name("int4"), oid_of_name("double precision"), oid_of_name("text[]"), oid_of_name("nix")) == (
-        23, 701, 1009, None)
+        23,
+        701,
+        1009,
+        None,
+    )
     assert (format_type(None, None), format_type(0, -1), format_type(999_999, -1)) == (None, "-", "???")
 
 
 # -------------------------------------------------------------------- functions
+
 
 def test_definitions_are_shown_as_sql(sql: Sql) -> None:
     (odd,) = rows(sql, "pg_class", relname="Odd Name")
@@ -249,13 +340,18 @@ def test_definitions_are_shown_as_sql(sql: Sql) -> None:
     assert call(sql, "pg_get_indexdef", 1) is None
     shown = {row["conname"]: call(sql, "pg_get_constraintdef", row["oid"], True) for row in rows(sql, "pg_constraint")}
     assert shown == {
-        "item_pkey": "PRIMARY KEY (name, id)", "item_price_check": "CHECK (price > 0::numeric)",
+        "item_pkey": "PRIMARY KEY (name, id)",
+        "item_price_check": "CHECK (price > 0::numeric)",
         "note_pkey": "PRIMARY KEY (_id)",
-        "item_owner_fkey":
-            "FOREIGN KEY (owner) REFERENCES s.customer(id) ON DELETE CASCADE DEFERRABLE INITIALLY DEFERRED",
-        "customer_pkey": "PRIMARY KEY (id)", "customer_code_key": "UNIQUE (code)"}
-    assert call(sql, "pg_get_viewdef", "v") == call(sql, "pg_get_viewdef", oid(sql.view("v").id), True) == (
-        " select id, name from item;")
+        "item_owner_fkey": "FOREIGN KEY (owner) REFERENCES s.customer(id) ON DELETE CASCADE DEFERRABLE INITIALLY DEFERRED",
+        "customer_pkey": "PRIMARY KEY (id)",
+        "customer_code_key": "UNIQUE (code)",
+    }
+    assert (
+        call(sql, "pg_get_viewdef", "v")
+        == call(sql, "pg_get_viewdef", oid(sql.view("v").id), True)
+        == (" select id, name from item;")
+    )
     assert call(sql, "pg_get_expr", "a + 1", 5) == "a + 1"
 
 
@@ -269,7 +365,7 @@ def test_regclass_converts_names_and_ids(sql: Sql) -> None:
     assert call(sql, "regclass", call(sql, "regclass", "item_pkey")) == "item_pkey"
     assert call(sql, "regclass", "pg_catalog.pg_class") == 1259
     assert call(sql, "regtype", "integer") == 23 and call(sql, "regtype", 1700) == "numeric"
-    assert call(sql, "regnamespace", "s") == oid(sql.catalog.schema(1, "s").id)          # type: ignore[union-attr]
+    assert call(sql, "regnamespace", "s") == oid(sql.catalog.schema(1, "s").id)  # type: ignore[union-attr]
     with pytest.raises(UndefinedTable):
         call(sql, "regclass", "nix")
 
@@ -295,9 +391,12 @@ def test_privilege_functions_answer_or_refuse(sql: Sql) -> None:
     assert call(sql, "has_table_privilege", "reader", "s.customer", "select") is True
     assert call(sql, "has_schema_privilege", "s", "usage") is True
     assert call(sql, "has_column_privilege", "item", "price", "select") is True
-    for name, *arguments in (("has_table_privilege", "nix", "select"), ("has_schema_privilege", "nix", "usage"),
-                             ("has_database_privilege", "nix", "connect"),
-                             ("has_column_privilege", "item", "nix", "select")):
+    for name, *arguments in (
+        ("has_table_privilege", "nix", "select"),
+        ("has_schema_privilege", "nix", "usage"),
+        ("has_database_privilege", "nix", "connect"),
+        ("has_column_privilege", "item", "nix", "select"),
+    ):
         with pytest.raises(QueryError):
             call(sql, name, *arguments)
 

@@ -1,4 +1,5 @@
 """Every way by which a file gets into a database."""
+
 from __future__ import annotations
 
 import warnings

@@ -1,4 +1,5 @@
 """CSV files in blocks: what is in a cell stays as it was wherever a block ends, and an open quote is named."""
+
 from __future__ import annotations
 
 import csv
@@ -22,14 +23,22 @@ CELLS = st.text(st.sampled_from('ab1",\r\n \té'), max_size=8)
 def loaded(path: Path, form: FileFormat = FORM) -> list[tuple[str | None, ...]]:
     """With a header or without."""
     names = [f"c{number}" for number in range(len(header_of(str(path), form)))]
-    return [row for batch in batches_of(str(path), form, names, True)[1]
-            for row in zip(*(column.to_pylist() for column in batch.columns), strict=True)]
+    return [
+        row
+        for batch in batches_of(str(path), form, names, True)[1]
+        for row in zip(*(column.to_pylist() for column in batch.columns), strict=True)
+    ]
 
 
-@given(rows=st.lists(st.tuples(CELLS, CELLS, CELLS), min_size=1, max_size=12), end=st.sampled_from(["\n", "\r\n"]),
-       size=st.integers(1, 60), encoding=st.sampled_from(["utf-8", "cp1252"]))
-def test_cells_load_at_any_block_size(tmp_path_factory: pytest.TempPathFactory, rows: list[tuple[str, ...]], end: str,
-                                      size: int, encoding: str) -> None:
+@given(
+    rows=st.lists(st.tuples(CELLS, CELLS, CELLS), min_size=1, max_size=12),
+    end=st.sampled_from(["\n", "\r\n"]),
+    size=st.integers(1, 60),
+    encoding=st.sampled_from(["utf-8", "cp1252"]),
+)
+def test_cells_load_at_any_block_size(
+    tmp_path_factory: pytest.TempPathFactory, rows: list[tuple[str, ...]], end: str, size: int, encoding: str
+) -> None:
     text = io.StringIO(newline="")
     csv.writer(text, lineterminator=end, quoting=csv.QUOTE_ALL).writerows([("x", "y", "z"), *rows])
     path = tmp_path_factory.mktemp("csv") / "a.csv"
@@ -54,12 +63,20 @@ ROWS = "".join(f"{number},name {number}\n" for number in range(3, 2000))
 
 
 @pytest.mark.parametrize("size", [100, 5000, 4 << 20])
-@pytest.mark.parametrize(("text", "line"), [
-    (f'id,name\n1,Ada\n2,"Bob\n{ROWS}', 3), (f'id,name\n1,Ada\n2,"Bob\n3,"Cleo"\n{ROWS}', 3), (f'id,"name\n{ROWS}', 1),
-    (f'id,name\n1,"two\r\nlines"\r\n2,"12 inch\r\n{ROWS}9,"x"\n', 4), (f'id,name\n{ROWS}"', 1999), (f'{ROWS}1,"', 1998),
-])
-def test_an_open_quote_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, text: str, line: int, size: int
-                                ) -> None:
+@pytest.mark.parametrize(
+    ("text", "line"),
+    [
+        (f'id,name\n1,Ada\n2,"Bob\n{ROWS}', 3),
+        (f'id,name\n1,Ada\n2,"Bob\n3,"Cleo"\n{ROWS}', 3),
+        (f'id,"name\n{ROWS}', 1),
+        (f'id,name\n1,"two\r\nlines"\r\n2,"12 inch\r\n{ROWS}9,"x"\n', 4),
+        (f'id,name\n{ROWS}"', 1999),
+        (f'{ROWS}1,"', 1998),
+    ],
+)
+def test_an_open_quote_is_named(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, text: str, line: int, size: int
+) -> None:
     monkeypatch.setattr(csv_files, "BLOCK_BYTES", size)
     path = tmp_path / "a.csv"
     path.write_bytes(text.encode())

@@ -1,4 +1,5 @@
 """Files as people, Windows, spreadsheets and other programs save them: the table is the same, or the cause is named."""
+
 from __future__ import annotations
 
 import bz2
@@ -31,8 +32,13 @@ class Read:
     def __init__(self, source: SourceFile) -> None:
         self.types = [str(type_) for type_ in source.look()]
         self.names, self.notes = source.names, " ".join(source.notes)
-        self.rows = [row for batch in source.batches() for row in zip(*(
-            column if isinstance(column, list) else column.to_pylist() for column in batch.columns), strict=True)]
+        self.rows = [
+            row
+            for batch in source.batches()
+            for row in zip(
+                *(column if isinstance(column, list) else column.to_pylist() for column in batch.columns), strict=True
+            )
+        ]
 
 
 def read(folder: Path, data: str | bytes, name: str = "data.csv", **form: Any) -> Read:
@@ -55,57 +61,92 @@ def archive(data: bytes) -> bytes:
     return file.getvalue()
 
 
-@pytest.mark.parametrize(("name", "data"), [
-    ("data.csv", TABLE.encode("utf-8-sig")), ("data.csv", TABLE.encode("utf-16")),
-    ("data.csv", TABLE.encode("utf-16-le")), ("data.csv", TABLE.encode("cp1252")),
-    ("data.csv", TABLE.replace(",", ";").encode()), ("data.csv", TABLE.replace(",", "\t").encode()),
-    ("data.csv", TABLE.replace(",", "|").encode()), ("data.csv", b"sep=;\r\n" + TABLE.replace(",", ";").encode()),
-    ("data.csv", TABLE.replace("\n", "\r\n").encode()), ("data.csv", TABLE.replace("\n", "\r").encode()),
-    ("data.csv", TABLE.replace(",", ", ").encode()), ("data.csv", TABLE.strip().encode()),
-    ("data.csv", TABLE.replace("\n", ",\n").encode()), ("data.csv", f"```csv\n{TABLE}```\n".encode()),
-    ("data.csv", f"Members 2024\n{TABLE}".encode()), ("data.csv", f"Members 2024,,\n,,\n{TABLE},,\n,,\n".encode()),
-    ("data.csv", f"# by office 7\n# of May\n{TABLE}\nSource: office 7\n".encode()), ("data.csv", f"\n{TABLE}".encode()),
-    ("data.csv", f"{TABLE}\x1a".encode()),
-    ("data.csv", TABLE.replace("2,", "   \n2,").encode()),
-    ("data.csv.gz", gzip.compress(TABLE.encode(), mtime=0)), ("data", gzip.compress(TABLE.encode(), mtime=0)),
-    ("data.csv.bz2", bz2.compress(TABLE.encode())), ("data.csv.xz", lzma.compress(TABLE.encode())),
-    ("data.csv.zst", pa.compress(TABLE.encode(), "zstd", asbytes=True)), ("data.zip", archive(TABLE.encode())),
-])
+@pytest.mark.parametrize(
+    ("name", "data"),
+    [
+        ("data.csv", TABLE.encode("utf-8-sig")),
+        ("data.csv", TABLE.encode("utf-16")),
+        ("data.csv", TABLE.encode("utf-16-le")),
+        ("data.csv", TABLE.encode("cp1252")),
+        ("data.csv", TABLE.replace(",", ";").encode()),
+        ("data.csv", TABLE.replace(",", "\t").encode()),
+        ("data.csv", TABLE.replace(",", "|").encode()),
+        ("data.csv", b"sep=;\r\n" + TABLE.replace(",", ";").encode()),
+        ("data.csv", TABLE.replace("\n", "\r\n").encode()),
+        ("data.csv", TABLE.replace("\n", "\r").encode()),
+        ("data.csv", TABLE.replace(",", ", ").encode()),
+        ("data.csv", TABLE.strip().encode()),
+        ("data.csv", TABLE.replace("\n", ",\n").encode()),
+        ("data.csv", f"```csv\n{TABLE}```\n".encode()),
+        ("data.csv", f"Members 2024\n{TABLE}".encode()),
+        ("data.csv", f"Members 2024,,\n,,\n{TABLE},,\n,,\n".encode()),
+        ("data.csv", f"# by office 7\n# of May\n{TABLE}\nSource: office 7\n".encode()),
+        ("data.csv", f"\n{TABLE}".encode()),
+        ("data.csv", f"{TABLE}\x1a".encode()),
+        ("data.csv", TABLE.replace("2,", "   \n2,").encode()),
+        ("data.csv.gz", gzip.compress(TABLE.encode(), mtime=0)),
+        ("data", gzip.compress(TABLE.encode(), mtime=0)),
+        ("data.csv.bz2", bz2.compress(TABLE.encode())),
+        ("data.csv.xz", lzma.compress(TABLE.encode())),
+        ("data.csv.zst", pa.compress(TABLE.encode(), "zstd", asbytes=True)),
+        ("data.zip", archive(TABLE.encode())),
+    ],
+)
 def test_each_form_of_a_file_gives_the_same_table(tmp_path: Path, name: str, data: bytes) -> None:
     found = read(tmp_path, data, name)
     assert (found.names, found.rows, found.types) == (
-        ["id", "name", "score"], ROWS, ["integer", "text", "double precision"])
+        ["id", "name", "score"],
+        ROWS,
+        ["integer", "text", "double precision"],
+    )
 
 
-@pytest.mark.parametrize("text", [
-    "| id | name | score |\n|--:|---|:-:|\n| 1 | Zoë | 1.5 |\n| 2 | Bob | 7 |\n",
-    " id | name | score \n----+------+-------\n  1 | Zoë  |   1.5\n  2 | Bob  |     7\n(2 rows)\n",
-    ("+----+------+-------+\n| id | name | score |\n+----+------+-------+\n|  1 | Zoë  |   1.5 |\n"
-    "|  2 | Bob  |     7 |\n+----+------+-------+\n2 rows in set (0.00 sec)\n"),
-    ("┌────┬──────┬───────┐\n│ id │ name │ score │\n├────┼──────┼───────┤\n│  1 │ Zoë  │   1.5 │\n"
-    "│  2 │ Bob  │     7 │\n└────┴──────┴───────┘\n(2 rows)\n"),
-    "id  name  score\n--  ----  -----\n 1  Zoë     1.5\n 2  Bob       7\n\n2 rows selected.\n"])
+@pytest.mark.parametrize(
+    "text",
+    [
+        "| id | name | score |\n|--:|---|:-:|\n| 1 | Zoë | 1.5 |\n| 2 | Bob | 7 |\n",
+        " id | name | score \n----+------+-------\n  1 | Zoë  |   1.5\n  2 | Bob  |     7\n(2 rows)\n",
+        (
+            "+----+------+-------+\n| id | name | score |\n+----+------+-------+\n|  1 | Zoë  |   1.5 |\n"
+            "|  2 | Bob  |     7 |\n+----+------+-------+\n2 rows in set (0.00 sec)\n"
+        ),
+        (
+            "┌────┬──────┬───────┐\n│ id │ name │ score │\n├────┼──────┼───────┤\n│  1 │ Zoë  │   1.5 │\n"
+            "│  2 │ Bob  │     7 │\n└────┴──────┴───────┘\n(2 rows)\n"
+        ),
+        "id  name  score\n--  ----  -----\n 1  Zoë     1.5\n 2  Bob       7\n\n2 rows selected.\n",
+    ],
+)
 def test_printed_tables_are_read(tmp_path: Path, text: str) -> None:
     found = read(tmp_path, text, "data.txt")
     assert (found.names, found.rows, found.types) == (
-        ["id", "name", "score"], ROWS, ["integer", "text", "double precision"])
+        ["id", "name", "score"],
+        ROWS,
+        ["integer", "text", "double precision"],
+    )
     assert read(tmp_path, "a|b\n---|x\n", "data.txt").rows == [("---", "x")]
     assert read(tmp_path, "| a | b |\n|---|---|\n| x\\|y | &lt;i&gt; |\n", "data.md").rows == [("x|y", "<i>")]
 
 
 def test_each_guess_about_a_file_is_reported_in_the_notes(tmp_path: Path) -> None:
-    for data, words in ((TABLE.encode("cp1252"), "Windows-1252 (--encoding NAME"), (f"A title\n{TABLE}", "line 2"),
-                        (f"{TABLE},,\n", "1 empty row passed over (--skip 0"),
-                        ("1,a\n2,b\n", "--header says otherwise"),
-                        ("a,b\n1,x\nNA,y\n", '"NA" is read as no value in a'), ("a,b\nf,1\nf,2\n", "read as boolean"),
-                        ("a,b\nx,1.5 kg\ny,2 kg\n", "a number with its unit"),
-                        ("id   name\n1    Ada\n", "no separator was found"), ("joined\n44270\n", "as 44270, and"),
-                        ("id,at\n1,45322.4375\n", "as 45322.4375, and no dates"),
-                        ("id,t\n1,30:00.1\n", "read as a date"), ("ean\n4.00638E+12\n", "last digits are lost"),
-                        ("apple\npear\nplum\n", '"apple", is taken for the name'),
-                        ("a,b\nx,15 mars 2024\ny,1 avril 2024\n", "read as a date"),
-                        ("a,b\nx,1\ny,2\nTotal,3\n", 'line 4 has "Total"'),
-                        ("a,b\n1,2\n2,2\nsoon,3\n", 'though most of it looks otherwise: line 4 has "soon"')):
+    for data, words in (
+        (TABLE.encode("cp1252"), "Windows-1252 (--encoding NAME"),
+        (f"A title\n{TABLE}", "line 2"),
+        (f"{TABLE},,\n", "1 empty row passed over (--skip 0"),
+        ("1,a\n2,b\n", "--header says otherwise"),
+        ("a,b\n1,x\nNA,y\n", '"NA" is read as no value in a'),
+        ("a,b\nf,1\nf,2\n", "read as boolean"),
+        ("a,b\nx,1.5 kg\ny,2 kg\n", "a number with its unit"),
+        ("id   name\n1    Ada\n", "no separator was found"),
+        ("joined\n44270\n", "as 44270, and"),
+        ("id,at\n1,45322.4375\n", "as 45322.4375, and no dates"),
+        ("id,t\n1,30:00.1\n", "read as a date"),
+        ("ean\n4.00638E+12\n", "last digits are lost"),
+        ("apple\npear\nplum\n", '"apple", is taken for the name'),
+        ("a,b\nx,15 mars 2024\ny,1 avril 2024\n", "read as a date"),
+        ("a,b\nx,1\ny,2\nTotal,3\n", 'line 4 has "Total"'),
+        ("a,b\n1,2\n2,2\nsoon,3\n", 'though most of it looks otherwise: line 4 has "soon"'),
+    ):
         assert words in read(tmp_path, data).notes
     assert read(tmp_path, TABLE).notes == ""
     assert read(tmp_path, f"{TABLE},,\n", skip=0).rows == [*ROWS, (None, None, None)]
@@ -113,22 +154,36 @@ def test_each_guess_about_a_file_is_reported_in_the_notes(tmp_path: Path) -> Non
 
 # ---------------------------------------------------------------- spellings
 
-@pytest.mark.parametrize(("texts", "type_", "plain"), [
-    ("2024/03/05 2024/12/31", "date", "2024-03-05"),
-    ("2024/03/05T13:30:00GMT+1", "timestamp with time zone", "2024-03-05 13:30:00+01"),
-    ("05.03.2024 31.12.2024", "date", "2024-03-05"),
-    ("05/03/2024 31/12/2024", "date", "2024-03-05"), ("3/5/2024 12/31/2024", "date", "2024-03-05"),
-    ("3/5/24 12/31/24", "date", "2024-03-05"), ("2024-3-5 2024-12-31", "date", "2024-03-05"),
-    ("5-Mar-2024 31-Dec-2024", "date", "2024-03-05"), ("05/05/2024 07/07/2024", "date", "2024-05-05"),
-    ("31.12.2024T9:05 1.1.2025T10:00", "timestamp without time zone", "2024-12-31 09:05:00"),
-    ("'1,234.50' 19.99", "double precision", "1234.50"), ("'1,234' '12,345,678'", "integer", "1234"),
-    ("\u22125 7", "integer", "-5"), ("(1.5) 7-", "double precision", "-1.5"), ("\uff11\uff12 7", "integer", "12"),
-    ("1.0E5 1e+05", "double precision", "1.0E5"),
-    ("1E5 20E3", "text", "1E5"), ("007 123", "text", "007"), ("F F", "text", "F"), ("Inf Inf", "text", "Inf"),
-    ("1:10 1:25", "text", "1:10"), ("9:05 12:30", "time without time zone", "9:05"),
-    ("10.4.12 10.4.13", "text", "10.4.12"),
-    ("2024-01-01 2024-01-01T10:00", "timestamp without time zone", "2024-01-01"),
-])
+
+@pytest.mark.parametrize(
+    ("texts", "type_", "plain"),
+    [
+        ("2024/03/05 2024/12/31", "date", "2024-03-05"),
+        ("2024/03/05T13:30:00GMT+1", "timestamp with time zone", "2024-03-05 13:30:00+01"),
+        ("05.03.2024 31.12.2024", "date", "2024-03-05"),
+        ("05/03/2024 31/12/2024", "date", "2024-03-05"),
+        ("3/5/2024 12/31/2024", "date", "2024-03-05"),
+        ("3/5/24 12/31/24", "date", "2024-03-05"),
+        ("2024-3-5 2024-12-31", "date", "2024-03-05"),
+        ("5-Mar-2024 31-Dec-2024", "date", "2024-03-05"),
+        ("05/05/2024 07/07/2024", "date", "2024-05-05"),
+        ("31.12.2024T9:05 1.1.2025T10:00", "timestamp without time zone", "2024-12-31 09:05:00"),
+        ("'1,234.50' 19.99", "double precision", "1234.50"),
+        ("'1,234' '12,345,678'", "integer", "1234"),
+        ("\u22125 7", "integer", "-5"),
+        ("(1.5) 7-", "double precision", "-1.5"),
+        ("\uff11\uff12 7", "integer", "12"),
+        ("1.0E5 1e+05", "double precision", "1.0E5"),
+        ("1E5 20E3", "text", "1E5"),
+        ("007 123", "text", "007"),
+        ("F F", "text", "F"),
+        ("Inf Inf", "text", "Inf"),
+        ("1:10 1:25", "text", "1:10"),
+        ("9:05 12:30", "time without time zone", "9:05"),
+        ("10.4.12 10.4.13", "text", "10.4.12"),
+        ("2024-01-01 2024-01-01T10:00", "timestamp without time zone", "2024-01-01"),
+    ],
+)
 def test_each_spelling_of_a_value_gets_its_type(tmp_path: Path, texts: str, type_: str, plain: str) -> None:
     values = texts.replace("'", '"').split()
     found = read(tmp_path, "id,v\n" + "".join(f"{number},{text}\n" for number, text in enumerate(values)))
@@ -159,7 +214,7 @@ def test_common_words_for_no_value_become_null(tmp_path: Path, word: str) -> Non
     assert stays.rows[1] == (None, None if word == "\\N" else word.strip('"'))
     assert read(tmp_path, "n\n5\nNA\n", null="x").types == ["text"]
     assert read(tmp_path, "n\n5\nnan\n").types == ["integer"] and read(tmp_path, "n\n5.5\nnan\n").rows[1] == ("nan",)
-    assert read(tmp_path, "1\ta\\tb\n2\t\\N\n", "data.txt").rows == [("1", "a\tb"), ("2", None)]      # as COPY writes
+    assert read(tmp_path, "1\ta\\tb\n2\t\\N\n", "data.txt").rows == [("1", "a\tb"), ("2", None)]  # as COPY writes
     assert read(tmp_path, '"id","t"\n"1",""\n"2","x"\n').rows == [("1", None), ("2", "x")]
     assert read(tmp_path, '[{"a": "n/a"}, {"a": 1}]', "data.json").types == ["integer"]
     assert read(tmp_path, '[{"a": "x"}, {"a": "y"}]', "data.json", null="x").rows == [(None,), ("y",)]
@@ -173,18 +228,25 @@ def test_backslashes_escape_only_where_the_file_needs_it(tmp_path: Path) -> None
 
 # ---------------------------------------------------------------- names
 
+
 def test_column_names_are_made_unique(tmp_path: Path) -> None:
     long = "x" * 80
     assert names_of_columns(["ID", "id", "", " a  b ", long, long]) == [
-        "id", "id_1", "column3", "a b", "x" * 63, "x" * 59 + "_1"]
+        "id",
+        "id_1",
+        "column3",
+        "a b",
+        "x" * 63,
+        "x" * 59 + "_1",
+    ]
     assert read(tmp_path, ",name\n0,Ada\n1,Bob\n").names == ["", "name"]
-    assert read(tmp_path, '"x","y"\n"r1",1,2\n"r2",3,4\n').names == ["", "x", "y"]          # of R
+    assert read(tmp_path, '"x","y"\n"r1",1,2\n"r2",3,4\n').names == ["", "x", "y"]  # of R
     assert read(tmp_path, "country,1990,1991\nA,1,2\nB,3,4\n").names == ["country", "1990", "1991"]
     assert read(tmp_path, "note\nripe, red\ngreen\n").rows == [("ripe, red",), ("green",)]
     assert read(tmp_path, "note\na, b\nc, d\ne\n").rows == [("a, b",), ("c, d",), ("e",)]
     assert read(tmp_path, "Report\n\nid,name\n5,Eve\n\nSource: x\n").rows == [("5", "Eve")]
     with pytest.raises(BadFileFormat, match="^line 2: extra data"):
-        read(tmp_path, "id,price\n1,2,5\n2,3,5\n")          # a decimal comma without quotes
+        read(tmp_path, "id,price\n1,2,5\n2,3,5\n")  # a decimal comma without quotes
     assert read(tmp_path, "a\n1\n\n3\n\n\n").rows == [("1",), (None,), ("3",)]
     for empty in ("", "\ufeff", "\n\n\n"):
         assert (found := read(tmp_path, empty)).names == [] and found.rows == []
@@ -192,40 +254,60 @@ def test_column_names_are_made_unique(tmp_path: Path) -> None:
 
 # ---------------------------------------------------------------- JSON, workbooks
 
-@pytest.mark.parametrize("data", [
-    '[{"id": 1, "d": "2024-03-05"}, {"id": 2}]', '[\n  {"id": 1, "d": "2024-03-05"},\n  {"id": 2}\n]\n',
-    '{"id": 1, "d": "2024-03-05"}\n{"id": 2}\n', '{\n"id": 1,\n"d": "2024-03-05"}\n{\n"id": 2}',
-    '{"count": 2, "items": [{"id": 1, "d": "2024-03-05"}, {"id": 2}]}',
-    '\ufeff[{"id": 1, "d": "05.03.2024"}, {"id": 2}]', '{"id": 1, "d": "2024-03-05"}\r{"id": 2}\r',
-    '[{"id": 1, "d": "2024-03-05"}, {"id": 2, "d": NaN}]', '{"id": 1, "d": "2024-03-05"}\n{"id": 2, "d": NaN}\n',
-])
+
+@pytest.mark.parametrize(
+    "data",
+    [
+        '[{"id": 1, "d": "2024-03-05"}, {"id": 2}]',
+        '[\n  {"id": 1, "d": "2024-03-05"},\n  {"id": 2}\n]\n',
+        '{"id": 1, "d": "2024-03-05"}\n{"id": 2}\n',
+        '{\n"id": 1,\n"d": "2024-03-05"}\n{\n"id": 2}',
+        '{"count": 2, "items": [{"id": 1, "d": "2024-03-05"}, {"id": 2}]}',
+        '\ufeff[{"id": 1, "d": "05.03.2024"}, {"id": 2}]',
+        '{"id": 1, "d": "2024-03-05"}\r{"id": 2}\r',
+        '[{"id": 1, "d": "2024-03-05"}, {"id": 2, "d": NaN}]',
+        '{"id": 1, "d": "2024-03-05"}\n{"id": 2, "d": NaN}\n',
+    ],
+)
 def test_each_layout_of_json_gives_the_same_rows(tmp_path: Path, data: str) -> None:
     found = read(tmp_path, data, "data.json")
-    assert (found.names, found.types, found.rows) == (
-        ["id", "d"], ["integer", "date"], [(1, "2024-03-05"), (2, None)])
+    assert (found.names, found.types, found.rows) == (["id", "d"], ["integer", "date"], [(1, "2024-03-05"), (2, None)])
 
 
 def test_errors_of_json_name_the_line(tmp_path: Path) -> None:
-    for data in ('[{"id": 1},\n {"id": 2 3}]', '{"id": 1}\n{"id": 2 3}\n', '// x\n[{id: 2 3}]', '/* x\n*/ no',
-                 '[{"id": 1},\n{"id": "2', '[{"id": 1},\n{"id": 2', '{"id": 1}\n{\n"id": 2}\n'):
+    for data in (
+        '[{"id": 1},\n {"id": 2 3}]',
+        '{"id": 1}\n{"id": 2 3}\n',
+        "// x\n[{id: 2 3}]",
+        "/* x\n*/ no",
+        '[{"id": 1},\n{"id": "2',
+        '[{"id": 1},\n{"id": 2',
+        '{"id": 1}\n{\n"id": 2}\n',
+    ):
         with pytest.raises(BadFileFormat, match="^line 2"):
             read(tmp_path, data, "data.json")
 
 
-@pytest.mark.parametrize("data", [
-    '// x\n[{"id": 1, "t": "a//b"}, # y\n{"id": 2, "t": "c,]"}, /* z\n*/ ]',
-    "```json\n[{id: 1, t: 'a//b'},{id: 2, t: 'c,]'}]\n```", "[{'id': 1, 't': 'a//b', }, {'id': 2, 't': \"c,]\"}]",
-    'window.x.part0 = [{"id": 1, "t": "a//b"}, {"id": 2, "t": "c,]"}];',
-    '[{“id”: 1, “t”: “a//b”}, {“id”: 2, “t”: “c,]”}]', '[{"id": 1, "t": "a//b"}]\n[{"id": 2, "t": "c,]"}]\n',
-    '{"id": 1, "t": "a//b"},\n{"id": 2, "t": "c,]"},\n', '\x1e{"id": 1, "t": "a//b"}\n\x1e{"id": 2, "t": "c,]"}\n',
-    '{"id": 1, "t": "a//b",}\n{"id": 2, "t": "c,]",}\n',
-    '{"data": {"rows": [{"id": 1, "t": "a//b"}, {"id": 2, "t": "c,]"}], "n": 2}}',
-    '{"columns": ["id", "t"], "index": [0, 1], "data": [[1, "a//b"], [2, "c,]"]]}',
-    '{"columns": [{"name": "id"}, {"name": "t"}], "rows": [[1, "a//b"], [2, "c,]"]], "next": null}',
-    '{"id": {"0": 1, "1": 2}, "t": {"0": "a//b", "1": "c,]"}}',
-    '{"0": {"id": 1, "t": "a//b"}, "1": {"id": 2, "t": "c,]"}}',
-    '[["id", "t"], [1, "a//b"], [2, "c,]"]]',
-])
+@pytest.mark.parametrize(
+    "data",
+    [
+        '// x\n[{"id": 1, "t": "a//b"}, # y\n{"id": 2, "t": "c,]"}, /* z\n*/ ]',
+        "```json\n[{id: 1, t: 'a//b'},{id: 2, t: 'c,]'}]\n```",
+        "[{'id': 1, 't': 'a//b', }, {'id': 2, 't': \"c,]\"}]",
+        'window.x.part0 = [{"id": 1, "t": "a//b"}, {"id": 2, "t": "c,]"}];',
+        "[{“id”: 1, “t”: “a//b”}, {“id”: 2, “t”: “c,]”}]",
+        '[{"id": 1, "t": "a//b"}]\n[{"id": 2, "t": "c,]"}]\n',
+        '{"id": 1, "t": "a//b"},\n{"id": 2, "t": "c,]"},\n',
+        '\x1e{"id": 1, "t": "a//b"}\n\x1e{"id": 2, "t": "c,]"}\n',
+        '{"id": 1, "t": "a//b",}\n{"id": 2, "t": "c,]",}\n',
+        '{"data": {"rows": [{"id": 1, "t": "a//b"}, {"id": 2, "t": "c,]"}], "n": 2}}',
+        '{"columns": ["id", "t"], "index": [0, 1], "data": [[1, "a//b"], [2, "c,]"]]}',
+        '{"columns": [{"name": "id"}, {"name": "t"}], "rows": [[1, "a//b"], [2, "c,]"]], "next": null}',
+        '{"id": {"0": 1, "1": 2}, "t": {"0": "a//b", "1": "c,]"}}',
+        '{"0": {"id": 1, "t": "a//b"}, "1": {"id": 2, "t": "c,]"}}',
+        '[["id", "t"], [1, "a//b"], [2, "c,]"]]',
+    ],
+)
 def test_json_with_comments_and_trailing_commas_is_read(tmp_path: Path, data: str) -> None:
     found = read(tmp_path, data, "data.json")
     assert (found.names, found.types, found.rows) == (["id", "t"], ["integer", "text"], [(1, "a//b"), (2, "c,]")])
@@ -253,8 +335,10 @@ def test_texts_survive_export_to_a_workbook_and_import(tmp_path: Path) -> None:
     with phantomdb.open(tmp_path / "db") as db:
         db.sql("CREATE TABLE t (id int, body text, day date, at timestamp, price numeric(20,2), ok boolean)")
         for number, text in enumerate(texts):
-            db.sql("INSERT INTO t VALUES (?, ?, ?, ?, ?, ?)", [
-                number, text, DAY, datetime.datetime(2024, 3, 5, 10, 30), "12345678901234567.25", True])
+            db.sql(
+                "INSERT INTO t VALUES (?, ?, ?, ?, ?, ?)",
+                [number, text, DAY, datetime.datetime(2024, 3, 5, 10, 30), "12345678901234567.25", True],
+            )
         db.sql("COPY t TO ? (FORMAT excel)", [str(tmp_path / "t.xlsx")])
         expected = db.sql("SELECT * FROM t").fetchall()
         db.sql("TRUNCATE t")
@@ -286,23 +370,43 @@ def test_formulas_without_results_are_reported(tmp_path: Path) -> None:
 
 # ---------------------------------------------------------------- what is no table
 
-@pytest.mark.parametrize(("data", "message"), [
-    (b"SQLite format 3\0", "SQLite"), (b"PGDMP\x01", "pg_restore"), (b"<!DOCTYPE html><table>", "web page"),
-    (b"%PDF-1.4", "PDF"), (gzip.compress(b"a,b" * 99, mtime=0)[:-20], "damaged"),
-    (b"\x1f\x8b\x08\x00broken", "damaged"), (b"PK\x03\x04broken", "damaged"),
-    (b"ORC" + bytes(50), "neither text"), (b"\x89PNG\r\n\x1a\n" + bytes(range(32)), "neither text"),
-])
+
+@pytest.mark.parametrize(
+    ("data", "message"),
+    [
+        (b"SQLite format 3\0", "SQLite"),
+        (b"PGDMP\x01", "pg_restore"),
+        (b"<!DOCTYPE html><table>", "web page"),
+        (b"%PDF-1.4", "PDF"),
+        (gzip.compress(b"a,b" * 99, mtime=0)[:-20], "damaged"),
+        (b"\x1f\x8b\x08\x00broken", "damaged"),
+        (b"PK\x03\x04broken", "damaged"),
+        (b"ORC" + bytes(50), "neither text"),
+        (b"\x89PNG\r\n\x1a\n" + bytes(range(32)), "neither text"),
+    ],
+)
 def test_unsupported_and_damaged_files_are_refused_with_their_kind(tmp_path: Path, data: bytes, message: str) -> None:
     with pytest.raises(BadFileFormat, match=message):
         read(tmp_path, data)
 
 
-@pytest.mark.parametrize(("encoding", "texts"), [
-    ("cp1252", "Zoë größe garçon œuf Ærø 10°C"), ("cp1250", "Łódź miłość Żywiec"),
-    ("iso8859_2", "Łódź gęślą jaźń"), ("cp1254", "İstanbul Iğdır"),
-    ("iso8859_15", "5€ œuf"), ("mac_roman", "größe Zürich"), ("cp850", "größe prénom"), ("cp1251", "Москва Казань"),
-    ("koi8_r", "Москва Казань"), ("cp1253", "πόλη Αθήνα"), ("cp932", "名前 東京 大阪"), ("gb18030", "北京 上海"),
-])
+@pytest.mark.parametrize(
+    ("encoding", "texts"),
+    [
+        ("cp1252", "Zoë größe garçon œuf Ærø 10°C"),
+        ("cp1250", "Łódź miłość Żywiec"),
+        ("iso8859_2", "Łódź gęślą jaźń"),
+        ("cp1254", "İstanbul Iğdır"),
+        ("iso8859_15", "5€ œuf"),
+        ("mac_roman", "größe Zürich"),
+        ("cp850", "größe prénom"),
+        ("cp1251", "Москва Казань"),
+        ("koi8_r", "Москва Казань"),
+        ("cp1253", "πόλη Αθήνα"),
+        ("cp932", "名前 東京 大阪"),
+        ("gb18030", "北京 上海"),
+    ],
+)
 def test_encodings_are_guessed(tmp_path: Path, encoding: str, texts: str) -> None:
     found = read(tmp_path, "".join(f"{text},x\n" for text in ["id", *texts.split()]).encode(encoding))
     assert [row[0] for row in found.rows] == texts.split()
@@ -315,6 +419,7 @@ def test_damaged_text_names_the_line(tmp_path: Path) -> None:
 
 
 # ---------------------------------------------------------------- into tables that are there
+
 
 def test_load_and_copy_take_the_same_options(tmp_path: Path) -> None:
     path = tmp_path / "sale.csv"

@@ -1,4 +1,5 @@
 """A guess loses no row and changes no value without a word."""
+
 from __future__ import annotations
 
 import datetime
@@ -21,10 +22,20 @@ def column(*cells: str, mark: str = ",") -> str:
 
 
 @pytest.mark.parametrize("mark", [",", ";"])
-@pytest.mark.parametrize("cells", [
-    ["192.168.178.101", "192.168.178.102"], ["10.100.200.201"], ["192.168.17.101", "172.16.100.200"],
-    ["255.255.255.255", "0"], ["103,204,305", "101,102", "106"], ["612 345 678", "698 765 432"],
-    ["+4915112345678", "+14155550123"], ["+49", "+1"], ["+33 612 345 678", "0"]])
+@pytest.mark.parametrize(
+    "cells",
+    [
+        ["192.168.178.101", "192.168.178.102"],
+        ["10.100.200.201"],
+        ["192.168.17.101", "172.16.100.200"],
+        ["255.255.255.255", "0"],
+        ["103,204,305", "101,102", "106"],
+        ["612 345 678", "698 765 432"],
+        ["+4915112345678", "+14155550123"],
+        ["+49", "+1"],
+        ["+33 612 345 678", "0"],
+    ],
+)
 def test_what_only_looks_like_numbers_stays_text(load: Any, cells: list[str], mark: str) -> None:
     assert [cell for _, cell in load(column(*cells, mark=mark))] == cells
 
@@ -37,11 +48,20 @@ def test_addresses_do_not_decide_the_decimal_mark_and_fill_no_column_of_numbers(
     assert load(column("192.168.178.101"), decimal=",") == [(0, 192168178101)]
 
 
-@pytest.mark.parametrize(("cells", "numbers", "is_told"), [
-    (["1,234,567", "12"], [1234567, 12], True), (["1.200.000.000"], [1200000000], True), (["1,2", "5"], [1.2, 5], True),
-    (["1,234.50", "12"], [1234.5, 12], False), (["+5", "-3"], [5, -3], False), (["+1.25", "+3"], [1.25, 3], False)])
-def test_numbers_with_separators_are_read_and_reported(load: Any, cells: list[str], numbers: list[float],
-                                                       is_told: bool) -> None:
+@pytest.mark.parametrize(
+    ("cells", "numbers", "is_told"),
+    [
+        (["1,234,567", "12"], [1234567, 12], True),
+        (["1.200.000.000"], [1200000000], True),
+        (["1,2", "5"], [1.2, 5], True),
+        (["1,234.50", "12"], [1234.5, 12], False),
+        (["+5", "-3"], [5, -3], False),
+        (["+1.25", "+3"], [1.25, 3], False),
+    ],
+)
+def test_numbers_with_separators_are_read_and_reported(
+    load: Any, cells: list[str], numbers: list[float], is_told: bool
+) -> None:
     assert [cell for _, cell in load(column(*cells))] == numbers
     assert ("is read as the number" in load.notes) == is_told
 
@@ -50,11 +70,19 @@ def grown(first: list[list[Any]], count: int = 30) -> list[list[Any]]:
     return first + [[number, "b", "new", "more"] for number in range(10, count)]
 
 
-@pytest.mark.parametrize("rows", [
-    grown([["id", "name"], [1, "a"]]), grown([["id", "name"], [1, "a"], [2, "a"], []]), grown([[1, "a"], [2, "a"]]),
-    grown([["id"], [1], [2]]), grown([["id", "name"], [1, "a"], ["id", "name", "x", "y"]]), grown([["id", "name"]]),
-    [["name", "city"], ["Ann", "Rome"], *[["Bob", "Bari", "new"]] * 9],
-    [["name", "city"], *[["Bob", "Bari", "new"]] * 9]])
+@pytest.mark.parametrize(
+    "rows",
+    [
+        grown([["id", "name"], [1, "a"]]),
+        grown([["id", "name"], [1, "a"], [2, "a"], []]),
+        grown([[1, "a"], [2, "a"]]),
+        grown([["id"], [1], [2]]),
+        grown([["id", "name"], [1, "a"], ["id", "name", "x", "y"]]),
+        grown([["id", "name"]]),
+        [["name", "city"], ["Ann", "Rome"], *[["Bob", "Bari", "new"]] * 9],
+        [["name", "city"], *[["Bob", "Bari", "new"]] * 9],
+    ],
+)
 def test_short_first_rows_are_no_title(load: Any, rows: list[list[Any]]) -> None:
     with pytest.raises(BadFileFormat, match="extra data"):
         load("".join(",".join(map(str, row)) + "\n" for row in rows))
@@ -106,16 +134,20 @@ def test_copy_names_the_encoding(load: Any, kind: str) -> None:
 
 def test_copy_obeys_escape_and_force_options(load: Any) -> None:
     load.db.sql("CREATE TABLE t (a text, b text, c text)")
-    load.db.sql("COPY t FROM ? (FORMAT csv, ESCAPE '!', FORCE_NULL (a, c), FORCE_NOT_NULL (b, c))",
-                [load.file('"",,""\n"x!"!!\\",y,\n')])
+    load.db.sql(
+        "COPY t FROM ? (FORMAT csv, ESCAPE '!', FORCE_NULL (a, c), FORCE_NOT_NULL (b, c))",
+        [load.file('"",,""\n"x!"!!\\",y,\n')],
+    )
     assert load.db.sql("TABLE t").fetchall() == [(None, "", None), ('x"!\\', "y", "")]
     load.db.sql("COPY t TO ? WITH CSV ESCAPE '!' FORCE QUOTE b", [file := io.BytesIO()])
     assert file.getvalue() == b',"",\n"x!"!!\\","y",""\n'
 
 
 @pytest.mark.parametrize("depth", [600, 5000])
-@pytest.mark.parametrize(("name", "frame"), [("a.jsonl", '{"a": %s}'), ("a.json", '[{"a": %s}]'),
-                                             ("a.json", '{\n"_id": {"$numberLong": "1"}, "a": %s}')])
+@pytest.mark.parametrize(
+    ("name", "frame"),
+    [("a.jsonl", '{"a": %s}'), ("a.json", '[{"a": %s}]'), ("a.json", '{\n"_id": {"$numberLong": "1"}, "a": %s}')],
+)
 def test_too_deep_json_is_refused(load: Any, name: str, frame: str, depth: int) -> None:
     with pytest.raises((LimitExceeded, QueryError), match="deep|nest"):
         load(frame % ("[" * depth + "]" * depth), name)
@@ -124,19 +156,23 @@ def test_too_deep_json_is_refused(load: Any, name: str, frame: str, depth: int) 
 MOMENT, ONE = datetime.datetime(2024, 1, 1, 10), UUID(int=1)
 
 
-@pytest.mark.parametrize(("data", "value"), [
-    (pa.array([-90_000_000], pa.duration("ms")), Interval(0, -1, -3_600_000_000)),
-    (pa.array([[1_001]], pa.list_(pa.duration("ns"))), [Interval(0, 0, 1)]),
-    (pa.array([[MOMENT]], pa.large_list(pa.timestamp("ns"))), [MOMENT]),
-    (pa.array([["a", None]], pa.large_list(pa.large_string())), ["a", None]),
-    (pa.array([[1]], pa.list_view(pa.uint8())), [1]),
-    (pa.array([[[1], [2]]], pa.large_list(pa.large_list(pa.int8()))), [[1], [2]]),
-    (pa.array([[ONE.bytes]], pa.list_(pa.binary(16))).cast(pa.list_(pa.uuid())), [ONE]),
-    (pa.array([Decimal("1.5")], pa.decimal32(5, 1)), Decimal("1.5")),
-    (pa.array([Decimal(10**45)], pa.decimal256(50, 0)), Decimal(10**45)),
-    (pa.array([[(1, "a")]], pa.map_(pa.int32(), pa.string())), {"1": "a"}),
-    (pa.array([{"at": MOMENT}], pa.struct([("at", pa.timestamp("ns"))])), {"at": "2024-01-01T10:00:00"}),
-    (pa.RunEndEncodedArray.from_arrays([1], ["a"]), "a")])
+@pytest.mark.parametrize(
+    ("data", "value"),
+    [
+        (pa.array([-90_000_000], pa.duration("ms")), Interval(0, -1, -3_600_000_000)),
+        (pa.array([[1_001]], pa.list_(pa.duration("ns"))), [Interval(0, 0, 1)]),
+        (pa.array([[MOMENT]], pa.large_list(pa.timestamp("ns"))), [MOMENT]),
+        (pa.array([["a", None]], pa.large_list(pa.large_string())), ["a", None]),
+        (pa.array([[1]], pa.list_view(pa.uint8())), [1]),
+        (pa.array([[[1], [2]]], pa.large_list(pa.large_list(pa.int8()))), [[1], [2]]),
+        (pa.array([[ONE.bytes]], pa.list_(pa.binary(16))).cast(pa.list_(pa.uuid())), [ONE]),
+        (pa.array([Decimal("1.5")], pa.decimal32(5, 1)), Decimal("1.5")),
+        (pa.array([Decimal(10**45)], pa.decimal256(50, 0)), Decimal(10**45)),
+        (pa.array([[(1, "a")]], pa.map_(pa.int32(), pa.string())), {"1": "a"}),
+        (pa.array([{"at": MOMENT}], pa.struct([("at", pa.timestamp("ns"))])), {"at": "2024-01-01T10:00:00"}),
+        (pa.RunEndEncodedArray.from_arrays([1], ["a"]), "a"),
+    ],
+)
 def test_arrow_files_load_like_frames(load: Any, data: pa.Array, value: Any) -> None:
     table = pa.concat_tables([pa.table({"v": data}), pa.table({"v": pa.nulls(1, data.type)})])
     load.db.load("frame", table, create=True)

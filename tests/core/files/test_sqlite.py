@@ -1,4 +1,5 @@
 """An application that moves from SQLite finds its schema, or is told what is missing."""
+
 from __future__ import annotations
 
 import datetime
@@ -52,12 +53,13 @@ def moved(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFacto
 def test_types_and_defaults_are_carried_over(moved: tuple[Any, str]) -> None:
     db, _ = moved
     assert db.sql("TABLE book").fetchall() == [
-        (1, 1, "long title", Decimal("9.5"), True, {"a": 1}, datetime.datetime(2024, 1, 31), "2024-01-31", b"ab")]
+        (1, 1, "long title", Decimal("9.5"), True, {"a": 1}, datetime.datetime(2024, 1, 31), "2024-01-31", b"ab")
+    ]
     assert db.sql("SELECT odd, twice FROM author").fetchall() == [("1", 2), ("many", 4)]
     with db.transaction() as txn:
-        assert txn.sql("INSERT INTO book DEFAULT VALUES RETURNING id, title, price, sold, more, "
-                       "made::date::text = day, raw").fetchall() == [
-            (8, "none", Decimal("-1.5"), False, {}, True, b"\0")]
+        assert txn.sql(
+            "INSERT INTO book DEFAULT VALUES RETURNING id, title, price, sold, more, made::date::text = day, raw"
+        ).fetchall() == [(8, "none", Decimal("-1.5"), False, {}, True, b"\0")]
         txn.sql("INSERT INTO author (best) VALUES (50); DELETE FROM author")
         assert txn.sql("SELECT id FROM book").fetchall() == [(8,)]
         txn.rollback()
@@ -65,13 +67,21 @@ def test_types_and_defaults_are_carried_over(moved: tuple[Any, str]) -> None:
     assert db.sql("SELECT count(*) FROM pg_indexes WHERE indexname = 'by_price'").scalar() == 1
 
 
-@pytest.mark.parametrize(("statement", "sqlstate"), [
-    ("book (id, title) VALUES (20, NULL)", "23502"), ("book (id, title) VALUES (20, '')", "23514"),
-    ("book (id, price) VALUES (20, 100)", "23514"), ("book (id, author_id) VALUES (20, 5)", "23503"),
-    ("book (id, title, author_id) VALUES (20, 'a', 1), (21, 'A', 1)", "23505"),
-    ("author (mail) VALUES ('a@X')", "23505"),
-    ("author (best) VALUES (50)", "23503"), ("loan VALUES (98, '2024-01-31')", "23503"),
-    ("loose VALUES ('b', 5)", "23503"), ("loan VALUES (1, '2024-01-31'), (1, '2024-01-31')", "23505")])
+@pytest.mark.parametrize(
+    ("statement", "sqlstate"),
+    [
+        ("book (id, title) VALUES (20, NULL)", "23502"),
+        ("book (id, title) VALUES (20, '')", "23514"),
+        ("book (id, price) VALUES (20, 100)", "23514"),
+        ("book (id, author_id) VALUES (20, 5)", "23503"),
+        ("book (id, title, author_id) VALUES (20, 'a', 1), (21, 'A', 1)", "23505"),
+        ("author (mail) VALUES ('a@X')", "23505"),
+        ("author (best) VALUES (50)", "23503"),
+        ("loan VALUES (98, '2024-01-31')", "23503"),
+        ("loose VALUES ('b', 5)", "23503"),
+        ("loan VALUES (1, '2024-01-31'), (1, '2024-01-31')", "23505"),
+    ],
+)
 def test_imported_constraints_are_enforced(moved: tuple[Any, str], statement: str, sqlstate: str) -> None:
     with pytest.raises(QueryError) as raised:
         moved[0].sql(f"INSERT INTO {statement}")
@@ -80,16 +90,27 @@ def test_imported_constraints_are_enforced(moved: tuple[Any, str], statement: st
 
 def test_import_reports_what_it_could_not_keep(moved: tuple[Any, str]) -> None:
     notes = [line for line in moved[1].splitlines() if line.startswith("note:")]
-    for words in ("GLOB", "Author.odd is text", "Author.twice", "NOCASE", "of loan holds for new rows only", "titles",
-                  "gone", "loose: the primary key is not kept", "empty texts become NULL"):
+    for words in (
+        "GLOB",
+        "Author.odd is text",
+        "Author.twice",
+        "NOCASE",
+        "of loan holds for new rows only",
+        "titles",
+        "gone",
+        "loose: the primary key is not kept",
+        "empty texts become NULL",
+    ):
         assert any(words in note for note in notes), (words, notes)
     assert len(notes) <= 10, notes
 
 
 def test_one_table_is_imported_under_another_name(load: Any, tmp_path: Path) -> None:
     with closing(sqlite3.connect(tmp_path / "old.db")) as old:
-        old.executescript("CREATE TABLE node (id integer PRIMARY KEY, up REFERENCES node, n CHECK (typeof(n) <> ''));"
-                          "INSERT INTO node VALUES (1, 1, 0)")
+        old.executescript(
+            "CREATE TABLE node (id integer PRIMARY KEY, up REFERENCES node, n CHECK (typeof(n) <> ''));"
+            "INSERT INTO node VALUES (1, 1, 0)"
+        )
     load.db.sql("BEGIN")
     assert load((tmp_path / "old.db").read_bytes(), "copy.db") == [(1, 1, 0)]
     load.db.sql("COMMIT")

@@ -1,4 +1,5 @@
 """JSON operators and functions: values are those PostgreSQL 15 gives."""
+
 from __future__ import annotations
 
 import json
@@ -57,16 +58,29 @@ def shown(value: Any) -> str | None:
     return None if value is None else write_json(value)
 
 
-@pytest.mark.parametrize(("document", "operator", "argument", "expected"), [
-    ('[{"a":"foo"},{"b":"bar"},{"c":"baz"}]', "->", 2, '{"c": "baz"}'), ('[1,2,3]', "->", -3, "1"),
-    ("[1]", "->", 1, None),
-    ('{"a": {"b":"foo"}}', "->", "a", '{"b": "foo"}'), ('{"a": null}', "->", "a", "null"),
-    ('{"a": 1}', "->", "b", None),
-    ('[1,2]', "->", "1", None), ('{"1": 2}', "->", 1, None), ("5", "->", 0, "5"), ("5", "->", "a", None),
-    ('{"a": {"b": ["foo","bar"]}}', "#>", ["a", "b", "1"], '"bar"'), ('{"a": [1,2]}', "#>", ["a", "-1"], "2"),
-    ('{"a": 1}', "#>", [], '{"a": 1}'), ('{"a": 1}', "#>", ["a", "b"], None), ('{"a": [1]}', "#>", ["a", "x"], None),
-    ("5", "#>", ["0"], None), ('{"a": null}', "#>", ["a"], "null"), ('{"a": {"b": 1}}', "#>", ["a", None], None),
-])
+@pytest.mark.parametrize(
+    ("document", "operator", "argument", "expected"),
+    [
+        ('[{"a":"foo"},{"b":"bar"},{"c":"baz"}]', "->", 2, '{"c": "baz"}'),
+        ("[1,2,3]", "->", -3, "1"),
+        ("[1]", "->", 1, None),
+        ('{"a": {"b":"foo"}}', "->", "a", '{"b": "foo"}'),
+        ('{"a": null}', "->", "a", "null"),
+        ('{"a": 1}', "->", "b", None),
+        ("[1,2]", "->", "1", None),
+        ('{"1": 2}', "->", 1, None),
+        ("5", "->", 0, "5"),
+        ("5", "->", "a", None),
+        ('{"a": {"b": ["foo","bar"]}}', "#>", ["a", "b", "1"], '"bar"'),
+        ('{"a": [1,2]}', "#>", ["a", "-1"], "2"),
+        ('{"a": 1}', "#>", [], '{"a": 1}'),
+        ('{"a": 1}', "#>", ["a", "b"], None),
+        ('{"a": [1]}', "#>", ["a", "x"], None),
+        ("5", "#>", ["0"], None),
+        ('{"a": null}', "#>", ["a"], "null"),
+        ('{"a": {"b": 1}}', "#>", ["a", None], None),
+    ],
+)
 def test_arrows_extract_parts_of_a_document(document: str, operator: str, argument: Any, expected: str | None) -> None:
     type_ = INT if isinstance(argument, int) else TEXT if isinstance(argument, str) else TEXTS
     found = call(operator, (JSON, document), (type_, argument))
@@ -83,70 +97,123 @@ def test_json_null_is_a_value() -> None:
     assert call("jsonb_typeof", (JSON, "null")) == "null"
 
 
-@pytest.mark.parametrize(("document", "part", "expected"), [
-    ('{"a":1, "b":2}', '{"b":2}', True), ('{"a":{"b":1}}', '{"a":{}}', True), ("[[1,2]]", "[[1]]", True),
-    ("[1,1]", "[1,1,1]", True), ("[]", "[]", True), ('{"a":[1]}', '{"a":1}', False), ('["x"]', '"x"', True),
-    ('"x"', '["x"]', False), ("1.0", "1", True), ("null", "null", True), ("[1]", "{}", False), ("{}", "[]", False),
-    ("[1,[2]]", "[2]", False), ("[1]", "[true]", False), ('{"a":null}', '{"a":null}', True),
-    ("{}", '{"a":null}', False),
-])
+@pytest.mark.parametrize(
+    ("document", "part", "expected"),
+    [
+        ('{"a":1, "b":2}', '{"b":2}', True),
+        ('{"a":{"b":1}}', '{"a":{}}', True),
+        ("[[1,2]]", "[[1]]", True),
+        ("[1,1]", "[1,1,1]", True),
+        ("[]", "[]", True),
+        ('{"a":[1]}', '{"a":1}', False),
+        ('["x"]', '"x"', True),
+        ('"x"', '["x"]', False),
+        ("1.0", "1", True),
+        ("null", "null", True),
+        ("[1]", "{}", False),
+        ("{}", "[]", False),
+        ("[1,[2]]", "[2]", False),
+        ("[1]", "[true]", False),
+        ('{"a":null}', '{"a":null}', True),
+        ("{}", '{"a":null}', False),
+    ],
+)
 def test_containment_holds_in_both_spellings(document: str, part: str, expected: bool) -> None:
     assert call("@>", (JSON, document), (JSON, part)) is expected
     assert call("<@", (JSON, part), (JSON, document)) is expected
 
 
-@pytest.mark.parametrize(("document", "operator", "keys", "expected"), [
-    ('{"a":1, "b":2}', "?", "b", True), ('["a", "b", "c"]', "?", "b", True), ('"b"', "?", "b", True),
-    ("[1]", "?", "1", False),
-    ("5", "?", "5", False), ('{"a":{"b":1}}', "?", "b", False), ('{"a":1, "b":2, "c":3}', "?|", ["b", "d"], True),
-    ('["a", "b", "c"]', "?&", ["a", "b"], True), ('["a"]', "?&", ["a", "b"], False), ("{}", "?&", [], True),
-    ("{}", "?|", [], False), ('{"a":1}', "?|", [None, "a"], True), ('{"a":1}', "?&", [None, "a"], True),
-])
+@pytest.mark.parametrize(
+    ("document", "operator", "keys", "expected"),
+    [
+        ('{"a":1, "b":2}', "?", "b", True),
+        ('["a", "b", "c"]', "?", "b", True),
+        ('"b"', "?", "b", True),
+        ("[1]", "?", "1", False),
+        ("5", "?", "5", False),
+        ('{"a":{"b":1}}', "?", "b", False),
+        ('{"a":1, "b":2, "c":3}', "?|", ["b", "d"], True),
+        ('["a", "b", "c"]', "?&", ["a", "b"], True),
+        ('["a"]', "?&", ["a", "b"], False),
+        ("{}", "?&", [], True),
+        ("{}", "?|", [], False),
+        ('{"a":1}', "?|", [None, "a"], True),
+        ('{"a":1}', "?&", [None, "a"], True),
+    ],
+)
 def test_question_marks_test_for_keys(document: str, operator: str, keys: Any, expected: bool) -> None:
     assert call(operator, (JSON, document), (TEXT if isinstance(keys, str) else TEXTS, keys)) is expected
 
 
-@pytest.mark.parametrize(("a", "b", "expected"), [
-    ('["a", "b"]', '["a", "d"]', '["a", "b", "a", "d"]'), ('{"a": "b"}', '{"c": "d"}', '{"a": "b", "c": "d"}'),
-    ("[1, 2]", "3", "[1, 2, 3]"), ('{"a": 1}', "42", '[{"a": 1}, 42]'), ('{"a": 1}', '{"a": 2}', '{"a": 2}'),
-    ("1", "null", "[1, null]"), ("[1]", '{"a": 1}', '[1, {"a": 1}]')])
+@pytest.mark.parametrize(
+    ("a", "b", "expected"),
+    [
+        ('["a", "b"]', '["a", "d"]', '["a", "b", "a", "d"]'),
+        ('{"a": "b"}', '{"c": "d"}', '{"a": "b", "c": "d"}'),
+        ("[1, 2]", "3", "[1, 2, 3]"),
+        ('{"a": 1}', "42", '[{"a": 1}, 42]'),
+        ('{"a": 1}', '{"a": 2}', '{"a": 2}'),
+        ("1", "null", "[1, null]"),
+        ("[1]", '{"a": 1}', '[1, {"a": 1}]'),
+    ],
+)
 def test_concatenation_merges_objects_and_arrays(a: str, b: str, expected: str) -> None:
     assert shown(call("||", (JSON, a), (JSON, b))) == expected
 
 
-@pytest.mark.parametrize(("document", "operator", "argument", "expected"), [
-    ('{"a": "b", "c": "d"}', "-", "a", '{"c": "d"}'), ('["a", "b", "c", "b"]', "-", "b", '["a", "c"]'),
-    ("[1, 2, 3]", "-", -1, "[1, 2]"),
-    ("[1, 2, 3]", "-", 7, "[1, 2, 3]"), ('{"a": 1, "c": 2}', "-", ["a", "c", "x"], "{}"),
-    ('["a", {"b":1}]', "#-", ["1", "b"], '["a", {}]'),
-    ('{"a": 1}', "#-", [], '{"a": 1}'), ('{"a":[1]}', "#-", ["a", "5"], '{"a": [1]}'), ("[1, 2]", "#-", ["-2"], "[2]"),
-    ("[]", "#-", ["x"], "[]"),
-])
+@pytest.mark.parametrize(
+    ("document", "operator", "argument", "expected"),
+    [
+        ('{"a": "b", "c": "d"}', "-", "a", '{"c": "d"}'),
+        ('["a", "b", "c", "b"]', "-", "b", '["a", "c"]'),
+        ("[1, 2, 3]", "-", -1, "[1, 2]"),
+        ("[1, 2, 3]", "-", 7, "[1, 2, 3]"),
+        ('{"a": 1, "c": 2}', "-", ["a", "c", "x"], "{}"),
+        ('["a", {"b":1}]', "#-", ["1", "b"], '["a", {}]'),
+        ('{"a": 1}', "#-", [], '{"a": 1}'),
+        ('{"a":[1]}', "#-", ["a", "5"], '{"a": [1]}'),
+        ("[1, 2]", "#-", ["-2"], "[2]"),
+        ("[]", "#-", ["x"], "[]"),
+    ],
+)
 def test_minus_removes_keys_and_items(document: str, operator: str, argument: Any, expected: str) -> None:
     type_ = INT if isinstance(argument, int) else TEXT if isinstance(argument, str) else TEXTS
     assert shown(call(operator, (JSON, document), (type_, argument))) == expected
 
 
-@pytest.mark.parametrize(("document", "path", "value", "creates", "expected"), [
-    ('[{"f1":1,"f2":null},2,null,3]', ["0", "f1"], "[2,3,4]", False, '[{"f1": [2, 3, 4], "f2": null}, 2, null, 3]'),
-    ('[{"f1":1,"f2":null},2]', ["0", "f3"], "[2]", True, '[{"f1": 1, "f2": null, "f3": [2]}, 2]'),
-    ('{"a":1}', ["b"], "2", False, '{"a": 1}'), ('{"a":1}', ["b", "c"], "2", True, '{"a": 1}'),
-    ("[1,2]", ["-1"], "9", True, "[1, 9]"),
-    ("[1,2]", ["-5"], "9", True, "[9, 1, 2]"), ("[1,2]", ["5"], "9", True, "[1, 2, 9]"),
-    ("[1,2]", ["5"], "9", False, "[1, 2]"),
-    ('{"a":1}', ["a", "b"], "2", True, '{"a": 1}'), ("{}", [], "1", True, "{}"),
-    ('{"a":1}', ["a"], "null", True, '{"a": null}'),
-])
-def test_jsonb_set_replaces_or_creates_a_value(document: str, path: list[str], value: str, creates: bool,
-                                               expected: str) -> None:
+@pytest.mark.parametrize(
+    ("document", "path", "value", "creates", "expected"),
+    [
+        ('[{"f1":1,"f2":null},2,null,3]', ["0", "f1"], "[2,3,4]", False, '[{"f1": [2, 3, 4], "f2": null}, 2, null, 3]'),
+        ('[{"f1":1,"f2":null},2]', ["0", "f3"], "[2]", True, '[{"f1": 1, "f2": null, "f3": [2]}, 2]'),
+        ('{"a":1}', ["b"], "2", False, '{"a": 1}'),
+        ('{"a":1}', ["b", "c"], "2", True, '{"a": 1}'),
+        ("[1,2]", ["-1"], "9", True, "[1, 9]"),
+        ("[1,2]", ["-5"], "9", True, "[9, 1, 2]"),
+        ("[1,2]", ["5"], "9", True, "[1, 2, 9]"),
+        ("[1,2]", ["5"], "9", False, "[1, 2]"),
+        ('{"a":1}', ["a", "b"], "2", True, '{"a": 1}'),
+        ("{}", [], "1", True, "{}"),
+        ('{"a":1}', ["a"], "null", True, '{"a": null}'),
+    ],
+)
+def test_jsonb_set_replaces_or_creates_a_value(
+    document: str, path: list[str], value: str, creates: bool, expected: str
+) -> None:
     assert shown(call("jsonb_set", (JSON, document), (TEXTS, path), (JSON, value), (BOOL, creates))) == expected
 
 
-@pytest.mark.parametrize(("document", "path", "is_after", "expected"), [
-    ('{"a": [0,1,2]}', ["a", "1"], False, '{"a": [0, 9, 1, 2]}'),
-    ('{"a": [0,1,2]}', ["a", "1"], True, '{"a": [0, 1, 9, 2]}'),
-    ("[1,2]", ["-1"], True, "[1, 2, 9]"), ("[1,2]", ["-9"], False, "[9, 1, 2]"), ("[1,2]", ["7"], False, "[1, 2, 9]"),
-    ('{"a":1}', ["b"], False, '{"a": 1, "b": 9}')])
+@pytest.mark.parametrize(
+    ("document", "path", "is_after", "expected"),
+    [
+        ('{"a": [0,1,2]}', ["a", "1"], False, '{"a": [0, 9, 1, 2]}'),
+        ('{"a": [0,1,2]}', ["a", "1"], True, '{"a": [0, 1, 9, 2]}'),
+        ("[1,2]", ["-1"], True, "[1, 2, 9]"),
+        ("[1,2]", ["-9"], False, "[9, 1, 2]"),
+        ("[1,2]", ["7"], False, "[1, 2, 9]"),
+        ('{"a":1}', ["b"], False, '{"a": 1, "b": 9}'),
+    ],
+)
 def test_jsonb_insert_adds_before_or_after(document: str, path: list[str], is_after: bool, expected: str) -> None:
     assert shown(call("jsonb_insert", (JSON, document), (TEXTS, path), (JSON, "9"), (BOOL, is_after))) == expected
 
@@ -164,47 +231,63 @@ def test_jsonb_set_lax_treats_null_as_told() -> None:
         call("jsonb_set_lax", document, path, null, (BOOL, True), (TEXT, "other"))
 
 
-@pytest.mark.parametrize(("name", "arguments", "error"), [
-    ("jsonb_set", ((JSON, "5"), (TEXTS, ["a"]), (JSON, "1")), InvalidParameterValue),
-    ("jsonb_set", ((JSON, "[1]"), (TEXTS, ["x"]), (JSON, "1")), InvalidTextRepresentation),
-    ("jsonb_set", ((JSON, "{}"), (TEXTS, [None]), (JSON, "1")), NullValueNotAllowed),
-    ("jsonb_insert", ((JSON, '{"a":1}'), (TEXTS, ["a"]), (JSON, "1")), InvalidParameterValue),
-    ("-", ((JSON, "5"), (TEXT, "a")), InvalidParameterValue),
-    ("-", ((JSON, '{"a":1}'), (INT, 1)), InvalidParameterValue),
-    ("-", ((JSON, "5"), (INT, 1)), InvalidParameterValue), ("#-", ((JSON, "5"), (TEXTS, ["a"])), InvalidParameterValue),
-    ("jsonb_array_length", ((JSON, "{}"),), InvalidParameterValue),
-    ("jsonb_array_length", ((JSON, "5"),), InvalidParameterValue),
-    ("jsonb_array_elements", ((JSON, "{}"),), InvalidParameterValue),
-    ("jsonb_each", ((JSON, "[]"),), InvalidParameterValue),
-    ("jsonb_object_keys", ((JSON, "[]"),), InvalidParameterValue),
-    ("jsonb_build_object", ((TEXT, "a"),), InvalidParameterValue),
-    ("jsonb_build_object", ((TEXT, None), (INT, 1)), InvalidParameterValue),
-    ("jsonb_build_object", ((JSON, "{}"), (INT, 1)), InvalidParameterValue),
-    ("jsonb_object", ((TEXTS, ["a"]),), ArraySubscriptError),
-    ("jsonb_object", ((TEXTS, ["a", "b"]), (TEXTS, ["c"])), ArraySubscriptError),
-    ("jsonb_object", ((TEXTS, [None, "b"]),), NullValueNotAllowed),
-    ("jsonb_object", ((array(TEXTS), [["a"]]),), ArraySubscriptError),
-])
-def test_wrong_arguments_are_refused(name: str, arguments: tuple[tuple[Type, Any], ...],
-                                     error: type[QueryError]) -> None:
+@pytest.mark.parametrize(
+    ("name", "arguments", "error"),
+    [
+        ("jsonb_set", ((JSON, "5"), (TEXTS, ["a"]), (JSON, "1")), InvalidParameterValue),
+        ("jsonb_set", ((JSON, "[1]"), (TEXTS, ["x"]), (JSON, "1")), InvalidTextRepresentation),
+        ("jsonb_set", ((JSON, "{}"), (TEXTS, [None]), (JSON, "1")), NullValueNotAllowed),
+        ("jsonb_insert", ((JSON, '{"a":1}'), (TEXTS, ["a"]), (JSON, "1")), InvalidParameterValue),
+        ("-", ((JSON, "5"), (TEXT, "a")), InvalidParameterValue),
+        ("-", ((JSON, '{"a":1}'), (INT, 1)), InvalidParameterValue),
+        ("-", ((JSON, "5"), (INT, 1)), InvalidParameterValue),
+        ("#-", ((JSON, "5"), (TEXTS, ["a"])), InvalidParameterValue),
+        ("jsonb_array_length", ((JSON, "{}"),), InvalidParameterValue),
+        ("jsonb_array_length", ((JSON, "5"),), InvalidParameterValue),
+        ("jsonb_array_elements", ((JSON, "{}"),), InvalidParameterValue),
+        ("jsonb_each", ((JSON, "[]"),), InvalidParameterValue),
+        ("jsonb_object_keys", ((JSON, "[]"),), InvalidParameterValue),
+        ("jsonb_build_object", ((TEXT, "a"),), InvalidParameterValue),
+        ("jsonb_build_object", ((TEXT, None), (INT, 1)), InvalidParameterValue),
+        ("jsonb_build_object", ((JSON, "{}"), (INT, 1)), InvalidParameterValue),
+        ("jsonb_object", ((TEXTS, ["a"]),), ArraySubscriptError),
+        ("jsonb_object", ((TEXTS, ["a", "b"]), (TEXTS, ["c"])), ArraySubscriptError),
+        ("jsonb_object", ((TEXTS, [None, "b"]),), NullValueNotAllowed),
+        ("jsonb_object", ((array(TEXTS), [["a"]]),), ArraySubscriptError),
+    ],
+)
+def test_wrong_arguments_are_refused(
+    name: str, arguments: tuple[tuple[Type, Any], ...], error: type[QueryError]
+) -> None:
     with pytest.raises(error):
         call(name, *arguments)
 
 
-@pytest.mark.parametrize(("type_", "value", "expected"), [
-    (INT, 5, "5"), (NUMERIC, Decimal("1.50"), "1.50"),
-    (decimal(5, 2), Decimal("1.50"), "1.50"), (NUMERIC, Decimal("1E+3"), "1000"),
-    (DOUBLE, 1e20, "100000000000000000000"),
-    (DOUBLE, float("nan"), '"NaN"'), (DOUBLE, float("-inf"), '"-Infinity"'), (REAL, 0.10000000149011612, "0.1"),
-    (BOOL, True, "true"),
-    (TEXT, 'a"b', '"a\\"b"'), (DATE, date(2020, 1, 2), '"2020-01-02"'), (TIME, time(10), '"10:00:00"'),
-    (TIMESTAMP, datetime(2020, 1, 2, 10, 0, 0, 500_000), '"2020-01-02T10:00:00.5"'),
-    (TIMESTAMPTZ, datetime(2020, 1, 2, 10, tzinfo=UTC), '"2020-01-02T10:00:00+00:00"'),
-    (INTERVAL, Interval(0, 1), '"1 day"'),
-    (BYTES, b"\0\xff", '"\\\\x00ff"'), (array(INT), [1, None], "[1, null]"),
-    (array(array(INT)), [[1], [2]], "[[1], [2]]"),
-    (JSON, '{"b": [1]}', '{"b": [1]}'), (JSON, "null", "null"),
-])
+@pytest.mark.parametrize(
+    ("type_", "value", "expected"),
+    [
+        (INT, 5, "5"),
+        (NUMERIC, Decimal("1.50"), "1.50"),
+        (decimal(5, 2), Decimal("1.50"), "1.50"),
+        (NUMERIC, Decimal("1E+3"), "1000"),
+        (DOUBLE, 1e20, "100000000000000000000"),
+        (DOUBLE, float("nan"), '"NaN"'),
+        (DOUBLE, float("-inf"), '"-Infinity"'),
+        (REAL, 0.10000000149011612, "0.1"),
+        (BOOL, True, "true"),
+        (TEXT, 'a"b', '"a\\"b"'),
+        (DATE, date(2020, 1, 2), '"2020-01-02"'),
+        (TIME, time(10), '"10:00:00"'),
+        (TIMESTAMP, datetime(2020, 1, 2, 10, 0, 0, 500_000), '"2020-01-02T10:00:00.5"'),
+        (TIMESTAMPTZ, datetime(2020, 1, 2, 10, tzinfo=UTC), '"2020-01-02T10:00:00+00:00"'),
+        (INTERVAL, Interval(0, 1), '"1 day"'),
+        (BYTES, b"\0\xff", '"\\\\x00ff"'),
+        (array(INT), [1, None], "[1, null]"),
+        (array(array(INT)), [[1], [2]], "[[1], [2]]"),
+        (JSON, '{"b": [1]}', '{"b": [1]}'),
+        (JSON, "null", "null"),
+    ],
+)
 def test_to_jsonb_converts_each_type(type_: Type, value: Any, expected: str) -> None:
     assert shown(call("to_jsonb", (type_, value))) == shown(call("to_json", (type_, value))) == expected
     assert shown(call("jsonb_build_array", (type_, value))) == f"[{expected}]"
@@ -224,16 +307,29 @@ def test_strip_nulls_length_and_typeof_give_postgresqls_values() -> None:
     document = (JSON, '{"a":null,"b":[null,{"c":null}]}')
     assert shown(call("jsonb_strip_nulls", document)) == '{"b": [null, {}]}'
     assert call("jsonb_pretty", (JSON, '{"a":[1,{}],"b":[]}')) == (
-        '{\n    "a": [\n        1,\n        {\n        }\n    ],\n    "b": [\n    ]\n}')
+        '{\n    "a": [\n        1,\n        {\n        }\n    ],\n    "b": [\n    ]\n}'
+    )
     assert call("jsonb_array_length", (JSON, "[1,2,[3]]")) == 3
     assert [call("json_typeof", (JSON, text)) for text in ("{}", "[]", '"a"', "1.5", "true")] == [
-        "object", "array", "string", "number", "boolean"]
+        "object",
+        "array",
+        "string",
+        "number",
+        "boolean",
+    ]
 
 
-@pytest.mark.parametrize(("text", "kinds"), [("123", {"value", "scalar"}), ('"abc"', {"value", "scalar"}),
-                                             ('{"a": "b"}', {"value", "object"}),
-                                             ("[1,2]", {"value", "array"}), ("abc", set()),
-                                             ("null", {"value", "scalar"})])
+@pytest.mark.parametrize(
+    ("text", "kinds"),
+    [
+        ("123", {"value", "scalar"}),
+        ('"abc"', {"value", "scalar"}),
+        ('{"a": "b"}', {"value", "object"}),
+        ("[1,2]", {"value", "array"}),
+        ("abc", set()),
+        ("null", {"value", "scalar"}),
+    ],
+)
 def test_is_json_tells_the_kind_of_a_text(text: str, kinds: set[str]) -> None:
     found = {kind for kind in ("value", "scalar", "object", "array") if call(f"is json {kind}", (TEXT, text))}
     assert found == kinds and call("is json", (TEXT, text)) is bool(kinds)
@@ -242,19 +338,29 @@ def test_is_json_tells_the_kind_of_a_text(text: str, kinds: set[str]) -> None:
 
 
 def test_elements_and_pairs_become_rows() -> None:
-    assert [shown(row) for row in call("jsonb_array_elements", (JSON, '[1,true, [2,null], null]'))] == [
-        "1", "true", "[2, null]", "null"]
+    assert [shown(row) for row in call("jsonb_array_elements", (JSON, "[1,true, [2,null], null]"))] == [
+        "1",
+        "true",
+        "[2, null]",
+        "null",
+    ]
     assert call("jsonb_array_elements_text", (JSON, '["foo", null, 1.0, [1]]')) == ["foo", None, "1.0", "[1]"]
     assert call("jsonb_each", (JSON, '{"bb":null,"a":"foo"}')) == [("a", "foo"), ("bb", JSON_NULL)]
     assert call("json_each_text", (JSON, '{"a":"foo", "b":{"c":1}, "d":null}')) == [
-        ("a", "foo"), ("b", '{"c": 1}'), ("d", None)]
+        ("a", "foo"),
+        ("b", '{"c": 1}'),
+        ("d", None),
+    ]
     assert call("jsonb_object_keys", (JSON, '{"bb":1,"a":2}')) == ["a", "bb"]
     assert registry.resolve("jsonb_each_text", (JSON,)).overload.columns == (("key", TEXT), ("value", TEXT))
 
 
 TEXT_OF_JSON = st.text(st.characters(exclude_characters="\0", exclude_categories=["Cs"]), max_size=3)
-DOCUMENTS = st.recursive(st.none() | st.booleans() | st.integers() | TEXT_OF_JSON, lambda inner: st.lists(
-    inner, max_size=3) | st.dictionaries(TEXT_OF_JSON, inner, max_size=3), max_leaves=8)
+DOCUMENTS = st.recursive(
+    st.none() | st.booleans() | st.integers() | TEXT_OF_JSON,
+    lambda inner: st.lists(inner, max_size=3) | st.dictionaries(TEXT_OF_JSON, inner, max_size=3),
+    max_leaves=8,
+)
 
 
 @given(DOCUMENTS)
@@ -273,21 +379,26 @@ def test_a_document_contains_itself_and_its_parts(value: Any) -> None:
         for index in range(len(value)):
             assert shown(call("->", (JSON, text), (INT, index))) == write_json(value[index])
             without = write_json(call("-", (JSON, text), (INT, index)))
-            assert call("jsonb_insert", (JSON, without), (TEXTS, [str(index)]),
-                        (JSON, json.dumps(value[index]))) == value
+            assert (
+                call("jsonb_insert", (JSON, without), (TEXTS, [str(index)]), (JSON, json.dumps(value[index]))) == value
+            )
 
 
 def test_arguments_are_not_changed() -> None:
     document = {"a": {"b": [1]}}
-    for name, types, arguments in (("jsonb_set", (JSON, TEXTS, JSON), (document, ["a", "b", "0"], 2)),
-                                   ("jsonb_insert", (JSON, TEXTS, JSON), (document, ["a", "b", "0"], 2)),
-                                   ("#-", (JSON, TEXTS), (document, ["a", "b"])), ("-", (JSON, TEXT), (document, "a")),
-                                   ("||", (JSON, JSON), (document, {"c": 1}))):
+    for name, types, arguments in (
+        ("jsonb_set", (JSON, TEXTS, JSON), (document, ["a", "b", "0"], 2)),
+        ("jsonb_insert", (JSON, TEXTS, JSON), (document, ["a", "b", "0"], 2)),
+        ("#-", (JSON, TEXTS), (document, ["a", "b"])),
+        ("-", (JSON, TEXT), (document, "a")),
+        ("||", (JSON, JSON), (document, {"c": 1})),
+    ):
         registry.resolve(name, types).overload.python(*arguments)
     assert document == {"a": {"b": [1]}}
 
 
 def test_numbers_stay_exact() -> None:
     assert call("->>", (JSON, '{"a": 12345678901234567890.12345678901234567890}'), (TEXT, "a")) == (
-        "12345678901234567890.12345678901234567890")
+        "12345678901234567890.12345678901234567890"
+    )
     assert call("to_jsonb", (BIGINT, 2**63 - 1)) == 2**63 - 1

@@ -1,4 +1,5 @@
 """Paths of SQL/JSON: what PostgreSQL 15 finds."""
+
 from __future__ import annotations
 
 import json
@@ -19,36 +20,59 @@ def sql() -> Iterator[SqlSession]:
         yield session
 
 
-@pytest.mark.parametrize(("document", "path", "expected"), [
-    ('{"a": [1, 2, {"b": 3}], "c": "x"}', "$.a[*]", [1, 2, {"b": 3}]),
-    ('{"a": [1, 2, {"b": 3}], "c": "x"}', "$.a[*] ? (@ > 1)", [2]),
-    ('{"a": [1, 2, 3, 4]}', "$.a[1 to last]", [2, 3, 4]), ('{"a": [1, 2, 3, 4]}', "$.a[last - 1, 0]", [3, 1]),
-    ('[1, "a", null, true, {"x": 1}, [2]]', "$[*].type()",
-     ["number", "string", "null", "boolean", "object", "array"]),
-    ("[1, [2, 3]]", "$[*].size()", [1, 2]), ('["3.25"]', "$[*].double()", [3.25]),
-    ("[1.5, -2.5]", "$.floor()", [1, -3]),
-    ('{"a": {"b": [1]}}', "$.**", [{"a": {"b": [1]}}, {"b": [1]}, [1], 1]), ('{"a": {"b": 1}}', "$.**{1 to last}",
-                                                                             [{"b": 1}, 1]),
-    ('["abc", "x"]', '$[*] ? (@ starts with "ab")', ["abc"]), ('["abc", "ABD"]', '$[*] ? (@ like_regex "^ab" flag "i")',
-                                                              ["abc", "ABD"]),
-    ('{"a": 2, "b": 3}', "$.a + $.b * 2", [8]), ('{"a": 2}', "2 - 3 - $.a", [-3]), ('{"a b": 1}', '$."a b"', [1]),
-    ('[{"x": 1, "y": 2}, {"x": 3}]', "$[*] ? (exists(@.y)).x", [1]), ('[{"a": 1}, {"a": 2}]', "$.a", [1, 2]),
-    ("5", "$[0]", [5]), ('{"a": 1}', "lax $.b.c", []), ("[1, 2]", "$[*] > 1", [True]),
-    ('{"a": 1}', '$.a == "1"', [None]),
-    ('{"a": null}', "$.a == null", [True]), ('{"a": 1}', '($.a == "x") is unknown', [True]),
-    ('{"a": [1, 5]}', "$.a[*] ? (@ >= $least /* and */ && !(@ > 7))", [5]),
-])
+@pytest.mark.parametrize(
+    ("document", "path", "expected"),
+    [
+        ('{"a": [1, 2, {"b": 3}], "c": "x"}', "$.a[*]", [1, 2, {"b": 3}]),
+        ('{"a": [1, 2, {"b": 3}], "c": "x"}', "$.a[*] ? (@ > 1)", [2]),
+        ('{"a": [1, 2, 3, 4]}', "$.a[1 to last]", [2, 3, 4]),
+        ('{"a": [1, 2, 3, 4]}', "$.a[last - 1, 0]", [3, 1]),
+        (
+            '[1, "a", null, true, {"x": 1}, [2]]',
+            "$[*].type()",
+            ["number", "string", "null", "boolean", "object", "array"],
+        ),
+        ("[1, [2, 3]]", "$[*].size()", [1, 2]),
+        ('["3.25"]', "$[*].double()", [3.25]),
+        ("[1.5, -2.5]", "$.floor()", [1, -3]),
+        ('{"a": {"b": [1]}}', "$.**", [{"a": {"b": [1]}}, {"b": [1]}, [1], 1]),
+        ('{"a": {"b": 1}}', "$.**{1 to last}", [{"b": 1}, 1]),
+        ('["abc", "x"]', '$[*] ? (@ starts with "ab")', ["abc"]),
+        ('["abc", "ABD"]', '$[*] ? (@ like_regex "^ab" flag "i")', ["abc", "ABD"]),
+        ('{"a": 2, "b": 3}', "$.a + $.b * 2", [8]),
+        ('{"a": 2}', "2 - 3 - $.a", [-3]),
+        ('{"a b": 1}', '$."a b"', [1]),
+        ('[{"x": 1, "y": 2}, {"x": 3}]', "$[*] ? (exists(@.y)).x", [1]),
+        ('[{"a": 1}, {"a": 2}]', "$.a", [1, 2]),
+        ("5", "$[0]", [5]),
+        ('{"a": 1}', "lax $.b.c", []),
+        ("[1, 2]", "$[*] > 1", [True]),
+        ('{"a": 1}', '$.a == "1"', [None]),
+        ('{"a": null}', "$.a == null", [True]),
+        ('{"a": 1}', '($.a == "x") is unknown', [True]),
+        ('{"a": [1, 5]}', "$.a[*] ? (@ >= $least /* and */ && !(@ > 7))", [5]),
+    ],
+)
 def test_each_path_finds_postgresqls_values(sql: SqlSession, document: str, path: str, expected: list[Any]) -> None:
     found = sql.execute("SELECT jsonb_path_query_array($1::jsonb, $2, '{\"least\": 2}')", [document, path]).scalar()
     assert json.loads(json.dumps(found, default=float)) == expected
 
 
-@pytest.mark.parametrize(("document", "path", "error"), [
-    ('{"a": 1}', "strict $.b", e.JsonMemberNotFound), ('{"a": 1}', "strict $[0]", e.JsonArrayNotFound),
-    ("[1]", "strict $[5]", e.InvalidJsonSubscript), ('{"a": "x"}', "$.a + 1", e.JsonPathFailure),
-    ('["x"]', "$.abs()", e.NonNumericJsonItem), ("1", "$ / 0", e.DivisionByZero), ("1", "$.", e.SyntaxFailure),
-    ("1", "$ ? (@ = 1)", e.SyntaxFailure), ("1", "$x", e.UndefinedObject), ("1", "(" * 500, e.StatementTooComplex),
-])
+@pytest.mark.parametrize(
+    ("document", "path", "error"),
+    [
+        ('{"a": 1}', "strict $.b", e.JsonMemberNotFound),
+        ('{"a": 1}', "strict $[0]", e.JsonArrayNotFound),
+        ("[1]", "strict $[5]", e.InvalidJsonSubscript),
+        ('{"a": "x"}', "$.a + 1", e.JsonPathFailure),
+        ('["x"]', "$.abs()", e.NonNumericJsonItem),
+        ("1", "$ / 0", e.DivisionByZero),
+        ("1", "$.", e.SyntaxFailure),
+        ("1", "$ ? (@ = 1)", e.SyntaxFailure),
+        ("1", "$x", e.UndefinedObject),
+        ("1", "(" * 500, e.StatementTooComplex),
+    ],
+)
 def test_wrong_paths_raise_their_errors(sql: SqlSession, document: str, path: str, error: type[e.QueryError]) -> None:
     with pytest.raises(error):
         sql.execute("SELECT jsonb_path_query($1::jsonb, $2)", [document, path]).fetchall()
@@ -61,9 +85,11 @@ def test_a_path_that_finds_too_much_is_refused(sql: SqlSession, monkeypatch: pyt
 
 
 def test_path_functions_and_operators_give_postgresqls_answers(sql: SqlSession) -> None:
-    assert sql.execute("""SELECT j @? '$.a[*] ? (@ > 1)', j @@ '$.a[*] > 5', j @? 'strict $.b', j @@ '$.a',
+    assert (
+        sql.execute("""SELECT j @? '$.a[*] ? (@ > 1)', j @@ '$.a[*] > 5', j @? 'strict $.b', j @@ '$.a',
         jsonb_path_first, jsonb_path_exists(j, '$.b'), jsonb_path_match(j, 'exists($.a)')
-        FROM (VALUES ('{"a": [1, 2]}'::jsonb)) v(j), jsonb_path_query_first(j, '$.a[1]') AS jsonb_path_first"""
-                       ).fetchall() == [(True, False, None, None, 2, False, True)]
+        FROM (VALUES ('{"a": [1, 2]}'::jsonb)) v(j), jsonb_path_query_first(j, '$.a[1]') AS jsonb_path_first""").fetchall()
+        == [(True, False, None, None, 2, False, True)]
+    )
     assert sql.execute("SELECT * FROM jsonb_path_query('[1, null]', '$[*]')").fetchall()[0] == (1,)
     assert sql.execute("SELECT count(*) FROM jsonb_path_query('[1]', 'strict $.a', '{}', true)").scalar() == 0

@@ -1,4 +1,5 @@
 """Functions that yield rows: values are those PostgreSQL 15 gives."""
+
 from __future__ import annotations
 
 from datetime import UTC, datetime
@@ -35,9 +36,17 @@ def rows(name: str, *arguments: tuple[Type, Any]) -> list[Any]:
     return list(resolved.overload.python(*(value for _, value in arguments)))
 
 
-@pytest.mark.parametrize(("bounds", "expected"), [
-    ((2, 4), [2, 3, 4]), ((5, 1, -2), [5, 3, 1]), ((4, 3), []), ((1, 4, 2), [1, 3]), ((3, 3), [3]),
-    ((2**31 - 2, 2**31 - 1), [2**31 - 2, 2**31 - 1])])
+@pytest.mark.parametrize(
+    ("bounds", "expected"),
+    [
+        ((2, 4), [2, 3, 4]),
+        ((5, 1, -2), [5, 3, 1]),
+        ((4, 3), []),
+        ((1, 4, 2), [1, 3]),
+        ((3, 3), [3]),
+        ((2**31 - 2, 2**31 - 1), [2**31 - 2, 2**31 - 1]),
+    ],
+)
 def test_generate_series_counts_integers(bounds: tuple[int, ...], expected: list[int]) -> None:
     for type_ in (INT, BIGINT):
         assert rows("generate_series", *((type_, bound) for bound in bounds)) == expected
@@ -56,10 +65,14 @@ def moments(start: datetime, stop: datetime, step: Interval) -> list[datetime]:
 
 def test_generate_series_steps_through_moments() -> None:
     # each step goes from the one before
-    assert [(moment.month, moment.day) for moment in moments(datetime(2020, 1, 31), datetime(2020, 4, 30), Interval(1))
-            ] == [(1, 31), (2, 29), (3, 29), (4, 29)]
+    assert [
+        (moment.month, moment.day) for moment in moments(datetime(2020, 1, 31), datetime(2020, 4, 30), Interval(1))
+    ] == [(1, 31), (2, 29), (3, 29), (4, 29)]
     assert moments(datetime(2020, 1, 2), datetime(2020, 1, 1), Interval(0, 0, -43_200_000_000)) == [
-        datetime(2020, 1, 2), datetime(2020, 1, 1, 12), datetime(2020, 1, 1)]
+        datetime(2020, 1, 2),
+        datetime(2020, 1, 1, 12),
+        datetime(2020, 1, 1),
+    ]
     assert registry.resolve("generate_series", (DATE, DATE, INTERVAL)).result == TIMESTAMPTZ
 
 
@@ -67,7 +80,10 @@ def test_a_series_of_days_follows_the_session_zone() -> None:
     start, stop = datetime(2024, 3, 9, 5, tzinfo=UTC), datetime(2024, 3, 11, 5, tzinfo=UTC)
     with context.use(context.StatementContext(timezone="America/New_York")):
         assert rows("generate_series", (TIMESTAMPTZ, start), (TIMESTAMPTZ, stop), (INTERVAL, Interval(0, 1))) == [
-            start, datetime(2024, 3, 10, 5, tzinfo=UTC), datetime(2024, 3, 11, 4, tzinfo=UTC)]
+            start,
+            datetime(2024, 3, 10, 5, tzinfo=UTC),
+            datetime(2024, 3, 11, 4, tzinfo=UTC),
+        ]
 
 
 def test_the_last_moment_ends_a_series() -> None:
@@ -75,9 +91,14 @@ def test_the_last_moment_ends_a_series() -> None:
     assert moments(last, last, Interval(0, 0, 3_600_000_000)) == [last]
 
 
-@pytest.mark.parametrize("arguments", [
-    ((INT, 1), (INT, 2), (INT, 0)), ((NUMERIC, Decimal(1)), (NUMERIC, Decimal(2)), (NUMERIC, Decimal(0))),
-    ((TIMESTAMP, datetime(2020, 1, 1)), (TIMESTAMP, datetime(2020, 1, 2)), (INTERVAL, Interval(1, -30)))])
+@pytest.mark.parametrize(
+    "arguments",
+    [
+        ((INT, 1), (INT, 2), (INT, 0)),
+        ((NUMERIC, Decimal(1)), (NUMERIC, Decimal(2)), (NUMERIC, Decimal(0))),
+        ((TIMESTAMP, datetime(2020, 1, 1)), (TIMESTAMP, datetime(2020, 1, 2)), (INTERVAL, Interval(1, -30))),
+    ],
+)
 def test_a_step_of_zero_is_refused(arguments: tuple[tuple[Type, Any], ...]) -> None:
     with pytest.raises(InvalidParameterValue):
         rows("generate_series", *arguments)

@@ -1,4 +1,5 @@
 """A regular expression that backtracks without end is stopped: by its limit, the statement's deadline, or cancel."""
+
 from __future__ import annotations
 
 import threading

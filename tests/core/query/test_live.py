@@ -1,5 +1,6 @@
 """Live queries and change streams: the first result and what was pushed since are the query run anew; each commit once
 and in order, whatever the subscriber does."""
+
 from __future__ import annotations
 
 import asyncio
@@ -80,8 +81,10 @@ def test_first_result_and_steps_are_the_query_run_anew(kept: phantomdb.Database,
         number, value = choose.randrange(5), choose.choice([None, 1, 2, 3, 4])
         match choose.randrange(8):
             case 0 | 1:
-                db.sql("INSERT INTO item VALUES (?, ?, ?) ON CONFLICT (id) DO UPDATE SET a = excluded.a",
-                       (number, value, choose.choice("xyz")))
+                db.sql(
+                    "INSERT INTO item VALUES (?, ?, ?) ON CONFLICT (id) DO UPDATE SET a = excluded.a",
+                    (number, value, choose.choice("xyz")),
+                )
             case 2 | 3:
                 db.sql("INSERT INTO part VALUES (?, ?, ?) ON CONFLICT DO NOTHING", (choose.randrange(9), number, value))
             case 4:
@@ -96,7 +99,7 @@ def test_first_result_and_steps_are_the_query_run_anew(kept: phantomdb.Database,
     for step in range(60):
         with kept.transaction() as txn:
             for _ in range(choose.randrange(1, 4)):
-                with contextlib.suppress(UniqueViolation):       # the statement is undone, the transaction goes on
+                with contextlib.suppress(UniqueViolation):  # the statement is undone, the transaction goes on
                     change(txn)
         if step == 30:
             kept.sql("ALTER TABLE item DROP COLUMN b, ADD COLUMN b text DEFAULT 'x'")
@@ -116,7 +119,7 @@ def test_applied_steps_turn_the_old_rows_into_the_new(before: list[int], after: 
     steps = difference(old, new, lambda a, b: a == b)
     assert applied(list(old.values()), steps) == list(new.values())
     if not changed and len(before) == len(after) and before[1:] + before[:1] == after:
-        assert len(steps) <= 1                           # one row moved, not all others
+        assert len(steps) <= 1  # one row moved, not all others
 
 
 def test_a_commit_reruns_only_the_queries_that_it_concerns(kept: phantomdb.Database) -> None:
@@ -137,7 +140,7 @@ def test_a_commit_reruns_only_the_queries_that_it_concerns(kept: phantomdb.Datab
         woken.clear()
         return found
 
-    kept.sql("UPDATE item SET a = 52 WHERE id = 7")      # leaves [0, 5] alone, was in none, comes to [50, 55]
+    kept.sql("UPDATE item SET a = 52 WHERE id = 7")  # leaves [0, 5] alone, was in none, comes to [50, 55]
     kept.sql("INSERT INTO part VALUES (1, 9, 9)")
     assert last.next(30) is not None
     assert concerned() == {7, 105}
@@ -146,14 +149,19 @@ def test_a_commit_reruns_only_the_queries_that_it_concerns(kept: phantomdb.Datab
     assert concerned() == {110}
 
 
-ACTIONS = st.lists(st.tuples(st.sampled_from(["write", "take", "take", "open", "close", "define"]), st.integers(0, 5),
-                             st.integers(0, 3)), max_size=25)
+ACTIONS = st.lists(
+    st.tuples(
+        st.sampled_from(["write", "take", "take", "open", "close", "define"]), st.integers(0, 5), st.integers(0, 3)
+    ),
+    max_size=25,
+)
 
 
 @settings(max_examples=60, suppress_health_check=[HealthCheck.function_scoped_fixture], deadline=None)
 @given(ACTIONS)
-def test_all_subscribers_of_one_query_end_with_its_rows(kept: phantomdb.Database,
-                                                        actions: list[tuple[str, int, int]]) -> None:
+def test_all_subscribers_of_one_query_end_with_its_rows(
+    kept: phantomdb.Database, actions: list[tuple[str, int, int]]
+) -> None:
     """However slow each is, and whoever comes and goes, each has what the query gives in the end."""
     text = "SELECT id, a FROM item WHERE a > ? ORDER BY a, id"
     kept.sql("DELETE FROM item")
@@ -167,8 +175,9 @@ def test_all_subscribers_of_one_query_end_with_its_rows(kept: phantomdb.Database
         queries = list(shown)
         match action:
             case "write":
-                kept.sql("INSERT INTO item VALUES (?, ?, '') ON CONFLICT (id) DO UPDATE SET a = excluded.a",
-                         (number, value))
+                kept.sql(
+                    "INSERT INTO item VALUES (?, ?, '') ON CONFLICT (id) DO UPDATE SET a = excluded.a", (number, value)
+                )
             case "take":
                 take(queries[number % len(queries)])
             case "open":
@@ -191,7 +200,7 @@ def test_equal_queries_run_once(kept: phantomdb.Database, monkeypatch: pytest.Mo
     run = LiveResult._run
     monkeypatch.setattr(LiveResult, "_run", lambda result: runs.append(result) or run(result))
     text = "SELECT id, a FROM item WHERE a > ? ORDER BY id"
-    kept.sql(text, (1,))                                     # one that has run by itself is as good
+    kept.sql(text, (1,))  # one that has run by itself is as good
     equal = [kept.live(text, (1,)) for _ in range(20)]
     assert len({id(query._take()) for query in equal}) == len(runs) == 1
     for number in range(3):
@@ -211,7 +220,7 @@ def test_equal_queries_run_once(kept: phantomdb.Database, monkeypatch: pytest.Mo
         query._take()
     assert len(runs) == len(others)
     kept.sql("DROP TABLE item")
-    for query in equal[1:]:                                  # an error is everybody's
+    for query in equal[1:]:  # an error is everybody's
         with pytest.raises(UndefinedTable):
             query.next(30)
         assert query.is_closed
@@ -229,15 +238,20 @@ def test_dependencies_name_tables_and_keys(kept: phantomdb.Database) -> None:
         shown = []
         for table, columns, values, condition in dependencies_of(bound.statement, parameters):
             stored = session.session.catalog.table(table)
-            shown.append((stored.name, [stored.column_by_id(one).name for one in columns], values,
-                          condition is not None))
+            shown.append(
+                (stored.name, [stored.column_by_id(one).name for one in columns], values, condition is not None)
+            )
         return shown
 
     assert found("SELECT * FROM item WHERE id = $1 AND a > 1", 7) == [("item", ["id"], (7,), True)]
     assert found("SELECT * FROM item i JOIN part p ON p.item = i.id WHERE i.id = 7 AND p.n = $1", 2) == [
-        ("item", ["id"], (7,), False), ("part", ["item", "n"], (7, 2), False)]
+        ("item", ["id"], (7,), False),
+        ("part", ["item", "n"], (7, 2), False),
+    ]
     assert found("SELECT (SELECT count(*) FROM part WHERE item = i.id) FROM item i WHERE i.id = 7") == [
-        ("item", ["id"], (7,), False), ("part", ["item"], (7,), False)]
+        ("item", ["id"], (7,), False),
+        ("part", ["item"], (7,), False),
+    ]
     assert found("SELECT * FROM (SELECT * FROM item LIMIT 1) AS one WHERE id = 7") == [("item", [], (), False)]
     assert found("SELECT * FROM item WHERE a > random()") == [("item", [], (), False)]
 
@@ -307,6 +321,7 @@ def test_closing_ends_those_who_wait(kept: phantomdb.Database) -> None:
 
 def test_collecting_a_subscription_does_not_deadlock(kept: phantomdb.Database) -> None:
     """It may be collected, and so closed, while its thread has the locks."""
+
     def forgotten() -> Iterator[Any]:
         with kept.live("SELECT * FROM item") as query, kept.changes() as stream:
             yield query._take()
@@ -343,6 +358,7 @@ def test_a_live_query_can_be_followed_by_asyncio(kept: phantomdb.Database) -> No
 
 def test_many_subscriptions_share_one_event_loop(kept: phantomdb.Database) -> None:
     """A few threads read for all; an error reaches each."""
+
     async def follow(number: int, readers: aio.Readers) -> int:
         seen = -1
         with pytest.raises(UndefinedTable):
@@ -371,8 +387,9 @@ def nothing_is_left() -> Iterator[None]:
     until(lambda: all(thread.name != "phantomdb-live" for thread in threading.enumerate()))
 
 
-def test_subscribing_while_the_thread_ends_starts_only_one(kept: phantomdb.Database,
-                                                           monkeypatch: pytest.MonkeyPatch) -> None:
+def test_subscribing_while_the_thread_ends_starts_only_one(
+    kept: phantomdb.Database, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """A second thread would read the feed beside the new one, and hand out batches twice or out of order."""
     has_subscribers = live.ChangeHub._has_subscribers
     came: list[live.ChangeStream] = []
@@ -390,14 +407,13 @@ def test_subscribing_while_the_thread_ends_starts_only_one(kept: phantomdb.Datab
     others = threading.enumerate()
 
     def threads() -> list[threading.Thread]:
-        return [thread for thread in threading.enumerate()
-                if thread.name == "phantomdb-live" and thread not in others]
+        return [thread for thread in threading.enumerate() if thread.name == "phantomdb-live" and thread not in others]
 
     monkeypatch.setattr(live.ChangeHub, "_has_subscribers", then_somebody_comes)
     stream = kept.changes()
-    ending, = threads()
+    (ending,) = threads()
     stream.close()
-    kept.sql("INSERT INTO item VALUES (1, 1, 'x')")          # it wakes
+    kept.sql("INSERT INTO item VALUES (1, 1, 'x')")  # it wakes
     ending.join(120)
     with came[0], kept.changes():
         assert len(threads()) == 1

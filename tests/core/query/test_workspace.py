@@ -1,4 +1,5 @@
 """Work on more rows than memory is to hold."""
+
 from __future__ import annotations
 
 import os
@@ -29,7 +30,7 @@ def unpack(data: bytes) -> tuple[int, bytes]:
 def test_an_external_sort_equals_pythons(items: list[tuple[int, bytes]], memory_bytes: int, limit: int) -> None:
     """With runs of any length; equal ones stay in their order."""
     found = Workspace(memory_bytes).sort(items, lambda item: item[0], pack, unpack, limit)
-    assert list(found) == sorted(items, key=lambda item: item[0])[:limit or None]
+    assert list(found) == sorted(items, key=lambda item: item[0])[: limit or None]
 
 
 @given(st.lists(st.tuples(st.integers(0, 40), st.binary(max_size=90_000)), max_size=20))
@@ -56,8 +57,12 @@ def many(tmp_path: Path) -> Any:
     with phantomdb.open(tmp_path / "db", durability="none", query_memory_bytes=16 << 20) as db:
         many = db.collection("many")
         for start in range(0, 6000, 1000):
-            many.insert_many([{"_id": number, "place": number * 7919 % 6000, "text": f"{number:05}" * 1000}
-                              for number in range(start, start + 1000)])
+            many.insert_many(
+                [
+                    {"_id": number, "place": number * 7919 % 6000, "text": f"{number:05}" * 1000}
+                    for number in range(start, start + 1000)
+                ]
+            )
         yield many
 
 
@@ -65,8 +70,11 @@ def many(tmp_path: Path) -> Any:
 def test_documents_are_sorted_in_bounded_memory(many: Any, way: str) -> None:
     tracemalloc.start()
     try:
-        found = many.find().sort("place", -1) if way == "find" else many.aggregate(
-            [{"$set": {"more": 1}}, {"$sort": {"place": -1}}])
+        found = (
+            many.find().sort("place", -1)
+            if way == "find"
+            else many.aggregate([{"$set": {"more": 1}}, {"$sort": {"place": -1}}])
+        )
         assert [document["place"] for document in found if len(document["text"]) == 5000] == [*range(5999, -1, -1)]
         _, most = tracemalloc.get_traced_memory()
     finally:

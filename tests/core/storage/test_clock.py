@@ -1,4 +1,5 @@
 """What the engine makes of a machine's clock that was ahead and is put right."""
+
 from __future__ import annotations
 
 import datetime
@@ -21,8 +22,10 @@ def test_timestamps_grow_after_the_clock_is_put_back(monkeypatch: pytest.MonkeyP
         db.kv.put(b"price", b"new")
         real_ns = time.time_ns
         monkeypatch.setattr("phantomdb.core.storage.store.time.time_ns", lambda: real_ns() - 7200 * 10**9)
-        for call in (lambda: db.kv.snapshot(moment),
-                     lambda: db.sql(f"SELECT * FROM item AS OF SYSTEM TIME '{moment.isoformat()}'")):
+        for call in (
+            lambda: db.kv.snapshot(moment),
+            lambda: db.sql(f"SELECT * FROM item AS OF SYSTEM TIME '{moment.isoformat()}'"),
+        ):
             with pytest.raises(ClockWasAhead):
                 call()
         with db.kv.snapshot(before) as then:

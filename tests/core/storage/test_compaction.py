@@ -1,4 +1,5 @@
 """Flush and compaction against a plain model: no reader may notice, and nothing stays that no reader needs."""
+
 from __future__ import annotations
 
 import itertools
@@ -45,8 +46,11 @@ def place(row: Row) -> tuple[bytes, int]:
 
 
 def pointer(file_number: int, value_size: int, key: bytes) -> bytes:
-    return b"".join(number.to_bytes(8, "little") for number in (file_number, 32, value_size)) \
-        + len(key).to_bytes(4, "little") + bytes(4)
+    return (
+        b"".join(number.to_bytes(8, "little") for number in (file_number, 32, value_size))
+        + len(key).to_bytes(4, "little")
+        + bytes(4)
+    )
 
 
 @dataclass
@@ -64,16 +68,24 @@ def view(sources: list[Data], ts: int) -> dict[bytes, bytes]:
         if row[1] <= ts:
             newest.setdefault(row[0], row)
     hiding = [tombstone for source in sources for tombstone in source.tombstones if tombstone[2] <= ts]
-    return {key: row[3] for key, row in newest.items() if row[2] != DELETE
-            and not any(start <= key < stop and row[1] < at for start, stop, at in hiding)}
+    return {
+        key: row[3]
+        for key, row in newest.items()
+        if row[2] != DELETE and not any(start <= key < stop and row[1] < at for start, stop, at in hiding)
+    }
 
 
 def inside(key: bytes, ranges: list[tuple[bytes, bytes]]) -> bool:
     return any(smallest <= key <= largest for smallest, largest in ranges)
 
 
-def expected_rows(sources: list[Data], tombstones: list[Tombstone], snapshots: list[int], horizon: int,
-                  deeper: list[tuple[bytes, bytes]]) -> list[Row]:
+def expected_rows(
+    sources: list[Data],
+    tombstones: list[Tombstone],
+    snapshots: list[int],
+    horizon: int,
+    deeper: list[tuple[bytes, bytes]],
+) -> list[Row]:
     """The rule of retention.pyx, reader by reader."""
     floor = min([horizon, *snapshots])
     end = max((row[1] for source in sources for row in source.rows), default=0)
@@ -84,14 +96,21 @@ def expected_rows(sources: list[Data], tombstones: list[Tombstone], snapshots: l
     for key, group in itertools.groupby(everything, key=lambda row: row[0]):
         versions = list(group)
         over = [ts for start, stop, ts in tombstones if start <= key < stop]
-        needed = [row for i, row in enumerate(versions) if any(
-            row[1] <= ts and (i == 0 or versions[i - 1][1] > ts) and not any(row[1] < at <= ts for at in over)
-            for ts in readers)]
+        needed = [
+            row
+            for i, row in enumerate(versions)
+            if any(
+                row[1] <= ts and (i == 0 or versions[i - 1][1] > ts) and not any(row[1] < at <= ts for at in over)
+                for ts in readers
+            )
+        ]
         if not inside(key, deeper):
             while needed and needed[-1][2] == DELETE and needed[-1][1] <= horizon:
                 needed.pop()
-            staying = any(start <= key < stop and (ts > floor or any(
-                low < stop and high >= start for low, high in deeper)) for start, stop, ts in tombstones)
+            staying = any(
+                start <= key < stop and (ts > floor or any(low < stop and high >= start for low, high in deeper))
+                for start, stop, ts in tombstones
+            )
             if len(needed) == 1 and needed[0][1] <= floor and not staying:
                 needed = [(key, 0, *needed[0][2:])]
         kept += needed
@@ -120,8 +139,10 @@ class Shop:
         edges = [None, *(cut + b"\0" for cut in sorted(set(cuts))), None]
         run = []
         for start, stop in itertools.pairwise(edges):
-            rows = sorted((row for row in data.rows if (start is None or row[0] >= start)
-                           and (stop is None or row[0] < stop)), key=place)
+            rows = sorted(
+                (row for row in data.rows if (start is None or row[0] >= start) and (stop is None or row[0] < stop)),
+                key=place,
+            )
             tombstones = joined_tombstones(data.tombstones, start, stop)
             if rows or tombstones:
                 run.append(self.table(rows, tombstones))
@@ -135,8 +156,12 @@ class Shop:
         return TableHandle.create(self.tables, path, made)
 
     def write(self, sources: list[Any], **options: Any) -> CompactionResult:
-        defaults: dict[str, Any] = {"target_bytes": 1 << 30, "snapshots": [], "horizon": 0,
-                                    "next_number": lambda: next(self.numbers)}
+        defaults: dict[str, Any] = {
+            "target_bytes": 1 << 30,
+            "snapshots": [],
+            "horizon": 0,
+            "next_number": lambda: next(self.numbers),
+        }
         return write_tables(self.file_system, self.folder, sources, **(defaults | options))
 
     def read(self, result: CompactionResult) -> list[Data]:
@@ -157,7 +182,7 @@ def shop(tmp_path: Path) -> Iterator[Shop]:
 
 @pytest.fixture(scope="module")
 def shared_shop() -> Shop:
-    disk = MemoryFileSystem()            # thousands of small tables: too many to sync for real
+    disk = MemoryFileSystem()  # thousands of small tables: too many to sync for real
     disk.make_dir("/tables")
     return Shop("/tables", BridgedFileSystem(disk))
 
@@ -165,7 +190,7 @@ def shared_shop() -> Shop:
 def make_history(choose: random.Random, steps: int) -> list[Data]:
     """One history of writes, cut in time: newest source first, the last one is what lies deeper."""
     sources = [Data() for _ in range(choose.randint(2, 5))]
-    keys = KEYS[:choose.choice([2, 5, 16])]
+    keys = KEYS[: choose.choice([2, 5, 16])]
     ts = 0
     for step in range(steps):
         data = sources[-1 - step * len(sources) // steps]
@@ -173,13 +198,14 @@ def make_history(choose: random.Random, steps: int) -> list[Data]:
         if choose.random() < 0.15:
             start, stop = sorted(choose.sample(BOUNDS, 2))
             data.tombstones.append((start, stop, ts))
-            if choose.random() < 0.3:                # the same range once more
+            if choose.random() < 0.3:  # the same range once more
                 ts += 1
                 data.tombstones.append((start, stop, ts))
         for key in choose.sample(keys, choose.randint(0, 2)):
             kind = choose.choice([PUT, PUT, DELETE, POINTER])
-            value = {PUT: b"%s@%d" % (key, ts), DELETE: b"",
-                     POINTER: pointer(choose.randint(1, 3), 100 + ts, key)}[kind]
+            value = {PUT: b"%s@%d" % (key, ts), DELETE: b"", POINTER: pointer(choose.randint(1, 3), 100 + ts, key)}[
+                kind
+            ]
             data.rows.append((key, ts, kind, value))
     return sources
 
@@ -187,22 +213,31 @@ def make_history(choose: random.Random, steps: int) -> list[Data]:
 def make_plan(choose: random.Random, steps: int) -> dict[str, Any]:
     """A history, its readers, and in which shape the sources come."""
     history = make_history(choose, steps)
-    end = max([1, *(row[1] for data in history for row in data.rows),
-               *(ts for data in history for _, _, ts in data.tombstones)])
+    end = max(
+        [
+            1,
+            *(row[1] for data in history for row in data.rows),
+            *(ts for data in history for _, _, ts in data.tombstones),
+        ]
+    )
     if choose.random() < 0.5:
-        history[-1] = Data()                         # the sources are the bottom
-    return {"history": history, "horizon": choose.randint(0, end + 2),
-            "snapshots": sorted(choose.sample(range(1, end + 2), min(end, choose.choice([0, 1, 3])))),
-            "as_tables": [choose.random() < 0.5 for _ in history],
-            "input_cuts": choose.sample(KEYS, choose.choice([0, 1, 3])),
-            "deeper_tables": choose.randint(0, 3),
-            "target_bytes": choose.choice([1, 1, 1 << 30]),
-            "parts": sorted(choose.sample(BOUNDS[1:], choose.choice([0, 0, 1, 2])))}
+        history[-1] = Data()  # the sources are the bottom
+    return {
+        "history": history,
+        "horizon": choose.randint(0, end + 2),
+        "snapshots": sorted(choose.sample(range(1, end + 2), min(end, choose.choice([0, 1, 3])))),
+        "as_tables": [choose.random() < 0.5 for _ in history],
+        "input_cuts": choose.sample(KEYS, choose.choice([0, 1, 3])),
+        "deeper_tables": choose.randint(0, 3),
+        "target_bytes": choose.choice([1, 1, 1 << 30]),
+        "parts": sorted(choose.sample(BOUNDS[1:], choose.choice([0, 0, 1, 2]))),
+    }
 
 
 # Drawn from a seed: Hypothesis' own draws are mostly tiny, and it takes a dozen writes to make the rules meet.
-plans = st.builds(lambda seed, steps: make_plan(random.Random(seed), steps),
-                  st.integers(0, 1 << 32), st.integers(10, 60))
+plans = st.builds(
+    lambda seed, steps: make_plan(random.Random(seed), steps), st.integers(0, 1 << 32), st.integers(10, 60)
+)
 
 
 def deeper_ranges(data: Data, count: int) -> list[tuple[bytes, bytes]]:
@@ -214,26 +249,57 @@ def deeper_ranges(data: Data, count: int) -> list[tuple[bytes, bytes]]:
 
 @settings(max_examples=300)
 @given(plan=plans)
-@example(plan={"history": [Data([(b"a", 9, POINTER, pointer(1, 109, b"a"))], [(b"a", b"c", 7)]),
-                           Data([(b"b", 5, PUT, b"old")])],
-               "horizon": 8, "snapshots": [], "as_tables": [True, True], "input_cuts": [], "deeper_tables": 1,
-               "target_bytes": 1, "parts": [b"b"]})
+@example(
+    plan={
+        "history": [
+            Data([(b"a", 9, POINTER, pointer(1, 109, b"a"))], [(b"a", b"c", 7)]),
+            Data([(b"b", 5, PUT, b"old")]),
+        ],
+        "horizon": 8,
+        "snapshots": [],
+        "as_tables": [True, True],
+        "input_cuts": [],
+        "deeper_tables": 1,
+        "target_bytes": 1,
+        "parts": [b"b"],
+    }
+)
 def test_compaction_preserves_every_read_and_drops_all_else(shared_shop: Shop, plan: dict[str, Any]) -> None:
     shop = shared_shop
     *sources, deep = plan["history"]
     snapshots, horizon = plan["snapshots"], plan["horizon"]
-    deep = Data(deep.rows, [])           # its tombstones did their work; those of the sources are over it
+    deep = Data(deep.rows, [])  # its tombstones did their work; those of the sources are over it
     deeper = deeper_ranges(deep, plan["deeper_tables"])
-    inputs = [shop.run_of_tables(data, plan["input_cuts"]) if as_tables else shop.memtable(data)
-              for data, as_tables in zip(sources, plan["as_tables"], strict=False)]
+    inputs = [
+        shop.run_of_tables(data, plan["input_cuts"]) if as_tables else shop.memtable(data)
+        for data, as_tables in zip(sources, plan["as_tables"], strict=False)
+    ]
     edges = [None, *plan["parts"], None]
-    results = [shop.write(inputs, snapshots=snapshots, horizon=horizon, deeper=deeper, start=start, stop=stop,
-                          target_bytes=plan["target_bytes"]) for start, stop in itertools.pairwise(edges)]
+    results = [
+        shop.write(
+            inputs,
+            snapshots=snapshots,
+            horizon=horizon,
+            deeper=deeper,
+            start=start,
+            stop=stop,
+            target_bytes=plan["target_bytes"],
+        )
+        for start, stop in itertools.pairwise(edges)
+    ]
     made = [table for result in results for table in result.tables]
     outputs = [data for result in results for data in shop.read(result)]
 
-    end = max([horizon, *(row[1] for data in sources for row in data.rows),
-               *(ts for data in sources for _, _, ts in data.tombstones)]) + 1
+    end = (
+        max(
+            [
+                horizon,
+                *(row[1] for data in sources for row in data.rows),
+                *(ts for data in sources for _, _, ts in data.tombstones),
+            ]
+        )
+        + 1
+    )
     for ts in {*snapshots, *range(horizon, end + 1)}:
         assert view([*outputs, deep], ts) == view([*sources, deep], ts), ts
 
@@ -241,7 +307,7 @@ def test_compaction_preserves_every_read_and_drops_all_else(shared_shop: Shop, p
     kept = [row for data in outputs for row in data.rows]
     if not plan["parts"] or not tombstones:
         assert kept == expected_rows(sources, tombstones, snapshots, horizon, deeper)
-    else:                                # a part may know that its piece of a tombstone goes, and forget more times
+    else:  # a part may know that its piece of a tombstone goes, and forget more times
         expected = expected_rows(sources, tombstones, snapshots, horizon, deeper)
         assert [(row[0], row[3]) for row in kept] == [(row[0], row[3]) for row in expected]
     assert sum(result.entries_in for result in results) == sum(len(data.rows) for data in sources)
@@ -273,9 +339,11 @@ def test_compaction_preserves_every_read_and_drops_all_else(shared_shop: Shop, p
             referenced[number] = referenced.get(number, 0) + size
     total = {number: referenced.get(number, 0) + garbage.get(number, 0) for number in referenced | garbage}
     for number, size in total.items():
-        assert size == sum(16 + len(key) + 100 + ts for key, ts, kind, value
-                           in itertools.chain(*(data.rows for data in sources))
-                           if kind == POINTER and value[0] == number)
+        assert size == sum(
+            16 + len(key) + 100 + ts
+            for key, ts, kind, value in itertools.chain(*(data.rows for data in sources))
+            if kind == POINTER and value[0] == number
+        )
 
 
 def test_flush_of_nothing_makes_no_table(shop: Shop) -> None:
@@ -417,7 +485,7 @@ def test_cancel_wakes_a_sleeping_limiter(shop: Shop) -> None:
     memtable = shop.memtable(Data(rows))
     timer = threading.Timer(0.1, cancel.set)
     timer.start()
-    with pytest.raises(CompactionCancelled):         # at this rate it would take minutes
+    with pytest.raises(CompactionCancelled):  # at this rate it would take minutes
         shop.write([memtable], cancel=cancel, limiter=RateLimiter(1000), target_bytes=64 << 10, compress=False)
     timer.join()
     assert list(Path(shop.folder).iterdir()) == []
@@ -431,15 +499,15 @@ def test_the_rate_limiter_slows_writing(shop: Shop) -> None:
     began = time.monotonic()
     result = shop.write([shop.memtable(Data(rows))], limiter=limiter, compress=False)
     took = time.monotonic() - began
-    assert took > (result.bytes_written - (1 << 20)) / (4 << 20)      # 100 ms may be saved up
+    assert took > (result.bytes_written - (1 << 20)) / (4 << 20)  # 100 ms may be saved up
     began = time.monotonic()
     threads = [threading.Thread(target=limiter.take, args=(1 << 20,)) for _ in range(2)]
     for thread in threads:
         thread.start()
     for thread in threads:
         thread.join()
-    assert time.monotonic() - began > 0.35                            # shared: 2 MiB at 4 MiB a second
-    RateLimiter(0).take(1 << 40)                                      # no limit: it returns
+    assert time.monotonic() - began > 0.35  # shared: 2 MiB at 4 MiB a second
+    RateLimiter(0).take(1 << 40)  # no limit: it returns
 
 
 def test_relocation_moves_values_to_a_new_file(shop: Shop) -> None:
@@ -449,7 +517,7 @@ def test_relocation_moves_values_to_a_new_file(shop: Shop) -> None:
     for i, (key, value) in enumerate(values.items()):
         pointers[key] = old.append(key, value)
         if i % 10 == 9:
-            old.roll()                               # ten values in each of the files 1, 2, 3
+            old.roll()  # ten values in each of the files 1, 2, 3
     old.sync()
     numbers = {pointers[key][0] for key in values}
     assert len(numbers) == 3

@@ -1,4 +1,5 @@
 """A commit that is too large for the memory of those who follow changes."""
+
 from __future__ import annotations
 
 from pathlib import Path
@@ -12,9 +13,10 @@ from phantomdb.core.storage import feed
 ROWS = 5000
 
 
-@pytest.mark.parametrize("memtable_bytes", [16 << 20, 1 << 20])          # by the log; past it, as tables
-def test_a_commit_beyond_the_limit_ends_feeds_but_not_live_queries(tmp_path: Path, monkeypatch: pytest.MonkeyPatch,
-                                                                   memtable_bytes: int) -> None:
+@pytest.mark.parametrize("memtable_bytes", [16 << 20, 1 << 20])  # by the log; past it, as tables
+def test_a_commit_beyond_the_limit_ends_feeds_but_not_live_queries(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, memtable_bytes: int
+) -> None:
     monkeypatch.setattr(feed, "MOST_BATCH_BYTES", 300_000)
     with phantomdb.open(tmp_path / "db", memtable_bytes=memtable_bytes) as db:
         db.sql("CREATE TABLE item (id int PRIMARY KEY, name text)")

@@ -1,4 +1,5 @@
 """Ranges in which there is nothing any more are jumped over, and what comes there is seen."""
+
 from __future__ import annotations
 
 import threading
@@ -12,12 +13,13 @@ import phantomdb
 from phantomdb.core.database import Database
 from phantomdb.core.filesystems import MemoryFileSystem
 
-COUNT = 1000                         # several times what a reader passes before it asks for a gap
+COUNT = 1000  # several times what a reader passes before it asks for a gap
 
 
 def opened(**options: Any) -> Database:
-    return phantomdb.open("/db", file_system=MemoryFileSystem(), durability="none",
-                          **{"memtable_bytes": 256 << 10, **options})
+    return phantomdb.open(
+        "/db", file_system=MemoryFileSystem(), durability="none", **{"memtable_bytes": 256 << 10, **options}
+    )
 
 
 def key(number: int) -> bytes:
@@ -37,8 +39,9 @@ def test_what_is_put_into_a_gap_is_seen(reverse: bool) -> None:
 
         def between() -> list[bytes]:
             return [found for found, _ in db.kv.scan(b"0", b"b", reverse=reverse)]
+
         for number in (500, 10, 990, 0, 999):
-            for _ in range(3):                               # passes, learns, jumps
+            for _ in range(3):  # passes, learns, jumps
                 assert between() == [b"a"]
             db.kv.put(key(number), b"new")
             assert set(between()) == {key(number), b"a"}
@@ -97,6 +100,7 @@ def test_concurrent_workers_take_each_key_of_a_queue_once() -> None:
         def work() -> None:
             while (found := db.run(take)) is not None:
                 taken.append(found)
+
         workers = [threading.Thread(target=work) for _ in range(3)]
         for worker in workers:
             worker.start()
@@ -104,14 +108,19 @@ def test_concurrent_workers_take_each_key_of_a_queue_once() -> None:
             db.kv.put(key(number), b"late")
         for worker in workers:
             worker.join()
-        while (found := db.run(take)) is not None:           # that came when all had looked
+        while (found := db.run(take)) is not None:  # that came when all had looked
             taken.append(found)
         assert sorted(taken) == sorted([*(key(2 * number) for number in range(COUNT)), *map(key, range(1, 200, 2))])
 
 
-ACTIONS = st.lists(st.tuples(
-    st.sampled_from(("fill", "empty", "put", "first", "last", "middle", "flush", "begin", "commit")),
-    st.integers(0, 9), st.integers(0, 9)), max_size=40)
+ACTIONS = st.lists(
+    st.tuples(
+        st.sampled_from(("fill", "empty", "put", "first", "last", "middle", "flush", "begin", "commit")),
+        st.integers(0, 9),
+        st.integers(0, 9),
+    ),
+    max_size=40,
+)
 
 
 @settings(max_examples=60, deadline=None, suppress_health_check=[HealthCheck.too_slow])
@@ -133,7 +142,7 @@ def test_any_history_equals_a_dictionary(actions: list[tuple[str, int, int]], pa
                 space.put(key(low + second), b"%d" % step)
                 model[key(low + second)] = b"%d" % step
             elif action in ("first", "last"):
-                expected = sorted(model.items(), reverse=action == "last")[:1 + second]
+                expected = sorted(model.items(), reverse=action == "last")[: 1 + second]
                 assert list(space.scan(reverse=action == "last", limit=1 + second)) == expected
             elif action == "middle":
                 expected = [row for row in sorted(model.items()) if key(low) <= row[0] < key(high)]

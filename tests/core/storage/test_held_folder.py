@@ -1,4 +1,5 @@
 """An open database touches only the folder that it locked, and after close() none."""
+
 from __future__ import annotations
 
 import contextlib
@@ -22,7 +23,7 @@ def contents(folder: Path) -> dict[str, bytes]:
 
 
 def empty(folder: Path) -> None:
-    (folder / "LOCK").unlink()                               # first, or the log may grow meanwhile
+    (folder / "LOCK").unlink()  # first, or the log may grow meanwhile
     for file in folder.iterdir():
         file.unlink()
 
@@ -105,7 +106,7 @@ def test_close_leaves_no_file_open_and_old_readers_remove_none(tmp_path: Path) -
     db.checkpoint(tmp_path / "backup")
     unfinished = db.kv.scan()
     next(unfinished)
-    db.compact()                                             # the scan's tables are to be removed when it ends
+    db.compact()  # the scan's tables are to be removed when it ends
     db.close()
     assert open_files(folder) == []
     shutil.rmtree(folder)
@@ -118,8 +119,10 @@ def test_close_leaves_no_file_open_and_old_readers_remove_none(tmp_path: Path) -
 
 
 def test_open_waits_for_a_program_that_is_closing(tmp_path: Path) -> None:
-    program = ("import sys, time, phantomdb; db = phantomdb.open(sys.argv[1]); db.store.announce_close(); "
-               "print(flush=True); time.sleep(0.5); db.kv.put(b'a', b'1'); db.close()")
+    program = (
+        "import sys, time, phantomdb; db = phantomdb.open(sys.argv[1]); db.store.announce_close(); "
+        "print(flush=True); time.sleep(0.5); db.kv.put(b'a', b'1'); db.close()"
+    )
     with subprocess.Popen([sys.executable, "-c", program, tmp_path], stdout=subprocess.PIPE) as other:
         assert other.stdout is not None and other.stdout.readline()
         with phantomdb.open(tmp_path) as db:

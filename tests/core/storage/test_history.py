@@ -1,4 +1,5 @@
 """The past: snapshots of earlier moments, what may be forgotten, and the change feed."""
+
 from __future__ import annotations
 
 import os
@@ -25,7 +26,7 @@ Opener = Callable[..., phantomdb.Database]
 
 def test_as_of_takes_a_timestamp_a_moment_or_a_distance(opened: Opener) -> None:
     db = opened(retention_s=3600)
-    for _ in range(2):                                           # in the memtable, then in tables
+    for _ in range(2):  # in the memtable, then in tables
         timestamps = []
         moments = []
         for number in range(3):
@@ -36,8 +37,13 @@ def test_as_of_takes_a_timestamp_a_moment_or_a_distance(opened: Opener) -> None:
             time.sleep(0.02)
         for number in range(3):
             moment = moments[number]
-            for as_of in (timestamps[number], moment, moment.replace(tzinfo=None), moment.astimezone(None),
-                          moment_of(timestamps[number])):
+            for as_of in (
+                timestamps[number],
+                moment,
+                moment.replace(tzinfo=None),
+                moment.astimezone(None),
+                moment_of(timestamps[number]),
+            ):
                 with db.kv.snapshot(as_of) as snapshot:
                     assert snapshot.get(b"a") == b"%d" % number, as_of
                     assert [row[1] for row in snapshot.scan()] == [b"%d" % number]
@@ -45,11 +51,11 @@ def test_as_of_takes_a_timestamp_a_moment_or_a_distance(opened: Opener) -> None:
         with db.kv.snapshot(back) as snapshot:
             assert snapshot.get(b"a") == b"1"
         with db.kv.snapshot(datetime.now() + timedelta(days=1)) as snapshot:
-            assert snapshot.timestamp == db.timestamp            # the future has not happened: it is now
+            assert snapshot.timestamp == db.timestamp  # the future has not happened: it is now
         db.compact()
     for wrong in (0, -5, "yesterday", 1.5, True, b"x"):
         with pytest.raises((TypeError, ValueError)):
-            db.kv.snapshot(wrong)                                # type: ignore[arg-type]
+            db.kv.snapshot(wrong)  # type: ignore[arg-type]
     with pytest.raises((ValueError, OverflowError)):
         db.kv.snapshot(1 << 70)
 
@@ -82,8 +88,10 @@ def test_a_table_is_unknown_before_its_creation(opened: Opener) -> None:
     with pytest.raises(UndefinedTable, match='"item" does not exist'):
         db.sql(f"SELECT * FROM item AS OF SYSTEM TIME '{moment}'")
     [error] = db.graphql(f'{{ item(limit: 1, asOf: "{moment}") {{ id }} }}').errors
-    assert (error["message"], error["extensions"]["code"]) == ('relation "item" did not exist at that moment',
-                                                               "undefined_table")
+    assert (error["message"], error["extensions"]["code"]) == (
+        'relation "item" did not exist at that moment',
+        "undefined_table",
+    )
 
 
 @pytest.mark.parametrize("microseconds", [0, 1, 678_000, 678_901, 999_999])
@@ -108,7 +116,7 @@ def test_a_snapshot_beyond_retention_is_refused(opened: Opener) -> None:
     with db.kv.snapshot(db.timestamp) as snapshot:
         assert snapshot.get(b"a") == b"2"
     db.close()
-    db = opened(retention_s=3600)                                # what is gone does not come back
+    db = opened(retention_s=3600)  # what is gone does not come back
     with pytest.raises(SnapshotTooOld):
         db.kv.snapshot(old)
 
@@ -288,13 +296,13 @@ def test_a_feed_waits_for_commits_that_wait_for_their_sync(small: dict[str, Any]
         writers = [threading.Thread(target=db.kv.put, args=(b"first", b"1"))]
         writers[0].start()
         assert disk.stuck.wait(120)
-        for number in range(6):                                  # goes on to the next log segment meanwhile
+        for number in range(6):  # goes on to the next log segment meanwhile
             pairs = [(b"more%d.%d" % (number, part), b"v" * 60) for part in range(250)]
             writers.append(threading.Thread(target=db.kv.write, args=(pairs,)))
             writers[-1].start()
         time.sleep(0.2)
         threading.Timer(0.2, disk.go_on.set).start()
-        feed = db.watch(timeout_s=0)                             # it is read when all have committed
+        feed = db.watch(timeout_s=0)  # it is read when all have committed
         seen = {key for key, _ in db.kv.scan()}
         disk.go_on.set()
         for thread in writers:
@@ -303,15 +311,17 @@ def test_a_feed_waits_for_commits_that_wait_for_their_sync(small: dict[str, Any]
         assert seen == {key for key, _ in db.kv.scan()}
 
 
-def test_a_feed_notices_that_the_log_was_shortened_while_it_began(opened: Opener,
-                                                                  monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_feed_notices_that_the_log_was_shortened_while_it_began(
+    opened: Opener, monkeypatch: pytest.MonkeyPatch
+) -> None:
     from phantomdb.core.storage import feed as module
+
     db = opened(retention_s=3600)
     db.kv.put(b"a", b"0")
     start = db.timestamp
     rows = [(b"%04d" % number, b"v" * 60) for number in range(2000)]
     for number in range(0, 2000, 100):
-        db.kv.write(rows[number:number + 100])
+        db.kv.write(rows[number : number + 100])
     real, before = module.FeedCursor, db.store.log_complete_from_ts
 
     def shorten_first(*arguments: Any) -> Any:
@@ -344,8 +354,10 @@ def test_watch_catches_up_from_versions_after_reopening(opened: Opener) -> None:
     got = list(feed)
     assert [batch.timestamp for batch in got] == [*timestamps, db.timestamp]
     for number in range(5):
-        assert sorted(got[number].changes) == [Change(b"a", b"%d" % number, None),
-                                               Change(b"b%d" % number, b"v" * 100, None)]
+        assert sorted(got[number].changes) == [
+            Change(b"a", b"%d" % number, None),
+            Change(b"b%d" % number, b"v" * 100, None),
+        ]
     assert got[5].changes == (Change(b"a", None, None),)
     assert got[6].changes == (Change(b"b0", None, b"b2"),)
     assert got[7].changes == (Change(b"live", b"1", None),)

@@ -1,4 +1,5 @@
 """Functions of run() that were refused once: others wait for them then, so that they are not refused again."""
+
 from __future__ import annotations
 
 import threading
@@ -24,7 +25,7 @@ def set_hold_max(monkeypatch: pytest.MonkeyPatch, seconds: float) -> None:
 
 @pytest.fixture(params=["open", "connect"])
 def db(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Iterator[Any]:
-    set_hold_max(monkeypatch, inf)                           # a pause of the machine makes no function slow
+    set_hold_max(monkeypatch, inf)  # a pause of the machine makes no function slow
     setup = "CREATE TABLE item (id integer PRIMARY KEY, n integer); INSERT INTO item VALUES (1, 0), (2, 0)"
     if request.param == "open":
         with phantomdb.open(":memory:") as database:
@@ -44,7 +45,8 @@ READS: dict[str, Callable[[Any], object]] = {
     "a row": lambda txn: txn.sql("SELECT n FROM item WHERE id = 1").fetchall(),
     "all rows": lambda txn: txn.sql("SELECT sum(n) FROM item").fetchall(),
     "a change": lambda txn: txn.sql("UPDATE item SET n = n + 1 WHERE id = 1"),
-    "a range": lambda txn: txn.sql("SELECT count(*) FROM item WHERE id < 10 AND n >= 0").fetchall()}
+    "a range": lambda txn: txn.sql("SELECT count(*) FROM item WHERE id < 10 AND n >= 0").fetchall(),
+}
 
 
 @pytest.mark.parametrize("name", READS)
@@ -52,6 +54,7 @@ def test_from_its_second_attempt_run_blocks_writers_of_what_it_read(db: Any, nam
     """As often as it is tried, somebody changes what it has read before it goes on."""
     tries = []
     with ThreadPoolExecutor(1) as pool:
+
         def work(txn: Any) -> None:
             tries.append(1)
             READS[name](txn)
@@ -71,6 +74,7 @@ def test_from_its_second_attempt_run_blocks_writers_of_what_it_read(db: Any, nam
 def test_from_its_second_attempt_run_blocks_inserts_into_what_it_scanned(db: Any) -> None:
     tries = []
     with ThreadPoolExecutor(1) as pool:
+
         def work(txn: Any) -> None:
             tries.append(1)
             count = txn.sql("SELECT count(*) FROM item").fetchone()[0]
@@ -102,9 +106,11 @@ def test_run_past_its_hold_limit_does_not_block_writers(db: Any, monkeypatch: py
 
 
 def test_a_function_that_was_slow_once_holds_its_reads_when_it_is_fast_again(
-        db: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    db: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
     tries = []
     with ThreadPoolExecutor(1) as pool:
+
         def work(txn: Any) -> None:
             tries.append(1)
             set_hold_max(monkeypatch, 0.0 if len(tries) == 1 else inf)
@@ -126,7 +132,7 @@ def test_run_and_lone_statements_lose_no_increment(db: Any) -> None:
 
     def together(me: int) -> None:
         def work(txn: Any) -> None:
-            found, = txn.sql("SELECT n FROM item WHERE id = 1").fetchone()
+            (found,) = txn.sql("SELECT n FROM item WHERE id = 1").fetchone()
             txn.sql("UPDATE item SET n = ? WHERE id = 1", [found + 1])
 
         db.run(work)
@@ -168,10 +174,11 @@ def test_held_reads_prevent_write_skew(db: Any) -> None:
 
 def test_one_of_two_deadlocked_functions_runs_again(db: Any) -> None:
     """One of them begins anew."""
+
     def swap(first: int) -> None:
         def work(txn: Any) -> None:
             for place in (first, 3 - first):
-                found, = txn.sql("SELECT n FROM item WHERE id = ?", [place]).fetchone()
+                (found,) = txn.sql("SELECT n FROM item WHERE id = ?", [place]).fetchone()
                 txn.sql("UPDATE item SET n = ? WHERE id = ?", [found + 1, place])
 
         for _ in range(50):

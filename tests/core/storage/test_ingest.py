@@ -1,4 +1,5 @@
 """Ingest: all pairs or none, at one moment, newer than everything before; feeds, transactions and crashes included."""
+
 from __future__ import annotations
 
 import errno
@@ -26,8 +27,13 @@ from phantomdb.core.errors import (
 from phantomdb.core.filesystems import FaultyFileSystem, MemoryFileSystem
 
 SMALL: dict[str, Any] = {
-    "memtable_bytes": 256 << 10, "table_bytes": 64 << 10, "block_bytes": 512, "log_segment_bytes": 64 << 10,
-    "level0_compaction_count": 2, "retention_s": 0, "value_threshold_bytes": 64,
+    "memtable_bytes": 256 << 10,
+    "table_bytes": 64 << 10,
+    "block_bytes": 512,
+    "log_segment_bytes": 64 << 10,
+    "level0_compaction_count": 2,
+    "retention_s": 0,
+    "value_threshold_bytes": 64,
 }
 PARTITIONS = pytest.mark.parametrize("partitions", [1, 4])
 
@@ -51,6 +57,7 @@ def tables(disk: MemoryFileSystem) -> set[str]:
 
 # ------------------------------------------------------------------ what is there afterwards
 
+
 @PARTITIONS
 def test_all_pairs_appear_at_once(partitions: int) -> None:
     disk = MemoryFileSystem()
@@ -65,7 +72,7 @@ def test_all_pairs_appear_at_once(partitions: int) -> None:
         assert db.timestamp > before
         assert list(db.kv.scan()) == [*pairs, (b"other", b"1")]
         assert db.kv.multi_get([key(0), key(19_999), b"none"]) == [pairs[0][1], pairs[-1][1], None]
-        assert len(tables(disk)) > partitions            # in tables of the size that was asked for
+        assert len(tables(disk)) > partitions  # in tables of the size that was asked for
         db.verify()
         db.compact()
         assert list(db.kv.scan()) == [*pairs, (b"other", b"1")]
@@ -79,7 +86,7 @@ def test_ingest_takes_mappings_buffers_and_no_pairs() -> None:
         assert db.ingest([]) == 0
         assert db.timestamp == before
         assert db.ingest({b"": b"", b"a": b"1"}) == 2
-        assert db.ingest([(bytearray(b"b"), memoryview(b"2"))]) == 1     # type: ignore[list-item]
+        assert db.ingest([(bytearray(b"b"), memoryview(b"2"))]) == 1  # type: ignore[list-item]
         assert dict(db.kv.scan()) == {b"": b"", b"a": b"1", b"b": b"2"}
 
 
@@ -120,7 +127,7 @@ def test_an_ingest_is_ordered_between_the_commits_around_it(partitions: int, flu
             del expected[key(number)]
         assert dict(db.kv.scan()) == expected
         assert all(db.kv.get(key(number)) == expected.get(key(number)) for number in range(100))
-        db.flush()                                       # a memtable that is flushed later has newer timestamps
+        db.flush()  # a memtable that is flushed later has newer timestamps
         assert all(db.kv.get(key(number)) == expected.get(key(number)) for number in range(100))
         db.compact()
         assert dict(db.kv.scan()) == expected
@@ -128,9 +135,14 @@ def test_an_ingest_is_ordered_between_the_commits_around_it(partitions: int, flu
         assert dict(db.kv.scan()) == expected
 
 
-ACTIONS = st.lists(st.tuples(
-    st.sampled_from(("put", "delete", "range", "ingest", "ingest", "flush", "compact", "reopen")),
-    st.integers(0, 30), st.integers(0, 30)), max_size=25)
+ACTIONS = st.lists(
+    st.tuples(
+        st.sampled_from(("put", "delete", "range", "ingest", "ingest", "flush", "compact", "reopen")),
+        st.integers(0, 30),
+        st.integers(0, 30),
+    ),
+    max_size=25,
+)
 
 
 @settings(max_examples=25, suppress_health_check=[HealthCheck.too_slow])
@@ -171,6 +183,7 @@ def test_any_history_equals_a_dictionary(actions: list[tuple[str, int, int]], pa
 
 # ------------------------------------------------------------------ where tables go
 
+
 def levels(db: Database) -> list[int]:
     return [len(level) for level in db.store.tree.partitions[0]]
 
@@ -179,13 +192,13 @@ def test_tables_go_as_deep_as_nothing_is_in_the_way() -> None:
     with opened(MemoryFileSystem(), compaction_threads=1) as db:
         bottom = len(levels(db)) - 1
         db.ingest(some_pairs(range(100)))
-        assert levels(db)[bottom] == 1                   # an empty tree
+        assert levels(db)[bottom] == 1  # an empty tree
         db.ingest(some_pairs(range(200, 300)))
         db.ingest(some_pairs(range(100, 150)))
-        assert levels(db)[bottom] == 3                   # behind, and between
+        assert levels(db)[bottom] == 3  # behind, and between
         db.ingest([(key(120), b"new")])
         assert levels(db)[bottom] == 3
-        assert sum(levels(db)) == 4                      # over older versions
+        assert sum(levels(db)) == 4  # over older versions
         assert db.kv.get(key(120)) == b"new"
         db.ingest([(key(120), b"newest")])
         assert db.kv.get(key(120)) == b"newest"
@@ -193,11 +206,15 @@ def test_tables_go_as_deep_as_nothing_is_in_the_way() -> None:
 
 # ------------------------------------------------------------------ what is refused
 
-@pytest.mark.parametrize(("pairs", "named"), [
-    ([(b"a", b""), (b"c", b""), (b"b", b"")], "key b'b' comes after b'c'"),
-    ([(b"a", b""), (b"a", b"")], "key b'a' is given twice"),
-    ([(b"a", b""), (b"b" * 50, b""), (b"b" * 50, b"")], r"key b'b{40}'\.\.\. is given twice"),
-])
+
+@pytest.mark.parametrize(
+    ("pairs", "named"),
+    [
+        ([(b"a", b""), (b"c", b""), (b"b", b"")], "key b'b' comes after b'c'"),
+        ([(b"a", b""), (b"a", b"")], "key b'a' is given twice"),
+        ([(b"a", b""), (b"b" * 50, b""), (b"b" * 50, b"")], r"key b'b{40}'\.\.\. is given twice"),
+    ],
+)
 @PARTITIONS
 def test_out_of_order_is_named_and_nothing_is_added(partitions: int, pairs: Any, named: str) -> None:
     disk = MemoryFileSystem()
@@ -212,10 +229,16 @@ def test_out_of_order_is_named_and_nothing_is_added(partitions: int, pairs: Any,
         assert db.ingest([(b"a", b"1")]) == 1
 
 
-@pytest.mark.parametrize(("pair", "error"), [
-    ((b"b", None), TypeError), ((b"b", "text"), TypeError), (("b", b""), TypeError), ((b"b",), ValueError),
-    ((b"b" * 65_537, b""), LimitExceeded),
-])
+@pytest.mark.parametrize(
+    ("pair", "error"),
+    [
+        ((b"b", None), TypeError),
+        ((b"b", "text"), TypeError),
+        (("b", b""), TypeError),
+        ((b"b",), ValueError),
+        ((b"b" * 65_537, b""), LimitExceeded),
+    ],
+)
 def test_a_bad_pair_adds_nothing(pair: Any, error: type[Exception]) -> None:
     disk = MemoryFileSystem()
     with opened(disk) as db:
@@ -239,12 +262,14 @@ def test_an_iterator_that_fails_adds_nothing() -> None:
 
 # ------------------------------------------------------------------ beside others
 
+
 @PARTITIONS
 def test_concurrent_readers_see_ingests_and_writes_whole_and_in_order(partitions: int) -> None:
     """Readers see none or all of each ingest, and never an older one again; no write is lost."""
     failures: list[str] = []
     stop = threading.Event()
     with opened(MemoryFileSystem(), partitions=partitions, durability="none") as db:
+
         def write() -> None:
             number = 0
             while not stop.is_set():
@@ -292,7 +317,7 @@ def test_commits_wait_while_tables_are_installed(partitions: int, monkeypatch: p
                 threads[-1].start()
                 threads[-1].join(0.05)
             assert all(thread.is_alive() for thread in threads)
-            assert db.kv.get(b"a") is None               # reads do not wait
+            assert db.kv.get(b"a") is None  # reads do not wait
             return control.reserve_timestamp()
 
         monkeypatch.setattr(db.store, "control", Mock(wraps=control, reserve_timestamp=reserve_late))
@@ -322,8 +347,10 @@ def test_a_transaction_that_read_before_conflicts() -> None:
 
 def test_two_concurrent_ingests_both_arrive() -> None:
     with opened(MemoryFileSystem()) as db:
-        threads = [threading.Thread(target=db.ingest, args=([(b"%d-%04d" % (which, number), b"x")
-                                                             for number in range(300)],)) for which in range(4)]
+        threads = [
+            threading.Thread(target=db.ingest, args=([(b"%d-%04d" % (which, number), b"x") for number in range(300)],))
+            for which in range(4)
+        ]
         for thread in threads:
             thread.start()
         for thread in threads:
@@ -365,6 +392,7 @@ def test_close_ends_an_ingest_under_way() -> None:
 
 # ------------------------------------------------------------------ the change feed
 
+
 def batches(feed: Iterator[Any]) -> list[tuple[bytes, ...]]:
     return [tuple(change.key for change in batch.changes) for batch in feed]
 
@@ -381,13 +409,17 @@ def test_an_open_feed_sees_ingests_in_commit_order(partitions: int) -> None:
         db.kv.put(b"after", b"1")
         found = list(feed)
         assert [[change.key for change in batch.changes] for batch in found] == [
-            [b"before"], [b"a", b"b"], [b"between"], [b"c"], [b"after"]]
+            [b"before"],
+            [b"a", b"b"],
+            [b"between"],
+            [b"c"],
+            [b"after"],
+        ]
         assert [change.value for change in found[1].changes] == [b"x" * 100, b"2"]
         assert found[1].timestamp == first
         assert [batch.timestamp for batch in found] == sorted(batch.timestamp for batch in found)
         assert batches(db.watch(first, timeout_s=0)) == [(b"between",), (b"c",), (b"after",)]
-        assert batches(db.watch(found[0].timestamp, timeout_s=0)) == [
-            (b"a", b"b"), (b"between",), (b"c",), (b"after",)]
+        assert batches(db.watch(found[0].timestamp, timeout_s=0)) == [(b"a", b"b"), (b"between",), (b"c",), (b"after",)]
 
 
 def test_a_slow_feed_still_gets_what_was_overwritten_since() -> None:
@@ -433,7 +465,7 @@ def test_a_token_too_old_is_refused_not_skipped() -> None:
         db.kv.put(b"a", b"1")
         token = db.timestamp
         db.ingest([(b"b", b"2")])
-        time.sleep(0.05)                                 # history ends with the millisecond before the last one
+        time.sleep(0.05)  # history ends with the millisecond before the last one
         db.kv.put(b"b", b"3")
         time.sleep(0.05)
         db.compact()
@@ -442,6 +474,7 @@ def test_a_token_too_old_is_refused_not_skipped() -> None:
 
 
 # ------------------------------------------------------------------ when the disk fails
+
 
 def crash_points(partitions: int, stride: int, first: int) -> int:
     """Crashes at every `stride`-th operation of an ingest; how many images were looked at."""
@@ -463,9 +496,9 @@ def crash_points(partitions: int, stride: int, first: int) -> int:
         if number % stride != first % stride:
             return
         for mode, seed in (("lost", 0), ("kept", 0), ("torn", number), ("torn", number + 1)):
-            image = disk.crash_image(mode, seed)         # type: ignore[arg-type]
+            image = disk.crash_image(mode, seed)  # type: ignore[arg-type]
             with opened(image) as crashed:
-                if dict(crashed.kv.scan()) not in allowed:           # an exception here would look like a bad disk
+                if dict(crashed.kv.scan()) not in allowed:  # an exception here would look like a bad disk
                     failures.append(f"before operation {number} ({name} {path}), {mode}")
                 crashed.kv.put(b"goes", b"on")
                 crashed.verify()
@@ -510,7 +543,7 @@ def test_a_manifest_that_cannot_be_written(operation: str) -> None:
         db.ingest([(b"a", b"new"), (b"b", b"1")])
     assert db.kv.get(b"a") == b"old"
     for mode in ("lost", "kept", "torn"):
-        with opened(memory.crash_image(mode, 3)) as crashed:             # type: ignore[arg-type]
+        with opened(memory.crash_image(mode, 3)) as crashed:  # type: ignore[arg-type]
             assert dict(crashed.kv.scan()) in ({b"a": b"old"}, {b"a": b"new", b"b": b"1"})
     db.kv.put(b"c", b"1")
     assert db.ingest([(b"a", b"newer"), (b"b", b"2")]) == 2
@@ -532,5 +565,5 @@ def test_a_full_disk_adds_nothing() -> None:
         disk.heal()
         assert not tables(memory)
         assert list(db.kv.scan()) == [(b"a", b"1")]
-        db.kv.put(b"b", b"2")                            # writers are not left waiting
+        db.kv.put(b"b", b"2")  # writers are not left waiting
         assert db.ingest(some_pairs(range(100))) == 100

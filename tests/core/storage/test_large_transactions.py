@@ -1,5 +1,6 @@
 """Transactions that write more than their memory takes: they are whole or absent, read their own writes, and conflict
 with others as small ones do."""
+
 from __future__ import annotations
 
 from typing import Any
@@ -14,10 +15,15 @@ from phantomdb.core.errors import RetryableConflict, StorageError
 from phantomdb.core.filesystems import FaultyFileSystem, MemoryFileSystem
 
 SMALL: dict[str, Any] = {
-    "memtable_bytes": 256 << 10, "table_bytes": 64 << 10, "block_bytes": 1024, "log_segment_bytes": 64 << 10,
-    "retention_s": 60, "value_threshold_bytes": 512, "durability": "none",
+    "memtable_bytes": 256 << 10,
+    "table_bytes": 64 << 10,
+    "block_bytes": 1024,
+    "log_segment_bytes": 64 << 10,
+    "retention_s": 60,
+    "value_threshold_bytes": 512,
+    "durability": "none",
 }
-COUNT = 20_000                       # some ten times as much as the memory takes
+COUNT = 20_000  # some ten times as much as the memory takes
 PARTITIONS = pytest.mark.parametrize("partitions", [1, 3])
 
 
@@ -48,7 +54,7 @@ def test_a_large_transaction_appears_at_once(partitions: int) -> None:
         before = db.timestamp
         with db.transaction() as txn:
             fill(txn, range(COUNT))
-            assert runs(disk) or partitions > 1              # of which each has memory
+            assert runs(disk) or partitions > 1  # of which each has memory
             assert dict(db.kv.scan()) == {key(5): b"old", key(COUNT + 5): b"old"}
             assert txn.kv.get(key(17)) == b"new" and txn.kv.get(key(COUNT)) is None
             txn.kv.put(key(1), b"twice")
@@ -92,7 +98,7 @@ def test_savepoints_undo_large_writes() -> None:
         txn.rollback()
         del txn
         assert len(list(db.kv.scan())) == 5000
-        with db.transaction() as txn:                        # nothing is left of it
+        with db.transaction() as txn:  # nothing is left of it
             with pytest.raises(KeyError), txn.savepoint():
                 fill(txn, range(COUNT), b"undone")
                 raise KeyError
@@ -125,7 +131,7 @@ def test_a_large_transaction_is_refused_on_a_conflict(isolation: Any) -> None:
         assert dict(db.kv.scan()) == {key(3): b"theirs"}
         txn = db.transaction(isolation=isolation)
         fill(txn, range(COUNT))
-        db.kv.put(b"other", b"theirs")                       # nothing that it has read or written
+        db.kv.put(b"other", b"theirs")  # nothing that it has read or written
         txn.commit()
         assert len(list(db.kv.scan())) == COUNT + 1
 
@@ -137,7 +143,7 @@ def test_large_statements_work_at_read_committed() -> None:
         db.sql("INSERT INTO visit SELECT n, 1 FROM generate_series(1, 5000) AS s (n)")
         with db.transaction(isolation="read committed") as txn:
             txn.sql("UPDATE visit SET page = 2 WHERE id <= 4000")
-            db.sql("INSERT INTO visit VALUES (9000, 7)")     # behind all that it has changed
+            db.sql("INSERT INTO visit VALUES (9000, 7)")  # behind all that it has changed
             txn.sql("UPDATE visit SET page = page + 1")
             pages = "SELECT page, count(*) FROM visit GROUP BY page ORDER BY page"
             assert txn.sql(pages).fetchall() == [(2, 1000), (3, 4000), (8, 1)]
@@ -157,7 +163,8 @@ def test_a_feed_delivers_a_large_transaction_as_one_batch() -> None:
         feed.close()
         assert batch.timestamp == txn.commit_timestamp and [change.key for change in after.changes] == [b"last"]
         assert {change.key: change.value for change in batch.changes} == {
-            key(number): None if number == 1 else b"new" for number in range(COUNT)}
+            key(number): None if number == 1 else b"new" for number in range(COUNT)
+        }
 
 
 @pytest.mark.parametrize("mode", ["lost", "kept", "torn"])
@@ -177,8 +184,14 @@ def test_a_power_cut_leaves_all_or_nothing(mode: Any) -> None:
             assert len(list(db.kv.scan())) == count and runs(image) == []
 
 
-STEPS = st.lists(st.tuples(st.sampled_from(("fill", "delete", "range", "mark", "back", "first", "commit")),
-                           st.integers(0, 9), st.integers(0, 9)), max_size=14)
+STEPS = st.lists(
+    st.tuples(
+        st.sampled_from(("fill", "delete", "range", "mark", "back", "first", "commit")),
+        st.integers(0, 9),
+        st.integers(0, 9),
+    ),
+    max_size=14,
+)
 
 
 @settings(max_examples=25, deadline=None, suppress_health_check=[HealthCheck.too_slow])

@@ -1,4 +1,5 @@
 """The lock table: exclusion, order, deadlock, time limits, owners that go away."""
+
 from __future__ import annotations
 
 import random
@@ -12,7 +13,7 @@ from phantomdb.core.errors import InvalidArgument, PhantomError, RetryableConfli
 from phantomdb.core.storage.locks import LockTable
 from tests.support.waiting import until
 
-LONG_S = 120.0          # never reached unless something is broken
+LONG_S = 120.0  # never reached unless something is broken
 
 
 @dataclass(eq=False)
@@ -96,7 +97,7 @@ def test_waiters_get_a_lock_in_order_of_arrival() -> None:
     table, holder = LockTable(), Owner(0)
     table.acquire(holder, b"k", 0)
     attempts = []
-    for number, age in enumerate([5, 3, 9, 1]):         # age plays no part here
+    for number, age in enumerate([5, 3, 9, 1]):  # age plays no part here
         attempts.append(Attempt(table, Owner(age), b"k"))
         waiting(table, b"k", number + 1)
     order = [holder]
@@ -132,7 +133,7 @@ def test_time_limit_names_the_key_and_the_wait() -> None:
     assert raised.value.retry
     assert table.waiter_count(b"\x01" + b"k" * 200) == 0
     table.release_all(holder)
-    table.acquire(other, b"\x01" + b"k" * 200, 0)       # nothing was left behind
+    table.acquire(other, b"\x01" + b"k" * 200, 0)  # nothing was left behind
 
 
 def test_a_zero_timeout_fails_at_once_and_an_infinite_one_waits() -> None:
@@ -156,7 +157,7 @@ def test_the_youngest_owner_in_a_deadlock_gets_a_conflict(size: int, youngest: i
     for owner, key in zip(owners, keys, strict=True):
         table.acquire(owner, key, 0)
     attempts = []
-    for i in range(size):                               # each wants its neighbour's key; the last closes the circle
+    for i in range(size):  # each wants its neighbour's key; the last closes the circle
         attempts.append(Attempt(table, owners[i], keys[(i + 1) % size]))
         if i < size - 1:
             waiting(table, keys[i + 1])
@@ -164,9 +165,9 @@ def test_the_youngest_owner_in_a_deadlock_gets_a_conflict(size: int, youngest: i
     assert isinstance(failure, RetryableConflict)
     assert f"deadlock detected: {size} " in str(failure)
     assert repr(attempts[youngest].key) in str(failure)
-    assert table.holder(keys[youngest]) is owners[youngest]      # until it gives up
+    assert table.holder(keys[youngest]) is owners[youngest]  # until it gives up
     table.release_all(owners[youngest])
-    for i in range(size - 2, -1, -1):                   # the others now come through, one after the other
+    for i in range(size - 2, -1, -1):  # the others now come through, one after the other
         attempt = attempts[(youngest + 1 + i) % size]
         assert attempt.finish() is None
         table.release_all(attempt.owner)
@@ -249,7 +250,7 @@ def test_contending_owners_hold_keys_exclusively_and_all_finish() -> None:
     def work(seed: int) -> None:
         choose = random.Random(seed)
         for round_number in range(15):
-            age = seed + round_number * 100             # kept when it has to start again
+            age = seed + round_number * 100  # kept when it has to start again
             while True:
                 owner = Owner(age)
                 try:
@@ -280,6 +281,7 @@ def test_contending_owners_hold_keys_exclusively_and_all_finish() -> None:
 
 def test_an_owner_may_be_released_while_its_wait_ends(monkeypatch: pytest.MonkeyPatch) -> None:
     """As when its node is lost at that moment."""
+
     class Young:
         age = 1
 

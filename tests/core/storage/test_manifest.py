@@ -1,4 +1,5 @@
 """The manifest: what is appended is there after any crash, and damage is never taken for data."""
+
 from __future__ import annotations
 
 import dataclasses
@@ -39,19 +40,33 @@ OPTIONS = Options()
 DATABASE_ID = "00" * 16
 
 
-def table(number: int, level: int = 0, smallest: bytes = b"\x00a", largest: bytes = b"z\xff",
-          **more: Any) -> TableMeta:
-    values: dict[str, Any] = {"partition": 0, "file_size": 100, "entry_count": 10, "key_count": 9, "delete_count": 1,
-                              "tombstone_count": 2, "raw_bytes": 200, "min_ts": number, "max_ts": number + 1} | more
+def table(number: int, level: int = 0, smallest: bytes = b"\x00a", largest: bytes = b"z\xff", **more: Any) -> TableMeta:
+    values: dict[str, Any] = {
+        "partition": 0,
+        "file_size": 100,
+        "entry_count": 10,
+        "key_count": 9,
+        "delete_count": 1,
+        "tombstone_count": 2,
+        "raw_bytes": 200,
+        "min_ts": number,
+        "max_ts": number + 1,
+    } | more
     return TableMeta(number=number, level=level, smallest=smallest, largest=largest, **values)
 
 
 EDITS = [
-    Edit(added=(table(1, value_files=((2, 50),)),), added_value_files=(ValueFileMeta(2, 50),), last_ts=2,
-         first_log_segment=1, flushed=((0, 2),)),
+    Edit(
+        added=(table(1, value_files=((2, 50),)),),
+        added_value_files=(ValueFileMeta(2, 50),),
+        last_ts=2,
+        first_log_segment=1,
+        flushed=((0, 2),),
+    ),
     Edit(added=(table(3),), last_ts=limits.MAX_U64, next_file_number=9),
-    Edit(added=(table(4, 6, b"", b"m"), table(5, 6, b"n", b"z")), removed=(1, 3), value_garbage=((2, 20),),
-         gc_floor_ts=3),
+    Edit(
+        added=(table(4, 6, b"", b"m"), table(5, 6, b"n", b"z")), removed=(1, 3), value_garbage=((2, 20),), gc_floor_ts=3
+    ),
     Edit(removed=(4,), value_garbage=((2, 30),), removed_value_files=(2,)),
 ]
 
@@ -85,6 +100,7 @@ def rewrite(file_system: BridgedFileSystem, path: str, data: bytes) -> None:
 
 
 # ------------------------------------------------------------------ plain use
+
 
 def test_a_new_database_is_created_on_a_real_disk(tmp_path: Path) -> None:
     files = PosixFileSystem()
@@ -185,6 +201,7 @@ def test_append_after_close_is_refused() -> None:
 
 # ------------------------------------------------------------------ options against what is stored
 
+
 def test_partitions_must_match_or_be_none() -> None:
     _, files = new_disk()
     create(files, partitions=4).close()
@@ -227,16 +244,31 @@ def test_files_that_nothing_names_are_orphans() -> None:
     _, files = new_disk()
     manifest = create(files)
     manifest.append(Edit(added=(table(1),), added_value_files=(ValueFileMeta(2, 9),)))
-    stay = [file_names.table_name(1), file_names.values_name(2), file_names.values_name(4), file_names.log_name(1),
-            "LOCK", "notes.txt", "000000000009.tmp", "202612221530.table"]
-    leave = [file_names.table_name(3), file_names.values_name(1), file_names.values_name(3), "CURRENT.tmp",
-             "FORMAT.tmp", file_names.manifest_name(7)]
+    stay = [
+        file_names.table_name(1),
+        file_names.values_name(2),
+        file_names.values_name(4),
+        file_names.log_name(1),
+        "LOCK",
+        "notes.txt",
+        "000000000009.tmp",
+        "202612221530.table",
+    ]
+    leave = [
+        file_names.table_name(3),
+        file_names.values_name(1),
+        file_names.values_name(3),
+        "CURRENT.tmp",
+        "FORMAT.tmp",
+        file_names.manifest_name(7),
+    ]
     for name in stay + leave:
         rewrite(files, f"{FOLDER}/{name}", b"")
     assert sorted(orphans(files, FOLDER, manifest.tree, value_files_in_log={4})) == sorted(leave)
 
 
 # ------------------------------------------------------------------ crashes
+
 
 class PowerCut(Exception):
     """Stops the work at a chosen operation."""
@@ -247,7 +279,7 @@ def work(files: BridgedFileSystem, trees: list[Tree]) -> None:
     tree = Tree.empty(1, OPTIONS.level_count)
     trees.append(tree)
     manifest = create(files)
-    trees.append(tree)                               # the creation is acknowledged: from here one tree is certain
+    trees.append(tree)  # the creation is acknowledged: from here one tree is certain
     for index, edit in enumerate(EDITS):
         tree = tree.apply(edit)
         trees.append(tree)
@@ -284,7 +316,7 @@ def test_a_crash_at_any_step_leaves_a_whole_tree(step: int, mode: Literal["lost"
     for seed in range(6 if mode == "torn" else 1):
         after = BridgedFileSystem(disk.crash_image(mode, seed))
         if not database_exists(after, FOLDER):
-            assert len(trees) == 1                   # the creation was never acknowledged
+            assert len(trees) == 1  # the creation was never acknowledged
             create(after).close()
             continue
         manifest, tree = Manifest.open(after, FOLDER, OPTIONS)
@@ -379,6 +411,7 @@ def test_an_old_manifest_that_cannot_be_removed_is_no_failure() -> None:
 
 # ------------------------------------------------------------------ damage
 
+
 def written() -> tuple[BridgedFileSystem, str, bytes, list[Tree], list[int]]:
     """A manifest, its bytes, the tree after each record and where each record ends."""
     _, files = new_disk()
@@ -402,7 +435,7 @@ def test_a_torn_tail_of_any_length_is_cut_off() -> None:
             assert tree == trees[-2]
     manifest, _ = Manifest.open(files, FOLDER, OPTIONS)
     assert manifest.append(EDITS[3]) == trees[-1] == reopened(files)
-    assert manifest.name != path.removeprefix(f"{FOLDER}/")          # nothing is written behind a torn tail
+    assert manifest.name != path.removeprefix(f"{FOLDER}/")  # nothing is written behind a torn tail
 
 
 def test_a_flipped_bit_anywhere_is_found() -> None:
@@ -437,19 +470,51 @@ def record(payload: bytes) -> bytes:
 TABLE: dict[str, Any] = json.loads(json.dumps(encode_edit(Edit(added=(table(50),)))))["added"][0]
 
 
-@pytest.mark.parametrize("content", [
-    b"{", b"[]", b"{}", b'{"edit":[]}', b'{"edit":{},"more":1}', b'{"snapshot":{}}', b'{"edit":{"colour":1}}',
-    b'{"edit":{"last_ts":-1}}', b'{"edit":{"last_ts":18446744073709551616}}', b'{"edit":{"last_ts":1.0}}',
-    b'{"edit":{"last_ts":true}}', b'{"edit":{"last_ts":"1"}}', b'{"edit":{"last_ts":null}}',
-    b'{"edit":{"removed":1}}', b'{"edit":{"removed":["1"]}}', b'{"edit":{"removed":[77]}}',
-    b'{"edit":{"value_garbage":[[1]]}}', b'{"edit":{"added_value_files":[[1,2]]}}',
-    b'{"edit":{"added_value_files":[[1,2,3]]}}', b'{"edit":' + b"[" * 100_000 + b"}", b"\xff\xfe",
-    *(json.dumps({"edit": {"added": [TABLE | change]}}).encode() for change in (
-        {"smallest": "?"}, {"smallest": 1}, {"smallest": "é"}, {"smallest": "eg==", "largest": "YQ=="},
-        {"smallest": "", "largest": "/" * 4 * 30_000}, {"min_ts": 99}, {"level": 7}, {"partition": 1}, {"number": 5},
-        {"value_files": [1]}, {"entry_count": None}, {"new": 1})),
-    json.dumps({"edit": {"added": [{name: value for name, value in TABLE.items() if name != "level"}]}}).encode(),
-], ids=range(34))
+@pytest.mark.parametrize(
+    "content",
+    [
+        b"{",
+        b"[]",
+        b"{}",
+        b'{"edit":[]}',
+        b'{"edit":{},"more":1}',
+        b'{"snapshot":{}}',
+        b'{"edit":{"colour":1}}',
+        b'{"edit":{"last_ts":-1}}',
+        b'{"edit":{"last_ts":18446744073709551616}}',
+        b'{"edit":{"last_ts":1.0}}',
+        b'{"edit":{"last_ts":true}}',
+        b'{"edit":{"last_ts":"1"}}',
+        b'{"edit":{"last_ts":null}}',
+        b'{"edit":{"removed":1}}',
+        b'{"edit":{"removed":["1"]}}',
+        b'{"edit":{"removed":[77]}}',
+        b'{"edit":{"value_garbage":[[1]]}}',
+        b'{"edit":{"added_value_files":[[1,2]]}}',
+        b'{"edit":{"added_value_files":[[1,2,3]]}}',
+        b'{"edit":' + b"[" * 100_000 + b"}",
+        b"\xff\xfe",
+        *(
+            json.dumps({"edit": {"added": [TABLE | change]}}).encode()
+            for change in (
+                {"smallest": "?"},
+                {"smallest": 1},
+                {"smallest": "é"},
+                {"smallest": "eg==", "largest": "YQ=="},
+                {"smallest": "", "largest": "/" * 4 * 30_000},
+                {"min_ts": 99},
+                {"level": 7},
+                {"partition": 1},
+                {"number": 5},
+                {"value_files": [1]},
+                {"entry_count": None},
+                {"new": 1},
+            )
+        ),
+        json.dumps({"edit": {"added": [{name: value for name, value in TABLE.items() if name != "level"}]}}).encode(),
+    ],
+    ids=range(34),
+)
 def test_malformed_records_are_corruption(content: bytes) -> None:
     files, path, data, _, _ = written()
     rewrite(files, path, data + record(content))
@@ -470,20 +535,30 @@ def test_keys_beyond_the_longest_are_corruption(extra: int, fits: bool) -> None:
             reopened(files)
 
 
-@pytest.mark.parametrize("change", [{"partitions": 0}, {"partitions": 257}, {"levels": 1}, {"levels": 17},
-                                    {"database_id": 5}, {"tree": []}, {"colour": 1}])
+@pytest.mark.parametrize(
+    "change",
+    [
+        {"partitions": 0},
+        {"partitions": 257},
+        {"levels": 1},
+        {"levels": 17},
+        {"database_id": 5},
+        {"tree": []},
+        {"colour": 1},
+    ],
+)
 def test_malformed_snapshots_are_corruption(change: dict[str, Any]) -> None:
     files, path, data, _, ends = written()
-    content = json.loads(data[module.HEADER_BYTES + module.RECORD_HEADER_BYTES:ends[0]])
+    content = json.loads(data[module.HEADER_BYTES + module.RECORD_HEADER_BYTES : ends[0]])
     content["snapshot"] |= change
-    rewrite(files, path, data[:module.HEADER_BYTES] + record(json.dumps(content).encode()))
+    rewrite(files, path, data[: module.HEADER_BYTES] + record(json.dumps(content).encode()))
     with pytest.raises(CorruptionError):
         reopened(files)
 
 
 def test_a_record_over_the_limit_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
     files, path, data, trees, ends = written()
-    largest = max(len(encoded) for encoded in (data[ends[i]:ends[i + 1]] for i in range(len(ends) - 1)))
+    largest = max(len(encoded) for encoded in (data[ends[i] : ends[i + 1]] for i in range(len(ends) - 1)))
     monkeypatch.setattr(limits, "MAX_MANIFEST_RECORD_BYTES", largest - module.RECORD_HEADER_BYTES)
     assert reopened(files) == trees[-1]
     manifest, _ = Manifest.open(files, FOLDER, OPTIONS)
@@ -495,13 +570,21 @@ def test_a_record_over_the_limit_is_refused(monkeypatch: pytest.MonkeyPatch) -> 
     assert manifest.append(Edit(last_ts=1)) == trees[-1]
 
 
-@pytest.mark.parametrize(("name", "text", "error"), [
-    ("FORMAT", b"4\nPhantomDB", NewerFormat), ("FORMAT", b"999999999", NewerFormat),
-    ("FORMAT", b"0\n", CorruptionError), ("FORMAT", b"", CorruptionError),
-    ("FORMAT", b"one\n", CorruptionError), ("FORMAT", b"-1\n", CorruptionError),
-    ("CURRENT", b"", CorruptionError), ("CURRENT", b"MANIFEST-000001", CorruptionError),
-    ("CURRENT", b"../MANIFEST-000001\n", CorruptionError), ("CURRENT", b"MANIFEST-000009\n", CorruptionError),
-])
+@pytest.mark.parametrize(
+    ("name", "text", "error"),
+    [
+        ("FORMAT", b"4\nPhantomDB", NewerFormat),
+        ("FORMAT", b"999999999", NewerFormat),
+        ("FORMAT", b"0\n", CorruptionError),
+        ("FORMAT", b"", CorruptionError),
+        ("FORMAT", b"one\n", CorruptionError),
+        ("FORMAT", b"-1\n", CorruptionError),
+        ("CURRENT", b"", CorruptionError),
+        ("CURRENT", b"MANIFEST-000001", CorruptionError),
+        ("CURRENT", b"../MANIFEST-000001\n", CorruptionError),
+        ("CURRENT", b"MANIFEST-000009\n", CorruptionError),
+    ],
+)
 def test_unreadable_marker_files_are_named(name: str, text: bytes, error: type[PhantomError]) -> None:
     _, files = new_disk()
     create(files).close()
@@ -521,7 +604,7 @@ def test_a_newer_format_is_named_and_never_overwritten() -> None:
 def test_a_newer_manifest_is_refused() -> None:
     files, path, data, _, _ = written()
     header = module.MAGIC + struct.pack("<I", limits.FORMAT_VERSION + 1)
-    rewrite(files, path, header + struct.pack("<I", crc32c_of(header)) + data[module.HEADER_BYTES:])
+    rewrite(files, path, header + struct.pack("<I", crc32c_of(header)) + data[module.HEADER_BYTES :])
     with pytest.raises(NewerFormat):
         reopened(files)
 
@@ -538,19 +621,33 @@ def tables(draw: st.DrawFn) -> TableMeta:
     smallest, largest = sorted((draw(KEY), draw(KEY)))
     base_ts, min_ts, max_ts = sorted((draw(U64), draw(U64), draw(U64)))
     numbers: dict[str, Any] = {name: draw(U64) for name in module._NUMBER_FIELDS} | {
-        "base_ts": draw(st.sampled_from((0, base_ts))), "min_ts": min_ts, "max_ts": max_ts}
-    return TableMeta(**numbers, smallest=smallest, largest=largest,
-                     value_files=tuple(draw(st.lists(st.tuples(U64, U64), max_size=3))))
+        "base_ts": draw(st.sampled_from((0, base_ts))),
+        "min_ts": min_ts,
+        "max_ts": max_ts,
+    }
+    return TableMeta(
+        **numbers,
+        smallest=smallest,
+        largest=largest,
+        value_files=tuple(draw(st.lists(st.tuples(U64, U64), max_size=3))),
+    )
 
 
 EDIT = st.builds(
-    Edit, added=st.lists(tables(), max_size=3).map(tuple), removed=st.lists(U64, max_size=3).map(tuple),
-    next_file_number=OPTIONAL(), last_ts=OPTIONAL(), gc_floor_ts=OPTIONAL(), first_log_segment=OPTIONAL(),
+    Edit,
+    added=st.lists(tables(), max_size=3).map(tuple),
+    removed=st.lists(U64, max_size=3).map(tuple),
+    next_file_number=OPTIONAL(),
+    last_ts=OPTIONAL(),
+    gc_floor_ts=OPTIONAL(),
+    first_log_segment=OPTIONAL(),
     added_value_files=st.lists(st.tuples(U64, U64, U64), max_size=3).map(
-        lambda items: tuple(ValueFileMeta(number, max(a, b), min(a, b)) for number, a, b in items)),
+        lambda items: tuple(ValueFileMeta(number, max(a, b), min(a, b)) for number, a, b in items)
+    ),
     value_garbage=st.lists(st.tuples(U64, U64), max_size=3).map(tuple),
     flushed=st.lists(st.tuples(U64, U64), max_size=3).map(tuple),
-    removed_value_files=st.lists(U64, max_size=3).map(tuple))
+    removed_value_files=st.lists(U64, max_size=3).map(tuple),
+)
 
 
 @settings(max_examples=50)
@@ -560,9 +657,20 @@ def test_edits_survive_json(edit: Edit) -> None:
 
 
 def test_every_field_of_an_edit_is_written() -> None:
-    full = Edit(added=(table(1),), removed=(2,), next_file_number=9, last_ts=8, gc_floor_ts=1, first_log_segment=4,
-                flushed=((0, 5),), added_value_files=(ValueFileMeta(3, 7, 1),), value_garbage=((3, 2),),
-                removed_value_files=(6,), log_start=LogStart(8, 7, b"mark"), node_state=b"state")
+    full = Edit(
+        added=(table(1),),
+        removed=(2,),
+        next_file_number=9,
+        last_ts=8,
+        gc_floor_ts=1,
+        first_log_segment=4,
+        flushed=((0, 5),),
+        added_value_files=(ValueFileMeta(3, 7, 1),),
+        value_garbage=((3, 2),),
+        removed_value_files=(6,),
+        log_start=LogStart(8, 7, b"mark"),
+        node_state=b"state",
+    )
     names = set(Edit.__struct_fields__)
     assert {name for name in names if getattr(full, name) != getattr(Edit(), name)} == names == set(encode_edit(full))
     assert decode_edit(json.loads(json.dumps(encode_edit(full)))) == full
@@ -572,7 +680,7 @@ def test_openings_that_change_nothing_write_nothing() -> None:
     """Nor do they make the next one slower."""
     _, files = new_disk()
     manifest = create(files)
-    manifest.seal()                                          # damage to a snapshot is noticed as it is
+    manifest.seal()  # damage to a snapshot is noticed as it is
     size = files.size(current_path(files))
     manifest.append(Edit(last_ts=7))
     manifest.seal()

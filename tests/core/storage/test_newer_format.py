@@ -1,4 +1,5 @@
 """A definition that the released version cannot read raises the folder's format, and waits for a cluster's finalize."""
+
 from __future__ import annotations
 
 from pathlib import Path
@@ -11,9 +12,14 @@ from phantomdb.core.errors.statements import FeatureNotSupported
 from tests.support.paths import TESTS
 
 OLD = "CREATE TABLE t (id serial PRIMARY KEY, name text UNIQUE CHECK (name <> '')); CREATE VIEW v AS TABLE t"
-NEWER = ("CREATE ROLE member", "GRANT SELECT ON v TO PUBLIC", "ALTER TABLE t ENABLE ROW LEVEL SECURITY",
-         "CREATE TABLE p (n int) PARTITION BY RANGE (n)", "CREATE TYPE pair AS (a int, b int)",
-         "CREATE TABLE h (n int PRIMARY KEY) PARTITION BY HASH (n)")
+NEWER = (
+    "CREATE ROLE member",
+    "GRANT SELECT ON v TO PUBLIC",
+    "ALTER TABLE t ENABLE ROW LEVEL SECURITY",
+    "CREATE TABLE p (n int) PARTITION BY RANGE (n)",
+    "CREATE TYPE pair AS (a int, b int)",
+    "CREATE TABLE h (n int PRIMARY KEY) PARTITION BY HASH (n)",
+)
 
 
 def format_of(folder: Path) -> str:
@@ -40,8 +46,9 @@ def test_every_class_and_field_is_released_or_known_to_be_newer() -> None:
     lines = (TESTS / "samples" / "catalog-799e944.txt").read_text().splitlines()
     released = {tag: set(names) for tag, *names in map(str.split, lines)}
     assert set(codec._tags().values()) - released.keys() == newer._CLASSES
-    assert {tag: added for tag, names in released.items()
-            if (added := codec._shape(tag).checks.keys() - names)} == newer._FIELDS
+    assert {
+        tag: added for tag, names in released.items() if (added := codec._shape(tag).checks.keys() - names)
+    } == newer._FIELDS
 
 
 def test_what_only_describes_is_left_out_until_the_upgrade_is_finalized(tmp_path: Path) -> None:

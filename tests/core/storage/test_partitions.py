@@ -1,4 +1,5 @@
 """What holds across the partitions of one database."""
+
 from __future__ import annotations
 
 from typing import Any
@@ -10,8 +11,12 @@ from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.storage import picker
 
 OPTIONS: dict[str, Any] = {
-    "memtable_bytes": 256 << 10, "retention_s": 0, "durability": "none", "level0_compaction_count": 100,
-    "level0_slowdown_count": 200, "level0_stop_count": 300,
+    "memtable_bytes": 256 << 10,
+    "retention_s": 0,
+    "durability": "none",
+    "level0_compaction_count": 100,
+    "level0_slowdown_count": 200,
+    "level0_stop_count": 300,
 }
 
 
@@ -19,8 +24,14 @@ def compact_one(db: Database, partition: int) -> None:
     """Merges everything in one partition, as the background does when only that one is due."""
     store = db.store
     with store.mutex:
-        job = picker.pick_full(partition, store.tree.partitions[partition], store.options,
-                               before=store.tree.next_file_number, until_ts=store.engine.visible_timestamp, busy=set())
+        job = picker.pick_full(
+            partition,
+            store.tree.partitions[partition],
+            store.options,
+            before=store.tree.next_file_number,
+            until_ts=store.engine.visible_timestamp,
+            busy=set(),
+        )
     assert job is not None
     store.background._run(job)
 

@@ -1,4 +1,5 @@
 """The picker: hand-drawn trees, and simulations in which a plain executor carries its picks out."""
+
 from __future__ import annotations
 
 import random
@@ -41,9 +42,17 @@ SMALL = Options(memtable_bytes=16 * MB, table_bytes=MB, level_ratio=4, level_cou
 
 
 def table(number: int, level: int, smallest: str, largest: str, size: float = 1.0, **more: Any) -> TableMeta:
-    values: dict[str, Any] = {"partition": 3, "file_size": int(size * MB), "entry_count": 10, "key_count": 10,
-                              "delete_count": 0, "tombstone_count": 0, "raw_bytes": 0, "min_ts": number,
-                              "max_ts": number} | more
+    values: dict[str, Any] = {
+        "partition": 3,
+        "file_size": int(size * MB),
+        "entry_count": 10,
+        "key_count": 10,
+        "delete_count": 0,
+        "tombstone_count": 0,
+        "raw_bytes": 0,
+        "min_ts": number,
+        "max_ts": number,
+    } | more
     return TableMeta(number=number, level=level, smallest=smallest.encode(), largest=largest.encode(), **values)
 
 
@@ -64,6 +73,7 @@ def picked(*tables: TableMeta, **more: Any) -> Compaction:
 
 # ------------------------------------------------------------------ level 0
 
+
 def test_an_empty_tree_needs_nothing() -> None:
     assert pick(3, drawn(), SMALL) is None
 
@@ -73,8 +83,12 @@ def test_few_fresh_tables_are_left_alone() -> None:
 
 
 def test_level_0_merges_into_the_bottom_of_a_small_tree_newest_first() -> None:
-    found = picked(*(table(n, 0, "b", "y") for n in range(1, 5)), table(9, 4, "a", "c"), table(8, 4, "d", "e"),
-                   table(7, 4, "z", "z"))
+    found = picked(
+        *(table(n, 0, "b", "y") for n in range(1, 5)),
+        table(9, 4, "a", "c"),
+        table(8, 4, "d", "e"),
+        table(7, 4, "z", "z"),
+    )
     assert (found.kind, found.input_level, found.output_level) == ("level0", 0, 4)
     assert numbers(found) == [[4], [3], [2], [1], [9, 8]]
     assert found.deeper == ()
@@ -84,8 +98,15 @@ def test_level_0_merges_into_the_bottom_of_a_small_tree_newest_first() -> None:
 
 def test_a_level_0_compaction_takes_tables_under_the_gaps_between_its_inputs() -> None:
     """Between two tables of level 0 an output may lie over the gap."""
-    found = picked(table(1, 0, "a", "b"), table(2, 0, "a", "b"), table(3, 0, "m", "n"), table(4, 0, "m", "n"),
-                   table(9, 4, "b", "c"), table(8, 4, "f", "g"), table(7, 4, "n", "n"))
+    found = picked(
+        table(1, 0, "a", "b"),
+        table(2, 0, "a", "b"),
+        table(3, 0, "m", "n"),
+        table(4, 0, "m", "n"),
+        table(9, 4, "b", "c"),
+        table(8, 4, "f", "g"),
+        table(7, 4, "n", "n"),
+    )
     assert numbers(found)[-1] == [9, 8, 7]
 
 
@@ -121,6 +142,7 @@ def test_a_move_into_the_base_level_is_refused_over_too_much_below() -> None:
 
 # ------------------------------------------------------------------ deeper levels
 
+
 def test_dynamic_sizes_follow_the_bottom() -> None:
     def bottom(size: float) -> Levels:
         return drawn(table(1, 4, "a", "z", size))
@@ -140,8 +162,11 @@ def test_dynamic_sizes_follow_the_bottom() -> None:
 def wide_tree(*more: TableMeta) -> tuple[TableMeta, ...]:
     """Level 3 may hold 5 MB and holds 6; level 4 has 20 tables."""
     letters = "abcdefghijklmnopqrst"
-    return (*(table(20 + n, 4, letter, letter + "z") for n, letter in enumerate(letters)),
-            *(table(50 + n, 3, letters[3 * n] + "n", letters[3 * n + 2] + "a") for n in range(6)), *more)
+    return (
+        *(table(20 + n, 4, letter, letter + "z") for n, letter in enumerate(letters)),
+        *(table(50 + n, 3, letters[3 * n] + "n", letters[3 * n + 2] + "a") for n in range(6)),
+        *more,
+    )
 
 
 def test_tables_of_a_level_over_its_target_are_picked_round_robin() -> None:
@@ -161,9 +186,14 @@ def test_busy_tables_are_not_picked() -> None:
 
 
 def test_neighbouring_tables_are_added_if_they_overlap_no_further_table() -> None:
-    levels = (table(1, 4, "a", "f", 16), table(2, 4, "g", "z", 4),
-              table(3, 3, "b", "c", 3), table(4, 3, "d", "e", 3), table(5, 3, "f", "g", 3))
-    assert numbers(picked(*levels)) == [[3], [1]]        # with 4 comes 5, which needs 2
+    levels = (
+        table(1, 4, "a", "f", 16),
+        table(2, 4, "g", "z", 4),
+        table(3, 3, "b", "c", 3),
+        table(4, 3, "d", "e", 3),
+        table(5, 3, "f", "g", 3),
+    )
+    assert numbers(picked(*levels)) == [[3], [1]]  # with 4 comes 5, which needs 2
     assert numbers(picked(*levels[:4], table(5, 3, "h", "i", 3))) == [[3, 4], [1]]
 
 
@@ -174,14 +204,20 @@ def test_a_table_that_overlaps_nothing_below_is_a_trivial_move() -> None:
 
 def test_the_most_urgent_level_comes_first() -> None:
     fresh = [table(n, 0, "a", "z") for n in range(1, 8)]
-    assert picked(*wide_tree(*fresh[:4])).input_level == 3           # 1.2 over 1.0
-    assert picked(*wide_tree(*fresh)).input_level == 0               # 1.75 over 1.2
+    assert picked(*wide_tree(*fresh[:4])).input_level == 3  # 1.2 over 1.0
+    assert picked(*wide_tree(*fresh)).input_level == 0  # 1.75 over 1.2
     assert picked(*wide_tree(*fresh), busy={7}).input_level == 3
 
 
 def test_a_pick_lists_the_key_ranges_that_overlap_it_in_deeper_levels() -> None:
-    found = picked(table(1, 1, "c", "p"), table(2, 2, "c", "d"), table(3, 3, "a", "e"), table(4, 4, "d", "g"),
-                   table(5, 4, "k", "l"), table(6, 4, "q", "r"))
+    found = picked(
+        table(1, 1, "c", "p"),
+        table(2, 2, "c", "d"),
+        table(3, 3, "a", "e"),
+        table(4, 4, "d", "g"),
+        table(5, 4, "k", "l"),
+        table(6, 4, "q", "r"),
+    )
     assert (found.kind, found.output_level) == ("level", 2)
     assert found.deeper == ((b"a", b"g"), (b"k", b"l"))
 
@@ -200,15 +236,19 @@ def test_subranges_bound_the_work() -> None:
     assert all(left[1] == right[0] for left, right in zip(found.subranges, found.subranges[1:], strict=False))
     bounds = [stop for _, stop in found.subranges[:-1]]
     assert bounds == sorted(set(bounds), key=lambda bound: bound or b"")
-    assert len(found.subranges) == 6                     # 41 MB in parts of at most 8
+    assert len(found.subranges) == 6  # 41 MB in parts of at most 8
     assert all(bound is not None and bound.endswith(b"z\0") for bound in bounds)
     for start, stop in found.subranges:
-        inside = [item for item in below if (start is None or item.smallest >= start)
-                  and (stop is None or item.smallest < stop)]
+        inside = [
+            item
+            for item in below
+            if (start is None or item.smallest >= start) and (stop is None or item.smallest < stop)
+        ]
         assert total_bytes(inside) <= limits.SUBCOMPACTION_TABLES * SMALL.table_bytes
 
 
 # ------------------------------------------------------------------ rewrites
+
 
 def test_a_table_of_deletes_at_the_bottom_is_rewritten_once_they_may_go() -> None:
     heavy = table(7, 4, "a", "c", delete_count=6)
@@ -230,8 +270,11 @@ def test_deletes_over_older_data_are_pushed_down_to_it() -> None:
 
 
 def test_tables_of_collected_value_files_are_rewritten_where_they_are() -> None:
-    levels = (table(5, 0, "a", "z", value_files=((40, 10), (41, 9))), table(4, 0, "a", "b"),
-              table(6, 4, "d", "m", value_files=((41, 7),)))
+    levels = (
+        table(5, 0, "a", "z", value_files=((40, 10), (41, 9))),
+        table(4, 0, "a", "b"),
+        table(6, 4, "d", "m", value_files=((41, 7),)),
+    )
     assert pick(3, drawn(*levels), SMALL, collect={42}) is None
     found = picked(*levels, collect={40})
     assert (found.kind, found.output_level, numbers(found)) == ("rewrite", 0, [[5]])
@@ -251,11 +294,12 @@ def test_value_files_with_much_garbage_are_collected() -> None:
 
 # ------------------------------------------------------------------ back-pressure
 
+
 def test_delay_grows_smoothly_and_then_stops() -> None:
     options = Options()
     delays = [write_delay(count, 0, options) for count in range(options.level0_stop_count)]
-    assert all(delay == 0 for delay in delays[:options.level0_slowdown_count + 1])
-    rising = [delay for delay in delays[options.level0_slowdown_count:] if delay != "stop"]
+    assert all(delay == 0 for delay in delays[: options.level0_slowdown_count + 1])
+    rising = [delay for delay in delays[options.level0_slowdown_count :] if delay != "stop"]
     assert len(rising) == options.level0_stop_count - options.level0_slowdown_count
     assert rising == sorted(set(rising))
     assert rising[1] < 0.01
@@ -276,11 +320,12 @@ def test_pending_compaction_bytes_delay_and_then_stop_writes() -> None:
 def test_pending_bytes_count_what_is_over_target() -> None:
     assert pending_bytes(drawn(*(table(n, 0, "a", "z") for n in range(1, 4))), SMALL) == 0
     assert pending_bytes(drawn(*(table(n, 0, "a", "z") for n in range(1, 5))), SMALL) == 4 * MB
-    assert pending_bytes(drawn(*wide_tree()[:24]), SMALL) == 0       # 4 of 5 MB
+    assert pending_bytes(drawn(*wide_tree()[:24]), SMALL) == 0  # 4 of 5 MB
     assert pending_bytes(drawn(*wide_tree()), SMALL) == int(MB * (1 + 20 / 6))
 
 
 # ------------------------------------------------------------------ simulation
+
 
 class Version(Struct, frozen=True, dict=True):
     ts: int
@@ -325,12 +370,21 @@ class Simulation:
         files = {version.value_file for version in content.values()} - {0}
         self.written_bytes += len(content) * self.bytes_each
         return TableMeta(
-            number=number, partition=0, level=level, file_size=len(content) * self.bytes_each,
-            entry_count=len(content), key_count=len(content), tombstone_count=0, raw_bytes=0,
+            number=number,
+            partition=0,
+            level=level,
+            file_size=len(content) * self.bytes_each,
+            entry_count=len(content),
+            key_count=len(content),
+            tombstone_count=0,
+            raw_bytes=0,
             delete_count=sum(version.deleted for version in content.values()),
-            min_ts=min(version.ts for version in content.values()), max_ts=max(v.ts for v in content.values()),
-            smallest=key_bytes(min(content)), largest=key_bytes(max(content)),
-            value_files=tuple((file, 1) for file in sorted(files)))
+            min_ts=min(version.ts for version in content.values()),
+            max_ts=max(v.ts for v in content.values()),
+            smallest=key_bytes(min(content)),
+            largest=key_bytes(max(content)),
+            value_files=tuple((file, 1) for file in sorted(files)),
+        )
 
     def flush(self, keys: Iterable[int], deleted: bool = False, value_file: int = 0) -> None:
         self.ts += 1
@@ -351,8 +405,17 @@ class Simulation:
         return True
 
     def pick(self) -> bool:
-        return self.start(pick(0, self.levels, self.options, busy=self.busy, pointers=self.pointers,
-                               collect=self.collect, horizon_ts=self.horizon_ts))
+        return self.start(
+            pick(
+                0,
+                self.levels,
+                self.options,
+                busy=self.busy,
+                pointers=self.pointers,
+                collect=self.collect,
+                horizon_ts=self.horizon_ts,
+            )
+        )
 
     def finish(self, index: int = 0) -> None:
         compaction = self.running.pop(index)
@@ -366,7 +429,7 @@ class Simulation:
 
     def merge(self, compaction: Compaction) -> Level:
         merged: Content = {}
-        for run in reversed(compaction.inputs):                      # oldest first
+        for run in reversed(compaction.inputs):  # oldest first
             for item in run:
                 merged |= self.contents[item.number]
         deeper = compaction.deeper
@@ -381,10 +444,13 @@ class Simulation:
         number = self.tree.next_file_number
         per_table = max(1, self.options.table_bytes // self.bytes_each)
         for start, stop in compaction.subranges:
-            keys = [key for key in kept if (start is None or key_bytes(key) >= start)
-                    and (stop is None or key_bytes(key) < stop)]
+            keys = [
+                key
+                for key in kept
+                if (start is None or key_bytes(key) >= start) and (stop is None or key_bytes(key) < stop)
+            ]
             for first in range(0, len(keys), per_table):
-                part = {key: kept[key] for key in keys[first:first + per_table]}
+                part = {key: kept[key] for key in keys[first : first + per_table]}
                 added.append(self.new_table(part, compaction.output_level, number + len(added)))
         assert sum(item.entry_count for item in added) == len(kept), "the parts do not cover everything"
         return tuple(added)
@@ -396,7 +462,8 @@ class Simulation:
             for item in reversed(level):
                 found |= self.contents[item.number]
         assert {key: version.ts for key, version in found.items() if not version.deleted} == {
-            key: version.ts for key, version in self.model.items() if not version.deleted}
+            key: version.ts for key, version in self.model.items() if not version.deleted
+        }
 
     def settle(self, steps_max: int = 2000) -> None:
         """Works until nothing is left to do."""
@@ -447,8 +514,19 @@ def simulate(steps: Iterable[Step]) -> Simulation:
 
 @settings(max_examples=60)
 @given(st.lists(STEP, max_size=60))
-@example([("flush", [1, 9], 0), ("flush", [5], 0), ("flush", [1, 9], 0), ("flush", [9], 0), ("pick", [], 0),
-          ("flush", [5], 0), ("pick", [], 0), ("finish", [], 1), ("finish", [], 0)])
+@example(
+    [
+        ("flush", [1, 9], 0),
+        ("flush", [5], 0),
+        ("flush", [1, 9], 0),
+        ("flush", [9], 0),
+        ("pick", [], 0),
+        ("flush", [5], 0),
+        ("pick", [], 0),
+        ("finish", [], 1),
+        ("finish", [], 0),
+    ]
+)
 def test_any_history_reads_right_and_comes_to_rest(steps: list[Step]) -> None:
     world = simulate(steps)
     world.settle()
@@ -476,7 +554,7 @@ def test_long_random_histories_keep_the_tree_in_shape(seed: int) -> None:
     # Delete everything: nothing must be left once readers have moved on.
     live = [key for key, version in world.model.items() if not version.deleted]
     for start in range(0, len(live), 16):
-        world.flush(live[start:start + 16], deleted=True)
+        world.flush(live[start : start + 16], deleted=True)
         world.settle()
     world.horizon_ts = world.ts
     world.settle()
@@ -500,7 +578,8 @@ def test_full_compaction_ends_with_everything_in_the_bottom(steps: list[Step]) -
         world.check_reads()
     assert all(not level for level in world.levels[:-1])
     assert sum(item.entry_count for item in world.tree.tables()) == sum(
-        not version.deleted for version in world.model.values())
+        not version.deleted for version in world.model.values()
+    )
 
 
 def test_full_compaction_does_not_wait_for_later_writes() -> None:
@@ -530,7 +609,7 @@ def test_full_compaction_ends_when_deletes_must_stay() -> None:
         steps += 1
         assert steps < 10
     assert sum(item.delete_count for item in world.levels[-1]) == 16
-    assert steps == 2                                    # a move and one rewrite in vain
+    assert steps == 2  # a move and one rewrite in vain
 
 
 @pytest.fixture(scope="module")

@@ -1,4 +1,5 @@
 """Repair: nothing is lost that could be read, and what is lost is told."""
+
 from __future__ import annotations
 
 import time
@@ -58,7 +59,7 @@ def check_repair(name: str, offset: int, image: MemoryFileSystem, state: State) 
     wrong = {row for row in state if row in found and found[row] != state[row]}
     new = {row for row in found if row not in state}
     assert not new or report.manifest != "read" or name.endswith((".table", ".log")), where
-    assert len(lost) + len(wrong) + len(new) <= 60, where                # about a block, a record, a value
+    assert len(lost) + len(wrong) + len(new) <= 60, where  # about a block, a record, a value
     if lost or wrong or new:
         assert not report.is_clean, where
     if not report.is_clean:
@@ -108,7 +109,7 @@ def test_the_manifest_is_rebuilt(partitions: int, gone: str) -> None:
     for name in {"CURRENT": ["CURRENT"], "MANIFEST": [manifest], "both": ["CURRENT", manifest]}[gone]:
         disk.unlink(f"/db/{name}")
     with pytest.raises(CorruptionError):
-        opened(disk)                                     # and not: makes a new database and removes the tables
+        opened(disk)  # and not: makes a new database and removes the tables
     report, found = repaired(disk)
     if gone == "CURRENT":
         assert (report.manifest, found) == ("read", state)
@@ -144,10 +145,10 @@ def test_what_whole_records_of_the_manifest_say_is_not_forgotten() -> None:
         db.kv.put(b"ingested", b"old")
         db.flush()
         reader = db.kv.scan()
-        next(reader)                                     # keeps its tables
+        next(reader)  # keeps its tables
         db.kv.delete(b"deleted")
         db.ingest([(b"ingested", b"new")])
-        time.sleep(0.02)                                 # history ends in an earlier millisecond
+        time.sleep(0.02)  # history ends in an earlier millisecond
         db.kv.put(b"last", b"1")
         db.compact()
         assert {table.max_ts for table in db.store.tree.tables()} == {0}
@@ -230,8 +231,12 @@ def test_a_crash_during_repair_costs_nothing_more() -> None:
 
     def look(number: int, name: str, path: str) -> None:
         if number % 4 == 0:
-            images.extend([(number, name, path, mode, disk.crash_image(mode, number))    # type: ignore[arg-type]
-                           for mode in ("lost", "kept", "torn")])
+            images.extend(
+                [
+                    (number, name, path, mode, disk.crash_image(mode, number))  # type: ignore[arg-type]
+                    for mode in ("lost", "kept", "torn")
+                ]
+            )
 
     disk.before_operation = look
     repair("/db", file_system=disk)
@@ -245,6 +250,7 @@ def test_a_crash_during_repair_costs_nothing_more() -> None:
 
 
 # ------------------------------------------------------------------ parts of it
+
 
 def table_bytes(count: int = 400) -> tuple[MemoryFileSystem, list[Any]]:
     disk = MemoryFileSystem()
@@ -283,8 +289,8 @@ def test_blocks_are_recognized_only_when_whole() -> None:
     data = read(disk, "/t")
     found = find_block(data, 0)
     assert found is not None and found[0] == 0
-    piece = data[:found[1]]
-    assert unpack_block(piece) == entries[:len(unpack_block(piece) or [])]
+    piece = data[: found[1]]
+    assert unpack_block(piece) == entries[: len(unpack_block(piece) or [])]
     for wrong in (b"", piece[:-1], piece[1:], bytes([piece[0] ^ 1]) + piece[1:]):
         assert unpack_piece(wrong) is None
         assert unpack_block(wrong) is None

@@ -1,4 +1,5 @@
 """A node that is too far behind takes another one's tables: in pieces, in the place of its own, whatever crashes."""
+
 from __future__ import annotations
 
 import time
@@ -41,7 +42,7 @@ def fetch(source: OutgoingCheckpoints, target: IncomingCheckpoint, pieces: int |
     while not job.is_done:
         for request in requests or job.tick(now):
             reply = answer(request, source)
-            if reply is None:                            # it is still being made
+            if reply is None:  # it is still being made
                 time.sleep(0.01)
                 continue
             requests = job.step(reply, now)
@@ -56,7 +57,7 @@ def fetch(source: OutgoingCheckpoints, target: IncomingCheckpoint, pieces: int |
 def test_a_checkpoint_takes_the_place_of_a_database() -> None:
     leader, follower = leader_with_rows(), old_follower()
     departures, arrival = OutgoingCheckpoints(leader.log), IncomingCheckpoint(follower.disk_files, "/db")
-    assert fetch(departures, arrival, 7) is None             # its process ends, and another one goes on
+    assert fetch(departures, arrival, 7) is None  # its process ends, and another one goes on
     arrival = IncomingCheckpoint(follower.disk_files, "/db")
     checkpoint = fetch(departures, arrival)
     assert checkpoint is not None and checkpoint.section.term == 4
@@ -102,7 +103,7 @@ def test_a_crash_leaves_one_of_the_two_databases() -> None:
             assert rows in (old, new) and node.log.state() == State(3, 2)
             outcomes.add(len(rows))
             node.close()
-            with_files = Node(image, create=False)           # and again: nothing is left half done
+            with_files = Node(image, create=False)  # and again: nothing is left half done
             assert with_files.rows() == rows
             with_files.close()
         except BaseException as error:
@@ -125,7 +126,7 @@ def test_an_unused_outgoing_checkpoint_is_removed(monkeypatch: pytest.MonkeyPatc
     again = until(departures.checkpoint)
     assert again.key != made.key
     leader.close()
-    with phantomdb.open("/db", file_system=leader.disk):     # which leaves its cluster
+    with phantomdb.open("/db", file_system=leader.disk):  # which leaves its cluster
         assert not leader.disk.list_dir("/db/leaving")
 
 
@@ -134,7 +135,8 @@ def test_an_incoming_checkpoint_with_a_foreign_file_name_is_refused(name: str) -
     node = Node()
     with pytest.raises(ValueError, match="no file"):
         IncomingCheckpoint(node.disk_files, "/db").begin(
-            Checkpoint("a", Section(1, 1, node.log.sections()[0].members, 1), (File(name, 1),)))
+            Checkpoint("a", Section(1, 1, node.log.sections()[0].members, 1), (File(name, 1),))
+        )
     node.close()
 
 

@@ -1,4 +1,5 @@
 """A database as one of several: commits that wait for a majority, entries of others, and what is taken back."""
+
 from __future__ import annotations
 
 import errno
@@ -184,7 +185,7 @@ def test_a_restart_shows_only_what_was_committed() -> None:
     node.lead(1)
     node.put(b"a", b"1")
     node.commit()
-    node.db.flush()                                          # the manifest tells how far readers got
+    node.db.flush()  # the manifest tells how far readers got
     node.put(b"b", b"2")
     node.log.sync()
     sections = node.log.sections()
@@ -207,7 +208,7 @@ def test_uncommitted_writes_are_in_no_table() -> None:
     after = node.log.last
     write = node.put(b"b", b"2")
     node.db.flush()
-    assert sum(table.entry_count for table in node.db.store.tree.tables()) == 0      # "a" shares a memtable with "b"
+    assert sum(table.entry_count for table in node.db.store.tree.tables()) == 0  # "a" shares a memtable with "b"
     node.log.commit(node.log.last)
     write.result(120)
     for _ in range(500):
@@ -287,8 +288,11 @@ def test_opening_a_node_standalone_clears_its_raft_history_and_keeps_its_rows() 
 def test_synced_catches_up_with_written_after_a_sync_or_a_cut() -> None:
     node = Node()
     node.log.sync()
-    for step in (lambda: node.lead(1), lambda: node.log.save(State(1, 1)),
-                 lambda: node.log.append_mark(Section(node.log.last + 3 | 1, 2, ONE, 0))):
+    for step in (
+        lambda: node.lead(1),
+        lambda: node.log.save(State(1, 1)),
+        lambda: node.log.append_mark(Section(node.log.last + 3 | 1, 2, ONE, 0)),
+    ):
         before = node.log.written
         step()
         assert node.log.written > before >= node.log.synced
@@ -297,7 +301,7 @@ def test_synced_catches_up_with_written_after_a_sync_or_a_cut() -> None:
     node.log.follow()
     before = node.log.written
     node.log.cut(node.log.start)
-    assert node.log.synced == node.log.written > before      # a cut is on disk when it returns
+    assert node.log.synced == node.log.written > before  # a cut is on disk when it returns
     node.close()
 
 
@@ -329,7 +333,7 @@ def test_a_feed_tells_what_is_committed_and_forgets_what_was_cut_off() -> None:
     node.commit()
     feed = node.db.watch(timeout_s=0.0)
     assert next(feed, None) is None
-    for round_ in range(4):                                  # it has read ahead, into this segment or a later one
+    for round_ in range(4):  # it has read ahead, into this segment or a later one
         after = node.log.last
         for i in range(3 * 10 ** (round_ % 3)):
             node.write((b"lost", b"%d" % i * 200))
@@ -343,7 +347,9 @@ def test_a_feed_tells_what_is_committed_and_forgets_what_was_cut_off() -> None:
         feed = node.db.watch(after, timeout_s=0.0)
         batch = next(feed)
         assert (batch.timestamp, [(change.key, change.value) for change in batch.changes]) == (
-            index, [(b"kept", b"%d" % round_)])
+            index,
+            [(b"kept", b"%d" % round_)],
+        )
         assert next(feed, None) is None
     node.close()
 
@@ -368,7 +374,7 @@ def test_reads_are_strict_as_long_as_the_lease_lasts() -> None:
 def test_a_full_disk_takes_all_entries_or_none() -> None:
     leader, follower = Node(), Node(FaultyFileSystem(MemoryFileSystem()))
     leader.lead(1)
-    for i in range(400):                                     # more than a segment of the log
+    for i in range(400):  # more than a segment of the log
         leader.write((b"%d" % i, b"x" * 400))
     section = leader.log.sections()[-1]
     follower.log.append_mark(section)
@@ -394,7 +400,7 @@ def test_a_cut_on_a_full_disk_fails_and_leaves_the_log_unchanged() -> None:
     node.write((b"a", b"1"))
     last = node.log.last
     node.log.follow()
-    while True:                                              # the next segment may have been made ahead of need
+    while True:  # the next segment may have been made ahead of need
         node.disk.fail("open", ".log", errno=errno.ENOSPC, count=None)
         try:
             node.log.cut(start)
@@ -466,7 +472,7 @@ def test_a_checkpoint_of_a_leader_opens_as_a_follower_and_catches_up() -> None:
         leader.write((b"%d" % (i % 20), b"x" * i * 20))
     leader.commit()
     leader.write((b"late", b"1"))
-    with ThreadPoolExecutor() as threads:                    # it waits for what was written before it
+    with ThreadPoolExecutor() as threads:  # it waits for what was written before it
         copying = threads.submit(leader.db.checkpoint, "/copy")
         time.sleep(0.05)
         assert not copying.done()
@@ -493,10 +499,12 @@ class Cluster:
 
     def __init__(self, seed: int) -> None:
         self.choose = random.Random(seed)
-        self.nodes = [Node(partitions=partitions, value_threshold_bytes=threshold)
-                      for partitions, threshold in ((1, 64), (2, 600), (3, 300))]
+        self.nodes = [
+            Node(partitions=partitions, value_threshold_bytes=threshold)
+            for partitions, threshold in ((1, 64), (2, 600), (3, 300))
+        ]
         self.term, self.leader = 0, 0
-        self.safe = [0, 0, 0]                                # entries shared with the leader and on disk
+        self.safe = [0, 0, 0]  # entries shared with the leader and on disk
         self.writes: dict[bytes, tuple[bytes, Future[Any]]] = {}
         self.elect()
 
@@ -519,8 +527,9 @@ class Cluster:
         leader, follower = self.nodes[self.leader].log, self.nodes[i].log
         if i != self.leader:
             ends = {section.term: section.last for section in follower.sections()}
-            shared = next(min(section.last, ends[section.term]) for section in reversed(leader.sections())
-                          if section.term in ends)
+            shared = next(
+                min(section.last, ends[section.term]) for section in reversed(leader.sections()) if section.term in ends
+            )
             if shared < follower.last:
                 follower.cut(shared)
             self.nodes[i].follow(self.nodes[self.leader], self.choose.choice([100, 1000, 100_000]))
@@ -529,7 +538,7 @@ class Cluster:
         assert follower.synced == follower.written
         self.safe[i] = last
         agreed = sorted(self.safe)[1]
-        if agreed >= self.began:                             # of its own term: only then all before is, too
+        if agreed >= self.began:  # of its own term: only then all before is, too
             leader.commit(agreed)
             if i != self.leader:
                 follower.commit(min(agreed, last))

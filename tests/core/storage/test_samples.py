@@ -1,4 +1,5 @@
 """Databases that released versions wrote open whole: tests/samples has one of each format."""
+
 from __future__ import annotations
 
 import datetime
@@ -21,7 +22,7 @@ SAMPLES = sorted((TESTS / "samples").glob("format-*.tar.xz"))
 @pytest.mark.parametrize("sample", SAMPLES, ids=lambda sample: sample.name.partition(".")[0])
 def test_a_released_database_opens_whole(sample: Path, tmp_path: Path) -> None:
     unpack(sample, tmp_path)
-    for _ in range(2):                                       # as it was written, and as it is written back
+    for _ in range(2):  # as it was written, and as it is written back
         with phantomdb.open(tmp_path / "db") as db:
             assert db.verify()["rows"] == 73
             check_rows(db)
@@ -35,7 +36,8 @@ def test_a_released_database_opens_whole(sample: Path, tmp_path: Path) -> None:
         with pytest.raises(phantomdb.PhantomError, match="sale_price_check"):
             db.sql("INSERT INTO shop.sale (customer, price) VALUES (2, 0)")
         assert db.sql("INSERT INTO shop.sale (customer, price) VALUES (2, 5) RETURNING total, id > 60").fetchall() == [
-            (Decimal("10.00"), True)]
+            (Decimal("10.00"), True)
+        ]
         assert db.sql("SELECT nextval('shop.ticket') > 100").scalar() is True
 
 
@@ -67,24 +69,44 @@ def unpack(sample: Path, folder: Path) -> None:
 def check_rows(db: phantomdb.Database) -> None:
     day = datetime.date
     assert db.sql("SELECT * FROM shop.customer ORDER BY id").fetchall() == [
-        (1, "Ada", day(1901, 1, 2), "Europe/Berlin", 5), (2, "Grace", day(1902, 1, 2), "Europe/Berlin", 9),
-        (3, "Zoë", day(1903, 1, 2), "Europe/Berlin", 5)]
+        (1, "Ada", day(1901, 1, 2), "Europe/Berlin", 5),
+        (2, "Grace", day(1902, 1, 2), "Europe/Berlin", 9),
+        (3, "Zoë", day(1903, 1, 2), "Europe/Berlin", 5),
+    ]
     assert db.sql("SELECT count(*), sum(total), sum(length(photo)), sum(part) FROM shop.sale").fetchall() == [
-        (50, Decimal("2600.00"), 2147, 318.75)]
+        (50, Decimal("2600.00"), 2147, 318.75)
+    ]
     assert db.sql("""SELECT id, customer, at, tags, more, took::text, code FROM shop.sale
                      WHERE lower(code::text) LIKE '%06'""").fetchall() == [
-        (6, 1, datetime.datetime(2026, 1, 1, 6, tzinfo=datetime.UTC), ["a", None, "6"],
-         {"n": [6, None, {"deep": True}]}, "6 days 00:00:01", UUID(int=6))]
+        (
+            6,
+            1,
+            datetime.datetime(2026, 1, 1, 6, tzinfo=datetime.UTC),
+            ["a", None, "6"],
+            {"n": [6, None, {"deep": True}]},
+            "6 days 00:00:01",
+            UUID(int=6),
+        )
+    ]
     assert db.sql("SELECT * FROM shop.best ORDER BY name").fetchall() == [
-        ("Ada", Decimal("416.00")), ("Grace", Decimal("433.50")), ("Zoë", Decimal("450.50"))]
+        ("Ada", Decimal("416.00")),
+        ("Grace", Decimal("433.50")),
+        ("Zoë", Decimal("450.50")),
+    ]
     assert db.sql("SELECT indexname FROM pg_indexes WHERE schemaname = 'shop' ORDER BY 1").fetchall() == [
-        ("by_code",), ("by_day",), ("customer_name_key",), ("customer_pkey",), ("sale_pkey",)]
+        ("by_code",),
+        ("by_day",),
+        ("customer_name_key",),
+        ("customer_pkey",),
+        ("sale_pkey",),
+    ]
 
 
 def check_documents(db: phantomdb.Database) -> None:
     note = db.collection("note")
     assert note.count_documents({}) == 20 and note.find_one({"_id": 4}) is None
     assert list(note.find({"kind": "z"})) == [
-        {"_id": 3, "kind": "z", "at": datetime.datetime(2026, 1, 1), "tags": ["x", 3]}]
+        {"_id": 3, "kind": "z", "at": datetime.datetime(2026, 1, 1), "tags": ["x", 3]}
+    ]
     assert note.find_one({"kind": 5}) == {"_id": ObjectId("0123456789abcdef01234567"), "kind": 5, "sub": {"a": 1.5}}
     assert note.index_information()["kind_1"]["key"] == [("kind", 1)]

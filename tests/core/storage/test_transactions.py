@@ -1,4 +1,5 @@
 """Transactions as a program uses them: retries, savepoints, own writes."""
+
 from __future__ import annotations
 
 import time
@@ -19,14 +20,14 @@ def test_run_retries_and_returns(db: phantomdb.Database) -> None:
         attempts.append(txn)
         txn.kv.put(b"a", (txn.kv.get(b"a") or b"") + b"x")
         if len(attempts) < 4:
-            db.kv.put(b"a", b"%d" % len(attempts))               # somebody else is in the way
+            db.kv.put(b"a", b"%d" % len(attempts))  # somebody else is in the way
         return "done"
 
     assert db.run(function) == "done"
     assert len(attempts) == 4
     assert db.kv.get(b"a") == b"3x"
     assert all(not txn.is_open for txn in attempts)
-    assert len({txn.age for txn in attempts}) == 1               # it kept its rank
+    assert len({txn.age for txn in attempts}) == 1  # it kept its rank
 
 
 def test_run_gives_up_after_its_time(db: phantomdb.Database) -> None:
@@ -58,7 +59,7 @@ def test_run_does_not_hide_other_errors(db: phantomdb.Database) -> None:
 def test_an_unknown_isolation_level_is_refused(db: phantomdb.Database) -> None:
     for wrong in ("read uncommitted", None, 5):
         with pytest.raises(InvalidArgument):
-            db.transaction(isolation=wrong)                      # type: ignore[arg-type]
+            db.transaction(isolation=wrong)  # type: ignore[arg-type]
 
 
 def test_a_savepoint_undoes_only_its_block(db: phantomdb.Database) -> None:
@@ -125,7 +126,7 @@ def test_own_writes_are_read(db: phantomdb.Database) -> None:
     assert list(txn.kv.scan(limit=3)) == expected[:3]
     assert txn.kv.multi_get([b"1", b"2", b"3", b"4"]) == [None, b"new", None, b"again"]
     rows = txn.kv.scan()
-    txn.kv.put(b"9", b"later")                                   # a scan sees what was there when it began
+    txn.kv.put(b"9", b"later")  # a scan sees what was there when it began
     assert list(rows) == expected
     txn.commit()
     assert list(db.kv.scan()) == [*expected, (b"9", b"later")]

@@ -1,4 +1,5 @@
 """The tree as a value: edits, the order of levels, counters, figures."""
+
 from __future__ import annotations
 
 from typing import Any
@@ -21,8 +22,17 @@ from phantomdb.core.storage.tree import (
 
 
 def table(number: int, level: int = 0, smallest: str = "a", largest: str = "z", **more: Any) -> TableMeta:
-    values: dict[str, Any] = {"partition": 0, "file_size": 100, "entry_count": 10, "key_count": 10, "delete_count": 0,
-                              "tombstone_count": 0, "raw_bytes": 200, "min_ts": number, "max_ts": number} | more
+    values: dict[str, Any] = {
+        "partition": 0,
+        "file_size": 100,
+        "entry_count": 10,
+        "key_count": 10,
+        "delete_count": 0,
+        "tombstone_count": 0,
+        "raw_bytes": 200,
+        "min_ts": number,
+        "max_ts": number,
+    } | more
     return TableMeta(number=number, level=level, smallest=smallest.encode(), largest=largest.encode(), **values)
 
 
@@ -52,19 +62,22 @@ def test_a_move_is_removal_and_addition_at_once() -> None:
     tree = Tree.empty(1, 3).apply(Edit(added=(table(1), table(2))))
     moved = tree.apply(Edit(added=(replace(tree.partitions[0][0][1], level=2),), removed=(1,)))
     assert (numbers(moved, 0), numbers(moved, 2)) == ([2], [1])
-    assert numbers(tree, 0) == [2, 1]            # the old tree is as it was
+    assert numbers(tree, 0) == [2, 1]  # the old tree is as it was
 
 
-@pytest.mark.parametrize(("edit", "message"), [
-    (Edit(removed=(7,)), r"not in the tree: \[7\]"),
-    (Edit(added=(table(1),)), "table 1, which is there already"),
-    (Edit(added=(table(4), table(4))), "table 4, which is there already"),
-    (Edit(added=(table(4, level=3),)), "level 3"),
-    (Edit(added=(table(4, partition=1),)), "partition 1"),
-    (Edit(value_garbage=((9, 1),)), "value file 9"),
-    (Edit(removed_value_files=(9,)), "value file 9"),
-    (Edit(value_garbage=((8, 101),)), "101 bytes of garbage in 100"),
-])
+@pytest.mark.parametrize(
+    ("edit", "message"),
+    [
+        (Edit(removed=(7,)), r"not in the tree: \[7\]"),
+        (Edit(added=(table(1),)), "table 1, which is there already"),
+        (Edit(added=(table(4), table(4))), "table 4, which is there already"),
+        (Edit(added=(table(4, level=3),)), "level 3"),
+        (Edit(added=(table(4, partition=1),)), "partition 1"),
+        (Edit(value_garbage=((9, 1),)), "value file 9"),
+        (Edit(removed_value_files=(9,)), "value file 9"),
+        (Edit(value_garbage=((8, 101),)), "101 bytes of garbage in 100"),
+    ],
+)
 def test_edits_that_do_not_fit_are_corruption(edit: Edit, message: str) -> None:
     tree = Tree.empty(1, 3).apply(Edit(added=(table(1),), added_value_files=(ValueFileMeta(8, 100),)))
     with pytest.raises(CorruptionError, match=message):
@@ -103,8 +116,9 @@ def test_edits_add_bytes_and_garbage_to_value_files_and_remove_them() -> None:
 
 
 def test_level_sizes_and_space_amplification_are_computed() -> None:
-    tree = Tree.empty(1, 4).apply(Edit(added=(
-        table(1, file_size=10), table(2, 2, "a", "b", file_size=90), table(3, 2, "c", "d", file_size=110))))
+    tree = Tree.empty(1, 4).apply(
+        Edit(added=(table(1, file_size=10), table(2, 2, "a", "b", file_size=90), table(3, 2, "c", "d", file_size=110)))
+    )
     assert level_bytes(tree.partitions[0]) == (10, 0, 200, 0)
     assert space_amplification(tree.partitions[0]) == pytest.approx(210 / 200)
     assert space_amplification(Tree.empty(1, 4).partitions[0]) == 1.0
@@ -135,6 +149,10 @@ def test_any_edits_equal_a_dictionary(steps: list[tuple[int, int, int, bool]]) -
             tree = tree.apply(Edit(added=(new,), removed=(number,) if number in model else ()))
             model[number] = new
     assert {item.number: item for item in tree.tables()} == model
-    assert all(item.partition == p and item.level == depth for p, levels in enumerate(tree.partitions)
-               for depth, level in enumerate(levels) for item in level)
+    assert all(
+        item.partition == p and item.level == depth
+        for p, levels in enumerate(tree.partitions)
+        for depth, level in enumerate(levels)
+        for item in level
+    )
     assert Tree.empty(2, 4).apply(tree.as_edit()) == tree

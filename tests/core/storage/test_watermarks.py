@@ -1,4 +1,5 @@
 """Scans leave out the sources that only have replaced versions, and still see every row."""
+
 from __future__ import annotations
 
 from typing import Any
@@ -11,7 +12,7 @@ import phantomdb
 from phantomdb.core.database import Database
 from phantomdb.core.filesystems import MemoryFileSystem
 
-COUNT = 1500                         # more than a scan must read to leave a watermark
+COUNT = 1500  # more than a scan must read to leave a watermark
 
 
 def opened(**options: Any) -> Database:
@@ -31,12 +32,13 @@ def write_table(db: Database, changes: Any) -> None:
 def test_replaced_tables_are_not_read_again(reverse: bool) -> None:
     with opened() as db:
         for value in (b"a", b"b", b"c"):
-            write_table(db, rows(value * 2000))              # far more blocks than a scan adds to the cache
+            write_table(db, rows(value * 2000))  # far more blocks than a scan adds to the cache
 
         def block_reads() -> int:
             before = db.stats()["block_reads"]
             assert dict(db.kv.scan(reverse=reverse)) == rows(b"c" * 2000)
             return db.stats()["block_reads"] - before
+
         first = block_reads()
         assert block_reads() < first / 2.5
 
@@ -86,9 +88,13 @@ def test_rows_stay_when_a_compaction_drops_their_timestamps() -> None:
         assert dict(db.kv.scan()) == rows(b"b")
 
 
-ACTIONS = st.lists(st.tuples(
-    st.sampled_from(("replace", "replace", "put", "delete", "cut", "load", "flush", "compact", "snapshot", "own")),
-    st.integers(0, 3)), max_size=14)
+ACTIONS = st.lists(
+    st.tuples(
+        st.sampled_from(("replace", "replace", "put", "delete", "cut", "load", "flush", "compact", "snapshot", "own")),
+        st.integers(0, 3),
+    ),
+    max_size=14,
+)
 
 
 @settings(max_examples=40, deadline=None, suppress_health_check=[HealthCheck.too_slow])
@@ -124,6 +130,7 @@ def test_any_history_equals_a_dictionary(actions: list[tuple[str, int]], partiti
             for space, expected in [(db.kv, model), *snapshots]:
                 assert dict(space.scan(reverse=number == 0)) == expected
                 assert dict(space.scan(b"00100", b"01400")) == {
-                    key: value for key, value in expected.items() if b"00100" <= key < b"01400"}
+                    key: value for key, value in expected.items() if b"00100" <= key < b"01400"
+                }
         for snapshot, _ in snapshots:
             snapshot.close()

@@ -1,4 +1,5 @@
 """The bounded cache: what it evicts, alone and among threads."""
+
 from __future__ import annotations
 
 import sys

@@ -1,4 +1,5 @@
 """Errors say what to write instead, to who comes from another database or has mistyped a name."""
+
 from __future__ import annotations
 
 import datetime
@@ -22,19 +23,34 @@ class Color(enum.Enum):
     RED = "red"
 
 
-@pytest.mark.parametrize("text, hint", [
-    ("SELECT * FROM item WHERE id = %s", "$1"), ("SELECT * FROM item WHERE id = %(id)s", ":name"),
-    ("INSERT OR REPLACE INTO item VALUES (1)", "ON CONFLICT"), ("SELECT ifnull(id, 0) FROM item", "coalesce()"),
-    ("SELECT strftime('%Y', now())", "to_char()"), ("SELECT id == 1 FROM item", "has ="),
-    ("SELECT lowr('A')", "lower()"), ("SHOW TABLES", "information_schema.tables"), (".tables", "commands of shells"),
-    ("SELECT * FROM sqlite_master", "information_schema.tables"), ("SELECT * FROM item WHERE id IN ?", "IN (?)"),
-    ("SELECT * FROM item WHERE id::text = \"cup\"", "single quotes"),
-    ("SELECT * FROM item WHERE id IN ()", "= ANY (?)"), ("SELECT now() + INTERVAL 1 DAY", "INTERVAL '1 day'"),
-    ("SELECT 'O'Brien' FROM item", "within a text twice"), ("DELETE item WHERE id = 1", "DELETE FROM"),
-    ("CREATE TABLE a (b longtext)", "has text"), ("CREATE TABLE a (b intger)", '"integer"'),
-    ("SELECT i.idd FROM item i", '"id"'), ("INSERT INTO item (idd) VALUES (1)", '"id"'),
-    ("SELECT year(now())", "extract("),
-    ("SELECT * FROM items", '"item"'), ("SELECT idd FROM item", '"id"')])
+@pytest.mark.parametrize(
+    "text, hint",
+    [
+        ("SELECT * FROM item WHERE id = %s", "$1"),
+        ("SELECT * FROM item WHERE id = %(id)s", ":name"),
+        ("INSERT OR REPLACE INTO item VALUES (1)", "ON CONFLICT"),
+        ("SELECT ifnull(id, 0) FROM item", "coalesce()"),
+        ("SELECT strftime('%Y', now())", "to_char()"),
+        ("SELECT id == 1 FROM item", "has ="),
+        ("SELECT lowr('A')", "lower()"),
+        ("SHOW TABLES", "information_schema.tables"),
+        (".tables", "commands of shells"),
+        ("SELECT * FROM sqlite_master", "information_schema.tables"),
+        ("SELECT * FROM item WHERE id IN ?", "IN (?)"),
+        ('SELECT * FROM item WHERE id::text = "cup"', "single quotes"),
+        ("SELECT * FROM item WHERE id IN ()", "= ANY (?)"),
+        ("SELECT now() + INTERVAL 1 DAY", "INTERVAL '1 day'"),
+        ("SELECT 'O'Brien' FROM item", "within a text twice"),
+        ("DELETE item WHERE id = 1", "DELETE FROM"),
+        ("CREATE TABLE a (b longtext)", "has text"),
+        ("CREATE TABLE a (b intger)", '"integer"'),
+        ("SELECT i.idd FROM item i", '"id"'),
+        ("INSERT INTO item (idd) VALUES (1)", '"id"'),
+        ("SELECT year(now())", "extract("),
+        ("SELECT * FROM items", '"item"'),
+        ("SELECT idd FROM item", '"id"'),
+    ],
+)
 def test_foreign_syntax_gets_a_hint(text: str, hint: str) -> None:
     with phantomdb.open(":memory:") as db:
         db.sql("CREATE TABLE item (id integer)")
@@ -43,15 +59,22 @@ def test_foreign_syntax_gets_a_hint(text: str, hint: str) -> None:
     assert hint in str(caught.value)
 
 
-@pytest.mark.parametrize("look, hint", [
-    (lambda db: db.execute, "sql("), (lambda db: db.cursor, "phantomdb.dbapi.connect"),
-    (lambda db: db.item, "collection('item')"), (lambda db: db.set, "kv.put"),
-    (lambda db: db.kv.set, "put("), (lambda db: db.kv.incr, "get_for_update"),
-    (lambda db: db.collection("item").insert, "insert_one"),
-    (lambda db: db.collection("item").find().count, "count_documents"),
-    (lambda db: db.sql("SELECT 1").df, "pandas()"),
-    (lambda db: phantomdb.dbapi.connect(db).executescript, "several statements"),
-    (lambda db: setattr(phantomdb.dbapi.connect(db), "row_factory", dict), "description")])
+@pytest.mark.parametrize(
+    "look, hint",
+    [
+        (lambda db: db.execute, "sql("),
+        (lambda db: db.cursor, "phantomdb.dbapi.connect"),
+        (lambda db: db.item, "collection('item')"),
+        (lambda db: db.set, "kv.put"),
+        (lambda db: db.kv.set, "put("),
+        (lambda db: db.kv.incr, "get_for_update"),
+        (lambda db: db.collection("item").insert, "insert_one"),
+        (lambda db: db.collection("item").find().count, "count_documents"),
+        (lambda db: db.sql("SELECT 1").df, "pandas()"),
+        (lambda db: phantomdb.dbapi.connect(db).executescript, "several statements"),
+        (lambda db: setattr(phantomdb.dbapi.connect(db), "row_factory", dict), "description"),
+    ],
+)
 def test_a_method_of_another_library_gets_a_hint(look: Any, hint: str) -> None:
     with phantomdb.open(":memory:") as db:
         with pytest.raises(AttributeError) as caught:
@@ -64,8 +87,12 @@ def test_a_method_of_another_library_gets_a_hint(look: Any, hint: str) -> None:
 def test_unfit_parameters_get_a_hint() -> None:
     with phantomdb.open(":memory:") as db:
         db.sql("CREATE TABLE item (id integer, name text)")
-        for value, hint in (({1}, "list() of it"), (Path("a"), "str() of it"), (Color.RED, "its value"),
-                            (1j, "complex")):
+        for value, hint in (
+            ({1}, "list() of it"),
+            (Path("a"), "str() of it"),
+            (Color.RED, "its value"),
+            (1j, "complex"),
+        ):
             with pytest.raises(phantomdb.PhantomError, match=f"a parameter of type .*{re.escape(hint)}$"):
                 db.sql("SELECT ?", [value])
         with pytest.raises(phantomdb.PhantomError, match=r"executemany\(\)"):
@@ -113,8 +140,15 @@ def test_opening_a_file_says_that_a_database_is_a_folder(tmp_path: Path) -> None
 def test_documents_take_numbers_of_numpy() -> None:
     with phantomdb.open(":memory:") as db:
         item = db.collection("item")
-        item.insert_one({"_id": np.int64(1), "a": [np.float32(0.5), np.bool_(True)], "b": np.arange(2), "c": pd.NA,
-                         "at": np.datetime64("2024-01-02T03:04:05")})
+        item.insert_one(
+            {
+                "_id": np.int64(1),
+                "a": [np.float32(0.5), np.bool_(True)],
+                "b": np.arange(2),
+                "c": pd.NA,
+                "at": np.datetime64("2024-01-02T03:04:05"),
+            }
+        )
         found = {"_id": 1, "a": [0.5, True], "b": [0, 1], "c": None, "at": datetime.datetime(2024, 1, 2, 3, 4, 5)}
         assert item.find_one({"_id": {"$in": [np.int32(1)]}, "b": np.int8(1)}) == found
         item.update_one({"_id": np.int64(1)}, {"$inc": {"n": np.int64(2)}, "$set": {"x": np.uint8(3)}})

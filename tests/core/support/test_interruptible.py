@@ -1,4 +1,5 @@
 """Ctrl-C, an alarm, and the end of the program reach a statement that DuckDB runs."""
+
 from __future__ import annotations
 
 import os
@@ -17,8 +18,10 @@ import phantomdb
 from phantomdb.core.support import interruptible
 from tests.support.waiting import until
 
-ENDLESS = ("SELECT count(*) FROM generate_series(1, 100000) a (n), generate_series(1, 100000) b (n), "
-           "generate_series(1, 100000) c (n)")
+ENDLESS = (
+    "SELECT count(*) FROM generate_series(1, 100000) a (n), generate_series(1, 100000) b (n), "
+    "generate_series(1, 100000) c (n)"
+)
 
 
 class AlarmError(Exception):
@@ -40,7 +43,7 @@ def alarm() -> Iterator[None]:
 @pytest.mark.usefixtures("alarm", "ctrl_c")
 def test_a_signal_ends_a_long_query(sent: signal.Signals) -> None:
     with phantomdb.open(":memory:") as db:
-        db.sql("SELECT sum(n) FROM generate_series(1, 100000) a (n)")            # DuckDB is loaded
+        db.sql("SELECT sum(n) FROM generate_series(1, 100000) a (n)")  # DuckDB is loaded
         threading.Timer(0.3, os.kill, (os.getpid(), sent)).start()
         with pytest.raises(KeyboardInterrupt if sent == signal.SIGINT else AlarmError):
             db.sql(ENDLESS).fetchall()
@@ -96,7 +99,7 @@ def test_a_signal_at_the_end_of_a_call_does_not_hang_it(monkeypatch: pytest.Monk
     class Task(interruptible._Task):
         def __init__(self, function: Any) -> None:
             super().__init__(function)
-            self.lock, self.has_ended = self.has_ended, self    # type: ignore[assignment]
+            self.lock, self.has_ended = self.has_ended, self  # type: ignore[assignment]
 
         def release(self) -> None:
             self.lock.release()

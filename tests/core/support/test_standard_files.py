@@ -1,4 +1,5 @@
 """Programs that run without standard input, output or error, as services and jobs do."""
+
 from __future__ import annotations
 
 import os
@@ -30,8 +31,7 @@ with phantomdb.connect(sys.argv[1]) as db:
 
 
 def run(program: str, folder: Path) -> None:
-    subprocess.run(["sh", "-c", 'exec "$@" <&- >&- 2>&-', "", sys.executable, "-c", program, str(folder)],
-                   check=True)
+    subprocess.run(["sh", "-c", 'exec "$@" <&- >&- 2>&-', "", sys.executable, "-c", program, str(folder)], check=True)
 
 
 def test_writes_to_closed_standard_descriptors_do_not_damage_the_database(tmp_path: Path) -> None:
@@ -49,8 +49,22 @@ def test_a_folder_that_is_shared_stays_locked(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(("closing", "closed"), [("2>&-", [2]), ("<&-", [0]), ("<&- >&- 2>&-", [0, 1, 2])])
 def test_a_server_points_closed_standard_files_at_devnull(tmp_path: Path, closing: str, closed: list[int]) -> None:
-    with subprocess.Popen(["sh", "-c", f'exec "$@" {closing}', "", sys.executable, "-m", "phantomdb.cli", "serve",
-                           str(tmp_path / "db"), "--port", "0"], stdout=subprocess.PIPE) as server:
+    with subprocess.Popen(
+        [
+            "sh",
+            "-c",
+            f'exec "$@" {closing}',
+            "",
+            sys.executable,
+            "-m",
+            "phantomdb.cli",
+            "serve",
+            str(tmp_path / "db"),
+            "--port",
+            "0",
+        ],
+        stdout=subprocess.PIPE,
+    ) as server:
         try:
             while not (tmp_path / "db" / "LOCK").exists():
                 assert server.poll() is None

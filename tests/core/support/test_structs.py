@@ -1,4 +1,5 @@
 """Records as msgspec's structs: what dataclasses' functions, equality, hashing and copying make of them."""
+
 from __future__ import annotations
 
 import copy
@@ -18,15 +19,27 @@ from phantomdb.core.query.planning.known_fields import Field
 from phantomdb.core.tables.constraints import Departure
 from phantomdb.core.values import BOOL, TEXT, Composite, Enumeration, Type
 
-OFFERED = ["core.values", "core.plans.plan", "core.functions.registry", "core.catalog.objects",
-           "core.catalog.constraints", "core.catalog.definition", "frontends.graphql.limits"]
+OFFERED = [
+    "core.values",
+    "core.plans.plan",
+    "core.functions.registry",
+    "core.catalog.objects",
+    "core.catalog.constraints",
+    "core.catalog.definition",
+    "frontends.graphql.limits",
+]
 
 
 @pytest.mark.parametrize("module", OFFERED)
 def test_offered_classes_have_the_fields_of_dataclasses(module: str) -> None:
-    kinds = [kind for name, kind in vars(import_module(f"phantomdb.{module}")).items()
-             if isinstance(kind, type) and issubclass(kind, Struct) and name[0] != "_"
-             and kind.__module__ == f"phantomdb.{module}"]
+    kinds = [
+        kind
+        for name, kind in vars(import_module(f"phantomdb.{module}")).items()
+        if isinstance(kind, type)
+        and issubclass(kind, Struct)
+        and name[0] != "_"
+        and kind.__module__ == f"phantomdb.{module}"
+    ]
     assert kinds
     for kind in kinds:
         assert tuple(item.name for item in dataclasses.fields(kind)) == kind.__struct_fields__
@@ -43,15 +56,19 @@ def test_functions_of_dataclasses_accept_a_public_struct() -> None:
         dataclasses.replace(key, unknown=1)
 
 
-@pytest.mark.parametrize(("one", "description", "difference"), [
-    (TEXT, {"alias": "varchar"}, {"composite": Composite(1, 2, "c", (), ())}),
-    (Type(TEXT.kind, element=TEXT), {"element": replace(TEXT, alias="name")}, {"element": BOOL}),
-    (Enumeration(1, 2, "e"), {"comment": "x"}, {"labels": ("a",)}),
-    (Composite(1, 2, "c", (), ()), {"comment": "x"}, {"types": (TEXT,)}),
-    (plan.Column(TEXT, 1), {"name": "x"}, {"type": BOOL}),
-    (plan.Column(TEXT, 1), {"type": replace(TEXT, alias="name")}, {"id": 2}),
-    (Field("a", TEXT), {"count": 5}, {"fields": (Field("b", TEXT),)}),
-    (Departure(1, "k", b"a", (), None), {"values": ([],), "became": ([],)}, {"parent_key": b"b"})])
+@pytest.mark.parametrize(
+    ("one", "description", "difference"),
+    [
+        (TEXT, {"alias": "varchar"}, {"composite": Composite(1, 2, "c", (), ())}),
+        (Type(TEXT.kind, element=TEXT), {"element": replace(TEXT, alias="name")}, {"element": BOOL}),
+        (Enumeration(1, 2, "e"), {"comment": "x"}, {"labels": ("a",)}),
+        (Composite(1, 2, "c", (), ()), {"comment": "x"}, {"types": (TEXT,)}),
+        (plan.Column(TEXT, 1), {"name": "x"}, {"type": BOOL}),
+        (plan.Column(TEXT, 1), {"type": replace(TEXT, alias="name")}, {"id": 2}),
+        (Field("a", TEXT), {"count": 5}, {"fields": (Field("b", TEXT),)}),
+        (Departure(1, "k", b"a", (), None), {"values": ([],), "became": ([],)}, {"parent_key": b"b"}),
+    ],
+)
 def test_equality_ignores_descriptions(one: Struct, description: dict[str, Any], difference: dict[str, Any]) -> None:
     same, other = replace(one, **description), replace(one, **difference)
     assert (one == same, one != same, hash(one) == hash(same)) == (True, False, True)
@@ -68,9 +85,14 @@ def test_copies_of_a_plan_node_are_equal_and_replace_recomputes_facts() -> None:
         assert again in {call}
 
 
-@pytest.mark.parametrize(("leaf", "around"), [
-    (plan.TRUE, lambda part: plan.Call(BOOL, "not", (part,))),
-    (plan.Values((), ()), lambda part: plan.Filter(part, plan.TRUE))], ids=["expression", "node"])
+@pytest.mark.parametrize(
+    ("leaf", "around"),
+    [
+        (plan.TRUE, lambda part: plan.Call(BOOL, "not", (part,))),
+        (plan.Values((), ()), lambda part: plan.Filter(part, plan.TRUE)),
+    ],
+    ids=["expression", "node"],
+)
 def test_a_very_deep_plan_raises_and_is_freed(leaf: plan.Part, around: Any) -> None:
     one = other = leaf
     for _ in range(200_000):

@@ -1,4 +1,5 @@
 """Linux's own calls and their portable twins do the same."""
+
 from __future__ import annotations
 
 import errno
@@ -66,7 +67,7 @@ def test_a_waiting_poller_sees_a_change_by_another_thread(poller: Poller) -> Non
     with ours, theirs, ThreadPoolExecutor(1) as pool:
         poller.register(ours.fileno(), READABLE)
         waiting = pool.submit(wait)
-        select.select([], [], [], 0.05)                      # mostly it waits by now; the test holds either way
+        select.select([], [], [], 0.05)  # mostly it waits by now; the test holds either way
         poller.modify(ours.fileno(), WRITABLE)
         assert waiting.result(PATIENCE_S) == [(ours.fileno(), WRITABLE)]
 
@@ -96,8 +97,9 @@ def test_a_socket_with_a_long_path_is_reached_and_names_its_peer(tmp_path: Path)
 
 
 @pytest.mark.parametrize(("answer", "calls"), [(0, ["full"]), (errno.ENOTSUP, ["full", "plain"]), (errno.EIO, None)])
-def test_a_failed_full_sync_is_not_covered_up_by_a_plain_one(monkeypatch: pytest.MonkeyPatch, answer: int,
-                                                             calls: list[str] | None) -> None:
+def test_a_failed_full_sync_is_not_covered_up_by_a_plain_one(
+    monkeypatch: pytest.MonkeyPatch, answer: int, calls: list[str] | None
+) -> None:
     made = []
 
     def full(_descriptor: int, _command: int) -> None:
@@ -134,5 +136,8 @@ with phantomdb.connect(sys.argv[1]) as db:
 
 @pytest.mark.skipif(sys.platform != "linux", reason="elsewhere the twins are always on")
 def test_portable_mode_needs_no_linux_only_calls_and_maps_no_log(tmp_path: Path) -> None:
-    subprocess.run([sys.executable, "-c", PROGRAM, tmp_path / ("long" * 40)], check=True,
-                   env=environment() | {"PHANTOMDB_PORTABLE": "1"})
+    subprocess.run(
+        [sys.executable, "-c", PROGRAM, tmp_path / ("long" * 40)],
+        check=True,
+        env=environment() | {"PHANTOMDB_PORTABLE": "1"},
+    )

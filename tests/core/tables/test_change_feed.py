@@ -1,4 +1,5 @@
 """The change feed as rows: decoded by the definitions of their moment, in order, resumed by token."""
+
 from __future__ import annotations
 
 import datetime
@@ -24,8 +25,13 @@ def kept(opened: Any) -> phantomdb.Database:
 
 def shown(batches: Any) -> list[list[Any]]:
     """(table, key, old, new) of each change of each batch."""
-    return [[(change.table.name, change.key, change.values(change.old), change.values(change.new))
-             for change in batch.changes] for batch in batches]
+    return [
+        [
+            (change.table.name, change.key, change.values(change.old), change.values(change.new))
+            for change in batch.changes
+        ]
+        for batch in batches
+    ]
 
 
 def seen(db: phantomdb.Database, *tables: str, since: int | None = None) -> list[list[Any]]:
@@ -40,7 +46,7 @@ def test_a_change_has_its_old_and_new_row(kept: phantomdb.Database, is_flushed: 
     kept.sql("DELETE FROM item WHERE id = 2")
     kept.kv.put(b"raw", b"is none of it")
     kept.sql("UPDATE item SET id = 7 WHERE id = 1")
-    if is_flushed:                                       # then the versions tell, not the log
+    if is_flushed:  # then the versions tell, not the log
         kept.flush()
     one, two, three, four = seen(kept, since=start)
     assert one == [("item", (1,), None, {"id": 1, "a": 10}), ("item", (2,), None, {"id": 2, "a": 20})]
@@ -58,13 +64,13 @@ def test_a_feed_resumes_after_the_batch_of_its_token(opened: Any, kept: phantomd
     again = opened(retention_s=3600)
     for number, batch in enumerate(batches):
         left = list(again.changes(["item"], batch.timestamp, timeout_s=0))
-        assert [one.timestamp for one in left] == [one.timestamp for one in batches[number + 1:]]
+        assert [one.timestamp for one in left] == [one.timestamp for one in batches[number + 1 :]]
         assert [one.changes[0].new for one in left] == [(n, n) for n in range(number + 1, 10)]
 
 
 def test_a_feed_delivers_only_the_chosen_tables(kept: phantomdb.Database) -> None:
     kept.sql("CREATE SCHEMA s")
-    kept.sql("CREATE TABLE s.other (x text)")            # without a primary key
+    kept.sql("CREATE TABLE s.other (x text)")  # without a primary key
     start = kept.timestamp
     with kept.transaction() as txn:
         txn.sql("INSERT INTO item VALUES (1, 1)")
@@ -72,8 +78,9 @@ def test_a_feed_delivers_only_the_chosen_tables(kept: phantomdb.Database) -> Non
     kept.sql("INSERT INTO item VALUES (2, 2)")
     both, _ = seen(kept, since=start)
     assert [change[0] for change in both] == ["item", "other", "other"]
-    assert seen(kept, "s.other", since=start) == [[
-        ("other", (1,), None, {"x": "a"}), ("other", (2,), None, {"x": "b"})]]
+    assert seen(kept, "s.other", since=start) == [
+        [("other", (1,), None, {"x": "a"}), ("other", (2,), None, {"x": "b"})]
+    ]
     assert len(seen(kept, "item", "s.other", since=start)) == 2
     assert len(seen(kept, "public.item", since=start)) == 2
     with pytest.raises(UndefinedTable, match='"other"'):
@@ -94,7 +101,8 @@ def test_changes_are_decoded_by_the_definitions_of_their_moment(kept: phantomdb.
             [("item", (1,), None, {"id": 1, "a": 10})],
             [("item", (2,), None, {"id": 2, "a": 20, "b": "y"})],
             [("item", (1,), {"id": 1, "a": 10, "b": "x"}, {"id": 1, "a": 10, "b": "z"})],
-            [("thing", (2,), {"id": 2, "b": "y"}, None)]]
+            [("thing", (2,), {"id": 2, "b": "y"}, None)],
+        ]
 
 
 @pytest.mark.parametrize("is_flushed", [False, True])
@@ -104,7 +112,7 @@ def test_truncate_rewrite_and_drop_come_as_one_change(kept: phantomdb.Database, 
     with kept.transaction() as txn:
         txn.sql("TRUNCATE item")
         txn.sql("INSERT INTO item VALUES (1, 30)")
-    kept.sql("ALTER TABLE item DROP CONSTRAINT item_pkey")       # keys and records are written anew
+    kept.sql("ALTER TABLE item DROP CONSTRAINT item_pkey")  # keys and records are written anew
     kept.sql("DROP TABLE item")
     kept.sql("CREATE TABLE item (z int)")
     if is_flushed:
@@ -117,6 +125,7 @@ def test_truncate_rewrite_and_drop_come_as_one_change(kept: phantomdb.Database, 
 
 def test_a_feed_reports_swept_rows_as_deletes(kept: phantomdb.Database) -> None:
     from tests.support.tables.rows import House
+
     kept.sql("CREATE TABLE session (id int PRIMARY KEY, seen timestamptz)")
     kept.sql("INSERT INTO session VALUES (1, now() - interval '1 hour'), (2, now() + interval '1 hour')")
     house = House(kept)
@@ -125,7 +134,7 @@ def test_a_feed_reports_swept_rows_as_deletes(kept: phantomdb.Database) -> None:
     house.index(table.id, 2, ttl_s=60.0)
     start = kept.timestamp
     kept.queries.upkeep.sweep()
-    ((name, key, old, new),), = seen(kept, since=start)
+    (((name, key, old, new),),) = seen(kept, since=start)
     assert (name, key, new) == ("session", (1,), None)
     assert isinstance(old["seen"], datetime.datetime)
 
@@ -163,7 +172,8 @@ def test_a_feed_misses_nothing_after_its_start(kept: phantomdb.Database) -> None
             break
         state[change.key] = change.new[1]
     assert {key[0]: a for key, a in state.items() if key != (-1,)} == dict(
-        kept.sql("SELECT id, a FROM item").fetchall())
+        kept.sql("SELECT id, a FROM item").fetchall()
+    )
     feed.close()
 
 

@@ -1,4 +1,5 @@
 """What the row writer does in particular cases, seen through SQL."""
+
 from __future__ import annotations
 
 import datetime
@@ -43,8 +44,12 @@ def test_a_duplicate_after_many_ordered_keys_is_found(sql: SqlSession) -> None:
         sql.execute("INSERT INTO t SELECT CASE i WHEN 100 THEN 50 ELSE i END, i FROM generate_series(1, 100) i")
     with pytest.raises(UniqueViolation):
         sql.execute_many("INSERT INTO t VALUES (?, 0)", [(number,) for number in (*range(100), 50)])
-    assert sql.execute_many("INSERT INTO t VALUES (?, ?) ON CONFLICT DO NOTHING",
-                            [*((number, 1) for number in range(100)), (50, 2)]) == 100
+    assert (
+        sql.execute_many(
+            "INSERT INTO t VALUES (?, ?) ON CONFLICT DO NOTHING", [*((number, 1) for number in range(100)), (50, 2)]
+        )
+        == 100
+    )
     assert rows(sql, "SELECT count(*), max(n) FROM t") == [(100, 1)]
 
 
@@ -52,24 +57,29 @@ def test_errors_name_the_rule_and_show_the_whole_row(sql: SqlSession) -> None:
     sql.execute("""CREATE TABLE t (id integer PRIMARY KEY, a smallint UNIQUE CHECK (a < 1000), b text NOT NULL);
                    INSERT INTO t SELECT i, i, 'x' FROM generate_series(1, 100) i""")
     for text, parameters, error, words, detail in (
-            ("UPDATE t SET a = a * 100", (), CheckViolation, "t_a_check", "(10, 1000, x)"),
-            ("UPDATE t SET a = 5 WHERE id > 50", (), UniqueViolation, "t_a_key", "(a)=(5)"),
-            ("UPDATE t SET id = 5 WHERE id = 6", (), UniqueViolation, "t_pkey", "(id)=(5)"),
-            ("UPDATE t SET b = ? WHERE id = 2", (None,), NotNullViolation, 'column "b"', "(2, 2, null)"),
-            ("UPDATE t SET id = ? WHERE id = 2", (1 << 40,), NumericValueOutOfRange, "integer out of range", ""),
-            ("INSERT INTO t SELECT id, a + 100, b FROM t", (), UniqueViolation, "t_pkey", "(id)=(1)")):
+        ("UPDATE t SET a = a * 100", (), CheckViolation, "t_a_check", "(10, 1000, x)"),
+        ("UPDATE t SET a = 5 WHERE id > 50", (), UniqueViolation, "t_a_key", "(a)=(5)"),
+        ("UPDATE t SET id = 5 WHERE id = 6", (), UniqueViolation, "t_pkey", "(id)=(5)"),
+        ("UPDATE t SET b = ? WHERE id = 2", (None,), NotNullViolation, 'column "b"', "(2, 2, null)"),
+        ("UPDATE t SET id = ? WHERE id = 2", (1 << 40,), NumericValueOutOfRange, "integer out of range", ""),
+        ("INSERT INTO t SELECT id, a + 100, b FROM t", (), UniqueViolation, "t_pkey", "(id)=(1)"),
+    ):
         with pytest.raises(error, match=words) as raised:
             sql.execute(text, parameters)
         assert detail in (raised.value.detail or "")
-    assert sql.execute("UPDATE t SET a = 101 - a, id = 101 - id").row_count == 100       # through equal keys
+    assert sql.execute("UPDATE t SET a = 101 - a, id = 101 - id").row_count == 100  # through equal keys
     assert rows(sql, "SELECT count(*) FROM t WHERE a = id") == [(100,)]
 
 
 def test_on_conflict_with_one_key_leaves_the_others_errors(sql: SqlSession) -> None:
     sql.execute("CREATE TABLE t (id integer PRIMARY KEY, name text UNIQUE, n integer)")
     sql.execute("INSERT INTO t VALUES (1, 'a', 1)")
-    assert rows(sql, "INSERT INTO t VALUES (1, 'a', 5) ON CONFLICT (name) DO UPDATE SET n = t.n + excluded.n + ? "
-                     "RETURNING n, xmax = 0", 10) == [(16, False)]
+    assert rows(
+        sql,
+        "INSERT INTO t VALUES (1, 'a', 5) ON CONFLICT (name) DO UPDATE SET n = t.n + excluded.n + ? "
+        "RETURNING n, xmax = 0",
+        10,
+    ) == [(16, False)]
     with pytest.raises(UniqueViolation, match="t_pkey"):
         sql.execute("INSERT INTO t VALUES (1, 'z') ON CONFLICT (name) DO NOTHING")
     with pytest.raises(UniqueViolation, match="t_name_key"):
@@ -79,11 +89,17 @@ def test_on_conflict_with_one_key_leaves_the_others_errors(sql: SqlSession) -> N
             sql.execute("INSERT INTO t (id) VALUES (?), (?) ON CONFLICT (id) DO UPDATE SET n = 0", (number, number))
 
 
-@pytest.mark.parametrize("type_, values", [
-    ("jsonb", [{"a": 1}, {"b": [1, "x"]}, {}, None, [1, 2], [{"a": 1}]]),
-    ("integer[]", [[1, 2], [], [3, None], None, [4]]), ("bigint[]", [[1 << 40], [1], [], [1 << 41, 2]]),
-    ("text[]", [["a"], [], ["b", None], ["c"]]), ("bytea", [b"a", bytearray(b"b")]),
-    ("interval", [datetime.timedelta(1), datetime.timedelta(seconds=3), Interval(1), None])])
+@pytest.mark.parametrize(
+    "type_, values",
+    [
+        ("jsonb", [{"a": 1}, {"b": [1, "x"]}, {}, None, [1, 2], [{"a": 1}]]),
+        ("integer[]", [[1, 2], [], [3, None], None, [4]]),
+        ("bigint[]", [[1 << 40], [1], [], [1 << 41, 2]]),
+        ("text[]", [["a"], [], ["b", None], ["c"]]),
+        ("bytea", [b"a", bytearray(b"b")]),
+        ("interval", [datetime.timedelta(1), datetime.timedelta(seconds=3), Interval(1), None]),
+    ],
+)
 def test_parameters_are_checked_beyond_their_class(sql: SqlSession, type_: str, values: list[Any]) -> None:
     sql.execute(f"CREATE TABLE t (id integer PRIMARY KEY, a {type_}, b {type_})")
     for number, value in enumerate(values * 2):
@@ -91,8 +107,10 @@ def test_parameters_are_checked_beyond_their_class(sql: SqlSession, type_: str, 
         sql.execute("UPDATE t SET b = ? WHERE id = ?", (value, number))
         expected = Interval(0, value.days, value.seconds * 10**6) if isinstance(value, datetime.timedelta) else value
         assert rows(sql, "SELECT a, b FROM t WHERE id = ?", number) == [(expected, expected)]
-    for text, parameters in (("INSERT INTO t (id, a) VALUES (?, ?)", (99, values[0])),
-                             ("UPDATE t SET b = ? WHERE id = ?", (values[0], 0))):
+    for text, parameters in (
+        ("INSERT INTO t (id, a) VALUES (?, ?)", (99, values[0])),
+        ("UPDATE t SET b = ? WHERE id = ?", (values[0], 0)),
+    ):
         fast = sql.known(text, parameters)
         assert fast is not None and fast.run(sql.session, parameters) is not None
     for wrong in ({"a": object()}, [object()], *[[1 << 40]] * (type_ == "integer[]")):
@@ -147,13 +165,19 @@ def test_a_trigger_changes_rows_that_the_statement_has_read(sql: SqlSession) -> 
 
 def test_subqueries_see_none_of_the_changes(sql: SqlSession) -> None:
     sql.execute("CREATE TABLE t (n bigint)")
-    assert rows(sql, "INSERT INTO t VALUES ((SELECT count(*) FROM t)), ((SELECT count(*) + ? FROM t)) "
-                     "RETURNING n, (SELECT count(*) FROM t)", 10) == [(0, 0), (10, 0)]
+    assert rows(
+        sql,
+        "INSERT INTO t VALUES ((SELECT count(*) FROM t)), ((SELECT count(*) + ? FROM t)) "
+        "RETURNING n, (SELECT count(*) FROM t)",
+        10,
+    ) == [(0, 0), (10, 0)]
 
 
 def test_a_refused_insert_takes_one_number(sql: SqlSession) -> None:
-    sql.execute("CREATE SEQUENCE s; CREATE TABLE t (id serial, name text UNIQUE); CREATE TABLE u (id integer DEFAULT "
-                "nextval('s'), name text UNIQUE)")
+    sql.execute(
+        "CREATE SEQUENCE s; CREATE TABLE t (id serial, name text UNIQUE); CREATE TABLE u (id integer DEFAULT "
+        "nextval('s'), name text UNIQUE)"
+    )
     for table in "tu":
         text = f"INSERT INTO {table} (name) VALUES (?) RETURNING id"
         assert rows(sql, text, "a") + rows(sql, text, "b") == [(1,), (2,)]
@@ -171,8 +195,11 @@ def test_foreign_keys_find_equal_intervals(sql: SqlSession, index: str) -> None:
         INSERT INTO parent VALUES ('2 days', 1), ('48 hours', 2), ('1 year', 1);
         INSERT INTO child VALUES (1, '48 hours', 1), (2, '1 day 24 hours', 2), (3, '360 days', 1);
         CREATE INDEX ON child ({index})""")
-    for text in ("INSERT INTO child VALUES (4, '49 hours', 1)", "INSERT INTO child VALUES (4, '48 hours', 3)",
-                 "DELETE FROM parent WHERE length = '12 months'"):
+    for text in (
+        "INSERT INTO child VALUES (4, '49 hours', 1)",
+        "INSERT INTO child VALUES (4, '48 hours', 3)",
+        "DELETE FROM parent WHERE length = '12 months'",
+    ):
         with pytest.raises(ForeignKeyViolation):
             sql.execute(text)
     sql.execute("UPDATE parent SET length = '3 days' WHERE length = '2 days' AND kind = 1")
@@ -185,28 +212,33 @@ def test_estimates_count_the_rows_of_their_own_transaction(sql: SqlSession) -> N
     sql.execute_many("INSERT INTO t VALUES (?, ?)", [(number, 3 * number) for number in range(25_000)])
     text = "SELECT id FROM t WHERE at >= 5 ORDER BY at LIMIT 1"
     assert rows(sql, text) == [(2,)]
-    shown = "".join([line for line, in rows(sql, f"EXPLAIN {text}")])
+    shown = "".join([line for (line,) in rows(sql, f"EXPLAIN {text}")])
     assert "t_at_idx" in shown and "Sort" not in shown
     sql.execute("ROLLBACK")
 
 
 TRIGGER_BODIES = {
-    "NEW.at := now(); NEW.who := current_user": True, "INSERT INTO log (note) VALUES (NEW.n || TG_OP)": True,
+    "NEW.at := now(); NEW.who := current_user": True,
+    "INSERT INTO log (note) VALUES (NEW.n || TG_OP)": True,
     "IF NEW.n > OLD.n THEN UPDATE total SET n = n + NEW.n - OLD.n WHERE id = 1; END IF": True,
-    "SELECT n INTO v FROM total WHERE id = 1; NEW.who := v": True, "NEW.who := (SELECT count(*) FROM log)": True,
-    "INSERT INTO chain VALUES (NEW.n)": True, "NEW.who := pg_trigger_depth()": True,
+    "SELECT n INTO v FROM total WHERE id = 1; NEW.who := v": True,
+    "NEW.who := (SELECT count(*) FROM log)": True,
+    "INSERT INTO chain VALUES (NEW.n)": True,
+    "NEW.who := pg_trigger_depth()": True,
     "INSERT INTO log (note) VALUES (coalesce(v, NEW.n) + 1::bigint)": True,
-    "RAISE NOTICE 'n %', NEW.n": False, "NEW.who := nextval('s')": False,
+    "RAISE NOTICE 'n %', NEW.n": False,
+    "NEW.who := nextval('s')": False,
     "FOR i IN 1..2 LOOP INSERT INTO log (note) VALUES (i); END LOOP": False,
     "NEW.who := set_config('my.count', current_setting('my.count') || 'x', false)": False,
-    "BEGIN INSERT INTO total VALUES (1, 0); EXCEPTION WHEN unique_violation THEN NEW.who := 'taken'; END": False}
+    "BEGIN INSERT INTO total VALUES (1, 0); EXCEPTION WHEN unique_violation THEN NEW.who := 'taken'; END": False,
+}
 
 
 @pytest.mark.parametrize("is_inside", [False, True])
 @pytest.mark.parametrize("body", TRIGGER_BODIES)
 def test_fast_and_general_triggers_act_alike(body: str, is_inside: bool, monkeypatch: pytest.MonkeyPatch) -> None:
     outcomes = []
-    for executor in ("auto", "row"):                         # the latter takes no fast statement
+    for executor in ("auto", "row"):  # the latter takes no fast statement
         with phantomdb.open("/db", file_system=MemoryFileSystem(), durability="none") as db:
             sql = db.session().frontend("sql")
             sql.execute(f"""
@@ -252,9 +284,11 @@ def test_ddl_on_a_table_that_a_trigger_wrote_conflicts_with_its_transaction(sql:
 
 
 def test_children_without_an_index_are_found_in_records_older_than_their_column(sql: SqlSession) -> None:
-    sql.execute("CREATE TABLE node (id integer PRIMARY KEY, gone text); INSERT INTO node VALUES (1), (2), (3);"
-                "ALTER TABLE node DROP gone; ALTER TABLE node ADD up integer DEFAULT 1 REFERENCES node;"
-                "UPDATE node SET up = NULL WHERE id < 3")
+    sql.execute(
+        "CREATE TABLE node (id integer PRIMARY KEY, gone text); INSERT INTO node VALUES (1), (2), (3);"
+        "ALTER TABLE node DROP gone; ALTER TABLE node ADD up integer DEFAULT 1 REFERENCES node;"
+        "UPDATE node SET up = NULL WHERE id < 3"
+    )
     with pytest.raises(ForeignKeyViolation):
         sql.execute("DELETE FROM node WHERE id = 1")
     assert rows(sql, "DELETE FROM node WHERE id = 2 RETURNING id") == [(2,)]
@@ -269,4 +303,9 @@ def test_an_assignment_to_a_field_follows_the_types_of_each_run(sql: SqlSession)
             RETURN r::text;
         END $$""")
     assert rows(sql, "SELECT f(k, v) FROM (VALUES (1, 1.6), (1, 2.6), (2, 2.6), (2, NULL), (1, 3.4)) t (k, v)") == [
-        ("(2,x)",), ("(3,x)",), ("(y,2.6)",), ("(y,)",), ("(3,x)",)]
+        ("(2,x)",),
+        ("(3,x)",),
+        ("(y,2.6)",),
+        ("(y,)",),
+        ("(3,x)",),
+    ]

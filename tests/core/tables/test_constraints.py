@@ -1,4 +1,5 @@
 """Foreign keys with every action, and constraints that are checked at commit."""
+
 from __future__ import annotations
 
 import threading
@@ -26,8 +27,12 @@ def house(db: phantomdb.Database) -> House:
 def family(house: House, is_indexed: bool = True, **options: Any) -> tuple[int, int]:
     """parent (id, name) and child (id, parent default 0)."""
     parent = house.table("parent", {"id": INT, "name": TEXT}, key=["id"])
-    child = house.table("child", {"id": INT, "parent": {"type": INT, "default": stored(literal(0))}},
-                        ForeignKeyDefinition(("parent",), parent, **options), key=["id"])
+    child = house.table(
+        "child",
+        {"id": INT, "parent": {"type": INT, "default": stored(literal(0))}},
+        ForeignKeyDefinition(("parent",), parent, **options),
+        key=["id"],
+    )
     if is_indexed:
         house.index(child, 2)
     house.insert(parent, (0, "zero"), (1, "one"), (2, "two"))
@@ -57,8 +62,7 @@ def test_a_child_needs_its_parent(house: House) -> None:
 @pytest.mark.parametrize("is_indexed", [True, False])
 def test_a_parent_with_children_stays(house: House, action: Action, is_indexed: bool) -> None:
     parent, child = family(house, is_indexed, on_delete=action, on_update=action)
-    message = ('update or delete on table "parent" violates foreign key constraint "child_parent_fkey" on table '
-               '"child"')
+    message = 'update or delete on table "parent" violates foreign key constraint "child_parent_fkey" on table "child"'
     with pytest.raises(ForeignKeyViolation, match=message) as caught:
         house.delete(parent, lambda row: row[0] == 1)
     assert caught.value.detail == 'Key (id)=(1) is still referenced from table "child".'
@@ -72,13 +76,21 @@ def test_a_parent_with_children_stays(house: House, action: Action, is_indexed: 
 
 
 @pytest.mark.parametrize("is_indexed", [True, False])
-@pytest.mark.parametrize(("action", "after_delete", "after_update"), [
-    (Action.CASCADE, [(20, 2), (30, None)], [(10, 2), (11, 2), (20, 1), (30, None)]),
-    (Action.SET_NULL, [(10, None), (11, None), (20, 2), (30, None)], [(10, None), (11, None), (20, None), (30, None)]),
-    (Action.SET_DEFAULT, [(10, 0), (11, 0), (20, 2), (30, None)], [(10, 0), (11, 0), (20, 0), (30, None)]),
-])
-def test_each_action_changes_the_children_as_declared(house: House, is_indexed: bool, action: Action, after_delete: Any,
-                                                      after_update: Any) -> None:
+@pytest.mark.parametrize(
+    ("action", "after_delete", "after_update"),
+    [
+        (Action.CASCADE, [(20, 2), (30, None)], [(10, 2), (11, 2), (20, 1), (30, None)]),
+        (
+            Action.SET_NULL,
+            [(10, None), (11, None), (20, 2), (30, None)],
+            [(10, None), (11, None), (20, None), (30, None)],
+        ),
+        (Action.SET_DEFAULT, [(10, 0), (11, 0), (20, 2), (30, None)], [(10, 0), (11, 0), (20, 0), (30, None)]),
+    ],
+)
+def test_each_action_changes_the_children_as_declared(
+    house: House, is_indexed: bool, action: Action, after_delete: Any, after_update: Any
+) -> None:
     parent, child = family(house, is_indexed, on_delete=action, on_update=action)
     mark = None
     with house.database.transaction() as transaction:
@@ -87,7 +99,7 @@ def test_each_action_changes_the_children_as_declared(house: House, is_indexed: 
         statement = RowStatement(rows)
         for row_key, row in list(rows.scan(rows.layout(parent))):
             if row[0]:
-                statement.writer(parent).update(row_key, row, (3 - row[0], row[1]))      # 1 and 2 change places
+                statement.writer(parent).update(row_key, row, (3 - row[0], row[1]))  # 1 and 2 change places
         statement.finish()
         assert [row for _, row in rows.scan(rows.layout(child))] == after_update
         transaction.core.rollback_to(mark)
@@ -106,8 +118,12 @@ def test_set_default_cannot_point_to_the_deleted_parent(house: House) -> None:
 
 def test_set_null_is_refused_by_not_null(house: House) -> None:
     parent = house.table("p", {"id": INT}, key=["id"])
-    child = house.table("c", {"id": INT, "p": {"type": INT, "is_nullable": False}},
-                        ForeignKeyDefinition(("p",), parent, on_delete=Action.SET_NULL), key=["id"])
+    child = house.table(
+        "c",
+        {"id": INT, "p": {"type": INT, "is_nullable": False}},
+        ForeignKeyDefinition(("p",), parent, on_delete=Action.SET_NULL),
+        key=["id"],
+    )
     house.insert(parent, (1,))
     house.insert(child, (1, 1))
     with pytest.raises(NotNullViolation):
@@ -115,9 +131,10 @@ def test_set_null_is_refused_by_not_null(house: House) -> None:
 
 
 def test_a_foreign_key_may_point_to_its_own_table(house: House) -> None:
-    tree = house.table("tree", {"id": INT, "up": INT}, ForeignKeyDefinition(("up",), SELF, on_delete=Action.CASCADE),
-                       key=["id"])
-    house.insert(tree, (3, 2), (2, 1), (1, None), (4, 4), (5, 1))      # children before parents, and a loop
+    tree = house.table(
+        "tree", {"id": INT, "up": INT}, ForeignKeyDefinition(("up",), SELF, on_delete=Action.CASCADE), key=["id"]
+    )
+    house.insert(tree, (3, 2), (2, 1), (1, None), (4, 4), (5, 1))  # children before parents, and a loop
     with pytest.raises(ForeignKeyViolation):
         house.insert(tree, (6, 7))
     house.delete(tree, lambda row: row[0] == 1)
@@ -138,11 +155,16 @@ def test_all_rows_of_a_tree_may_go_at_once(house: House) -> None:
 
 def test_cascades_end_in_a_cycle_of_tables(house: House) -> None:
     from phantomdb.core.catalog import constraints
+
     one = house.table("one", {"id": INT, "other": INT}, key=["id"])
-    two = house.table("two", {"id": INT, "other": INT},
-                      ForeignKeyDefinition(("other",), one, on_delete=Action.CASCADE), key=["id"])
-    house.change(lambda catalog: constraints.add_constraint(
-        catalog, one, ForeignKeyDefinition(("other",), two, on_delete=Action.CASCADE)))
+    two = house.table(
+        "two", {"id": INT, "other": INT}, ForeignKeyDefinition(("other",), one, on_delete=Action.CASCADE), key=["id"]
+    )
+    house.change(
+        lambda catalog: constraints.add_constraint(
+            catalog, one, ForeignKeyDefinition(("other",), two, on_delete=Action.CASCADE)
+        )
+    )
     with house.work() as made:
         made.writer(one).insert((1, 2))
         made.writer(two).insert((2, 1))
@@ -154,10 +176,13 @@ def test_cascades_end_in_a_cycle_of_tables(house: House) -> None:
 
 def test_two_foreign_keys_to_one_parent_both_apply_their_actions(house: House) -> None:
     parent = house.table("p", {"id": INT}, key=["id"])
-    child = house.table("c", {"id": INT, "a": INT, "b": INT},
-                        ForeignKeyDefinition(("a",), parent, on_update=Action.CASCADE, on_delete=Action.SET_NULL),
-                        ForeignKeyDefinition(("b",), parent, on_update=Action.CASCADE, on_delete=Action.CASCADE),
-                        key=["id", "b"])
+    child = house.table(
+        "c",
+        {"id": INT, "a": INT, "b": INT},
+        ForeignKeyDefinition(("a",), parent, on_update=Action.CASCADE, on_delete=Action.SET_NULL),
+        ForeignKeyDefinition(("b",), parent, on_update=Action.CASCADE, on_delete=Action.CASCADE),
+        key=["id", "b"],
+    )
     house.insert(parent, (1,), (2,), (3,))
     house.insert(child, (1, 1, 1), (2, 1, 2), (3, 2, 1), (4, 3, 3))
     house.update(parent, lambda row: (row[0] * 10,))
@@ -168,10 +193,13 @@ def test_two_foreign_keys_to_one_parent_both_apply_their_actions(house: House) -
 
 def test_keys_of_other_types_and_orders_find_their_parent(house: House) -> None:
     parent = house.table("p", {"id": INT, "a": NUMERIC, "b": TEXT}, KeyDefinition(("b", "a")), key=["id"])
-    child = house.table("c", {"id": INT, "x": INT, "y": TEXT},
-                        ForeignKeyDefinition(("x", "y"), parent, ("a", "b"), on_update=Action.CASCADE,
-                                             on_delete=Action.CASCADE), key=["id"])
-    house.index(child, 2, 3)                             # of no use: its keys have other types
+    child = house.table(
+        "c",
+        {"id": INT, "x": INT, "y": TEXT},
+        ForeignKeyDefinition(("x", "y"), parent, ("a", "b"), on_update=Action.CASCADE, on_delete=Action.CASCADE),
+        key=["id"],
+    )
+    house.index(child, 2, 3)  # of no use: its keys have other types
     house.insert(parent, (1, Decimal("5.00"), "k"), (2, Decimal("5.5"), "k"))
     house.insert(child, (1, 5, "k"), (2, None, "nobody"), (3, 5, "k"))
     with pytest.raises(ForeignKeyViolation):
@@ -193,8 +221,9 @@ def test_a_value_that_no_parent_can_have_is_refused(house: House) -> None:
 
 def test_updating_a_key_to_an_equal_value_does_not_trigger_restrict(house: House) -> None:
     parent = house.table("p", {"id": NUMERIC, "a": INT}, key=["id"])
-    child = house.table("c", {"id": INT, "p": NUMERIC},
-                        ForeignKeyDefinition(("p",), parent, on_update=Action.RESTRICT), key=["id"])
+    child = house.table(
+        "c", {"id": INT, "p": NUMERIC}, ForeignKeyDefinition(("p",), parent, on_update=Action.RESTRICT), key=["id"]
+    )
     house.insert(parent, (Decimal("1.5"), 1))
     house.insert(child, (1, Decimal("1.5")))
     house.update(parent, lambda row: (Decimal("1.500"), 2))
@@ -202,6 +231,7 @@ def test_updating_a_key_to_an_equal_value_does_not_trigger_restrict(house: House
 
 
 # ---- later
+
 
 def test_a_deferred_key_is_checked_at_commit(house: House) -> None:
     parent, child = family(house, is_deferrable=True, is_deferred=True)
@@ -215,7 +245,7 @@ def test_a_deferred_key_is_checked_at_commit(house: House) -> None:
         first.writer(child).insert((50, 5))
         first.finish()
         second.writer(parent).insert((4, "four"))
-        (row_key, row), = [found for found in rows.scan(rows.layout(child)) if found[1][0] == 50]
+        ((row_key, row),) = [found for found in rows.scan(rows.layout(child)) if found[1][0] == 50]
         second.writer(child).delete(row_key)
         second.finish()
     assert house.rows(child)[-1] == (40, 4)
@@ -259,8 +289,9 @@ def test_what_is_checked_early_is_checked_again_after_a_savepoint(house: House) 
 
 @pytest.mark.parametrize("is_deferred", [True, False])
 def test_a_deferred_unique_key_allows_duplicates_until_commit(house: House, is_deferred: bool) -> None:
-    table = house.table("t", {"id": INT, "a": INT}, KeyDefinition(("a",), is_deferrable=True, is_deferred=is_deferred),
-                        key=["id"])
+    table = house.table(
+        "t", {"id": INT, "a": INT}, KeyDefinition(("a",), is_deferrable=True, is_deferred=is_deferred), key=["id"]
+    )
     house.insert(table, (1, 1), (2, 2))
     with house.transaction() as rows:
         rows.pending.set_mode(None, True)
@@ -269,7 +300,7 @@ def test_a_deferred_unique_key_allows_duplicates_until_commit(house: House, is_d
             statement.writer(table).insert(change)
             statement.finish()
         index = rows.layout(table).indexes[0]
-        assert len(list(find(rows, index, (1,)))) == 3   # none is lost to readers of the index
+        assert len(list(find(rows, index, (1,)))) == 3  # none is lost to readers of the index
         assert len(list(find(rows, index, (2,)))) == 1
         statement = RowStatement(rows)
         for row_key, row in list(rows.scan(rows.layout(table))):
@@ -287,6 +318,7 @@ def test_a_deferred_unique_key_allows_duplicates_until_commit(house: House, is_d
 
 # ---- at the same time
 
+
 def in_threads(count: int, function: Any) -> list[Any]:
     """What `function(number)` returned or raised in each of so many threads."""
     results: list[Any] = [None] * count
@@ -298,6 +330,7 @@ def in_threads(count: int, function: Any) -> list[Any]:
             results[number] = function(number)
         except Exception as error:
             results[number] = error
+
     threads = [threading.Thread(target=work, args=(number,)) for number in range(count)]
     for thread in threads:
         thread.start()
@@ -338,7 +371,7 @@ def test_foreign_keys_hold_under_concurrent_writers(house: House) -> None:
             try:
                 if number % 2:
                     house.insert(parent, (target,))
-                    house.delete(parent, lambda row, target=target: row[0] == target)      # type: ignore[misc]
+                    house.delete(parent, lambda row, target=target: row[0] == target)  # type: ignore[misc]
                 else:
                     house.insert(child, (number * 100 + step, target))
             except (RetryableConflict, ForeignKeyViolation, UniqueViolation):

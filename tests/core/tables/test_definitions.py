@@ -1,4 +1,5 @@
 """Definitions that change while transactions read for long, and what is left of tables that are dropped."""
+
 from __future__ import annotations
 
 import itertools
@@ -27,18 +28,24 @@ def items(db: phantomdb.Database) -> phantomdb.Database:
 # ---------------------------------------------------------------- long readers
 
 CHANGES = [
-    ["ALTER TABLE item ADD COLUMN b int DEFAULT 5"], ["ALTER TABLE item DROP COLUMN a"],
-    ["ALTER TABLE item RENAME COLUMN a TO z"], ["ALTER TABLE item RENAME TO thing"], ["DROP TABLE item"],
-    ["DROP TABLE item", "CREATE TABLE item (x text)", "INSERT INTO item VALUES ('new')"], ["TRUNCATE item"],
+    ["ALTER TABLE item ADD COLUMN b int DEFAULT 5"],
+    ["ALTER TABLE item DROP COLUMN a"],
+    ["ALTER TABLE item RENAME COLUMN a TO z"],
+    ["ALTER TABLE item RENAME TO thing"],
+    ["DROP TABLE item"],
+    ["DROP TABLE item", "CREATE TABLE item (x text)", "INSERT INTO item VALUES ('new')"],
+    ["TRUNCATE item"],
     ["ALTER TABLE item DROP CONSTRAINT item_pkey", "INSERT INTO item VALUES (1, 1)"],
-    ["CREATE INDEX item_a ON item (a)", "UPDATE item SET a = a + 1"]]
+    ["CREATE INDEX item_a ON item (a)", "UPDATE item SET a = a + 1"],
+]
 
 
 @pytest.mark.parametrize("when", ["before", "after"])
 @pytest.mark.parametrize("isolation", ["serializable", "snapshot"])
 @pytest.mark.parametrize("changes", CHANGES, ids="; ".join)
 def test_an_old_transaction_sees_the_definitions_of_its_beginning(
-        items: phantomdb.Database, changes: list[str], isolation: Any, when: str) -> None:
+    items: phantomdb.Database, changes: list[str], isolation: Any, when: str
+) -> None:
     """Whether it has asked for the catalog before the change or only long after."""
     wanted = [(1, 10), (2, 20), (3, 30)]
     with items.transaction(isolation=isolation) as txn:
@@ -50,8 +57,9 @@ def test_an_old_transaction_sees_the_definitions_of_its_beginning(
         assert txn.sql("SELECT * FROM item ORDER BY id").fetchall() == wanted
         assert txn.sql("SELECT a FROM item WHERE id = 2").fetchall() == [(20,)]
         assert txn.sql("SELECT count(*), sum(a) FROM item").fetchall() == [(3, 60)]
-        assert txn.sql("SELECT column_name FROM information_schema.columns WHERE table_name = 'item' "
-                       "ORDER BY ordinal_position").fetchall() == [("id",), ("a",)]
+        assert txn.sql(
+            "SELECT column_name FROM information_schema.columns WHERE table_name = 'item' ORDER BY ordinal_position"
+        ).fetchall() == [("id",), ("a",)]
         with pytest.raises(UndefinedTable):
             txn.sql("SELECT * FROM thing")
         with pytest.raises(UndefinedColumn):
@@ -62,7 +70,8 @@ def test_an_old_transaction_sees_the_definitions_of_its_beginning(
 @pytest.mark.parametrize("isolation", ["serializable", "snapshot"])
 @pytest.mark.parametrize("changes", CHANGES, ids="; ".join)
 def test_an_old_transaction_does_not_write_by_old_definitions(
-        items: phantomdb.Database, changes: list[str], isolation: Any, when: str) -> None:
+    items: phantomdb.Database, changes: list[str], isolation: Any, when: str
+) -> None:
     txn = items.transaction(isolation=isolation)
     if when == "before":
         txn.sql("SELECT * FROM item").fetchall()
@@ -92,7 +101,7 @@ def test_definitions_change_while_a_reader_is_open(opened: Any) -> None:
     db.sql("CREATE TABLE t (id int PRIMARY KEY)")
     db.sql("INSERT INTO t VALUES (1)")
     readers = []
-    for number in range(40):                             # more than the catalogs kept in memory
+    for number in range(40):  # more than the catalogs kept in memory
         reader = db.transaction()
         if number % 3:
             reader.sql("SELECT 1").fetchall()
@@ -102,7 +111,7 @@ def test_definitions_change_while_a_reader_is_open(opened: Any) -> None:
             db.compact()
     for number, reader in enumerate(readers):
         assert reader.sql("SELECT * FROM t").fetchall() == [(1, *range(number))]
-        reader.commit()                                  # it has read only
+        reader.commit()  # it has read only
     assert len(db.sql("SELECT * FROM t").fetchall()[0]) == 41
 
 
@@ -116,6 +125,7 @@ def test_as_of_before_the_retention_window_is_refused(items: phantomdb.Database)
 
 
 # ---------------------------------------------------------------- space and ids
+
 
 def row_count(db: phantomdb.Database) -> int:
     return sum(1 for _ in KeySpace(db.store.engine, ROWS_PREFIX).scan())
@@ -131,8 +141,12 @@ def filled(db: phantomdb.Database, name: str, rows: int = 2000) -> None:
     db.sql(f"INSERT INTO {name} SELECT i, i % 100, repeat('x', 100) || i FROM generate_series(1, {rows}) i")
 
 
-GONE = [["DROP TABLE t"], ["TRUNCATE t"], ["BEGIN", "SAVEPOINT s", "TRUNCATE t", "RELEASE s", "DROP TABLE t", "COMMIT"],
-        ["DROP SCHEMA public CASCADE"]]
+GONE = [
+    ["DROP TABLE t"],
+    ["TRUNCATE t"],
+    ["BEGIN", "SAVEPOINT s", "TRUNCATE t", "RELEASE s", "DROP TABLE t", "COMMIT"],
+    ["DROP SCHEMA public CASCADE"],
+]
 
 
 @pytest.mark.parametrize("statements", GONE, ids="; ".join)
@@ -149,7 +163,7 @@ def test_dropped_rows_give_their_space_back(opened: Any, statements: list[str]) 
         db.sql(statement)
     assert row_count(db) == 200
     db.compact()
-    assert stored_entries(db) <= entries + 10            # rows, entries of indexes, and their deletes: all gone
+    assert stored_entries(db) <= entries + 10  # rows, entries of indexes, and their deletes: all gone
     assert db.stats()["table_bytes"] < 2 * small
     db.verify()
     db.close()

@@ -1,4 +1,5 @@
 """Known fields: of columns, of validators, of documents; when they are looked for again."""
+
 from __future__ import annotations
 
 import json
@@ -38,25 +39,47 @@ DOCUMENTS: list[tuple[Any, dict[str, Any]]] = [
 
 def test_fields_are_inferred_from_documents() -> None:
     assert shown(fields_of_collection("", DOCUMENTS)) == {
-        "_id": "objectid", "name": "text", "age": "double precision",
-        "at": ("jsonb", {"zip": "text", "geo": "double precision[]"}), "tags": "text[]", "no": "any",
-        "lines": ("jsonb[]", {"a": "bigint", "b": "text"}), "mixed": "any", "total": "numeric", "lists": "bigint[][]"}
+        "_id": "objectid",
+        "name": "text",
+        "age": "double precision",
+        "at": ("jsonb", {"zip": "text", "geo": "double precision[]"}),
+        "tags": "text[]",
+        "no": "any",
+        "lines": ("jsonb[]", {"a": "bigint", "b": "text"}),
+        "mixed": "any",
+        "total": "numeric",
+        "lists": "bigint[][]",
+    }
 
 
 def test_declared_fields_come_before_inferred_ones() -> None:
-    schema = {"required": ["name", "age"], "properties": {
-        "code": {"bsonType": ["int", "null"]}, "name": {"bsonType": "string"}, "age": {"type": "number"},
-        "at": {"bsonType": "object", "properties": {"city": {"type": "string"}}},
-        "notes": {"bsonType": "array", "items": {"bsonType": "date"}}, "free": {}}}
-    expected = {"_id": "any", "code": "bigint", "name": "text", "age": "double precision",
-                "at": ("jsonb", {"city": "text"}), "notes": "timestamp with time zone[]", "free": "any"}
+    schema = {
+        "required": ["name", "age"],
+        "properties": {
+            "code": {"bsonType": ["int", "null"]},
+            "name": {"bsonType": "string"},
+            "age": {"type": "number"},
+            "at": {"bsonType": "object", "properties": {"city": {"type": "string"}}},
+            "notes": {"bsonType": "array", "items": {"bsonType": "date"}},
+            "free": {},
+        },
+    }
+    expected = {
+        "_id": "any",
+        "code": "bigint",
+        "name": "text",
+        "age": "double precision",
+        "at": ("jsonb", {"city": "text"}),
+        "notes": "timestamp with time zone[]",
+        "free": "any",
+    }
     declared = known_fields(fields_of_collection(json.dumps({"$jsonSchema": schema}), []))
     assert shown(declared.fields) == expected
     assert [field.name for field in declared if field.is_required] == ["_id", "name", "age"]
     found = known_fields(fields_of_collection(json.dumps(schema), DOCUMENTS))
     assert list(shown(found.fields)) == [*expected, "tags", "no", "lines", "mixed", "total", "lists"]
     assert shown(found.fields)["at"] == ("jsonb", {"city": "text", "zip": "text", "geo": "double precision[]"})
-    assert [field.name for field in found if field.is_required] == ["_id"]       # a document has neither name nor age
+    assert [field.name for field in found if field.is_required] == ["_id"]  # a document has neither name nor age
 
 
 def test_inferred_fields_are_bounded_in_number_and_depth() -> None:
@@ -68,11 +91,19 @@ def test_inferred_fields_are_bounded_in_number_and_depth() -> None:
     assert known.find(*"a" * MAX_DEPTH) and not known.find(*"a" * (MAX_DEPTH + 1))
 
 
-VALUES = st.recursive(st.none() | st.booleans() | st.integers(-9, 9) | st.floats(allow_nan=False) | st.text(max_size=2),
-                      lambda inner: st.lists(inner, max_size=3) | st.dictionaries(st.sampled_from("abc"), inner,
-                                                                                  max_size=3), max_leaves=8)
-CLASSES: dict[Kind, tuple[type, ...]] = {Kind.BOOL: (bool,), Kind.INT: (int,), Kind.FLOAT: (int, float),
-                                         Kind.TEXT: (str,), Kind.JSON: (dict,), Kind.ARRAY: (list,)}
+VALUES = st.recursive(
+    st.none() | st.booleans() | st.integers(-9, 9) | st.floats(allow_nan=False) | st.text(max_size=2),
+    lambda inner: st.lists(inner, max_size=3) | st.dictionaries(st.sampled_from("abc"), inner, max_size=3),
+    max_leaves=8,
+)
+CLASSES: dict[Kind, tuple[type, ...]] = {
+    Kind.BOOL: (bool,),
+    Kind.INT: (int,),
+    Kind.FLOAT: (int, float),
+    Kind.TEXT: (str,),
+    Kind.JSON: (dict,),
+    Kind.ARRAY: (list,),
+}
 
 
 @given(st.lists(st.dictionaries(st.sampled_from("abcd"), VALUES, max_size=4), max_size=5))
@@ -88,6 +119,7 @@ def test_every_value_has_the_type_that_is_told(documents: list[dict[str, Any]]) 
                 assert isinstance(value, CLASSES[field.type.kind]), (name, value, field)
                 if isinstance(value, dict):
                     check({inner.name: inner for inner in field.fields}, value)
+
     for document in documents:
         check({field.name: field for field in known}, document)
 
@@ -106,7 +138,10 @@ def fields(sql: SqlSession, name: str) -> KnownFields:
 
 def test_the_fields_of_a_strict_table_are_its_columns(sql: SqlSession) -> None:
     assert [(field.name, str(field.type), field.is_required) for field in fields(sql, "t")] == [
-        ("id", "integer", True), ("a", "text", True), ("b", "numeric", False)]
+        ("id", "integer", True),
+        ("a", "text", True),
+        ("b", "numeric", False),
+    ]
 
 
 def test_inferred_fields_and_their_version_follow_inserts_and_deletes(sql: SqlSession) -> None:
@@ -123,7 +158,7 @@ def test_inferred_fields_and_their_version_follow_inserts_and_deletes(sql: SqlSe
 def test_a_transaction_sees_what_it_wrote(sql: SqlSession) -> None:
     sql.execute("INSERT INTO c (_id, _fields) VALUES (1, '{\"a\": 1}')")
     sql.execute("BEGIN")
-    sql.execute("INSERT INTO c (_id, _fields) VALUES (2, '{\"a\": 1.5, \"b\": {\"x\": 1}}')")
+    sql.execute('INSERT INTO c (_id, _fields) VALUES (2, \'{"a": 1.5, "b": {"x": 1}}\')')
     assert shown(fields(sql, "c").fields) == {"_id": "bigint", "a": "numeric", "b": ("jsonb", {"x": "bigint"})}
     sql.execute("DELETE FROM c WHERE _id = 2")
     assert shown(fields(sql, "c").fields) == {"_id": "bigint", "a": "bigint"}
@@ -147,8 +182,7 @@ def test_fields_of_a_large_collection_are_inferred_again_only_after_many_changes
 
 def test_common_fields_stay_known_when_the_field_limit_is_reached() -> None:
     """However many other fields some of them have."""
-    documents = [(n, {"name": "a", "price": n, **{f"attribute {n % 60} {k}": n for k in range(5)}})
-                 for n in range(600)]
+    documents = [(n, {"name": "a", "price": n, **{f"attribute {n % 60} {k}": n for k in range(5)}}) for n in range(600)]
     documents.append((-1, {"name": "odd", **{f"key {k}": k for k in range(5000)}}))
     for sample in (documents, documents[::-1]):
         known = known_fields(fields_of_collection("", sample))

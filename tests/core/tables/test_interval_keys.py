@@ -1,4 +1,5 @@
 """Intervals in keys: 24 hours, 1 day and 1440 minutes are equal, also where an index or a unique key has them."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -16,8 +17,12 @@ from phantomdb.core.values.ordering import MICROSECONDS_PER_DAY, equal_intervals
 
 CODEC = KeyCodec([(int(Kind.INTERVAL), False, False)])
 INT32 = st.one_of(st.integers(-3, 3), st.integers(-1 << 31, (1 << 31) - 1))
-INTERVALS = st.builds(Interval, INT32, INT32, st.one_of(
-    st.integers(-3, 3).map(MICROSECONDS_PER_DAY.__mul__), st.integers(1 - (1 << 63), (1 << 63) - 1)))
+INTERVALS = st.builds(
+    Interval,
+    INT32,
+    INT32,
+    st.one_of(st.integers(-3, 3).map(MICROSECONDS_PER_DAY.__mul__), st.integers(1 - (1 << 63), (1 << 63) - 1)),
+)
 
 
 @given(INTERVALS, INTERVALS, st.integers(-70, 70), st.integers(-2000, 2000))
@@ -25,19 +30,27 @@ def test_equal_intervals_stand_side_by_side(value: Interval, other: Interval, mo
     first, last = equal_intervals(value)
     assert interval_key(first) == interval_key(last) == interval_key(value)
     low, high = CODEC.encode((first,)), CODEC.encode((last,))
-    spelled = Interval(value.months + months, value.days + days,
-                       value.microseconds - (months * 30 + days) * MICROSECONDS_PER_DAY)
+    spelled = Interval(
+        value.months + months, value.days + days, value.microseconds - (months * 30 + days) * MICROSECONDS_PER_DAY
+    )
     for one in (value, other, spelled, first, last):
         if max(map(abs, one[:2])) < 1 << 31 and abs(one.microseconds) < 1 << 63:
             assert (low <= CODEC.encode((one,)) <= high) == (interval_key(one) == interval_key(value))
 
 
 SPANS = ["1 day", "24 hours", "1 month", "30 days", "-1 day", "1 hour", "29 days 24 hours", "720:00", "2 days", "00:00"]
-CONDITIONS = [f"took {operator} '{span}'" for operator in ("=", "<", "<=", ">", ">=", "<>")
-              for span in ("24:00", "1 mon", "-24:00", "0 days")]
+CONDITIONS = [
+    f"took {operator} '{span}'"
+    for operator in ("=", "<", "<=", ">", ">=", "<>")
+    for span in ("24:00", "1 mon", "-24:00", "0 days")
+]
 CONDITIONS += [
-    "took IN ('1 day', '720 hours')", "took BETWEEN '24:00' AND '30 days'", "took > '-1 day' AND took = '24:00'",
-    "took = '1 day' AND n = 1", "took IS NULL", "took = ANY (ARRAY['24:00', '2 days']::interval[])",
+    "took IN ('1 day', '720 hours')",
+    "took BETWEEN '24:00' AND '30 days'",
+    "took > '-1 day' AND took = '24:00'",
+    "took = '1 day' AND n = 1",
+    "took IS NULL",
+    "took = ANY (ARRAY['24:00', '2 days']::interval[])",
 ]
 
 
@@ -68,14 +81,21 @@ def test_an_index_is_used(database: phantomdb.Database) -> None:
     assert "one_took_idx" in str(plan)
 
 
-@pytest.mark.parametrize("table", [
-    "(took interval PRIMARY KEY, n integer)", "(took interval UNIQUE, n integer)",
-])
+@pytest.mark.parametrize(
+    "table",
+    [
+        "(took interval PRIMARY KEY, n integer)",
+        "(took interval UNIQUE, n integer)",
+    ],
+)
 def test_equal_intervals_violate_a_unique_index(table: str) -> None:
     with phantomdb.open(":memory:") as db:
         db.sql(f"CREATE TABLE plan {table}; INSERT INTO plan VALUES ('1 day', 1), ('1 month', 2)")
-        for statement in ("INSERT INTO plan VALUES ('24 hours', 3)", "UPDATE plan SET took = '24:00' WHERE n = 2",
-                          "INSERT INTO plan VALUES ('2 days', 3), ('48 hours', 4)"):
+        for statement in (
+            "INSERT INTO plan VALUES ('24 hours', 3)",
+            "UPDATE plan SET took = '24:00' WHERE n = 2",
+            "INSERT INTO plan VALUES ('2 days', 3), ('48 hours', 4)",
+        ):
             with pytest.raises(UniqueViolation):
                 db.sql(statement)
         db.sql("INSERT INTO plan VALUES ('30 days', 5) ON CONFLICT DO NOTHING")

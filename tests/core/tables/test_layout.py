@@ -1,4 +1,5 @@
 """Keys and records of rows; ranges of keys against a plain filter and sort; an index against its table."""
+
 from __future__ import annotations
 
 import datetime
@@ -50,9 +51,11 @@ VALUES: dict[Type, st.SearchStrategy[Any]] = {
     NUMERIC: st.decimals(allow_infinity=False).map(lambda value: Decimal("NaN") if value.is_nan() else value),
     UUID_TYPE: st.builds(UUID, int=st.integers(0, (1 << 128) - 1)),
     array(INT): st.lists(st.none() | st.integers(-9, 9), max_size=3),
-    JSON: st.recursive(st.none() | st.booleans() | st.integers(-9, 9) | st.text(max_size=3), lambda inner: st.lists(
-        inner, max_size=2) | st.dictionaries(st.text(max_size=2), inner, max_size=2), max_leaves=4).filter(
-            lambda value: value is not None),
+    JSON: st.recursive(
+        st.none() | st.booleans() | st.integers(-9, 9) | st.text(max_size=3),
+        lambda inner: st.lists(inner, max_size=2) | st.dictionaries(st.text(max_size=2), inner, max_size=2),
+        max_leaves=4,
+    ).filter(lambda value: value is not None),
 }
 KEYS = [INT, BIGINT, TEXT, BYTES, DATE, TIMESTAMPTZ, decimal(8, 2), UUID_TYPE]
 
@@ -72,10 +75,19 @@ def tables_with_rows(draw: st.DrawFn) -> tuple[Table, list[tuple[Any, ...]]]:
     columns = tuple(Column(number, f"c{number}", type_) for number, type_ in enumerate(types, 1))
     able = [column.id for column in columns if column.type in KEYS]
     key = tuple(draw(st.lists(st.sampled_from(able), unique=True))) if able else ()
-    table = Table(7, 2, "t", columns, key or (0,), tuple(column.id for column in columns if column.id not in key),
-                  len(columns) + 1, "t_pkey" if key else "")
-    row = st.tuples(*(VALUES[column.type] if column.id in key else st.none() | VALUES[column.type]
-                      for column in columns))
+    table = Table(
+        7,
+        2,
+        "t",
+        columns,
+        key or (0,),
+        tuple(column.id for column in columns if column.id not in key),
+        len(columns) + 1,
+        "t_pkey" if key else "",
+    )
+    row = st.tuples(
+        *(VALUES[column.type] if column.id in key else st.none() | VALUES[column.type] for column in columns)
+    )
     return table, draw(st.lists(row, max_size=5))
 
 
@@ -100,15 +112,22 @@ def test_a_range_holds_the_rows_of_its_condition(data: st.DataObject) -> None:
     types = data.draw(st.lists(st.sampled_from([INT, TEXT, DOUBLE, DATE, NUMERIC]), min_size=1, max_size=3))
     columns = tuple(Column(number, f"c{number}", type_) for number, type_ in enumerate(types, 1))
     flags = [data.draw(st.tuples(st.booleans(), st.booleans())) for _ in types]
-    index = Index(9, "i", tuple(IndexColumn(column.id, is_descending=down, nulls_first=first)
-                                for column, (down, first) in zip(columns, flags, strict=True)))
+    index = Index(
+        9,
+        "i",
+        tuple(
+            IndexColumn(column.id, is_descending=down, nulls_first=first)
+            for column, (down, first) in zip(columns, flags, strict=True)
+        ),
+    )
     table = Table(8, 2, "t", columns, (0,), tuple(column.id for column in columns), 9, indexes=(index,))
     layout = TableLayout(table)
     pools = [data.draw(st.lists(st.none() | VALUES[type_], min_size=1, max_size=3)) for type_ in types]
     rows = data.draw(st.lists(st.tuples(*(st.sampled_from(pool) for pool in pools)), max_size=8))
     (of,) = layout.indexes
-    found = sorted((key, row) for number, row in enumerate(rows)
-                   for key in of.entries(row, layout.hidden_row_key(number)))
+    found = sorted(
+        (key, row) for number, row in enumerate(rows) for key in of.entries(row, layout.hidden_row_key(number))
+    )
     count = data.draw(st.integers(0, len(types) - 1))
     equal = data.draw(st.tuples(*(st.sampled_from(pool) for pool in pools[:count])))
     bounds = [value for value in pools[count] if value is not None]
@@ -118,9 +137,12 @@ def test_a_range_holds_the_rows_of_its_condition(data: st.DataObject) -> None:
     assert start <= stop
 
     def fits(row: tuple[Any, ...]) -> bool:
-        if not all(a is b or (a is not None and b is not None and _order(a, INT) == _order(b, INT))
-                   or (a is not None and b is not None and a != a and b != b)
-                   for a, b in zip(row, equal, strict=False)):
+        if not all(
+            a is b
+            or (a is not None and b is not None and _order(a, INT) == _order(b, INT))
+            or (a is not None and b is not None and a != a and b != b)
+            for a, b in zip(row, equal, strict=False)
+        ):
             return False
         value = row[count]
         if low is None and high is None:
@@ -129,7 +151,8 @@ def test_a_range_holds_the_rows_of_its_condition(data: st.DataObject) -> None:
             return False
         place = rank(value)
         return (low is None or place > rank(low) or (low_inclusive and place == rank(low))) and (
-            high is None or place < rank(high) or (high_inclusive and place == rank(high)))
+            high is None or place < rank(high) or (high_inclusive and place == rank(high))
+        )
 
     def rank(value: Any) -> Any:
         return (1, 0) if value != value else (0, value)
@@ -145,11 +168,15 @@ def test_bounds_leave_nulls_out(is_descending: bool, nulls_first: bool) -> None:
     stored = {keys.prefix + keys.encode((group, value)): value for group in (1, 2, 3) for value in (None, 1, 2, 3)}
     for low, high in itertools.product((None, 2), repeat=2):
         for low_inclusive, high_inclusive in itertools.product((True, False), repeat=2):
-            start, stop = keys.range((2,), low, high, low_inclusive=low_inclusive, high_inclusive=high_inclusive,
-                                     is_bounded=True)
-            wanted = [value for value in (1, 2, 3)
-                      if (low is None or value > low or (low_inclusive and value == low))
-                      and (high is None or value < high or (high_inclusive and value == high))]
+            start, stop = keys.range(
+                (2,), low, high, low_inclusive=low_inclusive, high_inclusive=high_inclusive, is_bounded=True
+            )
+            wanted = [
+                value
+                for value in (1, 2, 3)
+                if (low is None or value > low or (low_inclusive and value == low))
+                and (high is None or value < high or (high_inclusive and value == high))
+            ]
             assert sorted(value for key, value in stored.items() if start <= key < stop) == wanted
     assert sum(start <= key < stop for start, stop in [keys.range((2,))] for key in stored) == 4
     assert sum(start <= key < stop for start, stop in [keys.range((2, None))] for key in stored) == 1
@@ -160,10 +187,20 @@ def test_after_gives_the_first_key_behind_a_prefix() -> None:
     assert after(b"\0\1\xff\xff") == b"\0\2"
 
 
-@pytest.mark.parametrize(("path", "value"), [
-    (("a",), 1), (("b", 0), "x"), (("b", 5), None), (("b", -1, "c"), [1, 2]), (("d",), None), (("a", "b"), None),
-    (("e", "c"), [3, 4, 5]), (("n",), None), ((), None),
-])
+@pytest.mark.parametrize(
+    ("path", "value"),
+    [
+        (("a",), 1),
+        (("b", 0), "x"),
+        (("b", 5), None),
+        (("b", -1, "c"), [1, 2]),
+        (("d",), None),
+        (("a", "b"), None),
+        (("e", "c"), [3, 4, 5]),
+        (("n",), None),
+        ((), None),
+    ],
+)
 def test_a_path_reads_one_value_of_a_document(path: tuple[Any, ...], value: Any) -> None:
     document = {"a": 1, "b": ["x", {"c": [1, 2]}], "e": [{"c": 3}, {"c": [4, 5]}, 6], "n": None}
     assert value_at(document, path) == (document if path == () else value)
@@ -191,23 +228,33 @@ def test_layouts_are_kept_by_definition() -> None:
 
 # ---- random statements against a list of rows
 
+
 @settings(max_examples=30)
 @given(st.data())
 def test_index_equals_table_after_any_statements(data: st.DataObject) -> None:
     """A table with a composite key, a unique and two other indexes beside a plain dict; statements that must fail do
     so as a whole."""
     from tests.support.tables.rows import call, column, literal, stored
+
     with TemporaryDirectory() as folder, phantomdb.open(folder, durability="none") as database:
         house = House(database)
         limit = CheckDefinition(stored(call("<=", column(3), literal(5))), "limit")
-        table = house.table("t", {"a": INT, "b": TEXT, "c": INT, "d": DOUBLE}, limit, KeyDefinition(("c", "b")),
-                            key=["b", "a"])
+        table = house.table(
+            "t", {"a": INT, "b": TEXT, "c": INT, "d": DOUBLE}, limit, KeyDefinition(("c", "b")), key=["b", "a"]
+        )
         house.index(table, 4, IndexColumn(3, is_descending=True))
-        house.index(table, IndexColumn(expression=stored(call("<", column(3), column(1)))),
-                    predicate=stored(call("is not null", column(4))))
+        house.index(
+            table,
+            IndexColumn(expression=stored(call("<", column(3), column(1)))),
+            predicate=stored(call("is not null", column(4))),
+        )
         small = st.integers(-1, 2)
-        row = st.tuples(small, st.sampled_from(["", "x", "\0"]), st.none() | st.integers(-1, 6),
-                        st.none() | st.sampled_from([0.0, -0.0, 1.5, math.nan, math.inf]))
+        row = st.tuples(
+            small,
+            st.sampled_from(["", "x", "\0"]),
+            st.none() | st.integers(-1, 6),
+            st.none() | st.sampled_from([0.0, -0.0, 1.5, math.nan, math.inf]),
+        )
         model: dict[tuple[Any, ...], tuple[Any, ...]] = {}
         for _ in range(data.draw(st.integers(1, 8))):
             kind = data.draw(st.sampled_from(["insert", "update", "delete"]))
@@ -223,6 +270,7 @@ def test_index_equals_table_after_any_statements(data: st.DataObject) -> None:
 
                 def change(item: Any, step: int = step, shift: int = shift, new: Any = new) -> Any:
                     return (item[0] + step, item[1], None if item[2] is None else item[2] + shift, new[3])
+
                 after_ = [change(item) for item in model.values()]
                 act = lambda change=change: house.update(table, change)
             expected = _judge(after_)

@@ -1,4 +1,5 @@
 """Work on tables in the background: builds that a crash left unfinished, and the removal of expired rows."""
+
 from __future__ import annotations
 
 import datetime
@@ -42,6 +43,7 @@ def stop_after(rows: int) -> Callable[[int], None]:
     def stop(count: int) -> None:
         if count >= rows:
             raise Stop
+
     return stop
 
 
@@ -56,6 +58,7 @@ def state(house: House, table: int, index: int) -> IndexState | None:
 
 
 # ---------------------------------------------------------------- builds
+
 
 def half_built(disk: MemoryFileSystem, *, is_unique: bool, rows: int = 40) -> tuple[phantomdb.Database, int, int]:
     """A database with an index of which 12 rows are done; (database, table, index)."""
@@ -86,12 +89,12 @@ def test_opening_goes_on_with_a_build(mode: Any, monkeypatch: pytest.MonkeyPatch
     with house_of(image) as house:
         until(lambda: state(house, table, index) is IndexState.PUBLIC)
         until(lambda: is_idle(house.database))
-        assert counts[-1] == 28                              # the first twelve rows are not done again
+        assert counts[-1] == 28  # the first twelve rows are not done again
         house.check(table)
         house.database.verify()
         assert house.database.stats()["upkeep_error"] is None
         assert marks(house.database) == []
-    with house_of(image) as house:                           # nothing to do: nothing is even loaded
+    with house_of(image) as house:  # nothing to do: nothing is even loaded
         assert house.database._instance.parts() == {}
         assert house.database.stats()["index_builds"] == []
         house.check(table)
@@ -135,8 +138,10 @@ def test_a_resumed_unique_build_over_duplicates_is_reported_and_removed(monkeypa
     db.close()
     with house_of(disk) as house:
         until(lambda: house.database.stats()["upkeep_error"] is not None)
-        assert "duplicate" in house.database.stats()["upkeep_error"] or "unique" in (
-            house.database.stats()["upkeep_error"])
+        assert (
+            "duplicate" in house.database.stats()["upkeep_error"]
+            or "unique" in (house.database.stats()["upkeep_error"])
+        )
         until(lambda: is_idle(house.database))
         assert state(house, table, index) is None
         assert marks(house.database) == []
@@ -199,6 +204,7 @@ def test_create_index_is_shown_and_handed_over(db: phantomdb.Database, monkeypat
             progress(rows)
             seen.append(db.stats()["index_builds"])
             raise DiskFull
+
         build(tables, table, index, progress if seen else stop, check)
 
     monkeypatch.setattr(upkeep, "build_index", broken)
@@ -231,11 +237,13 @@ def test_a_table_is_marked_for_upkeep_only_while_it_has_a_build_or_a_ttl(db: pha
     assert marks(db) == []
     house.index(plain, 2, ttl_s=5.0)
     from phantomdb.core.catalog.dependencies import drop_relations
+
     house.change(lambda catalog: drop_relations(catalog, [plain], False))
     assert marks(db) == []
 
 
 # ---------------------------------------------------------------- expired rows
+
 
 @pytest.fixture
 def house(opened: Any) -> House:
@@ -253,9 +261,14 @@ def removed(house: House) -> int:
 
 Convert = Callable[[datetime.datetime], Any]
 DAY = datetime.timedelta(days=1)
-KINDS = pytest.mark.parametrize(("type_", "convert"), [
-    (TIMESTAMPTZ, lambda moment: moment), (TIMESTAMP, lambda moment: moment.replace(tzinfo=None)),
-    (DATE, lambda moment: moment.date())])
+KINDS = pytest.mark.parametrize(
+    ("type_", "convert"),
+    [
+        (TIMESTAMPTZ, lambda moment: moment),
+        (TIMESTAMP, lambda moment: moment.replace(tzinfo=None)),
+        (DATE, lambda moment: moment.date()),
+    ],
+)
 
 
 def stored_count(house: House, table: int) -> int:
@@ -266,7 +279,7 @@ def stored_count(house: House, table: int) -> int:
 
 def check_days(house: House, table: int, other_count: int) -> None:
     """Of ten rows, of one day after the other up to four days after NOON, and others that have no moment."""
-    assert len(house.rows(table)) == other_count + 5         # noon a day ago is over
+    assert len(house.rows(table)) == other_count + 5  # noon a day ago is over
     assert stored_count(house, table) == other_count + 10
     house.tables.clock = lambda: NOON + 3 * DAY
     assert removed(house) == 8
@@ -282,8 +295,9 @@ def check_days(house: House, table: int, other_count: int) -> None:
 
 @KINDS
 @pytest.mark.parametrize("is_descending", [False, True])
-def test_the_sweeper_removes_exactly_the_expired_rows(house: House, type_: Type, convert: Convert,
-                                                      is_descending: bool) -> None:
+def test_the_sweeper_removes_exactly_the_expired_rows(
+    house: House, type_: Type, convert: Convert, is_descending: bool
+) -> None:
     table = house.table("t", {"id": INT, "at": type_, "a": INT}, key=["id"])
     house.index(table, 3)
     house.insert(table, *((n, convert(NOON + (n - 5) * DAY), n % 2) for n in range(10)), (100, None, 1))
@@ -297,9 +311,13 @@ def test_only_moments_make_a_document_expire(house: House, type_: Type, convert:
     table = house.change(lambda catalog: definition.create_table(catalog, PUBLIC_ID, definition.collection("t")))
     house.index(table, IndexColumn(2, path=("at",)), ttl_s=DAY.total_seconds(), is_multi_key=True)
     others = [None, "2020-01-01", 5, True, {"at": convert(NOON - 9 * DAY)}, [], ["x"]]
-    house.insert(table, *((n, {"at": convert(NOON + (n - 5) * DAY)}) for n in range(9)), (
-        9, {"at": ["x", convert(NOON + 9 * DAY), convert(NOON + 4 * DAY)]}), *(
-        (100 + n, {"at": value}) for n, value in enumerate(others)), (200, {}))
+    house.insert(
+        table,
+        *((n, {"at": convert(NOON + (n - 5) * DAY)}) for n in range(9)),
+        (9, {"at": ["x", convert(NOON + 9 * DAY), convert(NOON + 4 * DAY)]}),
+        *((100 + n, {"at": value}) for n, value in enumerate(others)),
+        (200, {}),
+    )
     check_days(house, table, len(others) + 1)
 
 
@@ -323,8 +341,14 @@ def test_each_rule_of_expiry_removes_its_rows(house: House, monkeypatch: pytest.
     house.index(table, 2, ttl_s=3600.0, predicate=stored(call("<", column(1), literal(5))))
     house.index(table, 3, ttl_s=0.0)
     late = NOON + 9 * HOUR
-    house.insert(table, *((n, NOON, late) for n in range(10)), *((20 + n, late, NOON + HOUR / 2) for n in range(5)),
-                 (30, None, None), (31, late, None), (4 + 96, NOON - HOUR, NOON + HOUR))
+    house.insert(
+        table,
+        *((n, NOON, late) for n in range(10)),
+        *((20 + n, late, NOON + HOUR / 2) for n in range(5)),
+        (30, None, None),
+        (31, late, None),
+        (4 + 96, NOON - HOUR, NOON + HOUR),
+    )
     house.tables.clock = lambda: NOON + HOUR
     assert removed(house) == 5 + 5 + 1
     house.check(table)
@@ -350,20 +374,31 @@ def test_a_row_whose_expiry_is_extended_stays(house: House, monkeypatch: pytest.
     monkeypatch.setattr(sweep, "_remove", slow)
     house.tables.clock = lambda: NOON + HOUR
     assert removed(house) == 1
-    assert seen == [Swept(2, 0), Swept(1, 0)]                # the first one met a conflict
+    assert seen == [Swept(2, 0), Swept(1, 0)]  # the first one met a conflict
     assert [row[0] for row in house.rows(table)] == [2, 3]
     house.check(table)
 
 
-@pytest.mark.parametrize(("action", "children", "kept"), [
-    (Action.NO_ACTION, [(1, 1)], 1), (Action.RESTRICT, [(1, 1)], 1), (Action.CASCADE, [], 0),
-    (Action.SET_NULL, [(1, None)], 0)])
+@pytest.mark.parametrize(
+    ("action", "children", "kept"),
+    [
+        (Action.NO_ACTION, [(1, 1)], 1),
+        (Action.RESTRICT, [(1, 1)], 1),
+        (Action.CASCADE, [], 0),
+        (Action.SET_NULL, [(1, None)], 0),
+    ],
+)
 @pytest.mark.parametrize("is_deferred", [False, True])
-def test_the_sweeper_obeys_foreign_keys(house: House, action: Action, children: Any, kept: int,
-                                        is_deferred: bool) -> None:
+def test_the_sweeper_obeys_foreign_keys(
+    house: House, action: Action, children: Any, kept: int, is_deferred: bool
+) -> None:
     parent = house.table("p", {"id": INT, "at": TIMESTAMPTZ}, key=["id"])
-    child = house.table("c", {"id": INT, "p": INT}, ForeignKeyDefinition(
-        ("p",), parent, on_delete=action, is_deferrable=is_deferred, is_deferred=is_deferred), key=["id"])
+    child = house.table(
+        "c",
+        {"id": INT, "p": INT},
+        ForeignKeyDefinition(("p",), parent, on_delete=action, is_deferrable=is_deferred, is_deferred=is_deferred),
+        key=["id"],
+    )
     house.index(parent, 2, ttl_s=3600.0)
     house.insert(parent, (1, NOON), (2, NOON), (3, NOON))
     house.insert(child, (1, 1))
@@ -372,7 +407,7 @@ def test_the_sweeper_obeys_foreign_keys(house: House, action: Action, children: 
         house.database.queries.upkeep.sweep()
         stats = house.database.stats()
         assert (stats["expired_rows_removed"], stats["expired_rows_kept"]) == (3 - kept, kept)
-    assert house.rows(parent) == []                          # invisible all the same
+    assert house.rows(parent) == []  # invisible all the same
     assert house.rows(child) == children
     house.check(parent)
     house.check(child)
@@ -382,8 +417,11 @@ def test_the_sweeper_obeys_foreign_keys(house: House, action: Action, children: 
 def test_a_table_that_refers_to_itself_is_swept(house: House, action: Action, left: int) -> None:
     """What becomes of the children of a row happens before their own turn comes."""
     table = house.table("t", {"id": INT, "at": TIMESTAMPTZ, "root": INT}, key=["id"])
-    house.change(lambda catalog: constraints.add_constraint(catalog, table, ForeignKeyDefinition(
-        ("root",), table, on_delete=action)))
+    house.change(
+        lambda catalog: constraints.add_constraint(
+            catalog, table, ForeignKeyDefinition(("root",), table, on_delete=action)
+        )
+    )
     house.index(table, 3)
     house.index(table, 2, ttl_s=3600.0)
     house.insert(table, *((n, NOON + n * HOUR, None if n == 0 else (n - 1) // 2) for n in range(10)))
@@ -434,6 +472,6 @@ def test_a_database_nobody_holds_ends_its_thread(tmp_path: Any) -> None:
     db = phantomdb.open(tmp_path / "db")
     thread = db.queries.upkeep._thread
     del db
-    gc.collect()                                             # the database and its keyspace hold each other
+    gc.collect()  # the database and its keyspace hold each other
     thread.join(60)
     assert not thread.is_alive()

@@ -1,4 +1,5 @@
 """What changes of the catalog do to rows: indexes built at once and in steps, constraints over rows that are there."""
+
 from __future__ import annotations
 
 import datetime
@@ -55,6 +56,7 @@ def test_a_new_index_covers_existing_rows(house: House, numbers: int) -> None:
 
 def test_dropping_removes_entries_and_rows(house: House, numbers: int) -> None:
     from phantomdb.core.catalog.dependencies import drop_relations
+
     index = house.index(numbers, 2)
     house.change(lambda catalog: constraints.drop_index(catalog, numbers, "numbers_a_idx"))
     assert entries(house, index) == 0
@@ -88,11 +90,15 @@ def test_new_constraints_check_existing_rows(house: House, numbers: int) -> None
 
 
 def test_a_new_column_is_filled_for_each_row(house: House, numbers: int) -> None:
-    house.change(lambda catalog: alteration.add_column(
-        catalog, numbers, ColumnDefinition("serial", BIGINT, sequence=SequenceDefinition())))
+    house.change(
+        lambda catalog: alteration.add_column(
+            catalog, numbers, ColumnDefinition("serial", BIGINT, sequence=SequenceDefinition())
+        )
+    )
     small = stored(call("<", column(3), literal(5)))
-    house.change(lambda catalog: alteration.add_column(
-        catalog, numbers, ColumnDefinition("small", BOOL, generated=small)))
+    house.change(
+        lambda catalog: alteration.add_column(catalog, numbers, ColumnDefinition("small", BOOL, generated=small))
+    )
     assert [row[3:] for row in house.rows(numbers)] == [(n + 1, n < 5) for n in range(20)]
 
 
@@ -116,11 +122,12 @@ def test_a_new_primary_key_reorders_and_checks_the_rows(house: House) -> None:
 
 # ---- in steps
 
+
 def test_an_index_is_built_in_steps(house: House, numbers: int, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(work, "BATCH_ROWS", 3)
     index = house.index(numbers, 2, is_online=True)
     assert (entries(house, index), state(house, numbers, index)) == (0, IndexState.WRITE_ONLY)
-    house.insert(numbers, (100, 1, 1))                   # writers keep it up to date
+    house.insert(numbers, (100, 1, 1))  # writers keep it up to date
     assert entries(house, index) == 1
     house.delete(numbers, lambda row: row[0] == 1)
     seen: list[int] = []
@@ -138,7 +145,7 @@ def test_an_index_is_built_in_steps(house: House, numbers: int, monkeypatch: pyt
     house.check(numbers)
     with house.transaction() as rows:
         assert list(rows.catalog_space.scan(work.PROGRESS, b"c")) == []
-    work.build_index(house.tables, numbers, index)       # nothing to do
+    work.build_index(house.tables, numbers, index)  # nothing to do
 
 
 def test_a_build_goes_on_where_it_stopped(house: House, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -153,6 +160,7 @@ def test_a_build_goes_on_where_it_stopped(house: House, monkeypatch: pytest.Monk
     def stop(count: int) -> None:
         if count >= 8:
             raise Stop
+
     with pytest.raises(Stop):
         work.build_index(house.tables, table, index, stop)
     with house.transaction() as rows:
@@ -178,7 +186,7 @@ def test_a_row_not_yet_indexed_does_not_take_anothers_entry_away(house: House) -
     table = house.table("t", {"id": INT, "a": INT}, key=["id"])
     house.insert(table, (1, 5), (2, 6))
     index = house.index(table, 2, is_unique=True, is_online=True)
-    house.insert(table, (3, 5))                          # the duplicate is not seen: row 1 has no entry yet
+    house.insert(table, (3, 5))  # the duplicate is not seen: row 1 has no entry yet
     house.delete(table, lambda row: row[0] == 1)
     work.build_index(house.tables, table, index)
     house.check(table)
@@ -191,20 +199,22 @@ def test_expired_rows_are_removed_by_a_build(house: House) -> None:
     old = datetime.datetime(2020, 1, 1, tzinfo=datetime.UTC)
     house.insert(table, (1, 5, old), (2, 5, None))
     house.index(table, 3, ttl_s=1.0)
-    house.index(table, 2, is_unique=True)                # of the two rows with 5 one is gone
+    house.index(table, 2, is_unique=True)  # of the two rows with 5 one is gone
     house.check(table)
     with pytest.raises(UniqueViolation):
         house.insert(table, (3, 5, None))
 
 
-def test_an_index_dropped_during_its_build_leaves_no_entries(house: House, numbers: int,
-                                                             monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_index_dropped_during_its_build_leaves_no_entries(
+    house: House, numbers: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(work, "BATCH_ROWS", 3)
     index = house.index(numbers, 2, is_online=True)
 
     def drop(count: int) -> None:
         if count == 6:
             house.change(lambda catalog: constraints.drop_index(catalog, numbers, "numbers_a_idx"))
+
     work.build_index(house.tables, numbers, index, drop)
     assert (entries(house, index), state(house, numbers, index)) == (0, None)
 
@@ -260,6 +270,7 @@ def test_a_writer_with_the_old_definition_cannot_commit(house: House, numbers: i
 
 def test_only_builds_over_large_tables_are_put_off(house: House, numbers: int, monkeypatch: pytest.MonkeyPatch) -> None:
     from phantomdb.core.catalog.objects import IndexColumn
+
     for limit, put_off in ((20, 0), (19, 1)):
         monkeypatch.setattr(work, "SMALL_TABLE_ROWS", limit)
         with house.transaction() as rows:

@@ -1,4 +1,5 @@
 """Rows written one statement at a time: defaults, checks, unique keys, entries of indexes, ON CONFLICT."""
+
 from __future__ import annotations
 
 import datetime
@@ -26,8 +27,9 @@ def house(db: phantomdb.Database) -> House:
 @pytest.fixture
 def item(house: House) -> int:
     """item (id primary key, name unique, price, tag), index on price."""
-    table = house.table("item", {"id": INT, "name": TEXT, "price": INT, "tag": TEXT}, KeyDefinition(("name",)),
-                        key=["id"])
+    table = house.table(
+        "item", {"id": INT, "name": TEXT, "price": INT, "tag": TEXT}, KeyDefinition(("name",)), key=["id"]
+    )
     house.index(table, 3)
     return table
 
@@ -56,6 +58,7 @@ def test_rows_are_ordered_by_the_key_and_not_by_the_columns(house: House) -> Non
 def test_key_values_keep_their_form(house: House) -> None:
     table = house.table("t", {"d": decimal(6, 2), "c": char(3), "n": INT}, key=["d", "c"])
     from decimal import Decimal
+
     house.insert(table, (Decimal("1.50"), "a  ", 1), (Decimal("NaN"), "b  ", 2))
     assert [tuple(map(str, row)) for row in house.rows(table)] == [("1.50", "a  ", "1"), ("NaN", "b  ", "2")]
 
@@ -87,11 +90,19 @@ def test_a_check_refuses_false_and_passes_null(house: House) -> None:
 
 def test_defaults_identity_and_generated_columns_are_filled(house: House) -> None:
     sign = stored(call(">", column(3), literal(3)))
-    table = house.table("t", {"id": {"type": BIGINT, "sequence": SequenceDefinition()},
-                              "a": {"type": INT, "default": stored(literal(7))}, "b": INT,
-                              "large": {"type": BOOL, "generated": sign}}, key=["id"])
-    assert house.insert(table, (DEFAULT, DEFAULT, DEFAULT, DEFAULT), (DEFAULT, 1, 4, DEFAULT), (50, None, 3, DEFAULT)) \
-        == [(1, 7, None, None), (2, 1, 4, True), (50, None, 3, False)]
+    table = house.table(
+        "t",
+        {
+            "id": {"type": BIGINT, "sequence": SequenceDefinition()},
+            "a": {"type": INT, "default": stored(literal(7))},
+            "b": INT,
+            "large": {"type": BOOL, "generated": sign},
+        },
+        key=["id"],
+    )
+    assert house.insert(
+        table, (DEFAULT, DEFAULT, DEFAULT, DEFAULT), (DEFAULT, 1, 4, DEFAULT), (50, None, 3, DEFAULT)
+    ) == [(1, 7, None, None), (2, 1, 4, True), (50, None, 3, False)]
     house.update(table, lambda row: (*row[:2], 9, DEFAULT) if row[0] == 50 else (row[0], DEFAULT, *row[2:]))
     assert house.rows(table) == [(1, 7, None, None), (2, 7, 4, True), (50, None, 9, True)]
 
@@ -107,7 +118,7 @@ def test_duplicate_keys_are_refused_by_name(house: House, item: int) -> None:
     assert caught.value.detail == "Key (name)=(a) already exists."
     with pytest.raises(UniqueViolation):
         house.insert(item, (2, "b", 1, None), (3, "b", 1, None))
-    house.insert(item, (2, None, 1, None), (3, None, 1, None))       # NULLs are distinct
+    house.insert(item, (2, None, 1, None), (3, None, 1, None))  # NULLs are distinct
     assert [row[0] for row in house.rows(item)] == [1, 2, 3]
     house.check(item)
 
@@ -156,7 +167,7 @@ def test_a_row_is_changed_once_in_a_statement(house: House, item: int) -> None:
     house.insert(item, (1, "a", 1, None))
     with house.work() as made:
         writer = made.writer(item)
-        (row_key, row), = made.rows.scan(writer.layout)
+        ((row_key, row),) = made.rows.scan(writer.layout)
         assert writer.update(row_key, row, (2, "a", 2, None)) == (2, "a", 2, None)
         assert writer.update(row_key, row, (1, "z", 3, None)) is None
         assert not writer.delete(row_key)
@@ -168,6 +179,7 @@ def test_a_failed_statement_is_rolled_back_alone(house: House, item: int) -> Non
     with house.database.transaction() as transaction:
         rows = house.tables.rows(transaction)
         from phantomdb.core.tables.statement import RowStatement
+
         first = RowStatement(rows)
         first.writer(item).insert((1, "a", 1, None))
         first.finish()
@@ -180,6 +192,7 @@ def test_a_failed_statement_is_rolled_back_alone(house: House, item: int) -> Non
 
 
 # ---- kinds of indexes
+
 
 def test_a_partial_unique_index_checks_only_its_rows(house: House) -> None:
     table = house.table("t", {"id": INT, "a": INT, "live": INT}, key=["id"])
@@ -209,8 +222,13 @@ def test_paths_and_arrays_get_their_index_entries(house: House) -> None:
     house.index(table, IndexColumn(2, path=("a", "b")))
     house.index(table, IndexColumn(2, path=("list", "x")), is_multi_key=True)
     tags = house.index(table, 3, is_multi_key=True)
-    house.insert(table, (1, {"a": {"b": 1}, "list": [{"x": 1}, {"x": [2, 3]}, 4]}, ["p", "q", "p"]),
-                 (2, {"a": 3, "list": {"x": "t"}}, []), (3, [], None), (4, {"a": {"b": None}}, [None, "q"]))
+    house.insert(
+        table,
+        (1, {"a": {"b": 1}, "list": [{"x": 1}, {"x": [2, 3]}, 4]}, ["p", "q", "p"]),
+        (2, {"a": 3, "list": {"x": "t"}}, []),
+        (3, [], None),
+        (4, {"a": {"b": None}}, [None, "q"]),
+    )
     house.check(table)
     with house.transaction() as rows:
         layout = rows.layout(table)
@@ -234,8 +252,8 @@ def test_expired_rows_are_hidden_and_free_their_keys(house: House) -> None:
     old = now - datetime.timedelta(seconds=61)
     house.insert(table, (1, "a", old), (2, "b", now), (3, "c", None), (4, "d", old))
     assert [row[0] for row in house.rows(table)] == [2, 3]
-    house.insert(table, (1, "z", now))                   # the primary key is free
-    house.insert(table, (5, "d", now))                   # the name is free
+    house.insert(table, (1, "z", now))  # the primary key is free
+    house.insert(table, (5, "d", now))  # the name is free
     house.check(table)
     assert [row[0] for row in house.rows(table)] == [1, 2, 3, 5]
 
@@ -259,9 +277,11 @@ def test_truncate_removes_all_rows(house: House, item: int) -> None:
 
 # ---- later columns
 
+
 def test_old_rows_follow_added_and_dropped_columns(house: House, item: int) -> None:
     from phantomdb.core.catalog import alteration
     from phantomdb.core.catalog.definition import ColumnDefinition
+
     house.insert(item, (1, "a", 1, "x"))
     house.change(lambda catalog: alteration.add_column(catalog, item, ColumnDefinition("late", INT), 42))
     house.insert(item, (2, "b", 2, "y", 0))

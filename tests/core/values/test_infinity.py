@@ -1,4 +1,5 @@
 """infinity and -infinity. tests/postgresql/scripts/infinity.sql has what PostgreSQL says of them."""
+
 from __future__ import annotations
 
 import copy
@@ -21,8 +22,9 @@ ALL = [infinite(*kind, sign) for kind in ((False, False), (True, False), (True, 
 
 @pytest.fixture
 def sql() -> Iterator[SqlSession]:
-    with sql_database("CREATE TABLE price (id integer PRIMARY KEY, until date DEFAULT 'infinity', at timestamptz)"
-                      ) as session:
+    with sql_database(
+        "CREATE TABLE price (id integer PRIMARY KEY, until date DEFAULT 'infinity', at timestamptz)"
+    ) as session:
         yield session
 
 
@@ -46,7 +48,7 @@ def test_infinities_are_stored_and_read_back(sql: SqlSession) -> None:
     sql.execute("INSERT INTO price (id, at) VALUES (1, '-infinity'), (2, now())")
     (_, until, at), _ = sql.execute("SELECT * FROM price ORDER BY id").fetchall()
     assert (until, at, str(until), until.year) == (ALL[0], ALL[5], "infinity", 9999)
-    for number in range(3, 6):                               # as programs write back what they have read
+    for number in range(3, 6):  # as programs write back what they have read
         sql.execute("INSERT INTO price VALUES (?, ?, ?)", [number, until, at])
     assert sql.execute("SELECT count(*) FROM price WHERE until = ? AND at = ?", [until, at]).scalar() == 4
     sums = sql.execute("SELECT until, sum(price.id) FROM price, generate_series(1, 9000) GROUP BY until").fetchall()
@@ -60,4 +62,5 @@ def test_subclasses_of_datetime_are_taken_as_finite(sql: SqlSession) -> None:
 
     moment = Frozen(2024, 1, 2, tzinfo=datetime.UTC)
     assert sql.execute("SELECT ?::text, isfinite(?), ?::date", [moment] * 3).fetchall() == [
-        ("2024-01-02 00:00:00+00", True, datetime.date(2024, 1, 2))]
+        ("2024-01-02 00:00:00+00", True, datetime.date(2024, 1, 2))
+    ]

@@ -1,4 +1,5 @@
 """Numerics have the digits after the point that PostgreSQL 15 gives them, wherever they go."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -25,14 +26,22 @@ power(2.0, 10) -> 1024.0000000000000000; power(2.0, 0.5) -> 1.4142135623730950; 
 '1.50'::numeric -> 1.50; 1.50::numeric -> 1.50; 1e3 -> 1000; '1.5e-3'::numeric -> 0.0015; 7::numeric(5,2) -> 7.00
 """
 ROWS = [
-    ("SELECT v::text, v || 'x', concat(v, '-', p) FROM t WHERE id < 4 ORDER BY id",
-     [("10.00", "10.00x", "10.00-10.00"), ("0.50", "0.50x", "0.50-1.50"), ("1.230", "1.230x", "1.230-2.25")]),
-    ("SELECT sum(v)::text, max(v)::text, min(v)::text, avg(v)::text, avg(p)::text FROM t",
-     [("111.730", "100", "0.50", "27.9325000000000000", "4.1875000000000000")]),
-    ("SELECT stddev(p)::text, variance(p)::text, var_pop(p)::text FROM t",
-     [("3.9230887066188039", "15.3906250000000000", "11.5429687500000000")]),
-    ("SELECT (v * p)::text, (p / v)::text, coalesce(v, 0)::text, greatest(v, 1)::text FROM t WHERE id = 3",
-     [("2.76750", "1.8292682926829268", "1.230", "1.230")]),
+    (
+        "SELECT v::text, v || 'x', concat(v, '-', p) FROM t WHERE id < 4 ORDER BY id",
+        [("10.00", "10.00x", "10.00-10.00"), ("0.50", "0.50x", "0.50-1.50"), ("1.230", "1.230x", "1.230-2.25")],
+    ),
+    (
+        "SELECT sum(v)::text, max(v)::text, min(v)::text, avg(v)::text, avg(p)::text FROM t",
+        [("111.730", "100", "0.50", "27.9325000000000000", "4.1875000000000000")],
+    ),
+    (
+        "SELECT stddev(p)::text, variance(p)::text, var_pop(p)::text FROM t",
+        [("3.9230887066188039", "15.3906250000000000", "11.5429687500000000")],
+    ),
+    (
+        "SELECT (v * p)::text, (p / v)::text, coalesce(v, 0)::text, greatest(v, 1)::text FROM t WHERE id = 3",
+        [("2.76750", "1.8292682926829268", "1.230", "1.230")],
+    ),
     ("SELECT to_json(v)::text, json_build_object('v', v)::text FROM t WHERE id = 2", [("0.50", '{"v": 0.50}')]),
 ]
 
@@ -67,15 +76,17 @@ def test_numerics_that_differ_in_trailing_zeros_are_equal(sql: SqlSession) -> No
 
 
 def test_digits_of_the_first_row_do_not_bind_a_recursive_query(sql: SqlSession) -> None:
-    rows = sql.execute("WITH RECURSIVE t (n, x) AS (SELECT 1.0, 100 UNION ALL SELECT n * 1.5, x FROM t WHERE n < 10) "
-                       "SELECT n FROM t").fetchall()
-    assert [str(n.normalize()) for n, in rows] == ["1", "1.5", "2.25", "3.375", "5.0625", "7.59375", "11.390625"]
+    rows = sql.execute(
+        "WITH RECURSIVE t (n, x) AS (SELECT 1.0, 100 UNION ALL SELECT n * 1.5, x FROM t WHERE n < 10) SELECT n FROM t"
+    ).fetchall()
+    assert [str(n.normalize()) for (n,) in rows] == ["1", "1.5", "2.25", "3.375", "5.0625", "7.59375", "11.390625"]
 
 
 def test_the_vector_executor_shows_as_many_digits_as_a_column_needs(sql: SqlSession) -> None:
     sql.execute("SET phantomdb.executor = 'vector'")
-    found = sql.execute("SELECT a.v, array_agg(a.v) FROM t a FULL JOIN t b ON a.id = b.id + 9 WHERE a.id < 3 "
-                        "GROUP BY a.v ORDER BY a.v").fetchall()
+    found = sql.execute(
+        "SELECT a.v, array_agg(a.v) FROM t a FULL JOIN t b ON a.id = b.id + 9 WHERE a.id < 3 GROUP BY a.v ORDER BY a.v"
+    ).fetchall()
     sql.execute("RESET phantomdb.executor")
     assert str(found) == "[(Decimal('0.5'), [Decimal('0.5')]), (Decimal('10.0'), [Decimal('10.0')])]"
 
@@ -84,18 +95,31 @@ def test_the_vector_executor_rounds_what_has_more_digits_than_its_columns(sql: S
     sql.execute("SET phantomdb.executor = vector")
     [(deviation, variance, quotient, _)] = sql.execute(
         "SELECT stddev(v), variance(n), sum(v / 3), string_agg(v::text, ',' ORDER BY v) "
-        "FROM (VALUES (0.1, 1), (0.2, 2), (0.4, 4)) AS x (v, n)").fetchall()
+        "FROM (VALUES (0.1, 1), (0.2, 2), (0.4, 4)) AS x (v, n)"
+    ).fetchall()
     sql.execute("RESET phantomdb.executor")
     assert (deviation, variance, quotient) == (
-        Decimal("0.1527525231651947"), Decimal("2.3333333333333333"), Decimal("0.2333333333333333"))
+        Decimal("0.1527525231651947"),
+        Decimal("2.3333333333333333"),
+        Decimal("0.2333333333333333"),
+    )
 
 
 def test_a_projection_keeps_the_values_of_numeric_columns(sql: SqlSession) -> None:
-    found = sql.execute("SELECT v, array_agg(DISTINCT upper(p::text)) FROM t GROUP BY GROUPING SETS ((v), ()) "
-                        "ORDER BY v").fetchall()
+    found = sql.execute(
+        "SELECT v, array_agg(DISTINCT upper(p::text)) FROM t GROUP BY GROUPING SETS ((v), ()) ORDER BY v"
+    ).fetchall()
     assert [v for v, _ in found] == [Decimal("0.5"), Decimal("1.23"), Decimal(10), Decimal(100), None, None]
 
 
 def test_numbers_from_duckdb_are_read_with_their_scale() -> None:
     assert [str(read_plain(text)) for text in ("1.50", "-0.50", "10", "0.00", ".00", "-.00", ".50", "100.0")] == [
-        "1.5", "-0.5", "10", "0", "0", "0", "0.5", "100"]
+        "1.5",
+        "-0.5",
+        "10",
+        "0",
+        "0",
+        "0",
+        "0.5",
+        "100",
+    ]

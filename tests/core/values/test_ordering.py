@@ -1,4 +1,5 @@
 """The order of values, against the order of their bytes as keys (core/_ext/values/key_tuple.pyx)."""
+
 from __future__ import annotations
 
 import datetime
@@ -15,11 +16,46 @@ from phantomdb.core.values import ANY, DOUBLE, INT, INTERVAL, JSON_NULL, TEXT, I
 from phantomdb.core.values.ordering import is_plain, sort_key
 
 FIELDS = [
-    JSON_NULL, 1, -5, 2.5, Decimal("2.5"), 0.1, Decimal("0.1"), 1e300, math.inf, -math.inf, math.nan, 0.0, -0.0,
-    "", "a", "b", "\u00e9", {}, {"a": 1}, {"a": 2}, {"b": 1, "a": 1}, {"a": 1, "b": 1}, {"a": {"x": 1}},
-    [], [1], [1, 2], [2], [None], b"", b"a", UUID(int=1), UUID(int=2**127), True, False,
-    datetime.date(2020, 1, 1), datetime.datetime(2020, 1, 1), datetime.datetime(2020, 1, 1, tzinfo=datetime.UTC),
-    datetime.time(1, 2), Interval(1, 0, 0), Interval(0, 31, 0),
+    JSON_NULL,
+    1,
+    -5,
+    2.5,
+    Decimal("2.5"),
+    0.1,
+    Decimal("0.1"),
+    1e300,
+    math.inf,
+    -math.inf,
+    math.nan,
+    0.0,
+    -0.0,
+    "",
+    "a",
+    "b",
+    "\u00e9",
+    {},
+    {"a": 1},
+    {"a": 2},
+    {"b": 1, "a": 1},
+    {"a": 1, "b": 1},
+    {"a": {"x": 1}},
+    [],
+    [1],
+    [1, 2],
+    [2],
+    [None],
+    b"",
+    b"a",
+    UUID(int=1),
+    UUID(int=2**127),
+    True,
+    False,
+    datetime.date(2020, 1, 1),
+    datetime.datetime(2020, 1, 1),
+    datetime.datetime(2020, 1, 1, tzinfo=datetime.UTC),
+    datetime.time(1, 2),
+    Interval(1, 0, 0),
+    Interval(0, 31, 0),
 ]
 
 
@@ -27,12 +63,16 @@ def sign(a: Any, b: Any) -> int:
     return (a > b) - (a < b)
 
 
-@pytest.mark.parametrize(("type_", "values"), [
-    (ANY, FIELDS), (DOUBLE, [0.0, -0.0, 1.5, -1.5, math.inf, -math.inf, math.nan]),
-    (TEXT, ["", "a", "Z", "\u00e9", "\U0001f468"]),
-    (INTERVAL, [Interval(1, 0, 0), Interval(0, 31, 0), Interval(0, 0, -1), Interval(0, 29, 86_400_000_001)]),
-    (array(INT), [[], [1], [1, 2], [2], [1, None], [None]]),
-])
+@pytest.mark.parametrize(
+    ("type_", "values"),
+    [
+        (ANY, FIELDS),
+        (DOUBLE, [0.0, -0.0, 1.5, -1.5, math.inf, -math.inf, math.nan]),
+        (TEXT, ["", "a", "Z", "\u00e9", "\U0001f468"]),
+        (INTERVAL, [Interval(1, 0, 0), Interval(0, 31, 0), Interval(0, 0, -1), Interval(0, 29, 86_400_000_001)]),
+        (array(INT), [[], [1], [1, 2], [2], [1, None], [None]]),
+    ],
+)
 def test_values_sort_as_their_keys_do(type_: Type, values: list[Any]) -> None:
     codec, key = KeyCodec([(int(type_.kind), False, False)]), sort_key(type_)
     for a, b in itertools.product(values, values):

@@ -1,5 +1,6 @@
 """Texts with a form of their own: bit strings and times with a zone. tests/postgresql/scripts has what PostgreSQL says
 of them."""
+
 from __future__ import annotations
 
 import datetime
@@ -20,8 +21,15 @@ from phantomdb.protocol.types import type_of_wire, type_to_wire
 from tests.support.sql.database import sql_database
 
 WEST = datetime.timezone(datetime.timedelta(hours=-5))
-TIMES = ["00:00:00+15:59", "02:30:00+04:30", "02:30:00+04", "02:30:00+00", "02:30:00-12", "16:15:03.123456+00",
-         "24:00:00-15:59"]                                   # in their order
+TIMES = [
+    "00:00:00+15:59",
+    "02:30:00+04:30",
+    "02:30:00+04",
+    "02:30:00+00",
+    "02:30:00-12",
+    "16:15:03.123456+00",
+    "24:00:00-15:59",
+]  # in their order
 
 
 @pytest.fixture
@@ -55,7 +63,11 @@ def test_zoned_times_and_bits_are_taken_as_parameters(sql: SqlSession) -> None:
     sql.execute("INSERT INTO t VALUES (1, ?, '101')", [moment])
     sql.execute_many("INSERT INTO t VALUES (?, ?, ?)", [(2, moment, "110"), (3, None, None), (4, "10:00+01", "000")])
     assert sql.execute("SELECT at, b FROM t ORDER BY id").fetchall() == [
-        ("07:08:09.000005-05", "101"), ("07:08:09.000005-05", "110"), (None, None), ("10:00:00+01", "000")]
+        ("07:08:09.000005-05", "101"),
+        ("07:08:09.000005-05", "110"),
+        (None, None),
+        ("10:00:00+01", "000"),
+    ]
     assert sql.execute("SELECT count(*) FROM t WHERE at = ?", [moment]).scalar() == 2
     assert sql.execute("SELECT ?::time", [moment]).scalar() == moment.replace(tzinfo=None)
 
@@ -65,9 +77,10 @@ def test_both_executors_order_and_aggregate_alike(sql: SqlSession, executor: str
     rows = [(number, text, f"{number:03b}") for number, text in enumerate(reversed(TIMES))]
     sql.execute_many("INSERT INTO t VALUES (?, ?, ?)", rows)
     sql.session.only_executor = executor
-    assert [at for at, in sql.execute("SELECT at FROM t ORDER BY at").fetchall()] == TIMES
+    assert [at for (at,) in sql.execute("SELECT at FROM t ORDER BY at").fetchall()] == TIMES
     assert sql.execute("SELECT min(at), max(at), bit_or(b) FROM t WHERE b & B'001' = B'001'").fetchall() == [
-        ("02:30:00+04:30", "16:15:03.123456+00", "111")]
+        ("02:30:00+04:30", "16:15:03.123456+00", "111")
+    ]
 
 
 def test_text_functions_refuse_bits_and_zoned_times(sql: SqlSession) -> None:
@@ -80,8 +93,14 @@ def test_the_stored_bytes_of_a_form_stay_the_same() -> None:
     """As docs/formats-catalog.md has it; written by the first version with such types."""
     column = Column(2, "b", Type(Kind.TEXT, length=3, form="bit"))
     assert decode(bytes.fromhex(STORED), Column) == column and encode(column).hex() == STORED
-    for type_ in (BIT, TIMETZ, Type(Kind.TEXT), column.type, Type(Kind.DECIMAL, precision=10, scale=0),
-                  Type(Kind.TIMESTAMP, precision=0)):
+    for type_ in (
+        BIT,
+        TIMETZ,
+        Type(Kind.TEXT),
+        column.type,
+        Type(Kind.DECIMAL, precision=10, scale=0),
+        Type(Kind.TIMESTAMP, precision=0),
+    ):
         assert type_of_wire(type_to_wire(type_)) == type_
 
 
@@ -94,4 +113,5 @@ def test_bits_and_zoned_times_are_stored_and_read_back(tmp_path: object) -> None
 
 STORED = (
     "92a6436f6c756d6e83a2696402a46e616d65a162a47479706592a45479706583a46b696e6492a44b696e6405a66c656e6774"
-    "6803a4666f726da3626974")
+    "6803a4666f726da3626974"
+)

@@ -1,4 +1,5 @@
 """Time zones: how they are named, in SET, AT TIME ZONE and texts, and what texts without one mean."""
+
 from __future__ import annotations
 
 import datetime
@@ -30,16 +31,30 @@ def value(sql: SqlSession, text: str, *parameters: Any) -> Any:
 
 
 # What PostgreSQL 15 shows, and what noon UTC is there.
-@pytest.mark.parametrize(("zone", "shown", "noon"), [
-    ("-5", "<-05>+05", "07:00:00"), ("7", "<+07>-07", "19:00:00"), ("'7'", "<+07>-07", "19:00:00"),
-    ("5.5", "<+05:30>-05:30", "17:30:00"), ("0", "<+00>-00", "12:00:00"), ("'20'", "<+20>-20", "08:00:00"),
-    ("'+07:00'", "+07:00", "05:00:00"), ("'-03:30'", "-03:30", "15:30:00"), ("'foo+3'", "FOO+3", "09:00:00"),
-    ("'<+07>-07'", "<+07>-07", "19:00:00"), ("INTERVAL '+07:30' HOUR TO MINUTE", "<+07:30>-07:30", "19:30:00"),
-    ("INTERVAL '-02:30' HOUR TO MINUTE", "<-02:30>+02:30", "09:30:00"), ("'us/pacific'", "US/Pacific", "04:00:00"),
-    ("'etc/utc'", "Etc/UTC", "12:00:00"), ("'america/port_of_spain'", "America/Port_of_Spain", "08:00:00"),
-    ("'EST5EDT'", "EST5EDT", "07:00:00"), ("'utc'", "UTC", "12:00:00"), ("DEFAULT", "UTC", "12:00:00"),
-    ("LOCAL", "UTC", "12:00:00"),
-])
+@pytest.mark.parametrize(
+    ("zone", "shown", "noon"),
+    [
+        ("-5", "<-05>+05", "07:00:00"),
+        ("7", "<+07>-07", "19:00:00"),
+        ("'7'", "<+07>-07", "19:00:00"),
+        ("5.5", "<+05:30>-05:30", "17:30:00"),
+        ("0", "<+00>-00", "12:00:00"),
+        ("'20'", "<+20>-20", "08:00:00"),
+        ("'+07:00'", "+07:00", "05:00:00"),
+        ("'-03:30'", "-03:30", "15:30:00"),
+        ("'foo+3'", "FOO+3", "09:00:00"),
+        ("'<+07>-07'", "<+07>-07", "19:00:00"),
+        ("INTERVAL '+07:30' HOUR TO MINUTE", "<+07:30>-07:30", "19:30:00"),
+        ("INTERVAL '-02:30' HOUR TO MINUTE", "<-02:30>+02:30", "09:30:00"),
+        ("'us/pacific'", "US/Pacific", "04:00:00"),
+        ("'etc/utc'", "Etc/UTC", "12:00:00"),
+        ("'america/port_of_spain'", "America/Port_of_Spain", "08:00:00"),
+        ("'EST5EDT'", "EST5EDT", "07:00:00"),
+        ("'utc'", "UTC", "12:00:00"),
+        ("DEFAULT", "UTC", "12:00:00"),
+        ("LOCAL", "UTC", "12:00:00"),
+    ],
+)
 def test_set_time_zone_takes_each_spelling(sql: SqlSession, zone: str, shown: str, noon: str) -> None:
     sql.execute(f"SET TIME ZONE {zone}")
     assert value(sql, "SHOW TIME ZONE") == shown
@@ -55,19 +70,37 @@ def test_unknown_zones_are_refused(sql: SqlSession, zone: str) -> None:
         sql.execute(f"SET TIME ZONE {zone}")
 
 
-@pytest.mark.parametrize(("zone", "shown"), [
-    ("IST", "2020-07-01 12:00:00"), ("ist", "2020-07-01 12:00:00"), ("NPT", "2020-07-01 15:45:00"),
-    ("MSK", "2020-07-01 13:00:00"), ("PDT", "2020-07-01 03:00:00"), ("us/pacific", "2020-07-01 03:00:00"),
-    ("+20:00", "2020-06-30 14:00:00"), ("5", "2020-07-01 05:00:00"), ("utc+3", "2020-07-01 07:00:00"),
-])
+@pytest.mark.parametrize(
+    ("zone", "shown"),
+    [
+        ("IST", "2020-07-01 12:00:00"),
+        ("ist", "2020-07-01 12:00:00"),
+        ("NPT", "2020-07-01 15:45:00"),
+        ("MSK", "2020-07-01 13:00:00"),
+        ("PDT", "2020-07-01 03:00:00"),
+        ("us/pacific", "2020-07-01 03:00:00"),
+        ("+20:00", "2020-06-30 14:00:00"),
+        ("5", "2020-07-01 05:00:00"),
+        ("utc+3", "2020-07-01 07:00:00"),
+    ],
+)
 def test_at_time_zone_takes_abbreviations(sql: SqlSession, zone: str, shown: str) -> None:
     assert value(sql, f"SELECT (timestamptz '2020-07-01 10:00+00' AT TIME ZONE '{zone}')::text") == shown
 
 
-@pytest.mark.parametrize(("text", "shown"), [
-    ("2020-01-01 10:00 IST", 8), ("2020-01-01 10:00 us/pacific", 18), ("2020-01-01 10:00 America/Port_of_Spain", 14),
-    ("2020-01-01 10:00 Etc/GMT+3", 13), ("2020-01-01 10:00 msk", 7), ("2020-01-01 10:00", 9),
-    ("2020-01-01 10:00Z", 10), ("Jan 1 2020 -05", 5)])
+@pytest.mark.parametrize(
+    ("text", "shown"),
+    [
+        ("2020-01-01 10:00 IST", 8),
+        ("2020-01-01 10:00 us/pacific", 18),
+        ("2020-01-01 10:00 America/Port_of_Spain", 14),
+        ("2020-01-01 10:00 Etc/GMT+3", 13),
+        ("2020-01-01 10:00 msk", 7),
+        ("2020-01-01 10:00", 9),
+        ("2020-01-01 10:00Z", 10),
+        ("Jan 1 2020 -05", 5),
+    ],
+)
 def test_a_zone_in_a_text_is_obeyed(sql: SqlSession, text: str, shown: int) -> None:
     """In hours of UTC."""
     sql.execute("SET TIME ZONE 'Europe/Berlin'")
@@ -80,7 +113,7 @@ def test_texts_without_a_zone_are_of_the_session(sql: SqlSession) -> None:
     for zone, hour in (("Europe/Berlin", 8), ("UTC", 10), ("Asia/Tokyo", 1), ("Europe/Berlin", 8)):
         sql.execute(f"SET TIME ZONE '{zone}'")
         right = datetime.datetime(2020, 7, 1, hour, tzinfo=datetime.UTC)
-        for _ in range(3):                                   # the general path, then shorter ones
+        for _ in range(3):  # the general path, then shorter ones
             assert value(sql, "SELECT timestamptz '2020-07-01 10:00'") == right
             sql.execute("INSERT INTO m VALUES (1, '2020-07-01 10:00')")
             assert value(sql, "SELECT at FROM m WHERE id = 1") == right
@@ -107,11 +140,14 @@ def test_the_literal_now_is_evaluated_again_for_each_statement(sql: SqlSession, 
 
 
 def test_the_catalog_lists_zones_and_abbreviations(sql: SqlSession) -> None:
-    found = sql.execute("SELECT name, abbrev, utc_offset::text, is_dst FROM pg_timezone_names "
-                        "WHERE name IN ('Asia/Tokyo', 'UTC') ORDER BY name").fetchall()
+    found = sql.execute(
+        "SELECT name, abbrev, utc_offset::text, is_dst FROM pg_timezone_names "
+        "WHERE name IN ('Asia/Tokyo', 'UTC') ORDER BY name"
+    ).fetchall()
     assert found == [("Asia/Tokyo", "JST", "09:00:00", False), ("UTC", "UTC", "00:00:00", False)]
     assert value(sql, "SELECT count(*) FROM pg_timezone_names") == len(names()) > 400
     assert sql.execute("SELECT * FROM pg_timezone_abbrevs WHERE abbrev IN ('NPT', 'EDT') ORDER BY 1").dicts() == [
         {"abbrev": name, "utc_offset": value(sql, f"SELECT interval '{text}'"), "is_dst": is_summer}
-        for name, text, is_summer in (("EDT", "-4 hours", True), ("NPT", "5:45", False))]
+        for name, text, is_summer in (("EDT", "-4 hours", True), ("NPT", "5:45", False))
+    ]
     assert len(abbreviations()) == 196 and all(map(zone_named, names()))

@@ -1,4 +1,5 @@
 """A server in this process, and a client of MongoDB's protocol."""
+
 from __future__ import annotations
 
 import socket

@@ -1,4 +1,5 @@
 """Random filters, updates and pipelines give the answers of a real MongoDB. PHANTOMDB_SEEDS=100:900 tries others."""
+
 from __future__ import annotations
 
 import os

@@ -1,4 +1,5 @@
 """find_one() by _id, asked for again: the same answers as the general path gives, and none to what is damaged."""
+
 from __future__ import annotations
 
 import datetime
@@ -38,15 +39,23 @@ def connected(server: NodeServer) -> DocumentConnection:
 
 
 def message(filter_: Any, number: int = 1, **options: Any) -> bytes:
-    command = {"find": "item", "filter": filter_, "limit": 1, "singleBatch": True, **options, "lsid": {"id": SESSION},
-               "$db": "main"}
+    command = {
+        "find": "item",
+        "filter": filter_,
+        "limit": 1,
+        "singleBatch": True,
+        **options,
+        "lsid": {"id": SESSION},
+        "$db": "main",
+    }
     body = bson.encode(command, codec_options=bson.CodecOptions(uuid_representation=4))
     return struct.pack("<4iiB", 21 + len(body), number, 0, 2013, 0, 0) + body
 
 
 def test_a_cached_find_gives_the_reply_of_the_general_path(server: NodeServer) -> None:
     server.database.collection("item").insert_many(
-        [{"_id": key, "price": Decimal("1.50") if key == 5 else [1, {"a": None}]} for key in KEYS])
+        [{"_id": key, "price": Decimal("1.50") if key == 5 else [1, {"a": None}]} for key in KEYS]
+    )
     known, other, count = connected(server), connected(server), 0
     known.receive(message({"_id": 0}))
     for number, key in enumerate([*KEYS, 6, "none", {"$gt": 3}, {"$in": [5]}, bson.Regex("^c")]):
@@ -104,7 +113,7 @@ def test_damaged_messages_get_the_answer_of_the_general_path(server: NodeServer)
         data = bytearray(message({"_id": chance.randrange(300)}))
         for _ in range(chance.randrange(1, 3)):
             data[chance.randrange(len(data))] = chance.randrange(256)
-        damaged = bytes(data[:chance.choice((len(data), len(data), chance.randrange(len(data))))])
+        damaged = bytes(data[: chance.choice((len(data), len(data), chance.randrange(len(data))))])
         found = known.answer_at_once(damaged)
         if found is not None:
             answered += 1

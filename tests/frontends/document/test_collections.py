@@ -1,4 +1,5 @@
 """Collections: PyMongo's calls over collections and SQL tables, in transactions shared with SQL."""
+
 from __future__ import annotations
 
 import datetime
@@ -43,8 +44,10 @@ def test_a_document_is_inserted_updated_and_deleted(db: phantomdb.Database) -> N
     assert person.count_documents({}) == 0
 
 
-@pytest.mark.parametrize("identity", [1, 1.0, 1.5, Decimal128("1.50"), "a", None, True, b"x", {"b": 1, "a": 2.0},
-                                      datetime.datetime(2020, 1, 2, 3)])
+@pytest.mark.parametrize(
+    "identity",
+    [1, 1.0, 1.5, Decimal128("1.50"), "a", None, True, b"x", {"b": 1, "a": 2.0}, datetime.datetime(2020, 1, 2, 3)],
+)
 def test_an_id_keeps_its_class(db: phantomdb.Database, identity: object) -> None:
     found = db.collection("any")
     found.insert_one({"_id": identity, "x": 1})
@@ -52,21 +55,34 @@ def test_an_id_keeps_its_class(db: phantomdb.Database, identity: object) -> None
 
 
 def test_a_sql_table_is_a_collection(db: phantomdb.Database) -> None:
-    db.sql("CREATE TABLE item (id integer PRIMARY KEY, name text NOT NULL, price numeric(6,2), seen timestamptz, "
-           "twice integer GENERATED ALWAYS AS (id * 2) STORED)")
+    db.sql(
+        "CREATE TABLE item (id integer PRIMARY KEY, name text NOT NULL, price numeric(6,2), seen timestamptz, "
+        "twice integer GENERATED ALWAYS AS (id * 2) STORED)"
+    )
     db.sql("INSERT INTO item VALUES (1, 'a', 1.5, '2020-01-01 00:00:00.123456')")
     item = db.collection("item")
     assert item.find_one({"_id": 1}) == {
-        "_id": 1, "id": 1, "name": "a", "price": Decimal128("1.50"),
-        "seen": datetime.datetime(2020, 1, 1, 0, 0, 0, 123456), "twice": 2}
+        "_id": 1,
+        "id": 1,
+        "name": "a",
+        "price": Decimal128("1.50"),
+        "seen": datetime.datetime(2020, 1, 1, 0, 0, 0, 123456),
+        "twice": 2,
+    }
     assert item.insert_one({"_id": 2, "name": "b", "price": 2}).inserted_id == 2
     item.update_many({}, {"$inc": {"price": 1}})
     assert db.sql("SELECT id, price, twice FROM item ORDER BY id").fetchall() == [
-        (1, Decimal("2.50"), 2), (2, Decimal("3.00"), 4)]
+        (1, Decimal("2.50"), 2),
+        (2, Decimal("3.00"), 4),
+    ]
     assert db.sql("SELECT extract(microseconds FROM seen) FROM item WHERE id = 1").fetchall() == [(Decimal(123456),)]
-    for wrong, text in (({"id": 3, "nme": "x"}, 'no column "nme"'), ({"id": 3}, "not-null"),
-                        ({"id": "x", "name": "y"}, "type integer"), ({"id": 1, "name": "y"}, "E11000"),
-                        ({"id": 3, "_id": 4, "name": "y"}, "primary key")):
+    for wrong, text in (
+        ({"id": 3, "nme": "x"}, 'no column "nme"'),
+        ({"id": 3}, "not-null"),
+        ({"id": "x", "name": "y"}, "type integer"),
+        ({"id": 1, "name": "y"}, "E11000"),
+        ({"id": 3, "_id": 4, "name": "y"}, "primary key"),
+    ):
         with pytest.raises(WriteError, match=text):
             item.insert_one(wrong)
     with pytest.raises(WriteError, match="immutable"):
@@ -83,7 +99,11 @@ def test_a_replaced_row_keeps_its_key(db: phantomdb.Database) -> None:
         assert item.replace_one({"_id": 1}, new).modified_count == 1
         assert item.find_one() == {"_id": 1, "id": 1, "name": new["name"], "price": None}
         assert part.find_one_and_replace({"_id": {"a": 1, "b": "x"}}, {"n": number}, return_document=True) == {
-            "_id": {"a": 1, "b": "x"}, "a": 1, "b": "x", "n": number}
+            "_id": {"a": 1, "b": "x"},
+            "a": 1,
+            "b": "x",
+            "n": number,
+        }
     item.update_one({}, [{"$replaceWith": {"price": 7}}])
     db.collection("other").insert_one({"_id": 1, "name": "new"})
     assert item.find_one({"price": 7})["id"] == 1
@@ -145,18 +165,22 @@ def test_indexes_serve_filters_and_sorts(db: phantomdb.Database) -> None:
     assert person.create_index("age", partialFilterExpression={"age": {"$gt": 40}}) == "age_1"
     assert person.create_index("nick", unique=True, sparse=True) == "nick_1"
     for cursor, expected in (
-            (person.find({"city": "c3"}).sort("age", -1), ("city_1_age_-1", False)),
-            (person.find({"city": "c3"}).sort("age", 1), ("city_1_age_-1", False)),
-            (person.find({"city": "c3"}).sort("at.zip", 1), ("city_1_age_-1", True)),
-            (person.find({"at.zip": {"$gte": 5, "$lt": 8}}).sort("at.zip", -1), ("at.zip_1", False)),
-            (person.find({"age": {"$gte": 45}}), ("age_1", False)), (person.find({"age": {"$gte": 4}}), ("", False)),
-            (person.find({"_id": {"$in": [1, 2]}}), ("_id_", False)), (person.find({"nick": "x"}), ("nick_1", False)),
-            (person.find({"city": "c3", "at.zip": 3}).hint("city_1_age_-1"), ("city_1_age_-1", False))):
+        (person.find({"city": "c3"}).sort("age", -1), ("city_1_age_-1", False)),
+        (person.find({"city": "c3"}).sort("age", 1), ("city_1_age_-1", False)),
+        (person.find({"city": "c3"}).sort("at.zip", 1), ("city_1_age_-1", True)),
+        (person.find({"at.zip": {"$gte": 5, "$lt": 8}}).sort("at.zip", -1), ("at.zip_1", False)),
+        (person.find({"age": {"$gte": 45}}), ("age_1", False)),
+        (person.find({"age": {"$gte": 4}}), ("", False)),
+        (person.find({"_id": {"$in": [1, 2]}}), ("_id_", False)),
+        (person.find({"nick": "x"}), ("nick_1", False)),
+        (person.find({"city": "c3", "at.zip": 3}).hint("city_1_age_-1"), ("city_1_age_-1", False)),
+    ):
         assert _index(cursor) == expected
         wanted = [item for item in person.find() if cursor._filter.matches(item)]
         if cursor._sort:
-            wanted.sort(key=lambda item: get(item, tuple(cursor._sort[0][0].split("."))),
-                        reverse=cursor._sort[0][1] < 0)
+            wanted.sort(
+                key=lambda item: get(item, tuple(cursor._sort[0][0].split("."))), reverse=cursor._sort[0][1] < 0
+            )
             assert [item["_id"] for item in cursor] == [item["_id"] for item in wanted] or cursor._sort[0][0] == "age"
         assert {item["_id"] for item in cursor.clone()} == {item["_id"] for item in wanted}
     # an array has an entry for each element: then one bound is all that an index can do, and it gives no order
@@ -171,14 +195,17 @@ def test_indexes_serve_filters_and_sorts(db: phantomdb.Database) -> None:
         person.create_index("x", hidden=True)
 
 
-def test_indexes_over_many_documents_are_built_beside_writers(db: phantomdb.Database,
-                                                              monkeypatch: pytest.MonkeyPatch) -> None:
+def test_indexes_over_many_documents_are_built_beside_writers(
+    db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Built in steps, beside writers."""
     monkeypatch.setattr(work, "SMALL_TABLE_ROWS", 10)
     monkeypatch.setattr(work, "BATCH_ROWS", 7)
     found = db.collection("many")
-    found.insert_many([{"_id": number / 2, "a": [number % 5, None, number % 5], "b": {"c": number}} for number in
-                       range(40)] + [{"_id": "bare"}, {"_id": "twice", "b": [{"c": 3}, {"c": 100}, {}, 1]}])
+    found.insert_many(
+        [{"_id": number / 2, "a": [number % 5, None, number % 5], "b": {"c": number}} for number in range(40)]
+        + [{"_id": "bare"}, {"_id": "twice", "b": [{"c": 3}, {"c": 100}, {}, 1]}]
+    )
     assert found.create_index([("a", 1), ("b.c", -1)]) == "a_1_b.c_-1"
     found.create_index("b.c", partialFilterExpression={"_id": {"$gte": 10}})
     found.create_index("a", sparse=True)
@@ -200,11 +227,21 @@ def test_bulk_writes_keep_what_succeeded(db: phantomdb.Database) -> None:
     with pytest.raises(BulkWriteError):
         found.insert_many([{"_id": 3}, {"_id": 1}, {"_id": 4}])
     assert found.distinct("_id") == [1, 2, 3]
-    result = found.bulk_write([InsertOne({"_id": 5}), UpdateOne({"_id": 5}, {"$inc": {"n": 1}}),
-                               UpdateOne({"_id": 5}, {"$inc": {"n": 1}}), DeleteOne({"_id": 1}),
-                               ReplaceOne({"_id": 9}, {"x": 1}, upsert=True)])
+    result = found.bulk_write(
+        [
+            InsertOne({"_id": 5}),
+            UpdateOne({"_id": 5}, {"$inc": {"n": 1}}),
+            UpdateOne({"_id": 5}, {"$inc": {"n": 1}}),
+            DeleteOne({"_id": 1}),
+            ReplaceOne({"_id": 9}, {"x": 1}, upsert=True),
+        ]
+    )
     assert (result.inserted_count, result.modified_count, result.deleted_count, result.upserted_ids) == (
-        1, 2, 1, {4: 9})
+        1,
+        2,
+        1,
+        {4: 9},
+    )
     assert found.find_one(5) == {"_id": 5, "n": 2}
     with db.transaction() as transaction:
         with pytest.raises(BulkWriteError):
@@ -217,8 +254,11 @@ def test_lookup_out_and_merge_read_and_write_other_collections(db: phantomdb.Dat
     db.sql("INSERT INTO city VALUES (1, 'Rome'), (2, 'Oslo')")
     person = db.collection("person")
     person.insert_many([{"_id": i, "city": i % 2 + 1} for i in range(6)])
-    joined = [{"$lookup": {"from": "city", "localField": "city", "foreignField": "id", "as": "at"}},
-              {"$group": {"_id": {"$first": "$at.name"}, "count": {"$sum": 1}}}, {"$sort": {"_id": 1}}]
+    joined = [
+        {"$lookup": {"from": "city", "localField": "city", "foreignField": "id", "as": "at"}},
+        {"$group": {"_id": {"$first": "$at.name"}, "count": {"$sum": 1}}},
+        {"$sort": {"_id": 1}},
+    ]
     assert list(person.aggregate(joined)) == [{"_id": "Oslo", "count": 3}, {"_id": "Rome", "count": 3}]
     person.aggregate([*joined, {"$out": "counts"}])
     person.aggregate([{"$match": {"_id": 1}}, {"$set": {"seen": True}}, {"$merge": "person"}])
@@ -243,17 +283,25 @@ def test_a_change_stream_goes_on_behind_its_token(db: phantomdb.Database) -> Non
         assert stream.try_next() is None
         with db.transaction() as transaction:
             person.insert_one({"_id": 1}, session=transaction)
-            person.update_one({"_id": 0}, {"$set": {"name.first": "Eve", "y": 2}, "$unset": {"x": 1}},
-                              session=transaction)
+            person.update_one(
+                {"_id": 0}, {"$set": {"name.first": "Eve", "y": 2}, "$unset": {"x": 1}}, session=transaction
+            )
         person.delete_one({"_id": 1})
         first, second = next(stream), next(stream)
         assert (first["operationType"], first["fullDocument"], first["ns"]) == (
-            "insert", {"_id": 1}, {"db": "main", "coll": "person"})
+            "insert",
+            {"_id": 1},
+            {"db": "main", "coll": "person"},
+        )
         assert second["updateDescription"] == {
-            "updatedFields": {"name.first": "Eve", "y": 2}, "removedFields": ["x"], "truncatedArrays": []}
+            "updatedFields": {"name.first": "Eve", "y": 2},
+            "removedFields": ["x"],
+            "truncatedArrays": [],
+        }
         assert second["fullDocument"] == {"_id": 0, "name": {"first": "Eve"}, "y": 2}
-    with person.watch([{"$match": {"operationType": {"$ne": "delete"}}}], resume_after=first["_id"],
-                      max_await_time_ms=0) as again:
+    with person.watch(
+        [{"$match": {"operationType": {"$ne": "delete"}}}], resume_after=first["_id"], max_await_time_ms=0
+    ) as again:
         assert next(again)["_id"] == second["_id"]
         assert again.try_next() is None
         person.drop()
@@ -285,7 +333,10 @@ def test_a_change_stream_ends_with_the_name_of_its_collection(db: phantomdb.Data
         if is_changed:
             db.collection("purchase").insert_one({"_id": 2})
         assert [event["operationType"] for event in (stream.try_next(), stream.try_next(), stream.try_next())] == [
-            "insert", "rename", "invalidate"]
+            "insert",
+            "rename",
+            "invalidate",
+        ]
         assert not stream.alive and stream.try_next() is None
         assert elsewhere.try_next() is None and elsewhere.alive
 
@@ -294,8 +345,12 @@ def test_validators_are_kept_and_enforced(db: phantomdb.Database) -> None:
     schema = {"$jsonSchema": {"required": ["name"], "properties": {"age": {"bsonType": "int", "minimum": 0}}}}
     person = db.create_collection("person", validator=schema)
     person.insert_one({"_id": 1, "name": "Ada", "age": 36})
-    for call in (lambda: person.insert_one({"age": 1}), lambda: person.update_one({}, {"$set": {"age": -1}}),
-                 lambda: person.insert_many([{"name": "Eve"}, {}]), lambda: person.replace_one({}, {"x": 1})):
+    for call in (
+        lambda: person.insert_one({"age": 1}),
+        lambda: person.update_one({}, {"$set": {"age": -1}}),
+        lambda: person.insert_many([{"name": "Eve"}, {}]),
+        lambda: person.replace_one({}, {"x": 1}),
+    ):
         with pytest.raises(OperationFailure) as caught:
             call()
         assert caught.value.code in (121, 65)
@@ -311,8 +366,12 @@ def test_arguments_that_are_not_supported_are_refused(db: phantomdb.Database) ->
     found = db.collection("found")
     found.insert_one({"_id": 1})
     assert list(found.aggregate([], allowDiskUse=True, batchSize=10)) == [{"_id": 1}]
-    for call in (lambda **given: found.aggregate([], **given), lambda **given: found.create_indexes([], **given),
-                 lambda **given: found.drop_index("x", **given), found.drop_indexes):
+    for call in (
+        lambda **given: found.aggregate([], **given),
+        lambda **given: found.create_indexes([], **given),
+        lambda **given: found.drop_index("x", **given),
+        found.drop_indexes,
+    ):
         with pytest.raises(OperationFailure, match="argument shard is not supported"):
             call(shard=1)
 
@@ -329,9 +388,13 @@ def test_an_aggregation_that_is_closed_gives_its_snapshot_back(db: phantomdb.Dat
 
 def test_the_count_of_many_documents_is_about_right(db: phantomdb.Database) -> None:
     count = 12_000
-    for place, ids in enumerate((
-            [f"{'abcdefgh'[n % 8]}{n}" for n in range(count)], [{"shop": n % 5, "number": n} for n in range(count)],
-            [n if n < 10_000 else n * 1000 for n in range(count)])):
+    for place, ids in enumerate(
+        (
+            [f"{'abcdefgh'[n % 8]}{n}" for n in range(count)],
+            [{"shop": n % 5, "number": n} for n in range(count)],
+            [n if n < 10_000 else n * 1000 for n in range(count)],
+        )
+    ):
         things = db.collection(f"thing{place}")
         things.insert_many([{"_id": key} for key in ids])
         assert things.estimated_document_count() == count
@@ -348,9 +411,15 @@ def test_an_existing_index_is_kept_or_conflicts(db: phantomdb.Database) -> None:
     assert user.create_index("email") == "email_1"
     assert user.create_index("seen", expireAfterSeconds=60) == "seen_1"
     for keys, options, code in (
-            ("email", {"unique": True}, 86), ("email", {"sparse": True}, 86), ("name", {"name": "email_1"}, 86),
-            ("email", {"partialFilterExpression": {"x": 1}}, 86), ("seen", {}, 85), ("email", {"name": "mail"}, 85),
-            ("seen", {"expireAfterSeconds": 5, "name": "old"}, 85), ("seen", {"expireAfterSeconds": 5}, 85)):
+        ("email", {"unique": True}, 86),
+        ("email", {"sparse": True}, 86),
+        ("name", {"name": "email_1"}, 86),
+        ("email", {"partialFilterExpression": {"x": 1}}, 86),
+        ("seen", {}, 85),
+        ("email", {"name": "mail"}, 85),
+        ("seen", {"expireAfterSeconds": 5, "name": "old"}, 85),
+        ("seen", {"expireAfterSeconds": 5}, 85),
+    ):
         with pytest.raises(OperationFailure) as caught:
             user.create_index(keys, **options)
         assert caught.value.code == code, (keys, options)
@@ -371,7 +440,8 @@ def test_a_power_cut_loses_no_acknowledged_call() -> None:
     with phantomdb.open("/db", file_system=image) as db:
         assert list(db.collection("person").find()) == expected
         assert db.collection("person").find({"tags": "y"}).hint("tags_1").to_list() == [
-            item for item in expected if "y" in item["tags"]]
+            item for item in expected if "y" in item["tags"]
+        ]
         db.verify()
 
 
@@ -388,11 +458,12 @@ def test_a_sql_update_keeps_the_type_of_each_id(db: phantomdb.Database) -> None:
     some = db.collection("some")
     given = [{"_id": 2.0, "x": 1}, {"_id": {"b": 1, "a": 2.5}, "x": 1}, {"_id": Decimal128("1.50"), "x": 1}]
     some.insert_many(given)
-    db.sql('UPDATE "some" SET x = 2')                          # of all, and of one by its key
+    db.sql('UPDATE "some" SET x = 2')  # of all, and of one by its key
     db.sql('UPDATE "some" SET x = x + ? WHERE _id = ?', (0, 2))
     db.sql('UPDATE "some" SET x = x + ? WHERE _id = ?', (1, 2))
     assert sorted(map(repr, some.find())) == sorted(
-        repr(item | {"x": 3 if item["_id"] == 2.0 else 2}) for item in given)
+        repr(item | {"x": 3 if item["_id"] == 2.0 else 2}) for item in given
+    )
 
 
 @pytest.mark.parametrize("identity", ["2.0::double precision", """'{"b": 1, "a": 2.5}'::jsonb"""])
@@ -411,7 +482,8 @@ def test_datetimes_in_expressions_are_cut_to_milliseconds_like_stored_ones(db: p
     events.insert_one({"_id": 1, "at": moment, "all": [moment]})
     assert events.count_documents({"$expr": {"$eq": ["$at", moment]}}) == 1
     assert list(events.aggregate([{"$project": {"is": {"$eq": ["$at", "$$it"]}}}], let={"it": moment})) == [
-        {"_id": 1, "is": True}]
+        {"_id": 1, "is": True}
+    ]
     assert events.update_one({}, {"$pull": {"all": moment}}).modified_count == 1
 
 

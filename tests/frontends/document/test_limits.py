@@ -1,4 +1,5 @@
 """Calls of collections end when their time is over, whatever takes it."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -29,8 +30,9 @@ def test_a_call_stops_when_its_time_is_over(db: phantomdb.Database) -> None:
         found.count_documents({"$expr": {"$lt": [{"$add": ["$_id", 1]}, 0]}}, maxTimeMS=1)
 
 
-@pytest.mark.parametrize("stage", [
-    {"$project": {"x": {"$size": "$b"}}}, {"$group": {"_id": "$a", "n": {"$max": "$_id"}}}])
+@pytest.mark.parametrize(
+    "stage", [{"$project": {"x": {"$size": "$b"}}}, {"$group": {"_id": "$a", "n": {"$max": "$_id"}}}]
+)
 def test_an_aggregation_stops_when_its_time_is_over(db: phantomdb.Database, stage: dict[str, Any]) -> None:
     """The first is done document by document, the other one as a plan."""
     found = db.collection("many")
@@ -46,31 +48,55 @@ MANY = {"$range": [0, 1_000_000]}
 SHORT = {"$range": [0, 60]}
 
 
-@pytest.mark.parametrize("expression", [
-    {"$map": {"input": MANY, "in": {"$size": {"$range": [0, 1000]}}}}, {"$filter": {"input": MANY, "cond": "$$this"}},
-    {"$reduce": {"input": MANY, "initialValue": "", "in": {"$concat": ["$$value", "xxxxxxxxx"]}}},
-    {"$sortArray": {"input": MANY, "sortBy": -1}}, {"$zip": {"inputs": [MANY, MANY]}}, {"$setUnion": [MANY, MANY]},
-    {"$indexOfArray": [MANY, -1]}, {"$max": MANY}, {"$minN": {"input": MANY, "n": 3}}, {"$in": ["x", MANY]},
-    {"$map": {"input": SHORT, "in": {"$map": {"input": SHORT, "in": {"$map": {"input": SHORT, "in": {
-        "$map": {"input": SHORT, "in": 1}}}}}}}}])
+@pytest.mark.parametrize(
+    "expression",
+    [
+        {"$map": {"input": MANY, "in": {"$size": {"$range": [0, 1000]}}}},
+        {"$filter": {"input": MANY, "cond": "$$this"}},
+        {"$reduce": {"input": MANY, "initialValue": "", "in": {"$concat": ["$$value", "xxxxxxxxx"]}}},
+        {"$sortArray": {"input": MANY, "sortBy": -1}},
+        {"$zip": {"inputs": [MANY, MANY]}},
+        {"$setUnion": [MANY, MANY]},
+        {"$indexOfArray": [MANY, -1]},
+        {"$max": MANY},
+        {"$minN": {"input": MANY, "n": 3}},
+        {"$in": ["x", MANY]},
+        {
+            "$map": {
+                "input": SHORT,
+                "in": {
+                    "$map": {
+                        "input": SHORT,
+                        "in": {"$map": {"input": SHORT, "in": {"$map": {"input": SHORT, "in": 1}}}},
+                    }
+                },
+            }
+        },
+    ],
+)
 def test_an_expression_stops_when_its_time_is_over(db: phantomdb.Database, expression: Any) -> None:
     """One document is enough to compute for ever."""
     one = db.collection("one")
     one.insert_one({"_id": 1})
-    for call in (lambda: one.aggregate([{"$set": {"x": expression}}], maxTimeMS=1),
-                 lambda: one.aggregate([{"$lookup": {"from": "one", "as": "x", "pipeline": [
-                     {"$set": {"x": expression}}]}}], maxTimeMS=1),
-                 lambda: one.find({"$expr": {"$eq": [expression, 1]}}).max_time_ms(1),
-                 lambda: one.find({}, {"x": expression}).max_time_ms(1)):
+    for call in (
+        lambda: one.aggregate([{"$set": {"x": expression}}], maxTimeMS=1),
+        lambda: one.aggregate(
+            [{"$lookup": {"from": "one", "as": "x", "pipeline": [{"$set": {"x": expression}}]}}], maxTimeMS=1
+        ),
+        lambda: one.find({"$expr": {"$eq": [expression, 1]}}).max_time_ms(1),
+        lambda: one.find({}, {"x": expression}).max_time_ms(1),
+    ):
         with pytest.raises(ExecutionTimeout):
             list(call())
 
 
-ENDLESS = "^(a|aa|b?a)+$"                # takes longer than the age of the world, for many letters a and one other
+ENDLESS = "^(a|aa|b?a)+$"  # takes longer than the age of the world, for many letters a and one other
 MATCHING: list[dict[str, Any]] = [
-    {"text": {"$regex": ENDLESS}}, {"$or": [{"_id": 0}, {"texts": {"$elemMatch": {"$regex": ENDLESS}}}]},
+    {"text": {"$regex": ENDLESS}},
+    {"$or": [{"_id": 0}, {"texts": {"$elemMatch": {"$regex": ENDLESS}}}]},
     {"$expr": {"$regexMatch": {"input": "$text", "regex": ENDLESS}}},
-    {"$jsonSchema": {"properties": {"text": {"pattern": ENDLESS}}}}]
+    {"$jsonSchema": {"properties": {"text": {"pattern": ENDLESS}}}},
+]
 
 
 @pytest.fixture
@@ -81,16 +107,20 @@ def texts(db: phantomdb.Database) -> Collection:
 
 
 @pytest.mark.parametrize("matching", MATCHING)
-def test_an_endless_match_ends_with_its_call(db: phantomdb.Database, texts: Collection,
-                                             matching: dict[str, Any], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_endless_match_ends_with_its_call(
+    db: phantomdb.Database, texts: Collection, matching: dict[str, Any], monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(expressions, "MATCH_SECONDS", 0.1)
     with pytest.raises(StatementTooComplex):
         texts.count_documents(matching)
     with pytest.raises(ExecutionTimeout):
         list(texts.find(matching).max_time_ms(50))
     db.sql("SET statement_timeout = 50")
-    for call in (lambda: texts.count_documents(matching), lambda: texts.delete_many(matching),
-                 lambda: texts.update_many(matching, {"$set": {"x": 1}}),
-                 lambda: list(texts.aggregate([{"$match": matching}]))):
+    for call in (
+        lambda: texts.count_documents(matching),
+        lambda: texts.delete_many(matching),
+        lambda: texts.update_many(matching, {"$set": {"x": 1}}),
+        lambda: list(texts.aggregate([{"$match": matching}])),
+    ):
         with pytest.raises(StatementTimeout):
             call()

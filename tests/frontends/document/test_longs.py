@@ -1,4 +1,5 @@
 """A long of BSON stays a long, however small it is; to SQL and GraphQL it is an integer like any other."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -32,7 +33,7 @@ def item(request: pytest.FixtureRequest, served: Any, client: Any) -> Iterator[A
 
 
 def test_a_long_is_stored_and_found(item: Any) -> None:
-    item.insert_one(LONGS)                                   # the first write takes the general path, later ones not
+    item.insert_one(LONGS)  # the first write takes the general path, later ones not
     item.insert_one({**LONGS, "_id": Int64(2)})
     item.create_index("n")
     for filter_ in ({"_id": 1}, {"_id": Int64(1)}, {"n": 5.0}, {"n": {"$type": "long"}, "_id": {"$type": 18}}):
@@ -44,13 +45,23 @@ def test_a_long_is_stored_and_found(item: Any) -> None:
         item.insert_one({"_id": 1})
 
 
-@pytest.mark.parametrize(("old", "update", "new"), [
-    (Int64(5), {"$inc": {"n": 1}}, Int64(6)), (5, {"$inc": {"n": Int64(1)}}, Int64(6)), (5, {"$inc": {"n": 1}}, 6),
-    (1 << 40, {"$inc": {"n": -1 << 40}}, Int64(0)), (Int64(5), {"$mul": {"n": 0}}, Int64(0)),
-    (Int64(5), {"$bit": {"n": {"and": 1}}}, Int64(1)), (Int64(5), {"$inc": {"n": 0.5}}, 5.5),
-    (5, {"$set": {"n": Int64(5)}}, Int64(5)), (Int64(5), {"$set": {"other": 1}}, Int64(5)),
-    (Int64(5), [{"$set": {"n": {"$mod": [{"$abs": "$n"}, 2]}}}], Int64(1)),
-    (5, [{"$set": {"n": {"$toLong": "$n"}}}], Int64(5)), (Int64(5), [{"$set": {"n": {"$toInt": "$n"}}}], 5)])
+@pytest.mark.parametrize(
+    ("old", "update", "new"),
+    [
+        (Int64(5), {"$inc": {"n": 1}}, Int64(6)),
+        (5, {"$inc": {"n": Int64(1)}}, Int64(6)),
+        (5, {"$inc": {"n": 1}}, 6),
+        (1 << 40, {"$inc": {"n": -1 << 40}}, Int64(0)),
+        (Int64(5), {"$mul": {"n": 0}}, Int64(0)),
+        (Int64(5), {"$bit": {"n": {"and": 1}}}, Int64(1)),
+        (Int64(5), {"$inc": {"n": 0.5}}, 5.5),
+        (5, {"$set": {"n": Int64(5)}}, Int64(5)),
+        (Int64(5), {"$set": {"other": 1}}, Int64(5)),
+        (Int64(5), [{"$set": {"n": {"$mod": [{"$abs": "$n"}, 2]}}}], Int64(1)),
+        (5, [{"$set": {"n": {"$toLong": "$n"}}}], Int64(5)),
+        (Int64(5), [{"$set": {"n": {"$toInt": "$n"}}}], 5),
+    ],
+)
 def test_updates_keep_a_long_a_long(item: Any, old: int, update: Any, new: float) -> None:
     item.insert_many([{"_id": 1, "n": old}, {"_id": 2, "n": old}])
     for identity in (1, 2):
@@ -68,40 +79,58 @@ def test_a_validator_tells_longs_from_ints(db: Any) -> None:
         item.insert_one({"n": 5})
 
 
-@pytest.mark.parametrize("group", [
-    {"_id": "$key", "sum": {"$sum": "$n"}, "ints": {"$sum": "$int"}},
-    {"_id": "$key", "least": {"$min": "$n"}, "most": {"$max": "$mixed"}, "first": {"$first": "$mixed"}},
-    {"_id": None, "last": {"$max": "$_id"}, "count": {"$sum": Int64(1)}, "mean": {"$avg": "$n"}},
-    {"_id": {"$mod": ["$n", 2]}, "sum": {"$sum": {"$cond": [{"$gt": ["$int", 5]}, {"$add": ["$n", 1]}, 0]}}}])
-def test_groups_are_the_same_by_stages_by_the_scan_and_by_a_plan(db: Any, group: dict[str, Any],
-                                                                 monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize(
+    "group",
+    [
+        {"_id": "$key", "sum": {"$sum": "$n"}, "ints": {"$sum": "$int"}},
+        {"_id": "$key", "least": {"$min": "$n"}, "most": {"$max": "$mixed"}, "first": {"$first": "$mixed"}},
+        {"_id": None, "last": {"$max": "$_id"}, "count": {"$sum": Int64(1)}, "mean": {"$avg": "$n"}},
+        {"_id": {"$mod": ["$n", 2]}, "sum": {"$sum": {"$cond": [{"$gt": ["$int", 5]}, {"$add": ["$n", 1]}, 0]}}},
+    ],
+)
+def test_groups_are_the_same_by_stages_by_the_scan_and_by_a_plan(
+    db: Any, group: dict[str, Any], monkeypatch: pytest.MonkeyPatch
+) -> None:
     item = db.collection("item")
-    item.insert_many([{"_id": Int64(n), "key": Int64(n % 3), "n": Int64(n), "int": n, "mixed": Int64(n) if n % 2 else n}
-                      for n in range(20)])
+    item.insert_many(
+        [
+            {"_id": Int64(n), "key": Int64(n % 3), "n": Int64(n), "int": n, "mixed": Int64(n) if n % 2 else n}
+            for n in range(20)
+        ]
+    )
     pipeline = [{"$group": group}, {"$sort": {"_id": 1}}]
     by_stages = list(item.aggregate([{"$skip": 0}, *pipeline]))
     assert any(type(value) is Int64 for value in by_stages[0].values())
     assert are_same(list(item.aggregate(pipeline)), by_stages)
     monkeypatch.setattr(plans, "LEAST_ROWS", 0)
-    assert db.queries.vector                                 # until DuckDB is loaded, the scan computes plain groups
+    assert db.queries.vector  # until DuckDB is loaded, the scan computes plain groups
     assert "$plan" in item.aggregate(pipeline).explain()["stages"][0]
     assert are_same(list(item.aggregate(pipeline)), by_stages)
 
 
-@pytest.mark.parametrize("sql", [
-    "SELECT _id, n, n + 1, n / 2, n::text, at, _doc::text FROM {} ORDER BY _id",
-    "SELECT n, count(*), sum(n), max(any) FROM {} GROUP BY n ORDER BY n",
-    "SELECT any, count(*) FROM {} GROUP BY any ORDER BY any", "SELECT _id FROM {} WHERE n = 5 AND any = 5",
-    "SELECT any::text, any + 1, any::numeric FROM {} WHERE _id = 1",
-    "SELECT jsonb_typeof(_doc -> 'n'), (_doc -> 'n')::int, _doc ->> 'n', _doc -> 'n' = '5' FROM {}",
-    "SELECT _doc @> '{{\"n\": 5}}', jsonb_pretty(at), to_json(at)::text, at -> 'ns' @> '1' FROM {}",
-    "SELECT value, jsonb_typeof(value) FROM {}, jsonb_array_elements(at -> 'ns')",
-    "SELECT count(DISTINCT at), jsonb_agg(at -> 'ns' -> 0) FROM {}"])
+@pytest.mark.parametrize(
+    "sql",
+    [
+        "SELECT _id, n, n + 1, n / 2, n::text, at, _doc::text FROM {} ORDER BY _id",
+        "SELECT n, count(*), sum(n), max(any) FROM {} GROUP BY n ORDER BY n",
+        "SELECT any, count(*) FROM {} GROUP BY any ORDER BY any",
+        "SELECT _id FROM {} WHERE n = 5 AND any = 5",
+        "SELECT any::text, any + 1, any::numeric FROM {} WHERE _id = 1",
+        "SELECT jsonb_typeof(_doc -> 'n'), (_doc -> 'n')::int, _doc ->> 'n', _doc -> 'n' = '5' FROM {}",
+        "SELECT _doc @> '{{\"n\": 5}}', jsonb_pretty(at), to_json(at)::text, at -> 'ns' @> '1' FROM {}",
+        "SELECT value, jsonb_typeof(value) FROM {}, jsonb_array_elements(at -> 'ns')",
+        "SELECT count(DISTINCT at), jsonb_agg(at -> 'ns' -> 0) FROM {}",
+    ],
+)
 def test_sql_sees_integers(db: Any, sql: str) -> None:
     for name, number in (("ints", int), ("longs", Int64)):
-        db.collection(name).insert_many([
-            {"_id": number(1), "n": number(5), "any": number(5), "at": {"ns": [number(1)]}},
-            {"_id": 2, "n": 5, "any": "text", "at": {"ns": [1]}}, {"_id": 3, "n": number(0), "any": 5}])
+        db.collection(name).insert_many(
+            [
+                {"_id": number(1), "n": number(5), "any": number(5), "at": {"ns": [number(1)]}},
+                {"_id": 2, "n": 5, "any": "text", "at": {"ns": [1]}},
+                {"_id": 3, "n": number(0), "any": 5},
+            ]
+        )
     sql = sql.replace("any", '"any"')
     assert db.sql(sql.format("longs")).fetchall() == db.sql(sql.format("ints")).fetchall()
 

@@ -1,4 +1,5 @@
 """The values of documents: PyMongo's classes come back as they were, and both forms of a value have one order."""
+
 from __future__ import annotations
 
 import datetime
@@ -29,26 +30,63 @@ def test_bytes_and_objects_have_one_order(a: Any, b: Any) -> None:
     assert document_order.compare(values.encode(a), values.encode(a)) == 0
 
 
-@pytest.mark.parametrize(("less", "more"), [
-    (MinKey(), None), (None, -5), (float("nan"), Decimal128("-Infinity")), (5, ""), ("z", {}), ({}, []), ([], b""),
-    (b"", ObjectId()), (b"x", UUID(int=0)), (ObjectId(), False), (False, True), (True, datetime.datetime(1970, 1, 1)),
-    (datetime.datetime(9999, 1, 1), Timestamp(0, 0)), (Timestamp(5, 5), Regex("")), (Regex("z"), Code("")),
-    (Code("z"), MaxKey()), ({"a": 2}, {"b": 1}), ({"b": 1}, {"a": "x"}), ({"a": 1}, {"a": 1, "b": 0}),
-    ([1, 2], [1, 3]), ([1], [1, 0]), (2**53, float(2**53 + 2)), (0.1, Decimal128("0.11")), (Decimal128("0.1"), 0.1),
-    (Decimal128("1E+6000"), float("inf")), ("a\U00010000", "b"), ("￿", "\U00010000"),
-])
+@pytest.mark.parametrize(
+    ("less", "more"),
+    [
+        (MinKey(), None),
+        (None, -5),
+        (float("nan"), Decimal128("-Infinity")),
+        (5, ""),
+        ("z", {}),
+        ({}, []),
+        ([], b""),
+        (b"", ObjectId()),
+        (b"x", UUID(int=0)),
+        (ObjectId(), False),
+        (False, True),
+        (True, datetime.datetime(1970, 1, 1)),
+        (datetime.datetime(9999, 1, 1), Timestamp(0, 0)),
+        (Timestamp(5, 5), Regex("")),
+        (Regex("z"), Code("")),
+        (Code("z"), MaxKey()),
+        ({"a": 2}, {"b": 1}),
+        ({"b": 1}, {"a": "x"}),
+        ({"a": 1}, {"a": 1, "b": 0}),
+        ([1, 2], [1, 3]),
+        ([1], [1, 0]),
+        (2**53, float(2**53 + 2)),
+        (0.1, Decimal128("0.11")),
+        (Decimal128("0.1"), 0.1),
+        (Decimal128("1E+6000"), float("inf")),
+        ("a\U00010000", "b"),
+        ("￿", "\U00010000"),
+    ],
+)
 def test_values_sort_in_mongodbs_order(less: Any, more: Any) -> None:
     assert document_order.compare(values.encode(less), values.encode(more)) == -1
     assert values.order_key(less) < values.order_key(more)
 
 
-@pytest.mark.parametrize(("a", "b"), [
-    (1, 1.0), (1, Decimal128("1.00")), (0.5, Decimal("0.5")), (0.0, -0.0), (float("nan"), Decimal128("NaN")),
-    (Int64(5), 5), (Binary(b"x", 0), b"x"), (Binary.from_uuid(UUID(int=7)), UUID(int=7)), ((1, 2), [1, 2]),
-    (re.compile("a", re.IGNORECASE), Regex("a", "i")), (float(2**60), 2**60),
-    (datetime.datetime(2024, 1, 1, 12, tzinfo=datetime.timezone(datetime.timedelta(hours=2))),
-     datetime.datetime(2024, 1, 1, 10)),
-])
+@pytest.mark.parametrize(
+    ("a", "b"),
+    [
+        (1, 1.0),
+        (1, Decimal128("1.00")),
+        (0.5, Decimal("0.5")),
+        (0.0, -0.0),
+        (float("nan"), Decimal128("NaN")),
+        (Int64(5), 5),
+        (Binary(b"x", 0), b"x"),
+        (Binary.from_uuid(UUID(int=7)), UUID(int=7)),
+        ((1, 2), [1, 2]),
+        (re.compile("a", re.IGNORECASE), Regex("a", "i")),
+        (float(2**60), 2**60),
+        (
+            datetime.datetime(2024, 1, 1, 12, tzinfo=datetime.timezone(datetime.timedelta(hours=2))),
+            datetime.datetime(2024, 1, 1, 10),
+        ),
+    ],
+)
 def test_equal_numbers_compare_equal_in_both_forms(a: Any, b: Any) -> None:
     assert values.equal(a, b)
     assert document_order.compare(values.encode(a), values.encode(b)) == 0
@@ -61,13 +99,18 @@ def test_a_decoded_value_equals_the_encoded_one(value: Any) -> None:
     assert values.equal(back, value)
 
 
-@pytest.mark.parametrize(("value", "back"), [
-    (Decimal("1.50"), Decimal128("1.50")), (datetime.datetime(2024, 1, 2, 3, 4, 5, 678_901),
-                                            datetime.datetime(2024, 1, 2, 3, 4, 5, 678_000)),
-    (datetime.datetime(1969, 12, 31, 23, 59, 59, 999_999), datetime.datetime(1969, 12, 31, 23, 59, 59, 999_000)),
-    (datetime.datetime(2024, 1, 1, tzinfo=datetime.UTC), datetime.datetime(2024, 1, 1)), ((1, (2,)), [1, [2]]),
-    (re.compile("a.b", re.DOTALL | re.MULTILINE), Regex("a.b", "ms")), (Decimal128("-NaN"), Decimal128("NaN")),
-])
+@pytest.mark.parametrize(
+    ("value", "back"),
+    [
+        (Decimal("1.50"), Decimal128("1.50")),
+        (datetime.datetime(2024, 1, 2, 3, 4, 5, 678_901), datetime.datetime(2024, 1, 2, 3, 4, 5, 678_000)),
+        (datetime.datetime(1969, 12, 31, 23, 59, 59, 999_999), datetime.datetime(1969, 12, 31, 23, 59, 59, 999_000)),
+        (datetime.datetime(2024, 1, 1, tzinfo=datetime.UTC), datetime.datetime(2024, 1, 1)),
+        ((1, (2,)), [1, [2]]),
+        (re.compile("a.b", re.DOTALL | re.MULTILINE), Regex("a.b", "ms")),
+        (Decimal128("-NaN"), Decimal128("NaN")),
+    ],
+)
 def test_some_values_come_back_in_pymongos_class(value: Any, back: Any) -> None:
     found = values.decode_value(values.encode(value))
     assert found == back or repr(found) == repr(back)
@@ -81,8 +124,10 @@ def test_core_decodes_bson_values_as_decimal_and_aware_datetime() -> None:
 
 def test_core_imports_bson_only_when_it_decodes_an_object_id() -> None:
     data = values.encode([ObjectId("0123456789abcdef01234567")])
-    program = ("import sys; from phantomdb.core import values; from phantomdb.core._ext.values import document; "
-               f"assert 'bson' not in sys.modules; print(document.decode({data!r}))")
+    program = (
+        "import sys; from phantomdb.core import values; from phantomdb.core._ext.values import document; "
+        f"assert 'bson' not in sys.modules; print(document.decode({data!r}))"
+    )
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True)
     assert done.stdout == "[ObjectId('0123456789abcdef01234567')]\n"
 
@@ -106,34 +151,62 @@ def test_keys_have_the_order_of_values(a: Any, b: Any) -> None:
     assert (left > right) - (left < right) == document_order.compare(values.encode(a), values.encode(b))
 
 
-@pytest.mark.parametrize(("value", "text"), [
-    (ObjectId("0123456789abcdef01234567"), '"0123456789abcdef01234567"'), (Regex('a"', "i"), r'"a\""'),
-    (MinKey(), '"MinKey"'), (MaxKey(), '"MaxKey"'), (Timestamp(7, 2), '"7:2"'), (Binary(b"\x01", 9), r'"\\x01"'),
-    (Code("f()"), '"f()"'),
-])
+@pytest.mark.parametrize(
+    ("value", "text"),
+    [
+        (ObjectId("0123456789abcdef01234567"), '"0123456789abcdef01234567"'),
+        (Regex('a"', "i"), r'"a\""'),
+        (MinKey(), '"MinKey"'),
+        (MaxKey(), '"MaxKey"'),
+        (Timestamp(7, 2), '"7:2"'),
+        (Binary(b"\x01", 9), r'"\\x01"'),
+        (Code("f()"), '"f()"'),
+    ],
+)
 def test_bson_values_have_a_json_text(value: Any, text: str) -> None:
     assert document.to_json_text(values.encode(value)).decode() == text
 
 
-@pytest.mark.parametrize(("value", "error"), [
-    (2**63, OverflowError), ({"a\0": 1}, InvalidDocument), ({1: 2}, InvalidDocument), ({1}, InvalidDocument),
-    (Code("f", {"a": 1}), TypeError), (Regex("a\0"), ValueError),
-])
+@pytest.mark.parametrize(
+    ("value", "error"),
+    [
+        (2**63, OverflowError),
+        ({"a\0": 1}, InvalidDocument),
+        ({1: 2}, InvalidDocument),
+        ({1}, InvalidDocument),
+        (Code("f", {"a": 1}), TypeError),
+        (Regex("a\0"), ValueError),
+    ],
+)
 def test_unsupported_values_are_refused(value: Any, error: type[Exception]) -> None:
     with pytest.raises(error):
         values.encode(value)
 
 
-@pytest.mark.parametrize("data", [b"\x10" + b"x" * 11, b"\x11a", b"\x12x", b"\x14" + b"x" * 7, b"\x15", b"\x16\xff",
-                                  b"\x17", b"\x11\xff\x00i"])
+@pytest.mark.parametrize(
+    "data",
+    [b"\x10" + b"x" * 11, b"\x11a", b"\x12x", b"\x14" + b"x" * 7, b"\x15", b"\x16\xff", b"\x17", b"\x11\xff\x00i"],
+)
 def test_damaged_values_raise_corruption(data: bytes) -> None:
     with pytest.raises(CorruptionError):
         document.decode(data)
 
 
-@pytest.mark.parametrize(("value", "name"), [
-    (1, "int"), (2**31, "long"), (Int64(1), "long"), (1.0, "double"), (True, "bool"), (Decimal(1), "decimal"),
-    (b"", "binData"), (UUID(int=1), "binData"), (values.MISSING, "missing"), (Code(""), "javascript"), ((), "array"),
-])
+@pytest.mark.parametrize(
+    ("value", "name"),
+    [
+        (1, "int"),
+        (2**31, "long"),
+        (Int64(1), "long"),
+        (1.0, "double"),
+        (True, "bool"),
+        (Decimal(1), "decimal"),
+        (b"", "binData"),
+        (UUID(int=1), "binData"),
+        (values.MISSING, "missing"),
+        (Code(""), "javascript"),
+        ((), "array"),
+    ],
+)
 def test_each_value_has_mongodbs_type_name(value: Any, name: str) -> None:
     assert values.type_name(value) == name

@@ -1,4 +1,5 @@
 """Calls that write more than a transaction may: in parts where they stand alone, refused inside of a transaction."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -13,7 +14,7 @@ from phantomdb.core.errors import LimitExceeded
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.frontends.document.calls import parts
 
-COUNT = 3000                             # of 1 kB: several times what a transaction may write here
+COUNT = 3000  # of 1 kB: several times what a transaction may write here
 
 
 @pytest.fixture
@@ -30,7 +31,7 @@ def documents(first: int = 0) -> list[dict[str, Any]]:
 @pytest.mark.parametrize("is_table", [False, True])
 def test_large_writes_are_done_in_parts(db: phantomdb.Database, is_table: bool) -> None:
     if is_table:
-        db.sql('CREATE TABLE big (_id integer PRIMARY KEY, n integer, text text)')
+        db.sql("CREATE TABLE big (_id integer PRIMARY KEY, n integer, text text)")
         db.sql("CREATE INDEX ON big (n)")
     big = db.collection("big")
     assert big.insert_many(documents()).inserted_ids == list(range(COUNT))
@@ -41,8 +42,9 @@ def test_large_writes_are_done_in_parts(db: phantomdb.Database, is_table: bool) 
     with db.transaction() as transaction:
         big.update_many({}, {"$inc": {"n": 1}}, session=transaction)
         transaction.rollback()
-    result = big.bulk_write([UpdateOne({"_id": 0}, {"$set": {"n": -1}}), *map(InsertOne, documents(COUNT)),
-                             DeleteOne({"_id": 1})])
+    result = big.bulk_write(
+        [UpdateOne({"_id": 0}, {"$set": {"n": -1}}), *map(InsertOne, documents(COUNT)), DeleteOne({"_id": 1})]
+    )
     assert (result.matched_count, result.inserted_count, result.deleted_count) == (1, COUNT, 1)
     assert big.delete_many({"_id": {"$gte": 5}}).deleted_count == 2 * COUNT - 5
     assert [document["n"] for document in big.find()] == [-1, 12, 13, 14]
@@ -77,8 +79,9 @@ class TooLarge(parts.Aggregation):
         raise LimitExceeded("more than a transaction may write")
 
 
-def test_a_pipeline_that_writes_in_parts_keeps_its_time_limit(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch
-                                                              ) -> None:
+def test_a_pipeline_that_writes_in_parts_keeps_its_time_limit(
+    db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch
+) -> None:
     limits = []
 
     class Watched(parts.Aggregation):
@@ -94,8 +97,9 @@ def test_a_pipeline_that_writes_in_parts_keeps_its_time_limit(db: phantomdb.Data
 
 
 @pytest.mark.parametrize("rule", ["ALTER TABLE target ENABLE ROW LEVEL SECURITY", "GRANT SELECT ON target TO PUBLIC"])
-def test_a_large_out_does_not_drop_the_rules_of_its_target(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch,
-                                                           rule: str) -> None:
+def test_a_large_out_does_not_drop_the_rules_of_its_target(
+    db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, rule: str
+) -> None:
     monkeypatch.setattr("phantomdb.frontends.document.collection.Aggregation", TooLarge)
     db["big"].insert_one({"_id": 1})
     db["target"].insert_one({"_id": -1})

@@ -1,4 +1,5 @@
 """PyMongo's clients of a PhantomDB database: what a program written for MongoDB does."""
+
 from __future__ import annotations
 
 import asyncio
@@ -44,7 +45,7 @@ from phantomdb.server.node.sending import UNREAD_BYTES
 from phantomdb.server.run import tls_context
 from tests.support.waiting import until
 
-SERVERS: dict[str, NodeServer] = {}                          # by their addresses
+SERVERS: dict[str, NodeServer] = {}  # by their addresses
 
 
 @pytest.fixture(scope="module")
@@ -86,7 +87,11 @@ def test_documents_are_written_found_and_deleted(client: Any) -> None:
     moment, number = datetime.datetime(2020, 1, 1), uuid.uuid4()
     assert item.insert_one({"_id": 1, "at": moment, "number": number, "to": DBRef("a", 5)}).inserted_id == 1
     assert item.find_one({"number": number, "to": DBRef("a", 5)}) == {
-        "_id": 1, "at": moment, "number": number, "to": DBRef("a", 5)}
+        "_id": 1,
+        "at": moment,
+        "number": number,
+        "to": DBRef("a", 5),
+    }
     aware = item.with_options(codec_options=CodecOptions(tz_aware=True))
     assert aware.find_one({}, {"at": 1, "_id": 0}) == {"at": moment.replace(tzinfo=datetime.UTC)}
     assert item.update_one({"_id": 7}, {"$set": {"a": 1}}, upsert=True).upserted_id == 7
@@ -96,20 +101,33 @@ def test_documents_are_written_found_and_deleted(client: Any) -> None:
     assert item.bulk_write([InsertOne({"_id": 8}), UpdateOne({"_id": 8}, {"$set": {"b": 1}})]).inserted_count == 1
     assert item.count_documents({"b": 1}) == 2 and item.distinct("b") == [1]
     assert list(item.aggregate([{"$group": {"_id": "$b", "n": {"$sum": 1}}}, {"$sort": {"_id": 1}}])) == [
-        {"_id": None, "n": 1}, {"_id": 1, "n": 2}]
+        {"_id": None, "n": 1},
+        {"_id": 1, "n": 2},
+    ]
     assert item.delete_many({}).deleted_count == 3
 
 
 def test_client_bulk_write_changes_several_collections(client: Any) -> None:
-    done = client.bulk_write([
-        InsertOne({"_id": 1}, namespace="shop.a"), InsertOne({"_id": 1}, namespace="other.b"),
-        UpdateOne({"_id": 2}, {"$set": {"n": 1}}, upsert=True, namespace="shop.a"),
-        DeleteOne({}, namespace="other.b")], verbose_results=True)
+    done = client.bulk_write(
+        [
+            InsertOne({"_id": 1}, namespace="shop.a"),
+            InsertOne({"_id": 1}, namespace="other.b"),
+            UpdateOne({"_id": 2}, {"$set": {"n": 1}}, upsert=True, namespace="shop.a"),
+            DeleteOne({}, namespace="other.b"),
+        ],
+        verbose_results=True,
+    )
     assert (done.inserted_count, done.upserted_count, done.deleted_count) == (2, 1, 1)
     assert done.update_results[2].upserted_id == 2 and client.shop.a.count_documents({}) == 2
     with pytest.raises(ClientBulkWriteException) as error:
-        client.bulk_write([InsertOne({"_id": 3}, namespace="shop.a"), InsertOne({"_id": 1}, namespace="shop.a"),
-                           UpdateOne({}, {"$nope": 1}, namespace="shop.a")], ordered=False)
+        client.bulk_write(
+            [
+                InsertOne({"_id": 3}, namespace="shop.a"),
+                InsertOne({"_id": 1}, namespace="shop.a"),
+                UpdateOne({}, {"$nope": 1}, namespace="shop.a"),
+            ],
+            ordered=False,
+        )
     assert [item["idx"] for item in error.value.write_errors] == [1, 2] and client.shop.a.count_documents({}) == 3
 
 
@@ -136,8 +154,9 @@ def test_a_change_that_cannot_be_read_is_a_write_error(client: Any) -> None:
 
 def test_let_variables_are_evaluated_as_expressions(client: Any) -> None:
     client.shop.item.insert_one({"_id": 1})
-    client.shop.item.update_one({"$expr": {"$eq": ["$_id", "$$id"]}}, [{"$set": {"x": "$$x"}}],
-                                let={"id": 1, "x": {"$literal": "$x"}})
+    client.shop.item.update_one(
+        {"$expr": {"$eq": ["$_id", "$$id"]}}, [{"$set": {"x": "$$x"}}], let={"id": 1, "x": {"$literal": "$x"}}
+    )
     assert client.shop.item.find_one() == {"_id": 1, "x": "$x"}
 
 
@@ -164,16 +183,19 @@ def test_duplicate_keys_raise_pymongos_errors_with_their_details(client: Any) ->
     assert many.value.details["nInserted"] == 1 and many.value.details["writeErrors"][0]["index"] == 0
 
 
-@pytest.mark.parametrize(("call", "code"), [
-    (lambda item: item.aggregate([], collation={"locale": "en"}), 115),
-    (lambda item: item.find(return_key=True).to_list(), 115),
-    (lambda item: item.create_index([("a", "text")]), 115),
-    (lambda item: item.find({"$nope": 1}).to_list(), 2),
-    (lambda item: item.database.command("fsync"), 59),
-    (lambda item: item.watch(show_expanded_events=True), 115),
-    (lambda item: item.with_options(write_concern=WriteConcern(w=3)).insert_one({}), 2),
-    (lambda item: item.find(session=item.database.client.start_session(snapshot=True)).to_list(), 115),
-])
+@pytest.mark.parametrize(
+    ("call", "code"),
+    [
+        (lambda item: item.aggregate([], collation={"locale": "en"}), 115),
+        (lambda item: item.find(return_key=True).to_list(), 115),
+        (lambda item: item.create_index([("a", "text")]), 115),
+        (lambda item: item.find({"$nope": 1}).to_list(), 2),
+        (lambda item: item.database.command("fsync"), 59),
+        (lambda item: item.watch(show_expanded_events=True), 115),
+        (lambda item: item.with_options(write_concern=WriteConcern(w=3)).insert_one({}), 2),
+        (lambda item: item.find(session=item.database.client.start_session(snapshot=True)).to_list(), 115),
+    ],
+)
 def test_unsupported_and_unknown_commands_fail_with_mongodbs_codes(client: Any, call: Any, code: int) -> None:
     client.shop.item.insert_one({"a": 1})
     with pytest.raises(OperationFailure) as error:
@@ -240,7 +262,9 @@ def test_watch_delivers_the_events_of_its_scope(client: Any, what: Any) -> None:
     with what(client).watch(resume_after=token) as stream:
         events += [next(stream) for _ in range(2 if what(client) is client else 1)]
     assert [(event["operationType"], event["ns"]["db"]) for event in events if event["ns"]["db"] == "shop"] == [
-        ("insert", "shop"), ("delete", "shop")]
+        ("insert", "shop"),
+        ("delete", "shop"),
+    ]
     assert len(events) == (3 if what(client) is client else 2)
 
 
@@ -265,14 +289,18 @@ def test_the_asyncio_client_inserts_finds_and_commits(client: Any, served: tuple
             await item.insert_many([{"_id": number} for number in range(200)])
             async with own.start_session() as session, await session.start_transaction():
                 await item.delete_one({"_id": 0}, session=session)
-            return [(await item.find_one())["_id"], len(await item.find().to_list()),
-                    [document["_id"] async for document in item.find({"_id": {"$lt": 3}})]]
+            return [
+                (await item.find_one())["_id"],
+                len(await item.find().to_list()),
+                [document["_id"] async for document in item.find({"_id": {"$lt": 3}})],
+            ]
 
     assert asyncio.run(work()) == [1, 199, [1, 2]]
 
 
-@pytest.mark.parametrize("address", [None, "", "mongodb://localhost", "http://localhost:1", "localhost", "10.0.0.1",
-                                     "db:1", "::1"])
+@pytest.mark.parametrize(
+    "address", [None, "", "mongodb://localhost", "http://localhost:1", "localhost", "10.0.0.1", "db:1", "::1"]
+)
 def test_other_addresses_are_refused(address: Any) -> None:
     with pytest.raises(ConfigurationError, match="folder"):
         phantomdb.MongoClient(address)
@@ -302,9 +330,15 @@ def test_a_key_has_only_the_rights_of_its_role(tmp_path: Path) -> None:
                 assert error.value.code in (13, 18)
 
 
-@pytest.mark.parametrize("data", [
-    struct.pack("<4i", 5, 1, 0, 2013), struct.pack("<4i", 1 << 30, 1, 0, 2013), b"GET / HTTP/1.1\r\n\r\n",
-    struct.pack("<4iiBi", 30, 1, 0, 2013, 0, 0, 1 << 30) + bytes(5)])
+@pytest.mark.parametrize(
+    "data",
+    [
+        struct.pack("<4i", 5, 1, 0, 2013),
+        struct.pack("<4i", 1 << 30, 1, 0, 2013),
+        b"GET / HTTP/1.1\r\n\r\n",
+        struct.pack("<4iiBi", 30, 1, 0, 2013, 0, 0, 1 << 30) + bytes(5),
+    ],
+)
 def test_what_is_no_message_ends_the_connection(served: tuple[Database, str], data: bytes) -> None:
     port = int(served[1].rpartition(":")[2])
     with socket.create_connection(("127.0.0.1", port), 10) as connection:
@@ -330,14 +364,30 @@ def ask(connection: DocumentConnection, command: dict[str, Any]) -> dict[str, An
 def test_interrupting_a_connection_stops_its_aggregation(client: Any, served: tuple[Database, str]) -> None:
     client.main.item.insert_many([{"_id": number} for number in range(3000)])
     server = SERVERS[served[1]]
-    node = WireNode(server, Client(server.admission, server.admission.programs, "mongodb", Origin(), print),
-                    is_encrypted=False)
+    node = WireNode(
+        server, Client(server.admission, server.admission.programs, "mongodb", Origin(), print), is_encrypted=False
+    )
     connection = DocumentConnection(node.log_in, node)
     timer = threading.Timer(0.3, connection.interrupt)
     timer.start()
-    answer = ask(connection, {"aggregate": "item", "cursor": {}, "pipeline": [
-        {"$lookup": {"from": "item", "let": {"a": "$_id"}, "as": "found", "pipeline": [
-            {"$match": {"$expr": {"$eq": [{"$add": ["$_id", "$$a"]}, -1]}}}]}}, {"$match": {"found.0": 1}}]})
+    answer = ask(
+        connection,
+        {
+            "aggregate": "item",
+            "cursor": {},
+            "pipeline": [
+                {
+                    "$lookup": {
+                        "from": "item",
+                        "let": {"a": "$_id"},
+                        "as": "found",
+                        "pipeline": [{"$match": {"$expr": {"$eq": [{"$add": ["$_id", "$$a"]}, -1]}}}],
+                    }
+                },
+                {"$match": {"found.0": 1}},
+            ],
+        },
+    )
     timer.join()
     connection.close()
     assert answer["codeName"] == "Interrupted"
@@ -352,8 +402,10 @@ def test_writes_without_answers_all_arrive(client: Any) -> None:
 
 def test_threads_share_a_client(client: Any) -> None:
     item = client.shop.item
-    threads = [threading.Thread(target=lambda start=start: [
-        item.insert_one({"_id": start + number}) for number in range(50)]) for start in range(0, 400, 50)]
+    threads = [
+        threading.Thread(target=lambda start=start: [item.insert_one({"_id": start + number}) for number in range(50)])
+        for start in range(0, 400, 50)
+    ]
     for thread in threads:
         thread.start()
     for thread in threads:
@@ -370,7 +422,7 @@ def test_unsent_replies_stay_bounded_while_a_client_does_not_read(client: Any, s
     peers = SERVERS[served[1]]._peers
     with socket.create_connection(("127.0.0.1", int(served[1].rpartition(":")[2])), 60) as connection:
         connection.sendall(ask * count)
-        peer, = until(lambda: [one for one in list(peers.values()) if getattr(one, "_is_stalled", False)])
+        (peer,) = until(lambda: [one for one in list(peers.values()) if getattr(one, "_is_stalled", False)])
         assert len(peer._unsent) <= UNREAD_BYTES + 2 * size
         received = 0
         while received < count * size:
@@ -381,6 +433,7 @@ def test_unsent_replies_stay_bounded_while_a_client_does_not_read(client: Any, s
 
 # -------------------------------------------------------------------- changes that are sent again
 
+
 def test_a_change_that_is_sent_again_takes_effect_once(client: Any, served: tuple[Database, str]) -> None:
     """Each time over another connection, as when the first one has broken."""
     client.main.item.insert_one({"_id": 1, "n": 0})
@@ -390,20 +443,30 @@ def test_a_change_that_is_sent_again_takes_effect_once(client: Any, served: tupl
         body = b"\0" + bson.encode({**command, "$db": "main", "lsid": lsid, "txnNumber": bson.Int64(number)})
         with socket.create_connection(("127.0.0.1", port), 30) as connection, connection.makefile("rb") as answer:
             connection.sendall(struct.pack("<5i", 20 + len(body), 1, 0, 2013, 0) + body)
-            length, = struct.unpack("<i", answer.read(4))
-            return {name: value for name, value in bson.decode(answer.read(length - 4)[17:]).items()
-                    if name != "operationTime"}
+            (length,) = struct.unpack("<i", answer.read(4))
+            return {
+                name: value
+                for name, value in bson.decode(answer.read(length - 4)[17:]).items()
+                if name != "operationTime"
+            }
 
     add = {"q": {"_id": 1}, "u": {"$inc": {"n": 1}}}
-    for number, command in enumerate([
+    for number, command in enumerate(
+        [
             {"update": "item", "updates": [add]},
             {"findAndModify": "item", "query": {"_id": 1}, "update": {"$inc": {"n": 1}}, "new": True},
             {"update": "item", "updates": [add, {"q": {}, "u": {"$inc": {"n": "text"}}}]},
             {"insert": "item", "documents": [{"_id": 2}]},
             {"insert": "item", "documents": [{"_id": 3}, {"_id": 1}, {"_id": 4}]},
             {"delete": "item", "deletes": [{"q": {"_id": 2}, "limit": 1}]},
-            {"bulkWrite": 1, "nsInfo": [{"ns": "main.item"}], "ops": [
-                {"update": 0, "filter": {"_id": 1}, "updateMods": {"$inc": {"n": 1}}}]}], 1):
+            {
+                "bulkWrite": 1,
+                "nsInfo": [{"ns": "main.item"}],
+                "ops": [{"update": 0, "filter": {"_id": 1}, "updateMods": {"$inc": {"n": 1}}}],
+            },
+        ],
+        1,
+    ):
         assert send(number, command) == send(number, command)
     assert list(client.main.item.find()) == [{"_id": 1, "n": 4}, {"_id": 3}]
     assert send(8, {"insert": "new", "documents": [{}]}) == send(8, {"insert": "new", "documents": [{}]})
@@ -414,9 +477,28 @@ def test_a_client_connects_by_tls(tmp_path: Path, monkeypatch: pytest.MonkeyPatc
     """As PyMongo's users know it; other machines are let in by nothing else."""
     names = "subjectAltName=IP:127.0.0.1,IP:127.0.0.2"
     certificate, secret = tmp_path / "cert.pem", tmp_path / "key.pem"
-    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes",
-                    "-keyout", secret, "-out", certificate, "-subj", "/CN=test", "-addext", names],
-                   check=True, capture_output=True)
+    subprocess.run(
+        [
+            "openssl",
+            "req",
+            "-x509",
+            "-newkey",
+            "ec",
+            "-pkeyopt",
+            "ec_paramgen_curve:prime256v1",
+            "-nodes",
+            "-keyout",
+            secret,
+            "-out",
+            certificate,
+            "-subj",
+            "/CN=test",
+            "-addext",
+            names,
+        ],
+        check=True,
+        capture_output=True,
+    )
     key = add(tmp_path, "ada", Role.WRITER)
     monkeypatch.setattr(gate, "is_remote", lambda connection: connection.getsockname()[0] == "127.0.0.2")
     with ExitStack() as stack:
@@ -428,7 +510,7 @@ def test_a_client_connects_by_tls(tmp_path: Path, monkeypatch: pytest.MonkeyPatc
         for number, (host, port) in enumerate(listener.getsockname() for listener in listeners):
             address = f"phantomdb://{key}@{host}:{port}/main"
             with phantomdb.MongoClient(f"{address}?tls=true&tlsCAFile={certificate}") as client:
-                document = {"_id": number, "text": "x" * 3_000_000}          # many records of TLS
+                document = {"_id": number, "text": "x" * 3_000_000}  # many records of TLS
                 client.main.item.insert_one(document)
                 assert client.main.item.find_one({"_id": number}) == document
                 assert client.main.item.count_documents({}) == number + 1
@@ -437,8 +519,10 @@ def test_a_client_connects_by_tls(tmp_path: Path, monkeypatch: pytest.MonkeyPatc
 
         def refusal() -> bool:
             """By then the server may not have answered at all."""
-            with phantomdb.MongoClient(address, serverSelectionTimeoutMS=500) as client, pytest.raises(
-                    ServerSelectionTimeoutError) as caught:
+            with (
+                phantomdb.MongoClient(address, serverSelectionTimeoutMS=500) as client,
+                pytest.raises(ServerSelectionTimeoutError) as caught,
+            ):
                 client.main.item.find_one({})
             return "tls=true" in str(caught.value)
 

@@ -1,4 +1,5 @@
 """What a client of MongoDB's protocol is told is true, whichever connection and whichever run of the server answers."""
+
 from __future__ import annotations
 
 import socket
@@ -39,7 +40,7 @@ class Session:
         body = b"\0" + bson.encode({**command, "$db": "main", "lsid": self.lsid, **numbered, **more})
         with socket.create_connection(("127.0.0.1", self.port), 60) as line, line.makefile("rb") as answer:
             line.sendall(struct.pack("<5i", 20 + len(body), 1, 0, 2013, 0) + body)
-            length, = struct.unpack("<i", answer.read(4))
+            (length,) = struct.unpack("<i", answer.read(4))
             reply = bson.decode(answer.read(length - 4)[17:])
         reply.pop("operationTime", None)
         return reply
@@ -73,7 +74,7 @@ def is_lost(reply: dict[str, Any]) -> bool:
 
 def test_a_write_with_an_old_transaction_number_is_refused(session: Session, client: Any) -> None:
     assert session.send(ADD, 1)["n"] == 1
-    assert session.send({"delete": "item", "deletes": [{"q": {"_id": 9}, "limit": 1}]}, 3)["n"] == 0     # no receipt
+    assert session.send({"delete": "item", "deletes": [{"q": {"_id": 9}, "limit": 1}]}, 3)["n"] == 0  # no receipt
     assert [reply["code"] for reply in (session.send(ADD, 1), session.send(ADD, 2), session.begin(ADD, 2))] == [225] * 3
     assert client.main.item.find_one()["n"] == 1
 
@@ -86,8 +87,15 @@ def test_a_new_run_of_the_server_knows_what_was_committed() -> None:
     with serving(disk) as (database, committed.port):
         open_.port = committed.port
         assert committed.inside(COMMIT, 5) == {"ok": 1} and is_lost(open_.inside(COMMIT, 5))
-        assert [reply["code"] for reply in (committed.inside(ABORT, 5), committed.inside(ADD, 5),
-                                            committed.begin(ADD, 5), committed.send(ADD, 4))] == [256, 256, 117, 225]
+        assert [
+            reply["code"]
+            for reply in (
+                committed.inside(ABORT, 5),
+                committed.inside(ADD, 5),
+                committed.begin(ADD, 5),
+                committed.send(ADD, 4),
+            )
+        ] == [256, 256, 117, 225]
         assert database.collection("item").find_one()["n"] == 1
 
 
@@ -99,8 +107,14 @@ def test_a_transaction_that_has_ended_is_not_committed(session: Session, client:
     elif end == "error":
         assert session.inside({"insert": "item", "documents": [{"_id": 1}]}, 1)["writeErrors"]
     elif end == "bulk error":
-        assert session.inside({"bulkWrite": 1, "nsInfo": [{"ns": "main.item"}],
-                               "ops": [{"update": 0, "filter": {}, "updateMods": {"$nope": {}}}]}, 1)["nErrors"]
+        assert session.inside(
+            {
+                "bulkWrite": 1,
+                "nsInfo": [{"ns": "main.item"}],
+                "ops": [{"update": 0, "filter": {}, "updateMods": {"$nope": {}}}],
+            },
+            1,
+        )["nErrors"]
     else:
         client.admin.command(end, [] if end == "killAllSessions" else [session.lsid])
     assert is_lost(session.inside(COMMIT, 1)) and is_lost(session.inside(COMMIT, 1))
@@ -146,14 +160,19 @@ def test_a_retried_find_and_modify_repeats_its_large_reply_and_applies_once(sess
 def test_find_and_modify_tells_what_it_did(session: Session, update: Any, gives_new: bool) -> None:
     command = {"findAndModify": "item", "query": {"_id": 7}, "update": update, "new": gives_new}
     assert [session.send(command, upsert=upsert)["lastErrorObject"] for upsert in (False, True, True)] == [
-        {"n": 0, "updatedExisting": False}, {"n": 1, "updatedExisting": False, "upserted": 7},
-        {"n": 1, "updatedExisting": True}]
+        {"n": 0, "updatedExisting": False},
+        {"n": 1, "updatedExisting": False, "upserted": 7},
+        {"n": 1, "updatedExisting": True},
+    ]
 
 
 @pytest.mark.parametrize("concern", [WriteConcern(j=True), WriteConcern(fsync=True), WriteConcern(w="majority")])
 def test_a_durable_write_concern_syncs_the_log(concern: WriteConcern) -> None:
-    with serving(MemoryFileSystem(), durability="interval", sync_interval_ms=60_000) as (database, port), (
-            phantomdb.MongoClient(f"phantomdb://127.0.0.1:{port}")) as client:
+    with (
+        serving(MemoryFileSystem(), durability="interval", sync_interval_ms=60_000) as (database, port),
+        phantomdb.MongoClient(f"phantomdb://127.0.0.1:{port}") as client,
+    ):
+
         def unsynced() -> int:
             figures = database.stats()
             return int(figures["log_end_lsn"] - figures["log_durable_lsn"])
@@ -168,13 +187,17 @@ def test_a_durable_write_concern_syncs_the_log(concern: WriteConcern) -> None:
         assert not unsynced()
 
 
-@pytest.mark.parametrize("grow", [
-    lambda item, text: item.update_one({"_id": 1}, {"$set": {"b": text}}),
-    lambda item, text: item.update_many({}, {"$push": {"b": text}}),
-    lambda item, text: item.find_one_and_update({}, [{"$set": {"b": "$a"}}]),
-    lambda item, text: item.update_one({"_id": 2}, [{"$set": {"a": text}}, {"$set": {"b": "$a"}}], upsert=True),
-    lambda item, text: item.aggregate([{"$set": {"b": "$a"}}, {"$merge": "item"}]),
-    lambda item, text: item.aggregate([{"$set": {"b": "$a"}}, {"$out": "item"}])])
+@pytest.mark.parametrize(
+    "grow",
+    [
+        lambda item, text: item.update_one({"_id": 1}, {"$set": {"b": text}}),
+        lambda item, text: item.update_many({}, {"$push": {"b": text}}),
+        lambda item, text: item.find_one_and_update({}, [{"$set": {"b": "$a"}}]),
+        lambda item, text: item.update_one({"_id": 2}, [{"$set": {"a": text}}, {"$set": {"b": "$a"}}], upsert=True),
+        lambda item, text: item.aggregate([{"$set": {"b": "$a"}}, {"$merge": "item"}]),
+        lambda item, text: item.aggregate([{"$set": {"b": "$a"}}, {"$out": "item"}]),
+    ],
+)
 def test_a_document_does_not_grow_beyond_16_mib(client: Any, grow: Any) -> None:
     item, text = client.main.item, "x" * 9_000_000
     item.insert_one({"_id": 1, "a": text})
@@ -195,8 +218,10 @@ def test_only_administrators_profile_and_nobody_reads_values_there(tmp_path: Pat
     keys = {role: add(tmp_path, str(role), role) for role in (Role.READER, Role.WRITER, Role.ADMIN)}
     with ExitStack() as stack:
         _, port = stack.enter_context(serving(MemoryFileSystem(), KeyRing(tmp_path / FILE_NAME)))
-        reader, writer, admin = (stack.enter_context(phantomdb.MongoClient(f"phantomdb://{key}@127.0.0.1:{port}")).main
-                                 for key in keys.values())
+        reader, writer, admin = (
+            stack.enter_context(phantomdb.MongoClient(f"phantomdb://{key}@127.0.0.1:{port}")).main
+            for key in keys.values()
+        )
         for other in (reader, writer):
             for command in ({"profile": 2}, {"profile": -1, "slowms": 0}, {"killAllSessions": []}):
                 with pytest.raises(OperationFailure) as error:

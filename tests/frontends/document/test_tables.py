@@ -1,4 +1,5 @@
 """Documents over SQL tables whose defaults, generated columns and triggers change what is written."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -32,12 +33,19 @@ def db() -> Iterator[phantomdb.Database]:
 def test_find_and_modify_returns_the_row_as_defaults_and_triggers_left_it(db: phantomdb.Database) -> None:
     item = db.collection("item")
     assert item.find_one_and_update({"name": "a"}, {"$set": {"name": "a"}}, upsert=True, return_document=True) == {
-        "_id": 1, "id": 1, "name": "a", "n": 0, "loud": "A"}
+        "_id": 1,
+        "id": 1,
+        "name": "a",
+        "n": 0,
+        "loud": "A",
+    }
     stored = {"_id": 1, "id": 1, "name": "b", "n": 0, "loud": "B"}
     assert item.find_one_and_update({"_id": 1}, {"$set": {"name": " b "}}, return_document=True) == stored
     assert item.find_one_and_update({"_id": 1}, {"$set": {"name": "unwanted"}}, return_document=True) == stored
     assert item.find_one_and_replace({"_id": 1}, {"name": "c"}, {"loud": 1}, return_document=True) == {
-        "_id": 1, "loud": "C"}
+        "_id": 1,
+        "loud": "C",
+    }
 
 
 def test_an_update_does_not_undo_what_its_trigger_wrote(db: phantomdb.Database) -> None:
@@ -55,4 +63,4 @@ def test_an_insert_without_an_id_gets_the_key_that_the_table_generates(tmp_path:
         db.sql("CREATE TABLE other (id uuid PRIMARY KEY DEFAULT gen_random_uuid(), n integer)")
         assert db.collection("item").insert_one({"name": "a"}).inserted_id == 1
         added = db.collection("other").insert_many([{"n": 1}, {"n": 2}]).inserted_ids
-        assert added == [key for key, in db.sql("SELECT id FROM other ORDER BY n")]
+        assert added == [key for (key,) in db.sql("SELECT id FROM other ORDER BY n")]

@@ -1,4 +1,5 @@
 """MongoDB's own tools and its driver for Java."""
+
 from __future__ import annotations
 
 import datetime
@@ -18,15 +19,36 @@ from tests.support.documents.programs import mongodb, program
 
 DRIVER = [Path("/usr/share/java", f"{name}.jar") for name in ("bson", "mongodb-driver-core", "mongodb-driver")]
 VALIDATOR = {"$jsonSchema": {"properties": {"cents": {"bsonType": "long"}}}}
-DOCUMENTS = [{"_id": Int64(number), "code": f"c{number}", "cents": Int64(number), "large": Int64(1 << 40), "real": 2.0,
-              "at": datetime.datetime(2200, 1, 2, 3, 4, 5, 6000), "price": Decimal128("1.50"), "ref": ObjectId(),
-              "others": [None, True, b"ab", Binary(uuid.uuid4().bytes, 4), Regex("^a", "i"), Timestamp(5, 1), MaxKey(),
-                         Code("f()"), {"n": 1}]} for number in range(2500)]
+DOCUMENTS = [
+    {
+        "_id": Int64(number),
+        "code": f"c{number}",
+        "cents": Int64(number),
+        "large": Int64(1 << 40),
+        "real": 2.0,
+        "at": datetime.datetime(2200, 1, 2, 3, 4, 5, 6000),
+        "price": Decimal128("1.50"),
+        "ref": ObjectId(),
+        "others": [
+            None,
+            True,
+            b"ab",
+            Binary(uuid.uuid4().bytes, 4),
+            Regex("^a", "i"),
+            Timestamp(5, 1),
+            MaxKey(),
+            Code("f()"),
+            {"n": 1},
+        ],
+    }
+    for number in range(2500)
+]
 
 
 def tool(name: str, *arguments: Any) -> None:
-    done = subprocess.run([program(name, "mongo-tools"), *map(str, arguments)], capture_output=True, text=True,
-                          timeout=300, check=False)
+    done = subprocess.run(
+        [program(name, "mongo-tools"), *map(str, arguments)], capture_output=True, text=True, timeout=300, check=False
+    )
     assert done.returncode == 0, done.stderr
 
 
@@ -39,10 +61,17 @@ def fill(shop: Any) -> None:
 
 
 def contents(shop: Any) -> dict[str, Any]:
-    return {name: [list(shop[name].find(sort={"_id": 1})), shop[name].options().get("validator"),
-                   [dict(sorted(index.items()), key=list(index["key"].items()))
-                    for index in sorted(shop[name].list_indexes(), key=lambda index: index["name"])]]
-            for name in sorted(shop.list_collection_names())}
+    return {
+        name: [
+            list(shop[name].find(sort={"_id": 1})),
+            shop[name].options().get("validator"),
+            [
+                dict(sorted(index.items()), key=list(index["key"].items()))
+                for index in sorted(shop[name].list_indexes(), key=lambda index: index["name"])
+            ],
+        ]
+        for name in sorted(shop.list_collection_names())
+    }
 
 
 @pytest.fixture
@@ -81,8 +110,10 @@ def test_a_database_moves_from_mongodb_and_back(client: Any, url: str, real_url:
 
 @pytest.mark.long
 def test_mongodump_takes_queries_and_sql_tables(client: Any, served: Any, url: str, tmp_path: Path) -> None:
-    served.database.sql("CREATE TABLE city (id int PRIMARY KEY, name text UNIQUE); CREATE TABLE log (what text);"
-                        "INSERT INTO city VALUES (1, 'Ulm'), (2, 'Rome'); INSERT INTO log VALUES ('a')")
+    served.database.sql(
+        "CREATE TABLE city (id int PRIMARY KEY, name text UNIQUE); CREATE TABLE log (what text);"
+        "INSERT INTO city VALUES (1, 'Ulm'), (2, 'Rome'); INSERT INTO log VALUES ('a')"
+    )
     tool("mongodump", url, "--db", "main", "--out", tmp_path / "all")
     tool("mongodump", url, "--db", "main", "-c", "city", "--query", '{"name": "Ulm"}', "--out", tmp_path / "some")
     for name in ("all", "some"):
@@ -101,16 +132,39 @@ def test_mongoimport_reads_what_mongoexport_wrote(client: Any, url: str, tmp_pat
         assert are_same(list(client.shop.copy.find()), DOCUMENTS)
     tool("mongoimport", url, "-d", "shop", "-c", "copy", "--mode", "delete", lines)
     assert client.shop.copy.find_one() is None
-    tool("mongoexport", url, "-d", "shop", "-c", "item", "--type", "csv", "-f", "code,cents", "--sort", "{cents: -1}",
-         "--limit", 1, "-o", table)
+    tool(
+        "mongoexport",
+        url,
+        "-d",
+        "shop",
+        "-c",
+        "item",
+        "--type",
+        "csv",
+        "-f",
+        "code,cents",
+        "--sort",
+        "{cents: -1}",
+        "--limit",
+        1,
+        "-o",
+        table,
+    )
     tool("mongoimport", url, "-d", "shop", "-c", "copy", "--drop", "--type", "csv", "--headerline", table)
     assert list(client.shop.copy.find({}, {"_id": 0})) == [{"code": "c2499", "cents": 2499}]
 
 
 @pytest.mark.long
-@pytest.mark.skipif(not (shutil.which("javac") and all(map(Path.exists, DRIVER))),
-                    reason="needs Debian's default-jdk-headless and libmongodb-java")
+@pytest.mark.skipif(
+    not (shutil.which("javac") and all(map(Path.exists, DRIVER))),
+    reason="needs Debian's default-jdk-headless and libmongodb-java",
+)
 def test_javas_driver_runs_its_program(client: Any, url: str) -> None:
-    done = subprocess.run(["java", "-cp", ":".join(map(str, DRIVER)), Path(__file__).with_name("Shop.java"),
-                           f"{url}/?retryWrites=true"], capture_output=True, text=True, timeout=300, check=False)
+    done = subprocess.run(
+        ["java", "-cp", ":".join(map(str, DRIVER)), Path(__file__).with_name("Shop.java"), f"{url}/?retryWrites=true"],
+        capture_output=True,
+        text=True,
+        timeout=300,
+        check=False,
+    )
     assert done.returncode == 0, done.stderr

@@ -93,8 +93,9 @@ CASES: list[tuple[dict[str, Any], Any, dict[str, Any]]] = [
 
 
 @pytest.mark.parametrize(("document", "update", "expected"), CASES, ids=str)
-def test_documented_examples_give_their_results(document: dict[str, Any], update: Any,
-                                                expected: dict[str, Any]) -> None:
+def test_documented_examples_give_their_results(
+    document: dict[str, Any], update: Any, expected: dict[str, Any]
+) -> None:
     given_ = {"_id": 7, **document}
     before = copy.deepcopy(given_)
     found = compile_update(update).apply(given_)
@@ -178,9 +179,13 @@ def test_current_date_sets_dates_and_timestamps() -> None:
         ),
     ],
 )
-def test_positional_operators_change_the_matched_items(document: dict[str, Any], filter_: dict[str, Any],
-                                                       update: dict[str, Any], array_filters: Any,
-                                                       expected: dict[str, Any]) -> None:
+def test_positional_operators_change_the_matched_items(
+    document: dict[str, Any],
+    filter_: dict[str, Any],
+    update: dict[str, Any],
+    array_filters: Any,
+    expected: dict[str, Any],
+) -> None:
     compiled = compile_update(update, array_filters)
     assert compiled.needs_position == (".$." in str(update) or ".$'" in str(update))
     assert compiled.apply(document, compile_filter(filter_).position(document)) == expected
@@ -255,8 +260,9 @@ def test_two_changes_of_the_matched_element_conflict() -> None:
     ],
     ids=str,
 )
-def test_wrong_updates_have_mongodbs_codes(document: dict[str, Any], update: Any, array_filters: Any, number: int,
-                                           text: str) -> None:
+def test_wrong_updates_have_mongodbs_codes(
+    document: dict[str, Any], update: Any, array_filters: Any, number: int, text: str
+) -> None:
     with pytest.raises(DocumentError) as caught:
         compile_update(update, array_filters).apply(document)
     assert caught.value.code == number
@@ -282,8 +288,9 @@ def test_wrong_updates_have_mongodbs_codes(document: dict[str, Any], update: Any
         ({"a": 1}, {"$unset": {"a": 1}}, {}),
     ],
 )
-def test_an_upsert_is_built_from_filter_and_update(filter_: dict[str, Any], update: Any,
-                                                   expected: dict[str, Any]) -> None:
+def test_an_upsert_is_built_from_filter_and_update(
+    filter_: dict[str, Any], update: Any, expected: dict[str, Any]
+) -> None:
     found = compile_update(update).insert(compile_filter(filter_))
     assert list(found.items()) == list(expected.items())
 

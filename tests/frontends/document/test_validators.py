@@ -64,8 +64,9 @@ CASES: list[tuple[dict[str, Any], list[Any], list[Any]]] = [  # schema, what is 
 
 
 @pytest.mark.parametrize(("schema", "valid", "invalid"), CASES, ids=str)
-def test_each_keyword_accepts_and_refuses_its_values(schema: dict[str, Any], valid: list[Any],
-                                                     invalid: list[Any]) -> None:
+def test_each_keyword_accepts_and_refuses_its_values(
+    schema: dict[str, Any], valid: list[Any], invalid: list[Any]
+) -> None:
     test = compile_schema(schema)
     assert [value for value in valid if not test(value)] == []
     assert [value for value in invalid if test(value)] == []

@@ -1,4 +1,5 @@
 """Pages of a connection over rows that come and go meanwhile."""
+
 from __future__ import annotations
 
 import random
@@ -9,8 +10,14 @@ import pytest
 from tests.support.graphql import codes_of, data_of, graphql_database
 
 ROWS = 60
-ORDERS = ["[]", "[{weight: ASC}]", "[{weight: DESC}]", "[{weight: DESC_NULLS_LAST}]", "[{weight: ASC_NULLS_FIRST}]",
-          "[{kind: {name: DESC}}, {weight: ASC}]"]
+ORDERS = [
+    "[]",
+    "[{weight: ASC}]",
+    "[{weight: DESC}]",
+    "[{weight: DESC_NULLS_LAST}]",
+    "[{weight: ASC_NULLS_FIRST}]",
+    "[{kind: {name: DESC}}, {weight: ASC}]",
+]
 
 
 @pytest.mark.parametrize("is_backward", [False, True])
@@ -27,9 +34,13 @@ def test_paging_during_writes_returns_each_lasting_row_once_and_in_order(order: 
                              CREATE TABLE item (
                                  id integer PRIMARY KEY, weight integer, kind_id integer REFERENCES kind);
                              CREATE INDEX item_weight ON item (weight)""") as db:
+
         def add(number: int) -> None:
-            db.sql("INSERT INTO item VALUES (?, ?, ?)", (number, choose.choice([None, 1, 2, 3]),
-                                                        choose.choice([None, 1, 2, 3])))
+            db.sql(
+                "INSERT INTO item VALUES (?, ?, ?)",
+                (number, choose.choice([None, 1, 2, 3]), choose.choice([None, 1, 2, 3])),
+            )
+
         for number in range(0, 2 * ROWS, 2):
             add(number)
         stable = {number for number in range(0, 2 * ROWS, 2) if number % 3}
@@ -72,8 +83,9 @@ def test_documents_are_paged_by_keys_of_any_type() -> None:
 
 def test_foreign_or_damaged_cursors_and_wrong_page_sizes_are_refused() -> None:
     with graphql_database() as db:
-        cursor = data_of(db, "{ flightConnection(first: 1) { edges { cursor } } }")[
-            "flightConnection"]["edges"][0]["cursor"]
+        cursor = data_of(db, "{ flightConnection(first: 1) { edges { cursor } } }")["flightConnection"]["edges"][0][
+            "cursor"
+        ]
         text = "query ($cursor: Cursor) { flightConnection(after: $cursor, orderBy: [{miles: ASC}]) { nodes { id } } }"
         assert codes_of(db, text, {"cursor": cursor}) == ["BAD_USER_INPUT"]
         for damaged in ("", "!", cursor[2:], "AAAA", "DgIFBw=="):

@@ -1,4 +1,5 @@
 """Enumerated types as enums, which also take what release 799e944 took."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -67,7 +68,7 @@ def db() -> Iterator[phantomdb.Database]:
 
 @pytest.mark.parametrize("example", EXAMPLES, ids=str)
 def test_examples_give_their_exact_json(db: phantomdb.Database, example: Example) -> None:
-    for _ in range(3):                                       # parsed, then lifted, then cached
+    for _ in range(3):  # parsed, then lifted, then cached
         example.check(db)
 
 
@@ -77,4 +78,5 @@ def test_the_types_follow_the_catalog(db: phantomdb.Database) -> None:
     assert "enum Priority {\n  none\n  low\n  medium\n  high\n}" in text
     assert "priority: Priority\n  earlier: [Priority]\n  state: String\n  kind: Task2\n" in text
     assert data_of(db, "mutation { insertTask(rows: {id: 4, priority: none}) { priority } }") == {
-        "insertTask": [{"priority": "none"}]}
+        "insertTask": [{"priority": "none"}]
+    }

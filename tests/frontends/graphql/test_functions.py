@@ -1,4 +1,5 @@
 """SQL functions as queries, mutations and computed fields."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -140,7 +141,7 @@ def db() -> Iterator[phantomdb.Database]:
 @pytest.mark.parametrize("executor", ["auto", "vector"])
 @pytest.mark.parametrize("example", EXAMPLES, ids=str)
 def test_examples_give_their_exact_json(shared: phantomdb.Database, example: Example, executor: str) -> None:
-    for _ in range(3):                                       # parsed, then lifted, then cached
+    for _ in range(3):  # parsed, then lifted, then cached
         with shared.transaction() as txn:
             txn.sql(f"SET LOCAL phantomdb.executor = {executor}")
             example.check(txn)
@@ -176,8 +177,10 @@ def test_a_function_field_follows_its_session_and_its_current_definition(db: pha
 
 @pytest.mark.parametrize(("order", "ids"), [("", [2, 3, 1]), ("orderBy: [{personId: ASC}]", [1, 3, 2])])
 def test_the_rows_of_a_function_are_paged(shared: phantomdb.Database, order: str, ids: list[int]) -> None:
-    text = (f"query ($c: Cursor) {{ popularConnection(first: 1, after: $c {order}) {{ totalCount nodes {{ id }} "
-            "pageInfo { endCursor } } }")
+    text = (
+        f"query ($c: Cursor) {{ popularConnection(first: 1, after: $c {order}) {{ totalCount nodes {{ id }} "
+        "pageInfo { endCursor } } }"
+    )
     cursor = None
     for wanted in ids:
         page = data_of(shared, text, {"c": cursor})["popularConnection"]
@@ -185,10 +188,16 @@ def test_the_rows_of_a_function_are_paged(shared: phantomdb.Database, order: str
         cursor = page["pageInfo"]["endCursor"]
 
 
-@pytest.mark.parametrize(("field", "value"), [
-    ("popular(limit: 1) { id }", [{"id": 1}]), ("popularByBlock(limit_: 1) { id }", [{"id": 1}]),
-    ("likesSpan { high }", {"high": 50}), ("personById(id: 1) { best { id } }", {"best": {"id": 1}}),
-    ("popularDeltas(limit: 1) { steps { row { id } } }", {"steps": [{"row": None}, {"row": {"id": 1}}]})])
+@pytest.mark.parametrize(
+    ("field", "value"),
+    [
+        ("popular(limit: 1) { id }", [{"id": 1}]),
+        ("popularByBlock(limit_: 1) { id }", [{"id": 1}]),
+        ("likesSpan { high }", {"high": 50}),
+        ("personById(id: 1) { best { id } }", {"best": {"id": 1}}),
+        ("popularDeltas(limit: 1) { steps { row { id } } }", {"steps": [{"row": None}, {"row": {"id": 1}}]}),
+    ],
+)
 def test_subscriptions_to_functions_follow_commits(db: phantomdb.Database, field: str, value: object) -> None:
     with db.frontend("graphql").begin(f"subscription {{ it: {field} }}") as live:
         assert live.next(60).data["it"] != value
@@ -205,6 +214,8 @@ def test_functions_that_exceed_the_page_limit_are_refused(db: phantomdb.Database
 
 def test_a_function_reads_documents_of_any_type(db: phantomdb.Database) -> None:
     db.collection("thing").insert_many([{"size": 1}, {"size": 2.5}])
-    db.sql("CREATE FUNCTION sizes() RETURNS SETOF float8 LANGUAGE sql STABLE "
-           "AS 'SELECT abs(size)::float8 FROM thing ORDER BY 1'")
+    db.sql(
+        "CREATE FUNCTION sizes() RETURNS SETOF float8 LANGUAGE sql STABLE "
+        "AS 'SELECT abs(size)::float8 FROM thing ORDER BY 1'"
+    )
     assert data_of(db, "{ sizes }") == {"sizes": [1.0, 2.5]}

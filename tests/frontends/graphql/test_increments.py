@@ -1,4 +1,5 @@
 """`inc` adds to the numbers of rows and documents."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -65,7 +66,8 @@ def test_inc_adds_to_numbers_of_documents_only(db: phantomdb.Database) -> None:
     pages.insert_many([{"_id": number, "hits": 1} for number in range(30)])
     pages.insert_one({"_id": 30})
     assert data_of(db, "mutation { updatePage(where: {_id: {gt: 28}}, inc: {hits: 2}) { hits } }") == {
-        "updatePage": [{"hits": "3"}, {"hits": "2"}]}
+        "updatePage": [{"hits": "3"}, {"hits": "2"}]
+    }
     pages.insert_one({"_id": 31, "hits": "many"})
     assert codes_of(db, "mutation { updatePage(where: {}, inc: {hits: 2}) { _id } }") == ["other_type"]
 

@@ -1,4 +1,5 @@
 """Types of GraphQL are made when a request names them, and are the same for who goes over all of them."""
+
 from __future__ import annotations
 
 import pathlib
@@ -28,15 +29,19 @@ def schema_of(database: Database) -> GraphQLSchema:
 
 def made(schema: GraphQLSchema) -> set[str]:
     """The collections whose types there are; a look that makes none."""
-    return {name for name, type_ in dict.items(schema.type_map)
-            if isinstance(type_, GraphQLObjectType) and name.removeprefix("List").isdecimal()}
+    return {
+        name
+        for name, type_ in dict.items(schema.type_map)
+        if isinstance(type_, GraphQLObjectType) and name.removeprefix("List").isdecimal()
+    }
 
 
 def test_a_request_makes_the_types_that_it_names(database: Database) -> None:
     assert database.graphql("{ list3 { size } }").data == {"list3": [{"size": "3 m"}]}
     assert made(schema_of(database)) == {"List3"}
-    found = database.graphql("query ($where: List5Where) { list5(where: $where) { _id } }",
-                             {"where": {"size": {"eq": "5 m"}}})
+    found = database.graphql(
+        "query ($where: List5Where) { list5(where: $where) { _id } }", {"where": {"size": {"eq": "5 m"}}}
+    )
     assert found.data == {"list5": [{"_id": "1"}]}
     assert made(schema_of(database)) == {"List3", "List5"}
 
@@ -47,7 +52,7 @@ def test_a_new_field_makes_the_types_of_its_collection_alone(database: Database)
     before, entities = schema_of(database), database.frontend("graphql").schema.entities
     assert len(made(before)) == COUNT
     database.collection("list3").insert_one({"_id": 2, "remark": "new"})
-    found = database.graphql("{ list3(where: {remark: {eq: \"new\"}}) { remark } }")
+    found = database.graphql('{ list3(where: {remark: {eq: "new"}}) { remark } }')
     assert found.data == {"list3": [{"remark": "new"}]}
     assert schema_of(database) is not before and made(schema_of(database)) == {"List3"}
     after = database.frontend("graphql").schema.entities
@@ -61,9 +66,10 @@ def test_introspection_makes_all_types(database: Database) -> None:
     database.graphql("{ flight { airline { name } } }")
     assert schema_of(database) is schema and validate_schema(schema.whole) == []
     assert len(made(schema.whole)) == COUNT and "type Airline implements Node {" in print_schema(schema)
-    found = database.graphql("{ __schema { types { name } } __type(name: \"List7\") { fields { name } } }").data
+    found = database.graphql('{ __schema { types { name } } __type(name: "List7") { fields { name } } }').data
     assert {f"List{number}" for number in range(COUNT)} | {"Flight", "IntWhere"} <= {
-        type_["name"] for type_ in found["__schema"]["types"]}
+        type_["name"] for type_ in found["__schema"]["types"]
+    }
     assert {"name": "size"} in found["__type"]["fields"]
 
 
@@ -82,6 +88,7 @@ def test_a_misspelled_name_gets_a_hint(database: Database) -> None:
 
 def test_node_resolves_an_id_to_the_type_of_its_table(database: Database) -> None:
     [row] = database.graphql("{ list3 { _nodeId } }").data["list3"]
-    found = database.graphql("query ($id: ID!) { node(id: $id) { ... on List3 { size } ... on List4 { size } } }",
-                             {"id": row["_nodeId"]})
+    found = database.graphql(
+        "query ($id: ID!) { node(id: $id) { ... on List3 { size } ... on List4 { size } } }", {"id": row["_nodeId"]}
+    )
     assert found.data == {"node": {"size": "3 m"}}

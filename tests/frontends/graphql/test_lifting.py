@@ -1,5 +1,6 @@
 """Documents with their values in the text: those that differ in their values alone share a plan, and answer as if each
 had its own, errors with their words and places among them."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -27,8 +28,9 @@ INSERT INTO task SELECT n, CASE n % 3 WHEN 0 THEN 'open' ELSE 'done "' || n || '
 @pytest.fixture
 def db() -> Iterator[phantomdb.Database]:
     with graphql_database(FLIGHTS + MORE) as found:
-        found.collection("part").insert_many([
-            {"_id": n, "price": "dear" if n == 7 else n * 10, "kind": {"name": f"k{n}"}} for n in range(30)])
+        found.collection("part").insert_many(
+            [{"_id": n, "price": "dear" if n == 7 else n * 10, "kind": {"name": f"k{n}"}} for n in range(30)]
+        )
         yield found
 
 
@@ -112,15 +114,19 @@ def test_lifting_literals_changes_no_response(db: phantomdb.Database, monkeypatc
 def test_texts_that_differ_in_literals_share_a_plan(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
     compiled: list[str] = []
     compile_root = Compiler.root
-    monkeypatch.setattr(Compiler, "root", lambda self, name, *rest: compiled.append(name) or compile_root(
-        self, name, *rest))
-    for text in ("{ taskById(id: %d) { id } }", '{ flight(where: {number: {like: "%%%d"}, id: {in: [1, %d]}}) { id } }',
-                 "mutation { updateTask(where: {id: {eq: %d}}, set: {share: %d}) { id } }",
-                 "mutation { insertTask(rows: [{id: 5%d, share: %d}]) { id } }"):
+    monkeypatch.setattr(
+        Compiler, "root", lambda self, name, *rest: compiled.append(name) or compile_root(self, name, *rest)
+    )
+    for text in (
+        "{ taskById(id: %d) { id } }",
+        '{ flight(where: {number: {like: "%%%d"}, id: {in: [1, %d]}}) { id } }',
+        "mutation { updateTask(where: {id: {eq: %d}}, set: {share: %d}) { id } }",
+        "mutation { insertTask(rows: [{id: 5%d, share: %d}]) { id } }",
+    ):
         compiled.clear()
         for number in range(10, 30):
             data_of(db, text % ((number,) * text.count("%d")))
-        assert len(compiled) == 2, text                      # the first one is taken as it is
+        assert len(compiled) == 2, text  # the first one is taken as it is
 
 
 def test_token_size_and_cost_limits_apply_to_lifted_texts(db: phantomdb.Database) -> None:
@@ -128,14 +134,21 @@ def test_token_size_and_cost_limits_apply_to_lifted_texts(db: phantomdb.Database
 
     def codes(limits: Limits, texts: list[str]) -> list[str | None]:
         graphql.limits = limits
-        return [result.errors[0]["extensions"]["code"] if (result := graphql.execute(text)).errors else None
-                for text in texts]
+        return [
+            result.errors[0]["extensions"]["code"] if (result := graphql.execute(text)).errors else None
+            for text in texts
+        ]
 
     lists = [f"{{ task(where: {{id: {{in: {list(range(n))}}}}}) {{ id }} }}" for n in (2, 3, 4, 50, 5)]
     assert codes(Limits(tokens=30), lists) == [None, None, None, "GRAPHQL_PARSE_FAILED", None]
     assert codes(Limits(text_bytes=80), lists) == [None, None, None, "document_too_large", None]
     assert codes(Limits(cost=100), [f"{{ task(limit: {n}) {{ id }} }}" for n in (5, 6, 7, 200, 8)]) == [
-        None, None, None, "query_too_costly", None]
+        None,
+        None,
+        None,
+        "query_too_costly",
+        None,
+    ]
 
 
 def test_a_partial_index_is_used_for_its_own_value(db: phantomdb.Database) -> None:
@@ -150,14 +163,18 @@ def test_texts_that_differ_only_in_values_have_one_shape() -> None:
         lifted = graphql_text.lift(text, str.upper)
         return lifted and lifted[:2]
 
-    assert shape('{ a(b: 1, c: "ä") { d } } # 5') == shape("{a(b:1 c:\"ä\"){d}}") == (
-        '{\na\n(\nb\n:\n0\nc\n:\n""\n)\n{\nd\n}\n}\n', ["1", "ä"])
+    assert (
+        shape('{ a(b: 1, c: "ä") { d } } # 5')
+        == shape('{a(b:1 c:"ä"){d}}')
+        == ('{\na\n(\nb\n:\n0\nc\n:\n""\n)\n{\nd\n}\n}\n', ["1", "ä"])
+    )
     assert shape('{ a(b: [1, -2.5e+3], c: ["x"], d: [], e: [1 "x"], f: "\\n") }') == (
         '{\na\n(\nb\n:\n[0.0]\nc\n:\n[""]\nd\n:\n[\n]\ne\n:\n[\n0\n""\n]\nf\n:\n""\n)\n}\n',
-        [["1", "-2.5e+3"], ["x"], "1", "x", '"\\N"'])
+        [["1", "-2.5e+3"], ["x"], "1", "x", '"\\N"'],
+    )
     for text in ('"', '"""a""', '"a\n"', "01", "1.", "1e", "1a", "-", "..", "%", "'a'"):
         assert shape(text) is None, text
     text = '{ ü: a(b: [1, 2] c: """ü""") }'
-    assert graphql_text.lift(text, str) is None              # names have no such letters
+    assert graphql_text.lift(text, str) is None  # names have no such letters
     text = '{ a(b: "ü", c: [1, 2] d: """ä""") { e } }'
     assert [text[start] for start in graphql_text.starts(text)] == list('{a(b:"c:[d:"){e}}')

@@ -1,4 +1,5 @@
 """Mutations of the GraphQL frontend, each in a transaction of its own that is rolled back."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -157,11 +158,14 @@ def test_a_table_without_a_key_has_no_upsert(db: phantomdb.Database) -> None:
     with db.transaction() as txn:
         txn.sql("CREATE TABLE log (line text)")
         assert data_of(txn, 'mutation { insertLog(rows: [{line: "b"}, {line: "a"}, {line: "b"}]) { line } }') == {
-            "insertLog": [{"line": "b"}, {"line": "a"}, {"line": "b"}]}
+            "insertLog": [{"line": "b"}, {"line": "a"}, {"line": "b"}]
+        }
         assert data_of(txn, 'mutation { updateLog(where: {line: {eq: "b"}}, set: {line: "c"}) { line } }') == {
-            "updateLog": [{"line": "c"}, {"line": "c"}]}
+            "updateLog": [{"line": "c"}, {"line": "c"}]
+        }
         assert data_of(txn, 'mutation { deleteLog(where: {line: {eq: "a"}}) { line } }') == {
-            "deleteLog": [{"line": "a"}]}
+            "deleteLog": [{"line": "a"}]
+        }
         assert data_of(txn, "{ log { line } }") == {"log": [{"line": "c"}, {"line": "c"}]}
         assert codes_of(txn, "mutation { upsertLog(rows: []) { line } }") == ["GRAPHQL_VALIDATION_FAILED"]
         txn.rollback()
@@ -173,11 +177,12 @@ def test_a_one_to_one_relation_is_updated_and_deleted() -> None:
                                  id int PRIMARY KEY, person_id int UNIQUE REFERENCES person, color text);
                              INSERT INTO person VALUES (1, 'Ada'), (2, 'Bob');
                              INSERT INTO badge VALUES (5, 2, 'red')""") as db:
+
         def after(todo: str, person: int = 1) -> Any:
             text = f"mutation {{ updatePersonById(id: {person}, set: {{badge: {todo}}}) {{ badge {{ id color }} }} }}"
             return data_of(db, text)["updatePersonById"]["badge"]
 
-        assert after('{update: {color: "blue"}}') is None and after("{delete: true}") is None        # there is none
+        assert after('{update: {color: "blue"}}') is None and after("{delete: true}") is None  # there is none
         assert after("{insert: {id: 6}}") == {"id": 6, "color": None}
         assert after('{update: {color: "blue"}}') == {"id": 6, "color": "blue"}
         assert after("{delete: false}") == {"id": 6, "color": "blue"} and after("{delete: true}") is None
@@ -199,10 +204,12 @@ def test_a_resolver_error_rolls_a_mutation_back_only_if_it_nulls_the_data() -> N
         def part(price: int) -> int | None:
             return 100 // price
 
-        for text in ("{ insertItem(rows: {id: 2, price: 0}) { id share } }",
-                     "{ updateItemById(id: 1, set: {price: 0}) { id share } }",
-                     "{ insertItem(rows: {id: 2, price: 1}) { id } updateItemById(id: 1, set: {price: 0}) { share } }",
-                     "{ deleteItemById(id: 1) { id } upsertItem(rows: {id: 3, price: 0}) { share } }"):
+        for text in (
+            "{ insertItem(rows: {id: 2, price: 0}) { id share } }",
+            "{ updateItemById(id: 1, set: {price: 0}) { id share } }",
+            "{ insertItem(rows: {id: 2, price: 1}) { id } updateItemById(id: 1, set: {price: 0}) { share } }",
+            "{ deleteItemById(id: 1) { id } upsertItem(rows: {id: 3, price: 0}) { share } }",
+        ):
             response = db.graphql("mutation " + text)
             assert response.data is None and response.errors[0]["extensions"]["code"] == "internal"
             assert db.sql("SELECT * FROM item").fetchall() == [(1, 5)]
@@ -238,14 +245,28 @@ WIDENED: list[tuple[str, dict[str, Any]]] = [
     # rows of relations
     ("mutation ($id: BigInt) { updateFlightById(id: 1, set: {booking: {delete: {id: {eq: $id}}}}) { id } }", {}),
     ("mutation ($id: BigIntWhere) { updateFlightById(id: 1, set: {booking: {delete: {id: $id}}}) { id } }", {}),
-    (("mutation ($id: BigInt) { updateFlightById(id: 1, set: {booking: {update: [{where: {id: {eq: $id}}, set: {"
-     'passenger: "x"}}]}}) { id } }'), {}),
-    ("mutation ($set: FlightSet!) { updateFlightById(id: 1, set: $set) { id } }", {"set": {"booking": {
-        "delete": {"id": {}}}}}),
-    ("mutation ($set: FlightSet!) { updateFlightById(id: 1, set: $set) { id } }", {"set": {"booking": {
-        "update": [{"where": {"id": {}}, "set": {"passenger": "x"}}]}}}),
-    (("mutation ($code: String) { updateFlightById(id: 1, set: {airlineByAirlineCode: {connect: {code: {eq: $code}}}}) "
-      "{ id } }"), {}),
+    (
+        (
+            "mutation ($id: BigInt) { updateFlightById(id: 1, set: {booking: {update: [{where: {id: {eq: $id}}, set: {"
+            'passenger: "x"}}]}}) { id } }'
+        ),
+        {},
+    ),
+    (
+        "mutation ($set: FlightSet!) { updateFlightById(id: 1, set: $set) { id } }",
+        {"set": {"booking": {"delete": {"id": {}}}}},
+    ),
+    (
+        "mutation ($set: FlightSet!) { updateFlightById(id: 1, set: $set) { id } }",
+        {"set": {"booking": {"update": [{"where": {"id": {}}, "set": {"passenger": "x"}}]}}},
+    ),
+    (
+        (
+            "mutation ($code: String) { updateFlightById(id: 1, set: {airlineByAirlineCode: {connect: {code: {eq: $code}}}}) "
+            "{ id } }"
+        ),
+        {},
+    ),
 ]
 
 
@@ -258,22 +279,33 @@ def test_an_omitted_filter_value_is_refused(db: phantomdb.Database, text: str, v
 
 
 def test_a_variable_may_be_left_out_on_purpose(db: phantomdb.Database) -> None:
-    text = ("mutation ($id: Int = 1, $miles: Int, $more: Boolean!, $where: FlightWhere!) {"
-            " updateFlight(where: {id: {eq: $id}}, set: {miles: $miles, price: 1}) { id miles }"
-            " none: updateFlight(where: {miles: {eq: $miles}}, set: {price: 1}) @include(if: $more) { id }"
-            " all: updateFlight(where: $where, set: {price: 2}) { id }"
-            " booked: updateFlight(where: {booking: {}}, set: {price: 3}) { id }"
-            " nobody: deleteFlight(where: {or: []}) { id } }")
+    text = (
+        "mutation ($id: Int = 1, $miles: Int, $more: Boolean!, $where: FlightWhere!) {"
+        " updateFlight(where: {id: {eq: $id}}, set: {miles: $miles, price: 1}) { id miles }"
+        " none: updateFlight(where: {miles: {eq: $miles}}, set: {price: 1}) @include(if: $more) { id }"
+        " all: updateFlight(where: $where, set: {price: 2}) { id }"
+        " booked: updateFlight(where: {booking: {}}, set: {price: 3}) { id }"
+        " nobody: deleteFlight(where: {or: []}) { id } }"
+    )
     with db.transaction() as txn:
         assert data_of(txn, text, {"more": False, "where": {}}) == {
-            "updateFlight": [{"id": 1, "miles": 2475}], "all": [{"id": n} for n in (1, 2, 3, 4)],
-            "booked": [{"id": 1}, {"id": 3}], "nobody": []}
+            "updateFlight": [{"id": 1, "miles": 2475}],
+            "all": [{"id": n} for n in (1, 2, 3, 4)],
+            "booked": [{"id": 1}, {"id": 3}],
+            "nobody": [],
+        }
         txn.rollback()
 
 
-@pytest.mark.parametrize("field", [
-    "deleteMemberGroup(where: {id: $test})", "deleteMemberGroup(where: {not: {not: {id: $test}}})",
-    "updateMemberGroup(where: {id: $test}, set: {rank: 2})", "deleteMember(where: {memberGroup: {id: $test}})"])
+@pytest.mark.parametrize(
+    "field",
+    [
+        "deleteMemberGroup(where: {id: $test})",
+        "deleteMemberGroup(where: {not: {not: {id: $test}}})",
+        "updateMemberGroup(where: {id: $test}, set: {rank: 2})",
+        "deleteMember(where: {memberGroup: {id: $test}})",
+    ],
+)
 def test_a_missing_variable_is_refused_in_a_numbered_where_type(field: str) -> None:
     """MemberGroupWhere is the `having` of member, so the `where` of member_group is MemberGroupWhere2."""
     with phantomdb.open(":memory:") as database:

@@ -1,4 +1,5 @@
 """Names in GraphQL: each thing has its own, whatever others are called, and keeps it when others come."""
+
 from __future__ import annotations
 
 import random
@@ -12,10 +13,24 @@ from phantomdb.frontends.graphql.schema.names import field_name, spelled, type_n
 from tests.support.graphql import data_of, graphql_database
 
 
-@pytest.mark.parametrize(("name", "expected"), [
-    ("order_items", "orderItems"), ("unit price", "unitPrice"), ("_id", "_id"), ("__x", "_x"), ("2nd", "_2nd"),
-    ("Größe cm", "GroECm"), ("été", "ete"), ("ціна", "tsina"), ("Ціна", "Tsina"), ("вага нетто", "vagaNetto"),
-    ("商品名", "shangPinMing"), ("ціна usd", "usd"), ("%", "_")])
+@pytest.mark.parametrize(
+    ("name", "expected"),
+    [
+        ("order_items", "orderItems"),
+        ("unit price", "unitPrice"),
+        ("_id", "_id"),
+        ("__x", "_x"),
+        ("2nd", "_2nd"),
+        ("Größe cm", "GroECm"),
+        ("été", "ete"),
+        ("ціна", "tsina"),
+        ("Ціна", "Tsina"),
+        ("вага нетто", "vagaNetto"),
+        ("商品名", "shangPinMing"),
+        ("ціна usd", "usd"),
+        ("%", "_"),
+    ],
+)
 def test_sql_names_become_camel_case(name: str, expected: str) -> None:
     assert field_name(name) == expected
 
@@ -24,9 +39,16 @@ def test_foreign_letters_are_transliterated() -> None:
     assert (spelled("ціна usd"), spelled("a_b"), type_name("ціна"), type_name("%")) == ("tsinaUsd", "aB", "Tsina", "T")
 
 
-@pytest.mark.parametrize(("older", "newer", "expected"), [
-    ("member", "member_groups", "memberGroups2"), ("member_groups", "member", "member"),
-    ("line_items", "lineItems", "lineItems2"), ("item", "item_by_id", "itemById2"), ("a", "a_delta", "aDelta")])
+@pytest.mark.parametrize(
+    ("older", "newer", "expected"),
+    [
+        ("member", "member_groups", "memberGroups2"),
+        ("member_groups", "member", "member"),
+        ("line_items", "lineItems", "lineItems2"),
+        ("item", "item_by_id", "itemById2"),
+        ("a", "a_delta", "aDelta"),
+    ],
+)
 def test_a_new_table_with_a_clashing_name_renames_nothing_older(older: str, newer: str, expected: str) -> None:
     with graphql_database("") as db:
         db.sql(f'CREATE TABLE "{older}" (id integer PRIMARY KEY); INSERT INTO "{older}" VALUES (1)')
@@ -51,15 +73,65 @@ def test_python_resolvers_win_name_clashes_with_tables_and_columns() -> None:
 
         db.sql("CREATE TABLE greeting (id integer PRIMARY KEY)")
         assert data_of(db, "{ greeting greeting2 { id } item { price } }") == {
-            "greeting": "hello", "greeting2": [], "item": [{"price": "5 coins"}]}
+            "greeting": "hello",
+            "greeting2": [],
+            "item": [{"price": "5 coins"}],
+        }
 
 
 # Such as meet when names of fields and types are made of them.
-WORDS = ["a", "a_b", "aB", "a b", "a_groups", "a_group", "a_delta", "a_deltas", "a_by_id", "a_connection", "a_where",
-         "a_set", "a_group_where", "a_edge", "a2", "a_2", "aB2", "node", "node_", "query", "int", "int_list", "string",
-         "date", "change", "_changes", "__a", "and", "or", "not", "_node_id", "_doc", "_id", "x_id", "set", "count",
-         "товар", "товари", "ціна a", "вага a", "商品", "%", "&", "2", "_2", "Ä", "page_info", "a_aggregate",
-         "update a", "key"]
+WORDS = [
+    "a",
+    "a_b",
+    "aB",
+    "a b",
+    "a_groups",
+    "a_group",
+    "a_delta",
+    "a_deltas",
+    "a_by_id",
+    "a_connection",
+    "a_where",
+    "a_set",
+    "a_group_where",
+    "a_edge",
+    "a2",
+    "a_2",
+    "aB2",
+    "node",
+    "node_",
+    "query",
+    "int",
+    "int_list",
+    "string",
+    "date",
+    "change",
+    "_changes",
+    "__a",
+    "and",
+    "or",
+    "not",
+    "_node_id",
+    "_doc",
+    "_id",
+    "x_id",
+    "set",
+    "count",
+    "товар",
+    "товари",
+    "ціна a",
+    "вага a",
+    "商品",
+    "%",
+    "&",
+    "2",
+    "_2",
+    "Ä",
+    "page_info",
+    "a_aggregate",
+    "update a",
+    "key",
+]
 
 
 def meanings(db: phantomdb.Database) -> dict[str, Any]:
@@ -95,14 +167,16 @@ def test_random_names_stay_distinct_and_stable(seed: int) -> None:
                     db.sql(f'ALTER TABLE "{tables[-1]}" ADD COLUMN "{columns[0]} {len(before)}" integer UNIQUE')
                 case _:
                     refers = f'REFERENCES "{choose.choice(tables)}"' if tables else ""
-                    db.sql(f'CREATE TABLE "{table}" (id integer PRIMARY KEY, "{columns[0]}" integer {refers}, '
-                           f'"{columns[1]}" integer UNIQUE, "{columns[2]}" integer, UNIQUE ("{columns[0]}", id))')
+                    db.sql(
+                        f'CREATE TABLE "{table}" (id integer PRIMARY KEY, "{columns[0]}" integer {refers}, '
+                        f'"{columns[1]}" integer UNIQUE, "{columns[2]}" integer, UNIQUE ("{columns[0]}", id))'
+                    )
                     tables.append(table)
             now = meanings(db)
             assert before.items() <= now.items()
             before = now
         for entity in db.frontend("graphql").schema.entities.values():
-            if entity.relation.name in tables:               # each value comes from its own column
+            if entity.relation.name in tables:  # each value comes from its own column
                 names = [column.name for column in entity.table.columns]
                 values = [None if number == 1 else number for number in range(len(names))]
                 db.collection(entity.relation.name).insert_one(dict(zip(names, values, strict=True)))

@@ -1,4 +1,5 @@
 """Relay's nodes: every row with a primary key is found by its id, whatever the key is, and nothing else is."""
+
 from __future__ import annotations
 
 import datetime
@@ -21,7 +22,8 @@ def check(db: phantomdb.Database, field: str, type_name: str, values: str) -> No
         text = NODE % (type_name, values)
         assert data_of(db, text, {"id": row["_nodeId"]}) == {"node": row}
         assert data_of(db, f'{{ node(id: "{row["_nodeId"]}") {{ ... on Node {{ _nodeId }} }} }}') == {
-            "node": {"_nodeId": row["_nodeId"]}}
+            "node": {"_nodeId": row["_nodeId"]}
+        }
 
 
 def test_rows_are_found_by_their_id() -> None:
@@ -49,9 +51,20 @@ def test_a_wrong_id_is_refused_or_finds_nothing() -> None:
     with graphql_database() as db:
         db.sql("CREATE VIEW few AS SELECT * FROM flight; CREATE TABLE log (line text); INSERT INTO log VALUES ('a')")
         known: str = data_of(db, "{ flightById(id: 1) { _nodeId } }")["flightById"]["_nodeId"]
-        others = [pack(*packed) for packed in (                # type: ignore[arg-type]
-            ("Flight", ["x"]), ("Flight", []), ("Flight", [None]), ("Flight", [1, 2]), ("Flight", [{"a": 1}]),
-            ("Few", [1]), ("Log", [1]), ("Nothing", [1]), (5, [1]))]
+        others = [
+            pack(*packed)
+            for packed in (  # type: ignore[arg-type]
+                ("Flight", ["x"]),
+                ("Flight", []),
+                ("Flight", [None]),
+                ("Flight", [1, 2]),
+                ("Flight", [{"a": 1}]),
+                ("Few", [1]),
+                ("Log", [1]),
+                ("Nothing", [1]),
+                (5, [1]),
+            )
+        ]
         for wrong in ("", "x", "é", known[:-4], known.lower(), *others):
             assert codes_of(db, "query ($id: ID!) { node(id: $id) { _nodeId } }", {"id": wrong}) != [], wrong
             assert codes_of(db, f'{{ node(id: "{wrong}") {{ _nodeId }} }}') != [], wrong
@@ -65,7 +78,8 @@ def test_a_table_called_node_gets_another_name() -> None:
     with graphql_database("""CREATE TABLE node (id int PRIMARY KEY, node_id int REFERENCES node);
                              INSERT INTO node VALUES (1, 1)""") as db:
         assert data_of(db, "{ node_ { id nodeId node { id } } }") == {
-            "node_": [{"id": 1, "nodeId": 1, "node": {"id": 1}}]}
+            "node_": [{"id": 1, "nodeId": 1, "node": {"id": 1}}]
+        }
 
 
 def test_a_subscription_to_a_node_delivers_its_updates() -> None:

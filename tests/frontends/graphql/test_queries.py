@@ -1,4 +1,5 @@
 """Queries of the GraphQL frontend: an operation and the exact JSON it gives, by either executor."""
+
 from __future__ import annotations
 
 import time
@@ -173,7 +174,9 @@ def test_the_schema_equals_the_stored_file() -> None:
 
 def test_a_table_prints_as_its_type(db: phantomdb.Database) -> None:
     schema = db.frontend("graphql").schema.graphql
-    assert print_type(schema.type_map["Flight"]) == """\
+    assert (
+        print_type(schema.type_map["Flight"])
+        == """\
 type Flight implements Node {
   \"\"\"For Query.node.\"\"\"
   _nodeId: ID!
@@ -194,6 +197,7 @@ orderBy: [BookingOrder!]): BookingConnection!
   bookingGroups(where: BookingWhere, having: BookingGroupWhere, orderBy: [BookingGroupOrder!], limit: Int, \
 offset: Int): [BookingGroup!]!
 }"""
+    )
 
 
 VALUES = """
@@ -242,7 +246,7 @@ def test_each_type_of_value_has_its_json(executor: str) -> None:
 def test_as_of_reads_an_earlier_moment() -> None:
     with graphql_database() as db:
         before = moment_of(db.timestamp).isoformat()
-        time.sleep(0.005)                                    # the whole millisecond counts
+        time.sleep(0.005)  # the whole millisecond counts
         db.sql("UPDATE airline SET name = 'Untied' WHERE code = 'UA'")
         text = 'query ($at: DateTime) { airlineByCode(code: "UA", asOf: $at) { name flightAggregate { count } } }'
         for at, name in ((before, "United"), (None, "Untied")):
@@ -257,6 +261,7 @@ NESTED = """query @explain { one: parent(limit: 10) { id kind { name } child { i
 def test_reads_do_not_grow_with_the_rows_around(has_index: bool) -> None:
     """One plan for each root field, whatever is selected below it; and it reads no row twice: eight times as many
     parents cost the rows that belong to them, and without an index nothing at all."""
+
     def reads(node: dict[str, Any], name: str) -> int:
         own = node["rows"] if node["node"].endswith(f"Scan on {name}") else 0
         return own + sum(reads(part, name) for part in node["inputs"])

@@ -1,4 +1,5 @@
 """Rows chosen and ordered by what their relations have, taken together."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -26,28 +27,34 @@ def db() -> Iterator[phantomdb.Database]:
         yield found
 
 
-@pytest.mark.parametrize(("order", "names"), [
-    ("{ordersAggregate: {count: DESC}}", "Cleo Bob Ada Dan"),
-    ("{ordersAggregate: {count: ASC}}", "Dan Ada Bob Cleo"),                 # none is nothing less than one
-    ("{ordersAggregate: {sum: {total: DESC_NULLS_LAST}}}", "Ada Bob Cleo Dan"),
-    ("{ordersAggregate: {countDistinct: {total: DESC}}}, {name: ASC}", "Cleo Ada Bob Dan"),
-    ("{ordersAggregate: {max: {total: ASC_NULLS_FIRST}}}", "Dan Cleo Bob Ada"),
-    ("{region: {customerAggregate: {count: ASC}}}, {ordersAggregate: {count: DESC}}", "Cleo Bob Ada Dan"),
-])
+@pytest.mark.parametrize(
+    ("order", "names"),
+    [
+        ("{ordersAggregate: {count: DESC}}", "Cleo Bob Ada Dan"),
+        ("{ordersAggregate: {count: ASC}}", "Dan Ada Bob Cleo"),  # none is nothing less than one
+        ("{ordersAggregate: {sum: {total: DESC_NULLS_LAST}}}", "Ada Bob Cleo Dan"),
+        ("{ordersAggregate: {countDistinct: {total: DESC}}}, {name: ASC}", "Cleo Ada Bob Dan"),
+        ("{ordersAggregate: {max: {total: ASC_NULLS_FIRST}}}", "Dan Cleo Bob Ada"),
+        ("{region: {customerAggregate: {count: ASC}}}, {ordersAggregate: {count: DESC}}", "Cleo Bob Ada Dan"),
+    ],
+)
 def test_rows_are_ordered_by_aggregates_of_relations(db: phantomdb.Database, order: str, names: str) -> None:
     found = data_of(db, f"{{ customer(orderBy: [{order}]) {{ name }} }}")["customer"]
     assert [one["name"] for one in found] == names.split()
 
 
-@pytest.mark.parametrize(("where", "names"), [
-    ("{ordersAggregate: {count: {gt: 2}}}", "Cleo"),
-    ("{ordersAggregate: {count: {eq: 0}}}", "Dan"),
-    ("{ordersAggregate: {count: {gt: 1}, sum: {total: {gt: 10}}}}", "Bob"),
-    ("{ordersAggregate: {where: {paid: {eq: true}}, count: {eq: 0}}}", "Ada Dan"),
-    ("{or: [{ordersAggregate: {max: {total: {gte: 100}}}}, {name: {eq: \"Dan\"}}]}", "Ada Dan"),
-    ("{region: {customerAggregate: {min: {name: {eq: \"Cleo\"}}}}}", "Cleo Dan"),
-    ("{not: {ordersAggregate: {countDistinct: {total: {eq: 1}}}}}", "Cleo Dan"),
-])
+@pytest.mark.parametrize(
+    ("where", "names"),
+    [
+        ("{ordersAggregate: {count: {gt: 2}}}", "Cleo"),
+        ("{ordersAggregate: {count: {eq: 0}}}", "Dan"),
+        ("{ordersAggregate: {count: {gt: 1}, sum: {total: {gt: 10}}}}", "Bob"),
+        ("{ordersAggregate: {where: {paid: {eq: true}}, count: {eq: 0}}}", "Ada Dan"),
+        ('{or: [{ordersAggregate: {max: {total: {gte: 100}}}}, {name: {eq: "Dan"}}]}', "Ada Dan"),
+        ('{region: {customerAggregate: {min: {name: {eq: "Cleo"}}}}}', "Cleo Dan"),
+        ("{not: {ordersAggregate: {countDistinct: {total: {eq: 1}}}}}", "Cleo Dan"),
+    ],
+)
 def test_rows_are_filtered_by_aggregates_of_relations(db: phantomdb.Database, where: str, names: str) -> None:
     found = data_of(db, f"{{ customer(where: {where}, orderBy: [{{id: ASC}}]) {{ name }} }}")["customer"]
     assert [one["name"] for one in found] == names.split()
@@ -57,8 +64,14 @@ def test_aggregate_conditions_take_variables(db: phantomdb.Database) -> None:
     text = """query ($where: CustomerWhere, $order: [CustomerOrder!]) {
         customer(where: $where, orderBy: $order) { name } }"""
     for least, names in ((1, ["Cleo", "Bob", "Ada"]), (2, ["Cleo", "Bob"])):
-        found = data_of(db, text, {"where": {"ordersAggregate": {"count": {"gte": least}}},
-                                   "order": [{"ordersAggregate": {"count": "DESC"}}]})
+        found = data_of(
+            db,
+            text,
+            {
+                "where": {"ordersAggregate": {"count": {"gte": least}}},
+                "order": [{"ordersAggregate": {"count": "DESC"}}],
+            },
+        )
         assert [one["name"] for one in found["customer"]] == names
 
 
@@ -70,11 +83,12 @@ def test_pages_follow_an_order_by_aggregates(db: phantomdb.Database) -> None:
         page = data_of(db, text, {"after": after})["customerConnection"]
         found += [one["name"] for one in page["nodes"]]
         after, has_more = page["pageInfo"]["endCursor"], page["pageInfo"]["hasNextPage"]
-    assert found == ["Dan", "Ada", "Bob", "Cleo"]                            # nothing comes first, as in SQL
+    assert found == ["Dan", "Ada", "Bob", "Cleo"]  # nothing comes first, as in SQL
     for own, other in (("sum: {total: DESC}", "avg: {total: DESC}"), ("count: DESC", "countDistinct: {total: DESC}")):
         first = data_of(db, text.replace("sum: {total: DESC}", own), {"after": None})["customerConnection"]
         assert codes_of(db, text.replace("sum: {total: DESC}", other), {"after": first["pageInfo"]["endCursor"]}) == [
-            "BAD_USER_INPUT"]
+            "BAD_USER_INPUT"
+        ]
 
 
 def test_nested_lists_are_ordered_by_aggregates_too(db: phantomdb.Database) -> None:
@@ -82,12 +96,21 @@ def test_nested_lists_are_ordered_by_aggregates_too(db: phantomdb.Database) -> N
     assert found == {"region": [{"customer": [{"name": "Bob"}]}, {"customer": [{"name": "Cleo"}]}]}
 
 
-@pytest.mark.parametrize("where", [
-    "{}", "{count: {}}", "{where: {id: {eq: 1}}}", "{sum: {}}", "{sum: {total: {}}}",
-    "{where: {id: {}}, count: {gt: 1}}"])
+@pytest.mark.parametrize(
+    "where",
+    [
+        "{}",
+        "{count: {}}",
+        "{where: {id: {eq: 1}}}",
+        "{sum: {}}",
+        "{sum: {total: {}}}",
+        "{where: {id: {}}, count: {gt: 1}}",
+    ],
+)
 def test_an_empty_aggregate_condition_does_not_allow_a_mutation(db: phantomdb.Database, where: str) -> None:
     assert codes_of(db, f"mutation {{ deleteCustomer(where: {{ordersAggregate: {where}}}) {{ id }} }}") == [
-        "BAD_USER_INPUT"]
+        "BAD_USER_INPUT"
+    ]
 
 
 def test_columns_and_tables_named_like_aggregate_fields_stay_usable() -> None:

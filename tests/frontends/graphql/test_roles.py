@@ -1,4 +1,5 @@
 """Each role has its own schema, and GraphQL obeys grants and policies."""
+
 from __future__ import annotations
 
 import random
@@ -145,15 +146,28 @@ mutation { upsertDraft(rows: {_id: 2, _doc: {owner: "a"}}) { _id } }
 """)
 
 NOT_IN_THE_SCHEMA = [
-    "{ payroll { id } }", "{ paid { id } }", "{ message { id } }", "{ person { secret } }",
-    "{ person { payroll { id } } }", '{ person(where: {secret: {eq: "x"}}) { id } }',
-    "{ person(orderBy: [{secret: ASC}]) { id } }", '{ personBySecret(secret: "x") { id } }',
-    "{ personAggregate { max { secret } } }", "{ personGroups { key { secret } } }", "{ vote { _nodeId } }",
-    "{ voteConnection { totalCount } }", "{ draft { owner } }", '{ note(asOf: "2020-01-01T00:00:00Z") { id } }',
-    "mutation { wipe }", "mutation { deleteRemark(where: {}) { id } }",
+    "{ payroll { id } }",
+    "{ paid { id } }",
+    "{ message { id } }",
+    "{ person { secret } }",
+    "{ person { payroll { id } } }",
+    '{ person(where: {secret: {eq: "x"}}) { id } }',
+    "{ person(orderBy: [{secret: ASC}]) { id } }",
+    '{ personBySecret(secret: "x") { id } }',
+    "{ personAggregate { max { secret } } }",
+    "{ personGroups { key { secret } } }",
+    "{ vote { _nodeId } }",
+    "{ voteConnection { totalCount } }",
+    "{ draft { owner } }",
+    '{ note(asOf: "2020-01-01T00:00:00Z") { id } }',
+    "mutation { wipe }",
+    "mutation { deleteRemark(where: {}) { id } }",
     "mutation { insertNote(rows: {rating: 1}) { id } }",
-    'mutation { updateNote(where: {}, set: {ownerId: "b"}) { id } }', "query ($w: PayrollWhere) { me }",
-    "mutation { updateNote(where: {}, inc: {rating: 1}) { id } }", "subscription { payrollDeltas { isFirst } }"]
+    'mutation { updateNote(where: {}, set: {ownerId: "b"}) { id } }',
+    "query ($w: PayrollWhere) { me }",
+    "mutation { updateNote(where: {}, inc: {rating: 1}) { id } }",
+    "subscription { payrollDeltas { isFirst } }",
+]
 
 
 class As:
@@ -182,7 +196,7 @@ def shared() -> Iterator[phantomdb.Database]:
 def test_reads_obey_grants_and_policies(shared: phantomdb.Database, example: Example, executor: str | None) -> None:
     ada = As(shared)
     ada.session.only_executor = executor
-    for _ in range(3):                                       # with plans that others have made
+    for _ in range(3):  # with plans that others have made
         shared.graphql(example.text)
         As(shared, "b").graphql(example.text)
         example.check(ada)
@@ -228,9 +242,14 @@ def test_hidden_rows_and_columns_change_no_byte() -> None:
                WHERE id = 2; INSERT INTO note (id, owner_id, title) SELECT n, 'b', 'x' FROM generate_series(10, 99) n;
                INSERT INTO share VALUES (1, 'b'); INSERT INTO payroll VALUES (1, 'a');
                INSERT INTO draft (_id, owner, plans) SELECT 'k' || n, 'b', 'x' FROM generate_series(10, 99) n"""
-    texts = [get_introspection_query(), *NOT_IN_THE_SCHEMA, *(example.text for example in READS + WRITES),
-             "{ noteConnection(first: 1) { edges { cursor node { _nodeId } } pageInfo { hasNextPage } } }",
-             '{ note(where: {title: {regex: "("}, id: {eq: 10}}) { id } }', "{ draft { plan } }"]
+    texts = [
+        get_introspection_query(),
+        *NOT_IN_THE_SCHEMA,
+        *(example.text for example in READS + WRITES),
+        "{ noteConnection(first: 1) { edges { cursor node { _nodeId } } pageInfo { hasNextPage } } }",
+        '{ note(where: {title: {regex: "("}, id: {eq: 10}}) { id } }',
+        "{ draft { plan } }",
+    ]
     with graphql_database(SETUP) as one, graphql_database(SETUP + other) as two:
         for text in texts:
             assert As(one).graphql(text).json == As(two).graphql(text).json, text
@@ -238,9 +257,13 @@ def test_hidden_rows_and_columns_change_no_byte() -> None:
 
 def test_the_schema_follows_grants(db: phantomdb.Database) -> None:
     ada = As(db)
-    for change, is_allowed in [("GRANT SELECT ON payroll TO nobody", False), ("GRANT nobody TO member", True),
-                               ("REVOKE nobody FROM member", False), ("GRANT SELECT ON payroll TO PUBLIC", True),
-                               ("REVOKE USAGE ON SCHEMA public FROM PUBLIC", False)]:
+    for change, is_allowed in [
+        ("GRANT SELECT ON payroll TO nobody", False),
+        ("GRANT nobody TO member", True),
+        ("REVOKE nobody FROM member", False),
+        ("GRANT SELECT ON payroll TO PUBLIC", True),
+        ("REVOKE USAGE ON SCHEMA public FROM PUBLIC", False),
+    ]:
         db.sql(change)
         assert (ada.graphql("{ payroll { id } }").errors is None) == is_allowed, change
 
@@ -268,15 +291,24 @@ def test_root_fields_in_python_are_for_the_roles_that_they_name(db: phantomdb.Da
 
 def test_a_subscriber_holds_what_a_fresh_query_gives(db: phantomdb.Database) -> None:
     choose = random.Random(1)
-    fields = ["note { id title owner { name } share { personId } }", "noteAggregate { count }",
-              'titled(word: "1") { id }', "remark { note { title } }", "share { note { title } }", "myTitles { title }"]
-    changes = ["UPDATE note SET title = '{title}' WHERE id = {id}",
-               "UPDATE note SET owner_id = '{who}' WHERE id = {id}",
-               "INSERT INTO note (id, owner_id) VALUES ({id}, '{who}') ON CONFLICT DO NOTHING",
-               "INSERT INTO share SELECT id, '{who}' FROM note WHERE id = {id} ON CONFLICT DO NOTHING",
-               "DELETE FROM share WHERE note_id = {id}", "DELETE FROM note WHERE id = {id} AND id > 2",
-               "UPDATE person SET name = '{title}' WHERE id = '{who}'",
-               "ALTER POLICY own ON share USING (person_id = me() AND note_id <> {id})"]
+    fields = [
+        "note { id title owner { name } share { personId } }",
+        "noteAggregate { count }",
+        'titled(word: "1") { id }',
+        "remark { note { title } }",
+        "share { note { title } }",
+        "myTitles { title }",
+    ]
+    changes = [
+        "UPDATE note SET title = '{title}' WHERE id = {id}",
+        "UPDATE note SET owner_id = '{who}' WHERE id = {id}",
+        "INSERT INTO note (id, owner_id) VALUES ({id}, '{who}') ON CONFLICT DO NOTHING",
+        "INSERT INTO share SELECT id, '{who}' FROM note WHERE id = {id} ON CONFLICT DO NOTHING",
+        "DELETE FROM share WHERE note_id = {id}",
+        "DELETE FROM note WHERE id = {id} AND id > 2",
+        "UPDATE person SET name = '{title}' WHERE id = '{who}'",
+        "ALTER POLICY own ON share USING (person_id = me() AND note_id <> {id})",
+    ]
     users = [As(db, "a"), As(db, "b")]
     live = {(user, field): user.frontend.begin(f"subscription {{ {field} }}") for user in users for field in fields}
     held = {}
@@ -285,8 +317,9 @@ def test_a_subscriber_holds_what_a_fresh_query_gives(db: phantomdb.Database) -> 
             if (update := subscription.next(0)) is not None:
                 held[user, field] = update.json
             assert held[user, field] == user.graphql(f"{{ {field} }}").json
-        db.sql(choose.choice(changes).format(id=choose.randint(1, 4), who=choose.choice("ab"),
-                                             title=choose.randint(1, 3)))
+        db.sql(
+            choose.choice(changes).format(id=choose.randint(1, 4), who=choose.choice("ab"), title=choose.randint(1, 3))
+        )
     db.sql("REVOKE SELECT ON note FROM member")
     assert live[users[0], fields[0]].next(60).errors
 
@@ -302,6 +335,7 @@ def test_the_feed_shows_only_permitted_changes(db: phantomdb.Database) -> None:
         assert [change for _ in range(3) for change in live.next(60).data["_changes"]["changes"]] == [
             {"table": "person", "kind": "UPDATED", "old": {"id": "a", "name": "Ada"}, "new": {"id": "a", "name": "A"}},
             {"table": "note", "kind": "DELETED", "old": {"id": 1}, "new": None},
-            {"table": "draft", "kind": "DELETED", "old": {"_id": 1}, "new": None}]
+            {"table": "draft", "kind": "DELETED", "old": {"_id": 1}, "new": None},
+        ]
     for arguments in ('tables: ["payroll"]', 'tables: ["public.message"]', f'since: "{db.timestamp}"'):
         assert ada.frontend.begin(f"subscription {{ _changes({arguments}) {{ token }} }}").errors

@@ -1,4 +1,5 @@
 """Subscriptions of the GraphQL frontend: what clients hold after any history is what a query gives."""
+
 from __future__ import annotations
 
 import contextlib
@@ -13,15 +14,18 @@ from tests.support.graphql import data_of, graphql_database
 
 LISTS = {
     "where": "(where: {miles: {gt: 1000}}, orderBy: [{miles: DESC}], limit: 3) { id miles }",
-    "nested": "(where: {airlineByAirlineCode: {name: {ne: \"American\"}}}) { id airlineByAirlineCode { name }"
-              " booking(orderBy: [{id: ASC}]) { passenger } }",
+    "nested": '(where: {airlineByAirlineCode: {name: {ne: "American"}}}) { id airlineByAirlineCode { name }'
+    " booking(orderBy: [{id: ASC}]) { passenger } }",
     "by relation": "(orderBy: [{airportByOrigin: {heightFt: ASC}}]) { number price }",
 }
 CHANGES = [
     "UPDATE flight SET miles = {n} * 500 WHERE id = {id}",
-    "UPDATE airline SET name = 'American' WHERE code = 'UA'", "UPDATE airline SET name = 'N{n}' WHERE code = 'UA'",
-    "UPDATE airport SET height_ft = {n} WHERE code = 'LAX'", "DELETE FROM booking WHERE id = {n}",
-    "INSERT INTO booking VALUES ({n}, {id}, 'P{n}', NULL)", "DELETE FROM flight WHERE id = {id}",
+    "UPDATE airline SET name = 'American' WHERE code = 'UA'",
+    "UPDATE airline SET name = 'N{n}' WHERE code = 'UA'",
+    "UPDATE airport SET height_ft = {n} WHERE code = 'LAX'",
+    "DELETE FROM booking WHERE id = {n}",
+    "INSERT INTO booking VALUES ({n}, {id}, 'P{n}', NULL)",
+    "DELETE FROM flight WHERE id = {id}",
     "INSERT INTO flight VALUES ({id}, 'F{id}', 'AA', 'JFK', NULL, {n}000, {n})",
 ]
 
@@ -47,7 +51,8 @@ def test_subscribers_hold_what_a_query_gives_after_any_history(seed: int) -> Non
         for name, text in LISTS.items():
             arguments, _, row = text.partition(") {")
             open_[f"{name}, steps"] = graphql.begin(
-                f"subscription {{ flightDeltas{arguments}) {{ isFirst steps {{ kind place was row {{{row} }} }} }}")
+                f"subscription {{ flightDeltas{arguments}) {{ isFirst steps {{ kind place was row {{{row} }} }} }}"
+            )
             open_[f"{name}, whole"] = graphql.begin(f"subscription {{ flight{text} }}")
         open_["key"] = graphql.begin("subscription ($id: Int!) { flightById(id: $id) { id miles } }", {"id": 2})
         open_["count"] = graphql.begin("subscription { flightAggregate { count } }")
@@ -105,11 +110,18 @@ def test_changes_are_resumed_by_token() -> None:
         db.sql("ALTER TABLE airport ADD COLUMN city_name text DEFAULT 'x'")
         db.sql("DELETE FROM airport WHERE code = 'XXX'; TRUNCATE booking")
         first, second, third = seen(since=start)
-        assert first["changes"] == [{
-            "table": "airport", "kind": "UPDATED", "old": {"code": "LAX", "name": "Los Angeles", "heightFt": 126},
-            "new": {"code": "LAX", "name": "Los Angeles", "heightFt": 5}}]
+        assert first["changes"] == [
+            {
+                "table": "airport",
+                "kind": "UPDATED",
+                "old": {"code": "LAX", "name": "Los Angeles", "heightFt": 126},
+                "new": {"code": "LAX", "name": "Los Angeles", "heightFt": 5},
+            }
+        ]
         assert [(change["table"], change["kind"]) for change in second["changes"]] == [
-            ("airline", "INSERTED"), ("booking", "DELETED")]
+            ("airline", "INSERTED"),
+            ("booking", "DELETED"),
+        ]
         assert third["changes"] == [{"table": "booking", "kind": "TRUNCATED", "old": None, "new": None}]
         assert seen(since=first["token"]) == [second, third]
         assert seen(since=start, tables=["airport"]) == seen(since=start, tables=["public.airport"]) == [first]

@@ -1,4 +1,5 @@
 """Views have the relations of the columns that they pass on."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -47,20 +48,25 @@ def test_examples_give_their_exact_json(db: phantomdb.Database, example: Example
     example.check(db)
 
 
-@pytest.mark.parametrize(("query", "type_"), [
-    ("SELECT id FROM flight", "V"),
-    ("SELECT id FROM long_flight ORDER BY miles LIMIT 1", "V"),
-    ("SELECT f.id, a.name FROM flight f LEFT JOIN airline a ON a.code = f.airline_code", "V"),
-    ("SELECT f.id, f.number, count(*) FROM flight f JOIN booking b ON b.flight_id = f.id GROUP BY 1, 2", "V"),
-    ("WITH f AS (SELECT * FROM flight) SELECT id FROM f", "V"),
-    ("SELECT DISTINCT f.id FROM flight f, airport", "V"),
-    ("SELECT f.id FROM flight f JOIN booking b ON b.flight_id = f.id", "[V!]!"),
-    ("SELECT f.id, b.passenger FROM flight f JOIN booking b ON b.flight_id = f.id GROUP BY 1, 2", "[V!]!"),
-    ("SELECT id, generate_series(1, 2) FROM flight", "[V!]!"),
-    ("SELECT id + 0 AS id FROM flight", None),
-    ("SELECT id FROM flight UNION SELECT 7", None)])
-def test_a_relation_of_a_view_is_one_row_only_where_that_is_certain(db: phantomdb.Database, query: str,
-                                                                    type_: str | None) -> None:
+@pytest.mark.parametrize(
+    ("query", "type_"),
+    [
+        ("SELECT id FROM flight", "V"),
+        ("SELECT id FROM long_flight ORDER BY miles LIMIT 1", "V"),
+        ("SELECT f.id, a.name FROM flight f LEFT JOIN airline a ON a.code = f.airline_code", "V"),
+        ("SELECT f.id, f.number, count(*) FROM flight f JOIN booking b ON b.flight_id = f.id GROUP BY 1, 2", "V"),
+        ("WITH f AS (SELECT * FROM flight) SELECT id FROM f", "V"),
+        ("SELECT DISTINCT f.id FROM flight f, airport", "V"),
+        ("SELECT f.id FROM flight f JOIN booking b ON b.flight_id = f.id", "[V!]!"),
+        ("SELECT f.id, b.passenger FROM flight f JOIN booking b ON b.flight_id = f.id GROUP BY 1, 2", "[V!]!"),
+        ("SELECT id, generate_series(1, 2) FROM flight", "[V!]!"),
+        ("SELECT id + 0 AS id FROM flight", None),
+        ("SELECT id FROM flight UNION SELECT 7", None),
+    ],
+)
+def test_a_relation_of_a_view_is_one_row_only_where_that_is_certain(
+    db: phantomdb.Database, query: str, type_: str | None
+) -> None:
     db.sql(f"CREATE VIEW v AS {query}")
     field = db.frontend("graphql").schema.graphql.type_map["Booking"].fields.get("v")
     assert (field and str(field.type)) == type_
@@ -71,4 +77,5 @@ def test_a_view_is_read_as_of_a_moment(db: phantomdb.Database) -> None:
     db.sql("SELECT pg_sleep(0.01)")
     db.sql("DELETE FROM booking")
     assert data_of(db, "query ($t: DateTime) { flightById(id: 1, asOf: $t) { seats { taken } } }", {"t": moment}) == {
-        "flightById": {"seats": {"taken": 2}}}
+        "flightById": {"seats": {"taken": 2}}
+    }

@@ -1,4 +1,5 @@
 """A database with a node port, clients for it, and a real PostgreSQL to compare with."""
+
 from __future__ import annotations
 
 import os
@@ -31,8 +32,20 @@ def port(db: phantomdb.Database) -> Iterator[int]:
 def connect(port: int) -> Iterator[Callable[..., psycopg.Connection[Any]]]:
     """Connections of psycopg, by default in autocommit mode."""
     with ExitStack() as stack:
-        yield lambda **more: stack.enter_context(closing(psycopg.connect(**{
-            "host": "127.0.0.1", "port": port, "dbname": "main", "user": "tester", "autocommit": True, **more})))
+        yield lambda **more: stack.enter_context(
+            closing(
+                psycopg.connect(
+                    **{
+                        "host": "127.0.0.1",
+                        "port": port,
+                        "dbname": "main",
+                        "user": "tester",
+                        "autocommit": True,
+                        **more,
+                    }
+                )
+            )
+        )
 
 
 @pytest.fixture

@@ -1,4 +1,5 @@
 """Every node of a cluster takes PostgreSQL's clients, and notifications reach them all."""
+
 from __future__ import annotations
 
 import itertools
@@ -24,8 +25,9 @@ def nodes(tmp_path: Path) -> Iterator[list[Nearby]]:
     with ExitStack() as stack:
         started: list[Nearby] = []
         for number in (1, 2, 3):
-            started.append(stack.enter_context(closing(Nearby(tmp_path / str(number), started[0].address if started
-                                                              else None))))
+            started.append(
+                stack.enter_context(closing(Nearby(tmp_path / str(number), started[0].address if started else None)))
+            )
         eventually(lambda: are_equal(started[0], 3))
         yield started
 
@@ -78,8 +80,14 @@ def test_a_new_leader_ends_only_sessions_that_hold_something(nodes: list[Nearby]
         assert [listener.next(PATIENCE_S).payload for _ in range(2)] == ["before", "after"]
 
 
-@pytest.mark.parametrize("level", ["read committed", pytest.param("repeatable read", marks=pytest.mark.long),
-                                   pytest.param("serializable", marks=pytest.mark.long)])
+@pytest.mark.parametrize(
+    "level",
+    [
+        "read committed",
+        pytest.param("repeatable read", marks=pytest.mark.long),
+        pytest.param("serializable", marks=pytest.mark.long),
+    ],
+)
 def test_no_commit_is_lost_or_denied_when_the_leader_changes(nodes: list[Nearby], level: str) -> None:
     confirmed, unknown, has_ended = list[int](), list[int](), threading.Event()
     numbers, leading = itertools.count(), nodes[:1]

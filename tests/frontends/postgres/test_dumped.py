@@ -1,4 +1,5 @@
 """What dumps of PostgreSQL and the tools around them bring."""
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -38,10 +39,15 @@ def test_csv_without_columns_is_not_dropped_in_silence(connect: Connect) -> None
         copy.write("\n")
 
 
-@pytest.mark.parametrize("statement", [
-    "INSERT INTO t VALUES (2, '{1,\"null\"}')", "UPDATE t SET items = items || 'null'::jsonb WHERE id = 1",
-    "INSERT INTO t SELECT 3, array_agg(item) FROM jsonb_array_elements('[null]') item",
-    "CREATE TABLE u AS SELECT ARRAY[['null'::jsonb]]"])
+@pytest.mark.parametrize(
+    "statement",
+    [
+        "INSERT INTO t VALUES (2, '{1,\"null\"}')",
+        "UPDATE t SET items = items || 'null'::jsonb WHERE id = 1",
+        "INSERT INTO t SELECT 3, array_agg(item) FROM jsonb_array_elements('[null]') item",
+        "CREATE TABLE u AS SELECT ARRAY[['null'::jsonb]]",
+    ],
+)
 def test_json_null_in_an_array_column_is_refused_by_name(connect: Connect, statement: str) -> None:
     client = connect()
     client.execute("CREATE TABLE t (id int PRIMARY KEY, items jsonb[]); INSERT INTO t VALUES (1, '{NULL,[null]}')")

@@ -1,4 +1,5 @@
 """Known statements are answered without a thread, and all that holds for other statements holds for them."""
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
@@ -48,8 +49,11 @@ def request(way: str, text: str, *values: int) -> bytes:
 
 def ask(client: Wire, way: str, text: str, *values: int) -> list[object]:
     """The values of the rows, or the SQLSTATE."""
-    return [answer.fields["C"] if answer.letter == "E" else int(answer.values[0] or b"")
-            for answer in client.ask(request(way, text, *values)) if answer.letter in "DE"]
+    return [
+        answer.fields["C"] if answer.letter == "E" else int(answer.values[0] or b"")
+        for answer in client.ask(request(way, text, *values))
+        if answer.letter in "DE"
+    ]
 
 
 @pytest.fixture
@@ -85,14 +89,27 @@ def test_known_statements_take_no_thread(db: phantomdb.Database, client: Wire, w
 
     def run_all() -> dict[str, int]:
         before = counts()
-        assert [ask(client, way, *one) for one in [
-            ("BEGIN",), (ADD, 0, 2), (READ, 2), ("COMMIT",), (ADD, 0, 2), ("BEGIN",), (ADD, 1, 2), ("ROLLBACK",),
-            ("BEGIN",), (READ, 2), ("COMMIT",)]][2::7] == [[0], [0]]
+        assert [
+            ask(client, way, *one)
+            for one in [
+                ("BEGIN",),
+                (ADD, 0, 2),
+                (READ, 2),
+                ("COMMIT",),
+                (ADD, 0, 2),
+                ("BEGIN",),
+                (ADD, 1, 2),
+                ("ROLLBACK",),
+                ("BEGIN",),
+                (READ, 2),
+                ("COMMIT",),
+            ]
+        ][2::7] == [[0], [0]]
         return {route: count - before.get(route, 0) for route, count in counts().items() if count != before.get(route)}
 
     if not db.stats()["shortcuts"]:
         pytest.skip("fast paths are off")
-    until(lambda: run_all() == {"fast": 11})                 # a request may come while the last thread still tidies up
+    until(lambda: run_all() == {"fast": 11})  # a request may come while the last thread still tidies up
 
 
 @each_way
@@ -102,7 +119,11 @@ def test_begin_succeeds_when_it_must_read_the_disk(db: phantomdb.Database, clien
         db.sql(f"CREATE TABLE other_{number} (id integer)")
         db.compact()
         assert [ask(client, way, *one) for one in [("BEGIN",), (ADD, 1, 2), (READ, 2), ("COMMIT",)] * 3][-4:] == [
-            [], [], [3 * number], []]
+            [],
+            [],
+            [3 * number],
+            [],
+        ]
         db.compact()
         assert [ask(client, way, one) for one in ("BEGIN", "COMMIT")] == [[], []]
 
@@ -111,7 +132,12 @@ def test_begin_succeeds_when_it_must_read_the_disk(db: phantomdb.Database, clien
 def test_known_statements_report_errors_and_wait_for_locks(db: phantomdb.Database, client: Wire, way: str) -> None:
     assert ask(client, way, ADD, 5000, 1) == ["23514"]
     assert [ask(client, way, *one) for one in [("BEGIN",), (ADD, 1, 1), (ADD, 5000, 1), (READ, 1), ("COMMIT",)]] == [
-        [], [], ["23514"], ["25P02"], []]
+        [],
+        [],
+        ["23514"],
+        ["25P02"],
+        [],
+    ]
     with ThreadPoolExecutor() as pool:
         with db.transaction(isolation="read committed") as other:
             other.sql("UPDATE t SET n = 10 WHERE id = 1")
@@ -151,6 +177,7 @@ def test_a_cached_query_sees_new_fields_and_types_of_a_collection(db: phantomdb.
 
 # -------------------------------------------------------------------- waiting for rows
 
+
 @pytest.fixture
 def begun(port: int) -> Iterator[Callable[[], Wire]]:
     with ExitStack() as stack:
@@ -160,7 +187,7 @@ def begun(port: int) -> Iterator[Callable[[], Wire]]:
 def in_transaction(client: Wire) -> Wire:
     """Logs in. The server knows its statements, and it has begun a transaction."""
     client.start()
-    for key in range(3, 8):                                  # of no row
+    for key in range(3, 8):  # of no row
         for one in [("BEGIN",), (READ, key), (ADD, key, key), (FLIP, key, key), ("COMMIT",)]:
             ask(client, "simple", *one)
     ask(client, "simple", "BEGIN")
@@ -191,14 +218,14 @@ def blocked(db: phantomdb.Database, admission: Admission, monkeypatch: pytest.Mo
 
 @pytest.mark.parametrize("ending, expected", [("COMMIT", 281), ("ROLLBACK", 280), ("ROLLBACK TO s", 280)])
 def test_waiting_changes_run_in_the_order_of_their_arrival(
-        db: phantomdb.Database, begun: Callable[[], Wire], blocked: Callable[..., None], ending: str, expected: int
-        ) -> None:
+    db: phantomdb.Database, begun: Callable[[], Wire], blocked: Callable[..., None], ending: str, expected: int
+) -> None:
     first, second, third = begun(), begun(), begun()
     first.ask(query("SAVEPOINT s"))
     ask(first, "simple", FLIP, 1, 1)
     blocked(second, FLIP, 20, 1)
     blocked(third, FLIP, 300, 1)
-    third.socket.sendall(query("COMMIT"))                    # it comes after the statement that waits
+    third.socket.sendall(query("COMMIT"))  # it comes after the statement that waits
     first.ask(query(ending))
     assert second.ask()[0].body == b"UPDATE 1\0"
     second.ask(query("COMMIT"))
@@ -218,7 +245,8 @@ def test_a_waiting_update_checks_the_new_row(begun: Callable[[], Wire], blocked:
 
 
 def test_a_client_that_leaves_while_it_waits_frees_its_rows(
-        db: phantomdb.Database, begun: Callable[[], Wire], blocked: Callable[..., None]) -> None:
+    db: phantomdb.Database, begun: Callable[[], Wire], blocked: Callable[..., None]
+) -> None:
     first, second = begun(), begun()
     ask(first, "simple", ADD, 1, 1)
     ask(second, "simple", ADD, 1, 2)
@@ -260,6 +288,7 @@ def test_a_long_wait_is_listed_and_a_deadlock_is_found(db: phantomdb.Database, b
 
 # -------------------------------------------------------------------- commits
 
+
 @pytest.mark.parametrize("level", ["read committed", "repeatable read", "serializable"])
 def test_no_update_is_lost(db: phantomdb.Database, begun: Callable[[], Wire], level: str) -> None:
     def add(client: Wire) -> int:
@@ -282,8 +311,12 @@ def test_no_update_is_lost(db: phantomdb.Database, begun: Callable[[], Wire], le
 def test_a_commit_is_answered_when_the_disk_has_it(last: tuple[Any, ...]) -> None:
     disk = MemoryFileSystem()
     faulty = FaultyFileSystem(disk)
-    with (suppress(PhantomError), phantomdb.open("/db", file_system=faulty) as db, served(db) as port,
-          closing(Wire(port)) as client):
+    with (
+        suppress(PhantomError),
+        phantomdb.open("/db", file_system=faulty) as db,
+        served(db) as port,
+        closing(Wire(port)) as client,
+    ):
         db.sql(SETUP)
         in_transaction(client)
         outcomes = [ask(client, "simple", *one) for one in [(ADD, 1, 1), ("COMMIT",), (ADD, 1, 1)]]
@@ -305,4 +338,7 @@ def test_commit_reports_reverted_settings_and_deferred_violations(begun: Callabl
     assert letters(client.ask(query("COMMIT"))) == "CSZ"
     client.ask(query("CREATE TABLE late (id integer REFERENCES t DEFERRABLE INITIALLY DEFERRED)"))
     assert [ask(client, "simple", *one) for one in [("BEGIN",), ("INSERT INTO late VALUES (9)",), ("COMMIT",)]] == [
-        [], [], ["23503"]]
+        [],
+        [],
+        ["23503"],
+    ]

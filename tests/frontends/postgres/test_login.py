@@ -1,4 +1,5 @@
 """How a client gets in: keys, SCRAM, TLS, databases and settings; and how its statement is cancelled."""
+
 from __future__ import annotations
 
 import json
@@ -38,9 +39,28 @@ def user_of(port: int, **more: Any) -> str:
 @pytest.fixture
 def certificate(tmp_path: Path) -> tuple[Path, Path]:
     files = tmp_path / "cert.pem", tmp_path / "key.pem"
-    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes",
-                    "-out", files[0], "-keyout", files[1], "-subj", "/CN=test", "-addext",
-                    "subjectAltName=IP:127.0.0.1"], check=True, capture_output=True)
+    subprocess.run(
+        [
+            "openssl",
+            "req",
+            "-x509",
+            "-newkey",
+            "ec",
+            "-pkeyopt",
+            "ec_paramgen_curve:prime256v1",
+            "-nodes",
+            "-out",
+            files[0],
+            "-keyout",
+            files[1],
+            "-subj",
+            "/CN=test",
+            "-addext",
+            "subjectAltName=IP:127.0.0.1",
+        ],
+        check=True,
+        capture_output=True,
+    )
     return files
 
 
@@ -56,8 +76,11 @@ def test_scram_finds_the_key_whatever_the_name(db: phantomdb.Database, tmp_path:
 
 def test_a_key_of_an_earlier_release_is_sent_as_a_password(db: phantomdb.Database, tmp_path: Path) -> None:
     old, file = keys.add(tmp_path, "old", Role.WRITER), tmp_path / keys.FILE_NAME
-    file.write_text(json.dumps([{name: value for name, value in key.items() if name != "scram"}
-                                for key in json.loads(file.read_text())]))
+    file.write_text(
+        json.dumps(
+            [{name: value for name, value in key.items() if name != "scram"} for key in json.loads(file.read_text())]
+        )
+    )
     new = keys.add(tmp_path, "new", Role.WRITER)
     with served(db, keys=keys.KeyRing(file)) as port:
         assert user_of(port, user="old", password=old, require_auth="password") == "old"
@@ -70,11 +93,20 @@ def first_message(data: bytes, mechanism: str = "SCRAM-SHA-256") -> bytes:
     return message(b"p", texts(mechanism) + struct.pack(">i", len(data)) + data)
 
 
-@pytest.mark.parametrize("messages", [
-    [query("SELECT 1")], [first_message(b"n,,n=,r=a", "PLAIN")], [first_message(b"")], [message(b"p")],
-    [first_message(b"p=tls-server-end-point,,n=,r=a")], [message(b"p", b"x" * 20_000)],
-    [first_message(b"n,,n=,r=a"), message(b"p", b"c=biws,r=a,p=" + b"A" * 43 + b"=")],
-    [first_message(b"n,,n=,r=a"), query("SELECT 1")]], ids=range(8))
+@pytest.mark.parametrize(
+    "messages",
+    [
+        [query("SELECT 1")],
+        [first_message(b"n,,n=,r=a", "PLAIN")],
+        [first_message(b"")],
+        [message(b"p")],
+        [first_message(b"p=tls-server-end-point,,n=,r=a")],
+        [message(b"p", b"x" * 20_000)],
+        [first_message(b"n,,n=,r=a"), message(b"p", b"c=biws,r=a,p=" + b"A" * 43 + b"=")],
+        [first_message(b"n,,n=,r=a"), query("SELECT 1")],
+    ],
+    ids=range(8),
+)
 def test_a_login_without_a_valid_proof_is_fatal(db: phantomdb.Database, tmp_path: Path, messages: list[bytes]) -> None:
     keys.add(tmp_path, "ada", Role.ADMIN)
     with served(db, keys=keys.KeyRing(tmp_path / keys.FILE_NAME)) as port, closing(Wire(port)) as client:
@@ -82,14 +114,21 @@ def test_a_login_without_a_valid_proof_is_fatal(db: phantomdb.Database, tmp_path
     assert letters(answers) in ("RE", "RRE") and answers[-1].fields["S"] == "FATAL"
 
 
-def test_other_machines_need_tls(db: phantomdb.Database, tmp_path: Path, certificate: tuple[Path, Path],
-                                 monkeypatch: pytest.MonkeyPatch) -> None:
+def test_other_machines_need_tls(
+    db: phantomdb.Database, tmp_path: Path, certificate: tuple[Path, Path], monkeypatch: pytest.MonkeyPatch
+) -> None:
     key = keys.add(tmp_path, "ada", Role.ADMIN)
     monkeypatch.setattr(gate, "is_remote", lambda _connection: True)
     with served(db, keys=keys.KeyRing(tmp_path / keys.FILE_NAME), tls=tls_context(*certificate)) as port:
         assert "needs TLS" in user_of(port, password=key, sslmode="disable")
-        with psycopg.connect(host="127.0.0.1", port=port, dbname="main", password=key, sslmode="verify-full",
-                             sslrootcert=str(certificate[0])) as client:
+        with psycopg.connect(
+            host="127.0.0.1",
+            port=port,
+            dbname="main",
+            password=key,
+            sslmode="verify-full",
+            sslrootcert=str(certificate[0]),
+        ) as client:
             assert client.pgconn.ssl_in_use
             rows = client.execute("SELECT repeat('x', 1000) FROM generate_series(1, 20000)").fetchall()
             assert len(rows) == 20_000
@@ -106,9 +145,27 @@ def test_without_a_certificate_there_is_no_tls(port: int) -> None:
 
 
 def test_the_protocol_is_served_on_a_port_of_its_own(tmp_path: Path, certificate: tuple[Path, Path]) -> None:
-    with subprocess.Popen([sys.executable, "-m", "phantomdb.cli", "serve", tmp_path / "db", "--port", "0",
-                           "--log-level", "error", "--postgres-port", "0", "--certificate", certificate[0],
-                           "--certificate-key", certificate[1]], stdout=subprocess.PIPE, text=True) as server:
+    with subprocess.Popen(
+        [
+            sys.executable,
+            "-m",
+            "phantomdb.cli",
+            "serve",
+            tmp_path / "db",
+            "--port",
+            "0",
+            "--log-level",
+            "error",
+            "--postgres-port",
+            "0",
+            "--certificate",
+            certificate[0],
+            "--certificate-key",
+            certificate[1],
+        ],
+        stdout=subprocess.PIPE,
+        text=True,
+    ) as server:
         try:
             assert server.stdout
             url = [server.stdout.readline() for _ in range(2)][1].split()[-1]
@@ -129,14 +186,19 @@ def test_a_client_gets_the_database_that_it_names(port: int, connect: Connect) -
 
 
 def test_reset_all_returns_to_the_startup_options(port: int, connect: Connect) -> None:
-    client = connect(options=r"-c search_path=a,\ b --statement-timeout=5min -cTimeZone=Asia/Tokyo",
-                     application_name="x")
-    for text in ("SELECT 1", "SET search_path = c; SET default_transaction_isolation = serializable; RESET ALL",
-                 "DISCARD ALL"):
+    client = connect(
+        options=r"-c search_path=a,\ b --statement-timeout=5min -cTimeZone=Asia/Tokyo", application_name="x"
+    )
+    for text in (
+        "SELECT 1",
+        "SET search_path = c; SET default_transaction_isolation = serializable; RESET ALL",
+        "DISCARD ALL",
+    ):
         client.execute(text)
-        assert [client.execute(f"SHOW {name}").fetchall()[0][0] for name in (
-            "search_path", "statement_timeout", "timezone", "application_name", "transaction_isolation")] == [
-            "a, b", "5min", "Asia/Tokyo", "x", "read committed"]
+        assert [
+            client.execute(f"SHOW {name}").fetchall()[0][0]
+            for name in ("search_path", "statement_timeout", "timezone", "application_name", "transaction_isolation")
+        ] == ["a, b", "5min", "Asia/Tokyo", "x", "read committed"]
     assert "unrecognized configuration parameter" in user_of(port, options="-c nothing=1")
     assert "invalid command-line argument" in user_of(port, options="-x")
 
@@ -152,13 +214,13 @@ def test_a_cancel_request_needs_the_right_secret_key(db: phantomdb.Database, por
     def cancel(key: bytes) -> None:
         with socket.create_connection(("127.0.0.1", port), PATIENCE_S) as line:
             line.sendall(message(b"", struct.pack(">I", 80877102) + key))
-            line.shutdown(socket.SHUT_WR)                    # as a pooler does, which waits for nothing
+            line.shutdown(socket.SHUT_WR)  # as a pooler does, which waits for nothing
             assert line.recv(1) == b""
 
     with closing(Wire(port)) as client, ThreadPoolExecutor() as pool:
         key = next(answer.body for answer in client.start() if answer.letter == "K")
         assert client.ask(query("SELECT pg_backend_pid()"))[1].values == [b"%d" % int.from_bytes(key[:4], "big")]
-        cancel(key)                                          # nothing runs
+        cancel(key)  # nothing runs
         for sent, outcome in ((key[:4] + bytes(byte ^ 1 for byte in key[4:]), "TDCZ"), (key, "EZ")):
             db.sql("SELECT pg_advisory_lock(1)")
             running = pool.submit(client.ask, query("SELECT pg_advisory_xact_lock(2), pg_advisory_xact_lock(1)"))
@@ -175,16 +237,22 @@ def test_a_user_ends_only_sessions_of_its_own(db: phantomdb.Database, tmp_path: 
     with served(db, keys=keys.KeyRing(tmp_path / keys.FILE_NAME)) as port:
         admin, writer, reader = clients = [
             psycopg.connect(host="127.0.0.1", port=port, dbname="main", autocommit=True, password=made[name])
-            for name in ("admin", "writer", "reader")]
+            for name in ("admin", "writer", "reader")
+        ]
         text, number = "SELECT pg_terminate_backend(%s)", [writer.info.backend_pid]
         with pytest.raises(psycopg.errors.InsufficientPrivilege):
             reader.execute(text, number)
         writer.execute("BEGIN; SELECT pg_advisory_lock(1)")
         states = "SELECT usename, state, query LIKE '<%' FROM pg_stat_activity ORDER BY 1"
-        assert reader.execute(states).fetchall() == [("admin", None, True), ("reader", "active", False),
-                                                     ("writer", None, True)]
-        assert admin.execute(states).fetchall()[1:] == [("reader", "idle", False),
-                                                        ("writer", "idle in transaction", False)]
+        assert reader.execute(states).fetchall() == [
+            ("admin", None, True),
+            ("reader", "active", False),
+            ("writer", None, True),
+        ]
+        assert admin.execute(states).fetchall()[1:] == [
+            ("reader", "idle", False),
+            ("writer", "idle in transaction", False),
+        ]
         assert admin.execute(text, number).fetchall() == [(True,)]
         until(lambda: db.sql("SELECT pg_try_advisory_xact_lock(1)").scalar())
         with pytest.raises(psycopg.errors.AdminShutdown):

@@ -1,4 +1,5 @@
 """The same messages get the same answers as from PostgreSQL."""
+
 from __future__ import annotations
 
 import struct
@@ -50,111 +51,286 @@ def thrice(*requests: bytes) -> list[bytes]:
 # Each request is answered up to ReadyForQuery; one in a tuple, up to the letters that follow it.
 SCRIPTS: dict[str, list[bytes | tuple[bytes, str]]] = {
     "empty": [query(""), query(" ; -- nothing"), run("") + SYNC, parse("", "e") + describe("S", "e") + SYNC],
-    "tags": [query(text) for text in (
-        "START TRANSACTION", "UPDATE t SET name = 'x' WHERE id < 3", "DELETE FROM t WHERE id = 9", "SAVEPOINT a",
-        "ROLLBACK TO a", "RELEASE a", "CREATE TABLE u AS SELECT * FROM t", "SELECT 1 INTO v", "TRUNCATE u", "END",
-        "SELECT", "DROP TABLE IF EXISTS nothing", "COMMIT", "BEGIN; BEGIN; ABORT", "SET LOCAL lock_timeout = 5")],
+    "tags": [
+        query(text)
+        for text in (
+            "START TRANSACTION",
+            "UPDATE t SET name = 'x' WHERE id < 3",
+            "DELETE FROM t WHERE id = 9",
+            "SAVEPOINT a",
+            "ROLLBACK TO a",
+            "RELEASE a",
+            "CREATE TABLE u AS SELECT * FROM t",
+            "SELECT 1 INTO v",
+            "TRUNCATE u",
+            "END",
+            "SELECT",
+            "DROP TABLE IF EXISTS nothing",
+            "COMMIT",
+            "BEGIN; BEGIN; ABORT",
+            "SET LOCAL lock_timeout = 5",
+        )
+    ],
     "a result for each statement": [query("SELECT 1 AS a; INSERT INTO t VALUES (4) RETURNING id; SHOW TimeZone")],
     "a query is a transaction": [
-        query("INSERT INTO t VALUES (4); SELECT 1 / 0; SELECT 2"), COUNT,
-        query("INSERT INTO t VALUES (4); COMMIT; INSERT INTO t VALUES (5); SELECT 1 / 0"), COUNT,
-        query("INSERT INTO t VALUES (6); BEGIN; INSERT INTO t VALUES (7)"), query("ROLLBACK"), COUNT,
-        query("INSERT INTO t VALUES (8); SELEC"), COUNT, query("SELECT 1; SAVEPOINT a"), query("SELECT 1; VACUUM")],
+        query("INSERT INTO t VALUES (4); SELECT 1 / 0; SELECT 2"),
+        COUNT,
+        query("INSERT INTO t VALUES (4); COMMIT; INSERT INTO t VALUES (5); SELECT 1 / 0"),
+        COUNT,
+        query("INSERT INTO t VALUES (6); BEGIN; INSERT INTO t VALUES (7)"),
+        query("ROLLBACK"),
+        COUNT,
+        query("INSERT INTO t VALUES (8); SELEC"),
+        COUNT,
+        query("SELECT 1; SAVEPOINT a"),
+        query("SELECT 1; VACUUM"),
+    ],
     "a deferred constraint": [
         query("CREATE TABLE u (id integer REFERENCES t DEFERRABLE INITIALLY DEFERRED)"),
-        query("SELECT 1; INSERT INTO u VALUES (9)"), run("INSERT INTO u VALUES (9)") + FLUSH + SYNC,
-        *thrice(BEGIN, query("INSERT INTO u VALUES (9)"), query("COMMIT"), BEGIN, query("COMMIT"))],
+        query("SELECT 1; INSERT INTO u VALUES (9)"),
+        run("INSERT INTO u VALUES (9)") + FLUSH + SYNC,
+        *thrice(BEGIN, query("INSERT INTO u VALUES (9)"), query("COMMIT"), BEGIN, query("COMMIT")),
+    ],
     "a failed transaction": thrice(
-        BEGIN, run(BY_ID, b"1") + SYNC, query("SELEC"), run(BY_ID, b"1") + SYNC, query("SELECT 1"), BEGIN,
-        run("COMMIT") + SYNC),
+        BEGIN,
+        run(BY_ID, b"1") + SYNC,
+        query("SELEC"),
+        run(BY_ID, b"1") + SYNC,
+        query("SELECT 1"),
+        BEGIN,
+        run("COMMIT") + SYNC,
+    ),
     "up to Sync is a transaction": [
-        run(ADD, b"4") + run(ADD, b"1") + run(ADD, b"5") + SYNC, COUNT, run(ADD, b"4") + run(ADD, b"5") + SYNC, COUNT,
-        (run(ADD, b"6") + FLUSH, "C"), run("ROLLBACK") + SYNC, COUNT, run(ADD, b"6") + run("BEGIN") + SYNC,
-        query("ROLLBACK"), COUNT],
-    "types of parameters": [parse(text, types=types) + describe("S") + SYNC for text, types in [
-        (BY_ID, []), (BY_ID, [20]), (BY_ID, [705]), ("SELECT $1", []), ("SELECT $2::int", []), ("SELECT $2", [16]),
-        ("SELECT 1", [23]), ("INSERT INTO t VALUES ($1, $2, $3) RETURNING price", []),
-        ("INSERT INTO t SELECT $1, $2", []), ("UPDATE t SET price = price * $2 WHERE id IN ($1, $3)", []),
-        ("SELECT id FROM t WHERE id = ANY($1) AND name LIKE $2 LIMIT $3 OFFSET $4", []),
-        ("SELECT now() + $1, $2::date, coalesce($3, 1.5) > 0, NOT $4", []), ("SELECT $1 + $2", [21, 701]),
-        ("SELECT $1::bigint + 1, $1 AS again", []), ("EXPLAIN DELETE FROM t WHERE id = $1", []),
-        ("DECLARE c CURSOR FOR SELECT id FROM t WHERE id > $1", []), ("SHOW ALL", []), ("SELECT ?", []),
-        ("SELECT :name", []), ("SELECT 1; SELECT 2", []), ("SELECT nothing FROM t", []),
-        ("WITH gone AS (DELETE FROM t WHERE id = $1 RETURNING name) SELECT * FROM gone", [])]],
+        run(ADD, b"4") + run(ADD, b"1") + run(ADD, b"5") + SYNC,
+        COUNT,
+        run(ADD, b"4") + run(ADD, b"5") + SYNC,
+        COUNT,
+        (run(ADD, b"6") + FLUSH, "C"),
+        run("ROLLBACK") + SYNC,
+        COUNT,
+        run(ADD, b"6") + run("BEGIN") + SYNC,
+        query("ROLLBACK"),
+        COUNT,
+    ],
+    "types of parameters": [
+        parse(text, types=types) + describe("S") + SYNC
+        for text, types in [
+            (BY_ID, []),
+            (BY_ID, [20]),
+            (BY_ID, [705]),
+            ("SELECT $1", []),
+            ("SELECT $2::int", []),
+            ("SELECT $2", [16]),
+            ("SELECT 1", [23]),
+            ("INSERT INTO t VALUES ($1, $2, $3) RETURNING price", []),
+            ("INSERT INTO t SELECT $1, $2", []),
+            ("UPDATE t SET price = price * $2 WHERE id IN ($1, $3)", []),
+            ("SELECT id FROM t WHERE id = ANY($1) AND name LIKE $2 LIMIT $3 OFFSET $4", []),
+            ("SELECT now() + $1, $2::date, coalesce($3, 1.5) > 0, NOT $4", []),
+            ("SELECT $1 + $2", [21, 701]),
+            ("SELECT $1::bigint + 1, $1 AS again", []),
+            ("EXPLAIN DELETE FROM t WHERE id = $1", []),
+            ("DECLARE c CURSOR FOR SELECT id FROM t WHERE id > $1", []),
+            ("SHOW ALL", []),
+            ("SELECT ?", []),
+            ("SELECT :name", []),
+            ("SELECT 1; SELECT 2", []),
+            ("SELECT nothing FROM t", []),
+            ("WITH gone AS (DELETE FROM t WHERE id = $1 RETURNING name) SELECT * FROM gone", []),
+        ]
+    ],
     "any character in a text": [query("SELECT '\x01\x02' AS a"), query("INSERT INTO t VALUES (4, '\x01') RETURNING *")],
-    "void is no argument": thrice(*[
-        parse(text, types=types) + describe("S") + bind(None, b"-2") + execute() + SYNC for text, types in [
-            ("SELECT * FROM abs($1, $2) AS result", [2278, 23]), ("SELECT abs($1::void, $2::int)", [])]]),
+    "void is no argument": thrice(
+        *[
+            parse(text, types=types) + describe("S") + bind(None, b"-2") + execute() + SYNC
+            for text, types in [
+                ("SELECT * FROM abs($1, $2) AS result", [2278, 23]),
+                ("SELECT abs($1::void, $2::int)", []),
+            ]
+        ]
+    ),
     "names of array types": [run("SELECT $1::pg_catalog._int4 AS a", b"{{1},{2}}") + SYNC],
     "no other parameters": [query("SELECT ?"), query("SELECT $1"), query("""SELECT '{"a": 1}'::jsonb ? 'a' AS b""")],
-    "values": thrice(*[run(BY_ID, value, **more) + SYNC for value, more in [
-        (b"3", {}), (None, {}), (b" +2 ", {}), (b"-1", {}), (b"x", {}), (b"", {}), (b"3000000000", {}), (b"\xff", {}),
-        (b"\0\0\0\1", {"formats": [1], "results": [1]}), (b"\0\0\0\1\0", {"formats": [1]}),
-        (b"1", {"results": [0, 1]}), (b"1", {"results": [0, 1, 0]}), (b"1", {"formats": [2]})]],
-        run(BY_ID) + SYNC, run("SELECT $1::text AS a", b"a\0b") + SYNC),
+    "values": thrice(
+        *[
+            run(BY_ID, value, **more) + SYNC
+            for value, more in [
+                (b"3", {}),
+                (None, {}),
+                (b" +2 ", {}),
+                (b"-1", {}),
+                (b"x", {}),
+                (b"", {}),
+                (b"3000000000", {}),
+                (b"\xff", {}),
+                (b"\0\0\0\1", {"formats": [1], "results": [1]}),
+                (b"\0\0\0\1\0", {"formats": [1]}),
+                (b"1", {"results": [0, 1]}),
+                (b"1", {"results": [0, 1, 0]}),
+                (b"1", {"formats": [2]}),
+            ]
+        ],
+        run(BY_ID) + SYNC,
+        run("SELECT $1::text AS a", b"a\0b") + SYNC,
+    ),
     "parameters in another order": [
         parse("UPDATE t SET name = $2 WHERE id = $1", "u") + SYNC,
-        *thrice(bind(b"1", b"2", name="u") + execute() + SYNC, BEGIN, bind(b"2", b"3", name="u") + execute() + SYNC,
-                query("COMMIT")), query("SELECT name FROM t ORDER BY id")],
-    "constants": [query(f"SELECT name, {other} AS n FROM t WHERE id = {key}") for key, other in [
-        (1, 1), (2, 1), (3, 1), (1, 1), (1, 2), (-1, 1), (1.5, 1), ("'2'", 1), ("'x'", 1), (10**10, 1), (1, "'a'")]] + [
-        query(f"SELECT name FROM t WHERE id = {key}") for key in (1, 2, 3, 1, 9, 2.0, 2.5, "'3'", 10**30, 2)],
+        *thrice(
+            bind(b"1", b"2", name="u") + execute() + SYNC,
+            BEGIN,
+            bind(b"2", b"3", name="u") + execute() + SYNC,
+            query("COMMIT"),
+        ),
+        query("SELECT name FROM t ORDER BY id"),
+    ],
+    "constants": [
+        query(f"SELECT name, {other} AS n FROM t WHERE id = {key}")
+        for key, other in [
+            (1, 1),
+            (2, 1),
+            (3, 1),
+            (1, 1),
+            (1, 2),
+            (-1, 1),
+            (1.5, 1),
+            ("'2'", 1),
+            ("'x'", 1),
+            (10**10, 1),
+            (1, "'a'"),
+        ]
+    ]
+    + [query(f"SELECT name FROM t WHERE id = {key}") for key in (1, 2, 3, 1, 9, 2.0, 2.5, "'3'", 10**30, 2)],
     "named statements": [
-        parse(BY_ID, "a") + SYNC, parse(BY_ID, "a") + SYNC, query("EXECUTE a(1)"),
-        *thrice(bind(b"1", name="a") + execute() + SYNC), query("DEALLOCATE a"),
-        bind(b"1", name="a") + execute() + SYNC, close("S", "a") + close("P", "a") + SYNC,
-        query(f"PREPARE b AS {BY_ID}"), describe("S", "b") + bind(b"2", name="b") + execute() + SYNC,
-        run("EXECUTE b(3)") + SYNC, close("S", "b") + describe("S", "b") + SYNC],
+        parse(BY_ID, "a") + SYNC,
+        parse(BY_ID, "a") + SYNC,
+        query("EXECUTE a(1)"),
+        *thrice(bind(b"1", name="a") + execute() + SYNC),
+        query("DEALLOCATE a"),
+        bind(b"1", name="a") + execute() + SYNC,
+        close("S", "a") + close("P", "a") + SYNC,
+        query(f"PREPARE b AS {BY_ID}"),
+        describe("S", "b") + bind(b"2", name="b") + execute() + SYNC,
+        run("EXECUTE b(3)") + SYNC,
+        close("S", "b") + describe("S", "b") + SYNC,
+    ],
     "the unnamed statement": [
-        parse(BY_ID) + SYNC, *thrice(bind(b"1") + execute() + SYNC), query("SELECT 1"), bind(b"1") + SYNC,
-        execute() + SYNC, *thrice(run(BY_ID, b"1") + SYNC, run(ALL) + SYNC, bind() + execute() + SYNC)],
+        parse(BY_ID) + SYNC,
+        *thrice(bind(b"1") + execute() + SYNC),
+        query("SELECT 1"),
+        bind(b"1") + SYNC,
+        execute() + SYNC,
+        *thrice(run(BY_ID, b"1") + SYNC, run(ALL) + SYNC, bind() + execute() + SYNC),
+    ],
     "row limits": [
         parse(ALL) + bind() + execute(limit=2) + execute(limit=2) + execute(limit=2) + SYNC,
-        *thrice(parse(ALL) + bind() + execute(limit=3) + SYNC), execute() + SYNC, BEGIN,
-        parse(ALL) + bind() + execute(limit=1) + SYNC, execute(limit=1) + SYNC, execute() + SYNC,
-        parse("DELETE FROM t WHERE id > 1 RETURNING 5 AS n") + bind() + execute(limit=1) + SYNC, COUNT],
+        *thrice(parse(ALL) + bind() + execute(limit=3) + SYNC),
+        execute() + SYNC,
+        BEGIN,
+        parse(ALL) + bind() + execute(limit=1) + SYNC,
+        execute(limit=1) + SYNC,
+        execute() + SYNC,
+        parse("DELETE FROM t WHERE id > 1 RETURNING 5 AS n") + bind() + execute(limit=1) + SYNC,
+        COUNT,
+    ],
     "portals are cursors": [
-        BEGIN, parse(ALL, "s") + bind(name="s", portal="p") + bind(name="s", portal="q", results=[1]) + SYNC,
-        query("DELETE FROM t"), execute("p", 1) + execute("q", 2) + SYNC, query("MOVE 1 IN p"), query("FETCH ALL p"),
+        BEGIN,
+        parse(ALL, "s") + bind(name="s", portal="p") + bind(name="s", portal="q", results=[1]) + SYNC,
+        query("DELETE FROM t"),
+        execute("p", 1) + execute("q", 2) + SYNC,
+        query("MOVE 1 IN p"),
+        query("FETCH ALL p"),
         parse("SELECT 1 / count(*) FROM t") + bind(portal="never") + close("P", "never") + SYNC,
-        query("DECLARE c CURSOR FOR SELECT 7 AS n"), describe("P", "c") + execute("c") + SYNC,
-        query("DECLARE b BINARY CURSOR FOR SELECT 7 AS n; FETCH b"), query("CLOSE p"), query("SAVEPOINT a"),
-        execute("p") + SYNC, query("ROLLBACK TO a"), bind(name="s", portal="q") + SYNC, query("ROLLBACK"),
-        execute("q") + SYNC],
+        query("DECLARE c CURSOR FOR SELECT 7 AS n"),
+        describe("P", "c") + execute("c") + SYNC,
+        query("DECLARE b BINARY CURSOR FOR SELECT 7 AS n; FETCH b"),
+        query("CLOSE p"),
+        query("SAVEPOINT a"),
+        execute("p") + SYNC,
+        query("ROLLBACK TO a"),
+        bind(name="s", portal="q") + SYNC,
+        query("ROLLBACK"),
+        execute("q") + SYNC,
+    ],
     "changed definitions": [
         parse("SELECT * FROM t WHERE id = $1", "all") + parse(BY_ID, "some") + SYNC,
-        *thrice(bind(b"1", name="all") + execute() + SYNC, bind(b"1", name="some") + execute() + SYNC,
-                run("SELECT * FROM t WHERE id = $1", b"1") + SYNC, query("SELECT * FROM t WHERE id = 1")),
-        query("ALTER TABLE t ADD more integer DEFAULT 5"), bind(b"1", name="all") + execute() + SYNC,
-        bind(b"1", name="some") + execute() + SYNC, run("SELECT * FROM t WHERE id = $1", b"1") + SYNC,
-        query("SELECT * FROM t WHERE id = 1")],
+        *thrice(
+            bind(b"1", name="all") + execute() + SYNC,
+            bind(b"1", name="some") + execute() + SYNC,
+            run("SELECT * FROM t WHERE id = $1", b"1") + SYNC,
+            query("SELECT * FROM t WHERE id = 1"),
+        ),
+        query("ALTER TABLE t ADD more integer DEFAULT 5"),
+        bind(b"1", name="all") + execute() + SYNC,
+        bind(b"1", name="some") + execute() + SYNC,
+        run("SELECT * FROM t WHERE id = $1", b"1") + SYNC,
+        query("SELECT * FROM t WHERE id = 1"),
+    ],
     "names that come to mean another table": [
-        query("CREATE TEMP TABLE first (n integer)"), *thrice(run(BY_ID, b"1") + SYNC, COUNT),
+        query("CREATE TEMP TABLE first (n integer)"),
+        *thrice(run(BY_ID, b"1") + SYNC, COUNT),
         query("CREATE TEMP TABLE t (id integer PRIMARY KEY, name text, price numeric(6, 2))"),
-        *thrice(run(BY_ID, b"1") + SYNC, COUNT), query("DROP TABLE t"), run(BY_ID, b"1") + SYNC,
-        query("SET search_path = nowhere"), run(BY_ID, b"1") + SYNC],
+        *thrice(run(BY_ID, b"1") + SYNC, COUNT),
+        query("DROP TABLE t"),
+        run(BY_ID, b"1") + SYNC,
+        query("SET search_path = nowhere"),
+        run(BY_ID, b"1") + SYNC,
+    ],
     "a known statement with a limit": [
-        BEGIN, *[request for _ in range(3) for request in (
-            *[request for text in (BY_ID, "SELECT id FROM t WHERE id BETWEEN $1 AND 3 ORDER BY id") for request in (
-                parse(text) + bind(b"1") + execute(limit=1) + SYNC, execute(limit=1) + SYNC, execute(limit=5) + SYNC)],
-            query("COMMIT"), execute() + SYNC, BEGIN)]],
+        BEGIN,
+        *[
+            request
+            for _ in range(3)
+            for request in (
+                *[
+                    request
+                    for text in (BY_ID, "SELECT id FROM t WHERE id BETWEEN $1 AND 3 ORDER BY id")
+                    for request in (
+                        parse(text) + bind(b"1") + execute(limit=1) + SYNC,
+                        execute(limit=1) + SYNC,
+                        execute(limit=5) + SYNC,
+                    )
+                ],
+                query("COMMIT"),
+                execute() + SYNC,
+                BEGIN,
+            )
+        ],
+    ],
     "reported settings": [
-        query("SET application_name = 'a'"), BEGIN, query("SET TimeZone = 'Asia/Tokyo'"),
-        *thrice(run("SELECT $1::timestamptz AS t", b"2020-01-01 00:00") + SYNC), query("ROLLBACK"),
-        run("SELECT $1::timestamptz AS t", b"2020-01-01 00:00") + SYNC, query("RESET ALL"),
-        query("SHOW transaction_isolation")],
+        query("SET application_name = 'a'"),
+        BEGIN,
+        query("SET TimeZone = 'Asia/Tokyo'"),
+        *thrice(run("SELECT $1::timestamptz AS t", b"2020-01-01 00:00") + SYNC),
+        query("ROLLBACK"),
+        run("SELECT $1::timestamptz AS t", b"2020-01-01 00:00") + SYNC,
+        query("RESET ALL"),
+        query("SHOW transaction_isolation"),
+    ],
     "another encoding": [
-        *thrice(query("SELECT name FROM t WHERE id = 3")), query("SET client_encoding = latin1"),
-        *thrice(query("SELECT name FROM t WHERE id = 3")), run("SELECT length($1), $1 AS a", b"\xe4") + SYNC,
-        query("SELECT chr(8364) AS a"), query("COPY t TO STDOUT")],
+        *thrice(query("SELECT name FROM t WHERE id = 3")),
+        query("SET client_encoding = latin1"),
+        *thrice(query("SELECT name FROM t WHERE id = 3")),
+        run("SELECT length($1), $1 AS a", b"\xe4") + SYNC,
+        query("SELECT chr(8364) AS a"),
+        query("COPY t TO STDOUT"),
+    ],
     "notices": [
-        query("DO $$ BEGIN RAISE WARNING 'a'; RAISE INFO 'b'; RAISE NOTICE 'c' USING errcode = '22012'; "
-              "RAISE DEBUG 'd'; END $$"), query("SET client_min_messages = error"),
-        query("DO $$ BEGIN RAISE WARNING 'a'; RAISE INFO 'b'; RAISE 'c'; END $$")],
+        query(
+            "DO $$ BEGIN RAISE WARNING 'a'; RAISE INFO 'b'; RAISE NOTICE 'c' USING errcode = '22012'; "
+            "RAISE DEBUG 'd'; END $$"
+        ),
+        query("SET client_min_messages = error"),
+        query("DO $$ BEGIN RAISE WARNING 'a'; RAISE INFO 'b'; RAISE 'c'; END $$"),
+    ],
     "notices for debugging": [
-        query("SET client_min_messages = debug1"), query("CREATE TEMP TABLE a (id serial)"),
-        query("RESET client_min_messages"), query("CREATE TEMP TABLE b (id serial)")],
-    "columns of composite types": [query(text) for text in """
+        query("SET client_min_messages = debug1"),
+        query("CREATE TEMP TABLE a (id serial)"),
+        query("RESET client_min_messages"),
+        query("CREATE TEMP TABLE b (id serial)"),
+    ],
+    "columns of composite types": [
+        query(text)
+        for text in """
         CREATE TYPE e AS ENUM ('x', 'y'); CREATE TYPE i AS (e e, n numeric(5, 2)); CREATE TYPE o AS (a int, b text, i i)
         CREATE TABLE x (id int PRIMARY KEY, c o, m o[], k i DEFAULT ROW('x', 1) CHECK ((k).n > 0))
         INSERT INTO x (id, c, m) VALUES (1, (10, 'a b', ('y', 1.5)), ARRAY[(1, 'q', NULL)::o]), (2, '(9,"",)', '{NULL}')
@@ -178,8 +354,11 @@ SCRIPTS: dict[str, list[bytes | tuple[bytes, str]]] = {
         DROP TYPE p
         SET client_min_messages = warning; CREATE SCHEMA s; ALTER TYPE p SET SCHEMA s; DROP SCHEMA s CASCADE
         COPY (SELECT * FROM x, y WHERE x.id = 1 ORDER BY y.id) TO STDOUT
-        DROP TABLE x, y; DROP TYPE i, e""".strip().splitlines()],
-    "temporary functions": [query(text) for text in """
+        DROP TABLE x, y; DROP TYPE i, e""".strip().splitlines()
+    ],
+    "temporary functions": [
+        query(text)
+        for text in """
         CREATE FUNCTION pg_temp.f(a int) RETURNS int LANGUAGE sql AS 'SELECT a * a'
         SELECT pg_temp.f(3), pg_temp.f(a => 4)
         SELECT f(3)
@@ -190,50 +369,102 @@ SCRIPTS: dict[str, list[bytes | tuple[bytes, str]]] = {
         INSERT INTO own DEFAULT VALUES RETURNING *
         ALTER FUNCTION pg_temp.f SET SCHEMA public
         DISCARD TEMP
-        SELECT count(*) FROM pg_proc WHERE proname IN ('f', 'g')""".strip().splitlines()],
-    "ANY of several dimensions": [query(
-        "SELECT 1 = ANY (ARRAY[ARRAY[]]::int[]), 3 = ANY ('{{1,2},{4,3}}'::int[]), 9 > ALL (ARRAY[[1, 2], [3, NULL]]), "
-        "'3' = ANY (ARRAY[[1], [3]]), 'a' LIKE ANY (ARRAY[['b'], ['a%']]), 1 = ANY (NULL::int[][])")],
+        SELECT count(*) FROM pg_proc WHERE proname IN ('f', 'g')""".strip().splitlines()
+    ],
+    "ANY of several dimensions": [
+        query(
+            "SELECT 1 = ANY (ARRAY[ARRAY[]]::int[]), 3 = ANY ('{{1,2},{4,3}}'::int[]), 9 > ALL (ARRAY[[1, 2], [3, NULL]]), "
+            "'3' = ANY (ARRAY[[1], [3]]), 'a' LIKE ANY (ARRAY[['b'], ['a%']]), 1 = ANY (NULL::int[][])"
+        )
+    ],
     "notifications": [
-        query("LISTEN a; NOTIFY a, 'x'; NOTIFY b; NOTIFY a, 'y'; NOTIFY a, 'x'"), BEGIN, query("NOTIFY a, 'kept'"),
-        query("SAVEPOINT s; NOTIFY a, 'undone'; LISTEN b; UNLISTEN a; ROLLBACK TO s; NOTIFY b"), query("COMMIT"),
-        query("BEGIN; NOTIFY a; LISTEN c; ROLLBACK; NOTIFY c"), query("SELECT * FROM pg_listening_channels()"),
-        *thrice(run("SELECT pg_notify($1, $2)", b"a", None) + SYNC), run("SELECT pg_notify($1, 'x')", b"") + SYNC,
-        query(f"NOTIFY a, '{'x' * 8000}'"), query("UNLISTEN *; NOTIFY a"), query("LISTEN a"),
-        query("DISCARD ALL"), query("NOTIFY a")],
-    "COPY out": [query(f"COPY {what}") for what in (
-        "t TO STDOUT", "t (name) TO STDOUT (FORMAT csv, HEADER, FORCE_QUOTE *)", "t TO STDOUT (FORMAT binary)",
-        "(SELECT 1 WHERE false) TO STDOUT BINARY", "(SELECT E'a\\nb', 2) TO STDOUT CSV", "nothing TO STDOUT",
-        "(DELETE FROM t WHERE id = 1 RETURNING id) TO STDOUT", "(DELETE FROM t) TO STDOUT")] + [
-        run("COPY t TO STDOUT") + SYNC],
+        query("LISTEN a; NOTIFY a, 'x'; NOTIFY b; NOTIFY a, 'y'; NOTIFY a, 'x'"),
+        BEGIN,
+        query("NOTIFY a, 'kept'"),
+        query("SAVEPOINT s; NOTIFY a, 'undone'; LISTEN b; UNLISTEN a; ROLLBACK TO s; NOTIFY b"),
+        query("COMMIT"),
+        query("BEGIN; NOTIFY a; LISTEN c; ROLLBACK; NOTIFY c"),
+        query("SELECT * FROM pg_listening_channels()"),
+        *thrice(run("SELECT pg_notify($1, $2)", b"a", None) + SYNC),
+        run("SELECT pg_notify($1, 'x')", b"") + SYNC,
+        query(f"NOTIFY a, '{'x' * 8000}'"),
+        query("UNLISTEN *; NOTIFY a"),
+        query("LISTEN a"),
+        query("DISCARD ALL"),
+        query("NOTIFY a"),
+    ],
+    "COPY out": [
+        query(f"COPY {what}")
+        for what in (
+            "t TO STDOUT",
+            "t (name) TO STDOUT (FORMAT csv, HEADER, FORCE_QUOTE *)",
+            "t TO STDOUT (FORMAT binary)",
+            "(SELECT 1 WHERE false) TO STDOUT BINARY",
+            "(SELECT E'a\\nb', 2) TO STDOUT CSV",
+            "nothing TO STDOUT",
+            "(DELETE FROM t WHERE id = 1 RETURNING id) TO STDOUT",
+            "(DELETE FROM t) TO STDOUT",
+        )
+    ]
+    + [run("COPY t TO STDOUT") + SYNC],
     "COPY in": [
         (query("SELECT 1; COPY t (id) FROM STDIN WHERE id <> 5; SELECT 2"), "G"),
-        data(b"4\n5") + FLUSH + data(b"\n6\n") + COPY_DONE, (query("COPY t (id) FROM STDIN BINARY"), "G"),
-        data(ROW[:7]) + data(ROW[7:]) + data(b"\xff\xff") + COPY_DONE, (run("COPY t (id) FROM STDIN") + SYNC, "G"),
-        data(b"10\n\\.\n") + COPY_DONE + SYNC, query(ALL)],
+        data(b"4\n5") + FLUSH + data(b"\n6\n") + COPY_DONE,
+        (query("COPY t (id) FROM STDIN BINARY"), "G"),
+        data(ROW[:7]) + data(ROW[7:]) + data(b"\xff\xff") + COPY_DONE,
+        (run("COPY t (id) FROM STDIN") + SYNC, "G"),
+        data(b"10\n\\.\n") + COPY_DONE + SYNC,
+        query(ALL),
+    ],
     "COPY fires a trigger once": [
-        query("CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE NOTICE 'a'; RETURN NULL; END $$;"
-              "CREATE TRIGGER f AFTER INSERT ON t FOR EACH STATEMENT EXECUTE FUNCTION f()"),
-        (query("COPY t (id) FROM STDIN"), "G"), data(b"4\n") + COPY_DONE],
+        query(
+            "CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE NOTICE 'a'; RETURN NULL; END $$;"
+            "CREATE TRIGGER f AFTER INSERT ON t FOR EACH STATEMENT EXECUTE FUNCTION f()"
+        ),
+        (query("COPY t (id) FROM STDIN"), "G"),
+        data(b"4\n") + COPY_DONE,
+    ],
     "COPY that fails": [
-        query("COPY t (nothing) FROM STDIN"), (query("DELETE FROM t; COPY t (id) FROM STDIN; SELECT 1"), "G"),
-        data(b"4\n") + message(b"f", texts("no more")), data(b"late\n") + COPY_DONE + COUNT,
-        *[request for content in (b"4\n1\n", b"x\n", b"4\t5\n") for request in (
-            (query("COPY t (id) FROM STDIN"), "G"), data(content) + COPY_DONE)],
-        *[request for content in (b"text", ROW[:-1], ROW[:19] + b"\0\2", ROW + b"\xff\xffx") for request in (
-            (query("COPY t (id) FROM STDIN BINARY"), "G"), data(content) + COPY_DONE)], COUNT],
+        query("COPY t (nothing) FROM STDIN"),
+        (query("DELETE FROM t; COPY t (id) FROM STDIN; SELECT 1"), "G"),
+        data(b"4\n") + message(b"f", texts("no more")),
+        data(b"late\n") + COPY_DONE + COUNT,
+        *[
+            request
+            for content in (b"4\n1\n", b"x\n", b"4\t5\n")
+            for request in ((query("COPY t (id) FROM STDIN"), "G"), data(content) + COPY_DONE)
+        ],
+        *[
+            request
+            for content in (b"text", ROW[:-1], ROW[:19] + b"\0\2", ROW + b"\xff\xffx")
+            for request in ((query("COPY t (id) FROM STDIN BINARY"), "G"), data(content) + COPY_DONE)
+        ],
+        COUNT,
+    ],
     "malformed bodies": [
-        message(b"Q", b"no end"), message(b"Q", b"SELECT 1\0more\0"), message(b"Q", b"SELECT '\xff'\0"),
-        message(b"P", b"\0SELECT 1\0\0\5") + SYNC, message(b"D", b"X\0") + SYNC, message(b"E", b"\0") + SYNC,
-        parse(BY_ID) + message(b"B", b"\0\0\0\0\0\1" + struct.pack(">i", 99) + b"1\0\0") + SYNC, COUNT],
+        message(b"Q", b"no end"),
+        message(b"Q", b"SELECT 1\0more\0"),
+        message(b"Q", b"SELECT '\xff'\0"),
+        message(b"P", b"\0SELECT 1\0\0\5") + SYNC,
+        message(b"D", b"X\0") + SYNC,
+        message(b"E", b"\0") + SYNC,
+        parse(BY_ID) + message(b"B", b"\0\0\0\0\0\1" + struct.pack(">i", 99) + b"1\0\0") + SYNC,
+        COUNT,
+    ],
 }
 
 
 def transcript(client: Wire, name: str) -> list[list[tuple[Any, ...]]]:
     client.ask(query(SETUP))
-    return [[answer.essence() for answer in (
-        client.ask(request[0], until=request[1] + "Z") if isinstance(request, tuple) else client.ask(request))]
-        for request in SCRIPTS[name]]
+    return [
+        [
+            answer.essence()
+            for answer in (
+                client.ask(request[0], until=request[1] + "Z") if isinstance(request, tuple) else client.ask(request)
+            )
+        ]
+        for request in SCRIPTS[name]
+    ]
 
 
 @pytest.fixture
@@ -252,7 +483,7 @@ def test_messages_get_the_answers_of_postgresql(wire: Wire, judge: Wire, name: s
 
 def test_messages_may_come_byte_by_byte(port: int) -> None:
     with closing(Wire(port)) as client:
-        client.socket.setsockopt(6, 1, 1)                    # TCP_NODELAY
+        client.socket.setsockopt(6, 1, 1)  # TCP_NODELAY
         for byte in startup() + run("SELECT $1::int + 1", b"41") + SYNC:
             client.socket.send(bytes((byte,)))
         assert letters(client.ask()).endswith("SKZ")

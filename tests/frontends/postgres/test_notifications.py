@@ -1,4 +1,5 @@
 """NOTIFY reaches each listener at its commit, however the two have come to the database."""
+
 from __future__ import annotations
 
 import asyncio
@@ -39,8 +40,13 @@ def test_notifications_come_at_commit_once_and_in_order(program: Any, isolation:
     program.sql("NOTIFY a, 'too early'")
     with program.listen("a", "B") as listener:
         with program.transaction(isolation=isolation) as transaction:
-            for text in ("NOTIFY a, '2'", "NOTIFY b, 'folded'", "SELECT pg_notify('B', '1')", "NOTIFY a, '2'",
-                         "SAVEPOINT s; NOTIFY a, 'undone'; ROLLBACK TO s"):
+            for text in (
+                "NOTIFY a, '2'",
+                "NOTIFY b, 'folded'",
+                "SELECT pg_notify('B', '1')",
+                "NOTIFY a, '2'",
+                "SAVEPOINT s; NOTIFY a, 'undone'; ROLLBACK TO s",
+            ):
                 transaction.sql(text)
             assert payloads(listener) == []
         with pytest.raises(errors.DivisionByZero):
@@ -58,8 +64,10 @@ def test_triggers_blocks_and_large_queries_can_notify(program: Any) -> None:
     with program.listen("jobs") as listener:
         for number in range(5):
             program.sql("INSERT INTO job VALUES (?)", [number])
-        program.sql("DO $$ BEGIN NOTIFY jobs, 'a'; BEGIN NOTIFY jobs, 'b'; RAISE 'x'; "
-                    "EXCEPTION WHEN OTHERS THEN NULL; END; END $$")
+        program.sql(
+            "DO $$ BEGIN NOTIFY jobs, 'a'; BEGIN NOTIFY jobs, 'b'; RAISE 'x'; "
+            "EXCEPTION WHEN OTHERS THEN NULL; END; END $$"
+        )
         assert payloads(listener) == ["0", "1", "2", "3", "4", "a"]
         program.sql("SELECT count(pg_notify('jobs', n::text)) FROM generate_series(1, 20000) n")
         assert payloads(listener) == [str(number) for number in range(1, 20_001)]
@@ -82,7 +90,7 @@ def test_programs_and_clients_of_postgresql_notify_each_other(program: Any, conn
     with program.listen("a") as listener:
         connect(dbname="other").execute("NOTIFY a, 'of another database'")
         program.sql("NOTIFY a, 'ü'")
-        assert [one.payload for one in client.notifies(timeout=PATIENCE_S, stop_after=1)] == ["ü"]   # it has not asked
+        assert [one.payload for one in client.notifies(timeout=PATIENCE_S, stop_after=1)] == ["ü"]  # it has not asked
         client.execute("NOTIFY a, 'back'")
         assert [listener.next(PATIENCE_S)[:3] for _ in range(2)][1] == ("a", "back", client.info.backend_pid)
 
@@ -102,6 +110,7 @@ def test_an_asyncio_listener_gets_notifications(db: phantomdb.Database, port: in
 
 def test_a_listener_misses_nothing_when_its_connection_is_lost(db: phantomdb.Database) -> None:
     with listen("127.0.0.1", 0) as socket, ExitStack() as stack:
+
         def serve() -> NodeServer:
             server = NodeServer(db, [socket])
             server.start()

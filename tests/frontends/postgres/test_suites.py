@@ -3,6 +3,7 @@
 They come from the source packages of the versions that are installed, which pip downloads. suites/ names those that
 fail, with the reasons. The sample has none that decides by a clock.
 """
+
 from __future__ import annotations
 
 import os
@@ -23,9 +24,15 @@ from tests.support.cluster.servers import Server
 SUITES = Path(__file__).parent / "suites"
 DISTRIBUTIONS = {"asyncpg": "asyncpg", "psycopg2": "psycopg2-binary", "sqlalchemy": "sqlalchemy"}
 # These start PostgreSQL themselves, or need no server. test_pool_config_persistence fails with PostgreSQL, too.
-OF_ASYNCPG = ["tests", "--ignore-glob=*test__*", "--ignore=tests/test_subinterpreters.py",
-              "--ignore=tests/test_scram.py", "--ignore=tests/test_test.py", "-k",
-              "not (TestConnectParams or TestConnectionAttributes or test_pool_config_persistence)"]
+OF_ASYNCPG = [
+    "tests",
+    "--ignore-glob=*test__*",
+    "--ignore=tests/test_subinterpreters.py",
+    "--ignore=tests/test_scram.py",
+    "--ignore=tests/test_test.py",
+    "-k",
+    "not (TestConnectParams or TestConnectionAttributes or test_pool_config_persistence)",
+]
 Run = Callable[..., int]
 
 pytestmark = pytest.mark.long
@@ -39,8 +46,24 @@ def source(tmp_path_factory: pytest.TempPathFactory) -> Callable[[str], Path]:
     def fetch(name: str) -> Path:
         if not (folder / name).exists():
             wanted = f"{DISTRIBUTIONS[name]}=={version(DISTRIBUTIONS[name])}"
-            subprocess.run([sys.executable, "-m", "pip", "download", "--quiet", "--no-deps", "--no-build-isolation",
-                            "--no-binary", ":all:", "--dest", folder, wanted], check=True, timeout=600)
+            subprocess.run(
+                [
+                    sys.executable,
+                    "-m",
+                    "pip",
+                    "download",
+                    "--quiet",
+                    "--no-deps",
+                    "--no-build-isolation",
+                    "--no-binary",
+                    ":all:",
+                    "--dest",
+                    folder,
+                    wanted,
+                ],
+                check=True,
+                timeout=600,
+            )
             (path,) = folder.glob("*.tar.gz")
             with tarfile.open(path) as archive:
                 archive.extractall(folder, **({"filter": "data"} if hasattr(tarfile, "data_filter") else {}))
@@ -59,8 +82,13 @@ def run(source: Callable[[str], Path], tmp_path: Path) -> Iterator[Run]:
     server = Server(tmp_path / "db", "--durability", "none")
     host, port = server.place
     environment = {name: value for name, value in os.environ.items() if not name.startswith("PG")} | {
-        "PGHOST": host, "PGPORT": str(port), "PGUSER": "postgres", "PGDATABASE": "main", "PSYCOPG2_TESTDB": "main",
-        "PYTHONPATH": str(SUITES)}
+        "PGHOST": host,
+        "PGPORT": str(port),
+        "PGUSER": "postgres",
+        "PGDATABASE": "main",
+        "PSYCOPG2_TESTDB": "main",
+        "PYTHONPATH": str(SUITES),
+    }
 
     def passed(name: str, *arguments: str) -> int:
         if name == "sqlalchemy":
@@ -68,11 +96,32 @@ def run(source: Callable[[str], Path], tmp_path: Path) -> Iterator[Run]:
                 connection.execute("CREATE SCHEMA test_schema; CREATE SCHEMA test_schema_2")
         report = tmp_path / "report.xml"
         done = subprocess.run(
-            [sys.executable, "-m", "pytest", "-q", "--tb=short", "-W", "ignore", "-p", "judged",
-             "-p", "no:cacheprovider", "-p", "no:schemathesis", "-o", "addopts=", f"--junitxml={report}",
-             *[argument.replace("PORT", str(port)) for argument in arguments]],
-            cwd=source(name), env=environment | {"SUITE_KNOWN_FAILURES": str(SUITES / f"{name}.txt")},
-            capture_output=True, text=True, timeout=3600, check=False)
+            [
+                sys.executable,
+                "-m",
+                "pytest",
+                "-q",
+                "--tb=short",
+                "-W",
+                "ignore",
+                "-p",
+                "judged",
+                "-p",
+                "no:cacheprovider",
+                "-p",
+                "no:schemathesis",
+                "-o",
+                "addopts=",
+                f"--junitxml={report}",
+                *[argument.replace("PORT", str(port)) for argument in arguments],
+            ],
+            cwd=source(name),
+            env=environment | {"SUITE_KNOWN_FAILURES": str(SUITES / f"{name}.txt")},
+            capture_output=True,
+            text=True,
+            timeout=3600,
+            check=False,
+        )
         assert done.returncode == 0, done.stdout[-20_000:] + done.stderr[-4000:]
         return sum(case.find("skipped") is None for case in ElementTree.parse(report).iter("testcase"))
 
@@ -108,8 +157,16 @@ def test_psycopg2s_suite_passes(run: Run) -> None:
 
 @pytest.mark.sample
 def test_a_sample_of_sqlalchemys_suite_passes(run: Run) -> None:
-    assert run("sqlalchemy", "test/dialect/test_suite.py", url("asyncpg"), "-k",
-               "ReturningTest or NumericTest or DateTimeTest or ServerSideCursorsTest or IsolationLevelTest") > 80
+    assert (
+        run(
+            "sqlalchemy",
+            "test/dialect/test_suite.py",
+            url("asyncpg"),
+            "-k",
+            "ReturningTest or NumericTest or DateTimeTest or ServerSideCursorsTest or IsolationLevelTest",
+        )
+        > 80
+    )
 
 
 @pytest.mark.parametrize("driver", ["psycopg", "asyncpg"])

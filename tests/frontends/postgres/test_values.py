@@ -1,4 +1,5 @@
 """Each type goes out and comes in as text and in binary, with PostgreSQL's bytes."""
+
 from __future__ import annotations
 
 import io
@@ -15,37 +16,72 @@ from tests.support.postgresql.server import PostgresServer
 from tests.support.postgresql.wire import SYNC, Wire, bind, describe, execute, parse, query, served
 
 VALUES = {
-    "boolean": ["t", "f"], "smallint": ["-32768", "7"], "integer": ["2147483647", "-1", "0"],
-    "bigint": ["-9223372036854775808", "9223372036854775807"], "real": ["1.5", "NaN", "-Infinity", "1e-10"],
-    "double precision": ["0.1", "-0", "1e+300"], "bytea": ["\\x", "\\x00ff"],
+    "boolean": ["t", "f"],
+    "smallint": ["-32768", "7"],
+    "integer": ["2147483647", "-1", "0"],
+    "bigint": ["-9223372036854775808", "9223372036854775807"],
+    "real": ["1.5", "NaN", "-Infinity", "1e-10"],
+    "double precision": ["0.1", "-0", "1e+300"],
+    "bytea": ["\\x", "\\x00ff"],
     "numeric": ["0", "0.000", "-12345.00120", "10000", "1" + "0" * 40, "0.00000001", "NaN", "99999999.9999"],
-    "numeric(10,3)": ["5", "-0.5"], "text": ["", "ä€😀", "a,b \"c\"\\\n"], "varchar(5)": ["abc"], "char(4)": ["ab"],
-    "date": ["0001-01-01", "2000-01-01", "9999-12-31", "infinity", "-infinity"], "time": ["00:00", "23:59:59.999999"],
-    "timetz": ["08:30+02", "24:00-09:30"], "timestamp": ["1999-12-31 23:59:59.5", "infinity"],
+    "numeric(10,3)": ["5", "-0.5"],
+    "text": ["", "ä€😀", 'a,b "c"\\\n'],
+    "varchar(5)": ["abc"],
+    "char(4)": ["ab"],
+    "date": ["0001-01-01", "2000-01-01", "9999-12-31", "infinity", "-infinity"],
+    "time": ["00:00", "23:59:59.999999"],
+    "timetz": ["08:30+02", "24:00-09:30"],
+    "timestamp": ["1999-12-31 23:59:59.5", "infinity"],
     "timestamptz": ["2024-06-01 12:00+05", "1900-01-01 00:00+00", "-infinity"],
-    "interval": ["1 year -2 days 00:00:00.25", "0"], "uuid": ["a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11"],
-    "jsonb": ['{"b": [1, null], "a": "ü"}', "null", '"text"', "[[1], 2]"], "bit(10)": ["1000000011"],
-    "varbit": ["", "101"], "inet": ["10.1.2.3/8", "::1"], "cidr": ["10.1.0.0/16"], "macaddr": ["08:00:2b:01:02:03"],
-    "integer[]": ["{}", "{1,NULL,3}"], "integer[][]": ["{{1,2},{3,4}}"], "text[]": ['{"a b",NULL,"","NULL"}'],
-    "numeric[]": ["{1.50,NULL}"], "boolean[]": ["{t,f}"], "timestamptz[]": ['{"2024-06-01 12:00+05"}'],
-    "jsonb[]": ['{"[1]","{}"}'], "oid": ["4294967295"], "name": ["x"], "json": ["[1, 2]"], "varchar": ["x"],
-    '"char"': ["r"], "oid[]": ["{1,2}"]}
+    "interval": ["1 year -2 days 00:00:00.25", "0"],
+    "uuid": ["a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11"],
+    "jsonb": ['{"b": [1, null], "a": "ü"}', "null", '"text"', "[[1], 2]"],
+    "bit(10)": ["1000000011"],
+    "varbit": ["", "101"],
+    "inet": ["10.1.2.3/8", "::1"],
+    "cidr": ["10.1.0.0/16"],
+    "macaddr": ["08:00:2b:01:02:03"],
+    "integer[]": ["{}", "{1,NULL,3}"],
+    "integer[][]": ["{{1,2},{3,4}}"],
+    "text[]": ['{"a b",NULL,"","NULL"}'],
+    "numeric[]": ["{1.50,NULL}"],
+    "boolean[]": ["{t,f}"],
+    "timestamptz[]": ['{"2024-06-01 12:00+05"}'],
+    "jsonb[]": ['{"[1]","{}"}'],
+    "oid": ["4294967295"],
+    "name": ["x"],
+    "json": ["[1, 2]"],
+    "varchar": ["x"],
+    '"char"': ["r"],
+    "oid[]": ["{1,2}"],
+}
 CASES = [(type_, text) for type_, all_of in VALUES.items() for text in all_of]
 
 
 @pytest.fixture(scope="module")
 def both(postgresql: PostgresServer) -> Iterator[tuple[Wire, Wire]]:
-    with phantomdb.open(":memory:") as db, served(db) as port, closing(Wire(port)) as ours, closing(
-            Wire(str(next(Path(postgresql.folder).glob(".s.PGSQL.*[0-9]"))))) as theirs:
+    with (
+        phantomdb.open(":memory:") as db,
+        served(db) as port,
+        closing(Wire(port)) as ours,
+        closing(Wire(str(next(Path(postgresql.folder).glob(".s.PGSQL.*[0-9]"))))) as theirs,
+    ):
         ours.start(TimeZone="America/St_Johns")
         theirs.start(user="judge", database="postgres", TimeZone="America/St_Johns")
         yield ours, theirs
 
 
 def echo(client: Wire, type_: str, value: bytes | None, given: int, wanted: int) -> list[tuple[object, ...]]:
-    return [answer.essence() for answer in client.ask(
-        parse(f"SELECT $1::{type_} AS v"), describe("S"), bind(value, formats=[given], results=[wanted]), execute(),
-        SYNC)]
+    return [
+        answer.essence()
+        for answer in client.ask(
+            parse(f"SELECT $1::{type_} AS v"),
+            describe("S"),
+            bind(value, formats=[given], results=[wanted]),
+            execute(),
+            SYNC,
+        )
+    ]
 
 
 @pytest.mark.parametrize(("type_", "text"), CASES)
@@ -60,21 +96,39 @@ def test_text_and_binary_values_equal_postgresqls(both: tuple[Wire, Wire], type_
 
 @pytest.mark.parametrize("type_", VALUES)
 def test_malformed_binary_values_cause_no_internal_error(both: tuple[Wire, Wire], type_: str) -> None:
-    for value in (b"", b"\1", b"\xff" * 4, b"\x7f" + b"\xfe" * 7, b"\0\0\0\1" * 3, b"\x7f" * 16,
-                  b"\0\0\0\6" + b"\1" * 56):
+    for value in (
+        b"",
+        b"\1",
+        b"\xff" * 4,
+        b"\x7f" + b"\xfe" * 7,
+        b"\0\0\0\1" * 3,
+        b"\x7f" * 16,
+        b"\0\0\0\6" + b"\1" * 56,
+    ):
         assert ("E", "ERROR", "XX000") not in echo(both[0], type_, value, 1, 0)
 
 
 def test_binary_records_and_object_names_equal_postgresqls(both: tuple[Wire, Wire]) -> None:
-    ours, theirs = ([answer.essence() for answer in client.ask(
-        parse("SELECT ROW(1, 'a b'::text, NULL::date, ARRAY[1.5]) AS r, 'int4'::regtype AS t"), bind(results=[1]),
-        describe("P"), execute(), SYNC)] for client in both)
+    ours, theirs = (
+        [
+            answer.essence()
+            for answer in client.ask(
+                parse("SELECT ROW(1, 'a b'::text, NULL::date, ARRAY[1.5]) AS r, 'int4'::regtype AS t"),
+                bind(results=[1]),
+                describe("P"),
+                execute(),
+                SYNC,
+            )
+        ]
+        for client in both
+    )
     assert ours == theirs
 
 
 @pytest.mark.parametrize("type_", VALUES)
-def test_binary_copy_reads_and_writes_postgresqls_file(db: phantomdb.Database, both: tuple[Wire, Wire],
-                                                       type_: str) -> None:
+def test_binary_copy_reads_and_writes_postgresqls_file(
+    db: phantomdb.Database, both: tuple[Wire, Wire], type_: str
+) -> None:
     """It reads PostgreSQL's file, and writes the same."""
     rows = ", ".join(f"($${text}$$::{type_})" for text in VALUES[type_])
     answers = both[1].ask(query(f"COPY (VALUES {rows}, (NULL)) TO STDOUT (FORMAT binary)"))
@@ -88,13 +142,19 @@ def test_binary_copy_reads_and_writes_postgresqls_file(db: phantomdb.Database, b
 @pytest.mark.parametrize("cursor", [psycopg.Cursor, psycopg.ClientCursor], ids=["extended", "simple"])
 def test_columns_and_errors_name_their_tables(connect: Callable[..., psycopg.Connection[Any]], cursor: type) -> None:
     client = connect(cursor_factory=cursor)
-    client.execute("CREATE SCHEMA own; CREATE TABLE own.t (gone integer, a integer PRIMARY KEY, b text);"
-                   "ALTER TABLE own.t DROP gone")
-    a, b = client.execute("SELECT attrelid, attnum FROM pg_attribute WHERE attrelid = 'own.t'::regclass "
-                          "AND attname IN ('a', 'b') ORDER BY attname").fetchall()
+    client.execute(
+        "CREATE SCHEMA own; CREATE TABLE own.t (gone integer, a integer PRIMARY KEY, b text);"
+        "ALTER TABLE own.t DROP gone"
+    )
+    a, b = client.execute(
+        "SELECT attrelid, attnum FROM pg_attribute WHERE attrelid = 'own.t'::regclass "
+        "AND attname IN ('a', 'b') ORDER BY attname"
+    ).fetchall()
     for key in range(4):
-        for text, expected in (("SELECT b, a + 1, c FROM (SELECT a AS c, * FROM own.t) s WHERE a > %s", [b, (0, 0), a]),
-                               ("SELECT a, b FROM own.t WHERE a = %s", [a, b])):
+        for text, expected in (
+            ("SELECT b, a + 1, c FROM (SELECT a AS c, * FROM own.t) s WHERE a > %s", [b, (0, 0), a]),
+            ("SELECT a, b FROM own.t WHERE a = %s", [a, b]),
+        ):
             result = client.execute(text, [key]).pgresult
             assert result and [(result.ftable(at), result.ftablecol(at)) for at in range(result.nfields)] == expected
     with pytest.raises(psycopg.errors.UniqueViolation) as caught:

@@ -1,4 +1,5 @@
 """Clients that keep others waiting, and the limits that end it."""
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -27,8 +28,10 @@ def test_an_idle_session_ends(wire: Wire) -> None:
     assert [answer.essence() for answer in wire.ask()] == [("E", "FATAL", "57P05")]
 
 
-@pytest.mark.parametrize("statement", ["UPDATE t SET n = 2 WHERE id = 1", "ALTER TABLE t ADD m int",
-                                       "SELECT 1; DELETE FROM t", "BEGIN; DELETE FROM t"])
+@pytest.mark.parametrize(
+    "statement",
+    ["UPDATE t SET n = 2 WHERE id = 1", "ALTER TABLE t ADD m int", "SELECT 1; DELETE FROM t", "BEGIN; DELETE FROM t"],
+)
 def test_lock_timeout_holds_outside_a_transaction_too(connect: Connect, statement: str) -> None:
     holder, other = connect(), connect(options="-c lock_timeout=50")
     holder.execute("CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0)")

@@ -1,4 +1,5 @@
 """Collections in SQL: columns, changes of fields, validators, indexes, and values that differ from their fellows."""
+
 from __future__ import annotations
 
 import datetime
@@ -35,30 +36,53 @@ def test_fields_are_read_as_columns(sql: SqlSession) -> None:
     assert [str(type_) for type_ in found.types] == ["bigint", "text", "bigint", "jsonb", "jsonb"]
     assert found.fetchall() == [(1, "Ada", 36, {"zip": "1"}, {"_id": 1, "name": "Ada", "age": 36, "at": {"zip": "1"}})]
     assert sql.execute("SELECT at.zip, nothing, people.age / 5 FROM people ORDER BY age").fetchall() == [
-        ("1", None, 7), ("2", None, 8)]
+        ("1", None, 7),
+        ("2", None, 8),
+    ]
 
 
-@pytest.mark.parametrize(("text", "expected"), [
-    ("INSERT INTO people (_id, name, tags) VALUES (3, 'Eve', '[1, 2.5]'::jsonb) RETURNING _doc",
-     {"_id": 3, "name": "Eve", "tags": [1, 2.5]}),
-    ("INSERT INTO people (_id, score, n) VALUES (3, 1.5, NULL) RETURNING _doc", {"_id": 3, "score": 1.5}),
-    ("INSERT INTO people (_doc) VALUES ('{\"_id\": \"x\", \"a\": {\"b\": 2.5}}') RETURNING _doc",
-     {"_id": "x", "a": {"b": 2.5}}),
-    ("INSERT INTO people (_id, name) SELECT id + 10, zip FROM town WHERE id = 2 RETURNING _doc",
-     {"_id": 12, "name": "2"}),
-    ("UPDATE people SET age = age + 1, at.zip = '9', at.no = 'x', name = NULL WHERE _id = 1 RETURNING _doc",
-     {"_id": 1, "age": 37, "at": {"zip": "9", "no": "x"}}),
-    ("UPDATE people p SET p.age = t.low FROM town t WHERE t.zip = p.at.zip AND t.id = 2 RETURNING p._doc",
-     {"_id": 2, "name": "Bob", "age": 50, "at": {"zip": "2"}}),
-    ("UPDATE people SET _doc = '{\"_id\": 1, \"new\": true}' WHERE name = 'Ada' RETURNING _doc",
-     {"_id": 1, "new": True}),
-    ("INSERT INTO people (_id, n) VALUES (1, 5) ON CONFLICT (_id) DO UPDATE SET age = 36 + excluded.n RETURNING _doc",
-     {"_id": 1, "name": "Ada", "age": 41, "at": {"zip": "1"}}),
-    ("DELETE FROM people WHERE at.zip = '1' RETURNING _doc", {"_id": 1, "name": "Ada", "age": 36, "at": {"zip": "1"}}),
-])
+@pytest.mark.parametrize(
+    ("text", "expected"),
+    [
+        (
+            "INSERT INTO people (_id, name, tags) VALUES (3, 'Eve', '[1, 2.5]'::jsonb) RETURNING _doc",
+            {"_id": 3, "name": "Eve", "tags": [1, 2.5]},
+        ),
+        ("INSERT INTO people (_id, score, n) VALUES (3, 1.5, NULL) RETURNING _doc", {"_id": 3, "score": 1.5}),
+        (
+            'INSERT INTO people (_doc) VALUES (\'{"_id": "x", "a": {"b": 2.5}}\') RETURNING _doc',
+            {"_id": "x", "a": {"b": 2.5}},
+        ),
+        (
+            "INSERT INTO people (_id, name) SELECT id + 10, zip FROM town WHERE id = 2 RETURNING _doc",
+            {"_id": 12, "name": "2"},
+        ),
+        (
+            "UPDATE people SET age = age + 1, at.zip = '9', at.no = 'x', name = NULL WHERE _id = 1 RETURNING _doc",
+            {"_id": 1, "age": 37, "at": {"zip": "9", "no": "x"}},
+        ),
+        (
+            "UPDATE people p SET p.age = t.low FROM town t WHERE t.zip = p.at.zip AND t.id = 2 RETURNING p._doc",
+            {"_id": 2, "name": "Bob", "age": 50, "at": {"zip": "2"}},
+        ),
+        (
+            "UPDATE people SET _doc = '{\"_id\": 1, \"new\": true}' WHERE name = 'Ada' RETURNING _doc",
+            {"_id": 1, "new": True},
+        ),
+        (
+            "INSERT INTO people (_id, n) VALUES (1, 5) ON CONFLICT (_id) DO UPDATE SET age = 36 + excluded.n RETURNING _doc",
+            {"_id": 1, "name": "Ada", "age": 41, "at": {"zip": "1"}},
+        ),
+        (
+            "DELETE FROM people WHERE at.zip = '1' RETURNING _doc",
+            {"_id": 1, "name": "Ada", "age": 36, "at": {"zip": "1"}},
+        ),
+    ],
+)
 @pytest.mark.parametrize("executor", ["auto", "vector"])
-def test_sql_changes_the_fields_of_documents(sql: SqlSession, text: str, expected: dict[str, Any],
-                                             executor: str) -> None:
+def test_sql_changes_the_fields_of_documents(
+    sql: SqlSession, text: str, expected: dict[str, Any], executor: str
+) -> None:
     sql.execute(f"SET phantomdb.executor = {executor}")
     found = sql.execute(text).fetchall()
     assert found == [(expected,)]
@@ -69,20 +93,28 @@ def test_sql_changes_the_fields_of_documents(sql: SqlSession, text: str, expecte
 
 
 def test_system_catalogs_list_the_inferred_columns_of_a_collection(sql: SqlSession) -> None:
-    assert sql.execute("SELECT column_name, data_type, is_nullable FROM information_schema.columns WHERE table_name = "
-                       "'people' ORDER BY ordinal_position").fetchall() == [
-        ("_id", "bigint", "NO"), ("name", "text", "YES"), ("age", "bigint", "YES"), ("at", "jsonb", "YES"),
-        ("_doc", "jsonb", "NO")]
+    assert sql.execute(
+        "SELECT column_name, data_type, is_nullable FROM information_schema.columns WHERE table_name = "
+        "'people' ORDER BY ordinal_position"
+    ).fetchall() == [
+        ("_id", "bigint", "NO"),
+        ("name", "text", "YES"),
+        ("age", "bigint", "YES"),
+        ("at", "jsonb", "YES"),
+        ("_doc", "jsonb", "NO"),
+    ]
     assert sql.execute("SELECT count(*) FROM pg_attribute WHERE attrelid = 'people'::regclass").scalar() == 5
 
 
 def test_an_id_that_is_not_given_is_an_object_id(sql: SqlSession) -> None:
     made = sql.execute("INSERT INTO people (name) VALUES ('a'), ('b') RETURNING _id").fetchall()
-    assert all(type(identity) is ObjectId for identity, in made) and made[0] < made[1]
+    assert all(type(identity) is ObjectId for (identity,) in made) and made[0] < made[1]
     assert sql.execute("SELECT name FROM people WHERE _id = 2").fetchall() == [("Bob",)]
     assert sql.execute("SELECT _id::text FROM people WHERE name = 'a'").scalar() == str(made[0][0])
     assert [row[0] for row in sql.execute("SELECT _id FROM people ORDER BY _id DESC LIMIT 2")] == [
-        made[1][0], made[0][0]]
+        made[1][0],
+        made[0][0],
+    ]
 
 
 def test_statements_adapt_when_a_field_gets_values_of_another_type(sql: SqlSession) -> None:
@@ -90,7 +122,7 @@ def test_statements_adapt_when_a_field_gets_values_of_another_type(sql: SqlSessi
     sql.execute("INSERT INTO people (_id, name, age) SELECT i, 'x', i FROM generate_series(100, 700) i")
     sql.execute("COMMIT")
     assert sql.execute("SELECT sum(age), pg_typeof(max(age)) FROM people WHERE _id < 9").fetchall() == [(77, "bigint")]
-    sql.execute("UPDATE people SET age = 1.5 WHERE _id = 2")     # one of so many is not looked for again
+    sql.execute("UPDATE people SET age = 1.5 WHERE _id = 2")  # one of so many is not looked for again
     text = "SELECT sum(age) FROM people WHERE _id < ?"
     for _ in range(2):
         assert sql.execute(text, [100]).scalar() == 37.5
@@ -111,16 +143,21 @@ def test_any_field_name_is_accepted_in_an_empty_collection(sql: SqlSession) -> N
     assert sql.execute("SELECT sum(a), max(b) FROM none").fetchall() == [(None, None)]
 
 
-@pytest.mark.parametrize(("text", "access"), [
-    ("SELECT name FROM people WHERE _id = 2", "people_pkey of people: 1 equal"),
-    ("SELECT name FROM people WHERE age = 41", "people_age of people: 1 equal"),
-    ("SELECT name FROM people WHERE at.zip = '2'", "people_zip of people: 1 equal"),
-    ("SELECT p.name FROM town t JOIN people p ON p._id = t.id WHERE t.id = 2", "people_pkey of people: 1 equal"),
-    ("SELECT p.name FROM town t JOIN people p ON p.at.zip = t.zip WHERE t.id = 2", "people_zip of people: 1 equal"),
-])
+@pytest.mark.parametrize(
+    ("text", "access"),
+    [
+        ("SELECT name FROM people WHERE _id = 2", "people_pkey of people: 1 equal"),
+        ("SELECT name FROM people WHERE age = 41", "people_age of people: 1 equal"),
+        ("SELECT name FROM people WHERE at.zip = '2'", "people_zip of people: 1 equal"),
+        ("SELECT p.name FROM town t JOIN people p ON p._id = t.id WHERE t.id = 2", "people_pkey of people: 1 equal"),
+        ("SELECT p.name FROM town t JOIN people p ON p.at.zip = t.zip WHERE t.id = 2", "people_zip of people: 1 equal"),
+    ],
+)
 def test_queries_of_collections_use_indexes(sql: SqlSession, text: str, access: str) -> None:
-    sql.execute("INSERT INTO people (_id, age, at) SELECT i, i, jsonb_build_object('zip', i::text) "
-                "FROM generate_series(100, 700) i")
+    sql.execute(
+        "INSERT INTO people (_id, age, at) SELECT i, i, jsonb_build_object('zip', i::text) "
+        "FROM generate_series(100, 700) i"
+    )
     plan = "\n".join(row[0] for row in sql.execute("EXPLAIN " + text))
     assert access in plan, plan
     assert sql.execute(text).fetchall() == [("Bob",)]
@@ -130,7 +167,8 @@ def test_validators_hold_for_sql(sql: SqlSession) -> None:
     sql.execute("""CREATE COLLECTION v WITH (validator = '{"required": ["name"], "properties": {
                    "name": {"type": "string"}, "born": {"bsonType": "date"}}}')""")
     assert sql.execute("INSERT INTO v (_id, name, born) VALUES (1, 'a', '2000-01-02') RETURNING born").scalar() == (
-        datetime.datetime(2000, 1, 2, tzinfo=datetime.UTC))
+        datetime.datetime(2000, 1, 2, tzinfo=datetime.UTC)
+    )
     for text in ("INSERT INTO v (_id) VALUES (2)", "UPDATE v SET name = 5", "UPDATE v SET name = NULL"):
         with pytest.raises(QueryError, match="validator") as caught:
             sql.execute(text)
@@ -138,11 +176,17 @@ def test_validators_hold_for_sql(sql: SqlSession) -> None:
     assert sql.execute("SELECT * FROM v").names == ("_id", "name", "born", "_doc")
 
 
-@pytest.mark.parametrize(("text", "sqlstate"), [
-    ("INSERT INTO people VALUES (1, 2)", "42601"), ("UPDATE people SET name.x = 1", "42804"),
-    ("UPDATE people SET a = 1, a.b = 2", "42701"), ("INSERT INTO people (_doc) VALUES ('[1]')", "42804"),
-    ("SELECT name, age FROM people GROUP BY name", "42803"), ("INSERT INTO people (_id) VALUES (1)", "23505"),
-])
+@pytest.mark.parametrize(
+    ("text", "sqlstate"),
+    [
+        ("INSERT INTO people VALUES (1, 2)", "42601"),
+        ("UPDATE people SET name.x = 1", "42804"),
+        ("UPDATE people SET a = 1, a.b = 2", "42701"),
+        ("INSERT INTO people (_doc) VALUES ('[1]')", "42804"),
+        ("SELECT name, age FROM people GROUP BY name", "42803"),
+        ("INSERT INTO people (_id) VALUES (1)", "23505"),
+    ],
+)
 def test_wrong_statements_have_their_sqlstates(sql: SqlSession, text: str, sqlstate: str) -> None:
     with pytest.raises(QueryError) as caught:
         sql.execute(text)

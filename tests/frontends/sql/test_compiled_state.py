@@ -1,4 +1,5 @@
 """What a session, its rows and its results keep in compiled fields behaves as attributes do."""
+
 from __future__ import annotations
 
 import copy
@@ -18,8 +19,9 @@ from phantomdb.core.errors.statements import UndefinedColumn
 @pytest.fixture
 def db() -> Iterator[phantomdb.Database]:
     with phantomdb.open(":memory:") as opened:
-        opened.sql("CREATE TABLE t (id integer PRIMARY KEY, n integer, at timestamp DEFAULT now());"
-                   "INSERT INTO t VALUES (1, 0)")
+        opened.sql(
+            "CREATE TABLE t (id integer PRIMARY KEY, n integer, at timestamp DEFAULT now());INSERT INTO t VALUES (1, 0)"
+        )
         yield opened
 
 
@@ -28,7 +30,7 @@ def test_guarded_rows_override_every_field_of_their_base() -> None:
 
 
 def test_a_result_can_be_copied(db: phantomdb.Database) -> None:
-    for _ in range(2):                                       # the second one comes from the fast statement
+    for _ in range(2):  # the second one comes from the fast statement
         result = db.sql("SELECT id, n FROM t WHERE id = ?", [1])
         for other in (copy.copy(result), copy.deepcopy(result)):
             assert (other.names, other.tag, other.row_count, other.fetchall()) == (("id", "n"), "SELECT", 1, [(1, 0)])
@@ -53,8 +55,9 @@ def test_a_default_of_now_is_the_time_in_the_sessions_zone(db: phantomdb.Databas
                 at = session.sql("INSERT INTO t (id) VALUES (?) RETURNING at", [number]).scalar()
                 assert at == now + datetime.timedelta(hours=hours)
             assert session.sql("SELECT localtimestamp, current_date").fetchall() == [(at, at.date())]
-        later = session.sql("SELECT ? + interval '1 month 1 day 1 hour'", [datetime.datetime(
-            2024, 1, 30, 20, tzinfo=datetime.UTC)]).scalar()                 # January 31 in Tokyo
+        later = session.sql(
+            "SELECT ? + interval '1 month 1 day 1 hour'", [datetime.datetime(2024, 1, 30, 20, tzinfo=datetime.UTC)]
+        ).scalar()  # January 31 in Tokyo
         assert later == datetime.datetime(2024, *((2, 29) if hours else (3, 1)), 21, tzinfo=datetime.UTC)
 
 

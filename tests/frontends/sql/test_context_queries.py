@@ -1,4 +1,5 @@
 """Fast queries that depend on the time, a setting or a user's function (core/query/fast/queries.py)."""
+
 from __future__ import annotations
 
 import datetime
@@ -27,8 +28,9 @@ def thrice(connection: dbapi.Connection, text: str, *values: object) -> list[Any
 
 
 @pytest.mark.parametrize("text", ["SELECT f(?)", "SELECT count(*) + 2 FROM t WHERE id = ? AND at < now()"])
-def test_queries_of_functions_and_time_need_no_session(connection: dbapi.Connection, monkeypatch: pytest.MonkeyPatch,
-                                                       text: str) -> None:
+def test_queries_of_functions_and_time_need_no_session(
+    connection: dbapi.Connection, monkeypatch: pytest.MonkeyPatch, text: str
+) -> None:
     connection.execute(FUNCTION.format("IF x > 0 THEN x := x + 1; END IF; RETURN x"))
     thrice(connection, text, 1)
     monkeypatch.delattr(Session, "context")
@@ -46,8 +48,12 @@ def test_a_replaced_function_is_called(connection: dbapi.Connection) -> None:
 
 def test_side_effects_of_a_function_happen_once_per_call(connection: dbapi.Connection) -> None:
     connection.execute("CREATE SEQUENCE s")
-    connection.execute(FUNCTION.format("IF x = 1 THEN RETURN nextval('s'); ELSIF x = 2 THEN RAISE NOTICE 'two'; "
-                                       "ELSIF x = 3 THEN INSERT INTO t VALUES (currval('s')); END IF; RETURN 4 / x"))
+    connection.execute(
+        FUNCTION.format(
+            "IF x = 1 THEN RETURN nextval('s'); ELSIF x = 2 THEN RAISE NOTICE 'two'; "
+            "ELSIF x = 3 THEN INSERT INTO t VALUES (currval('s')); END IF; RETURN 4 / x"
+        )
+    )
     assert thrice(connection, "SELECT f(?)", 4) == [1, 1, 1]
     assert thrice(connection, "SELECT f(?)", 1) == [1, 2, 3]
     assert thrice(connection, "SELECT f(?)", 2) == [2, 2, 2] and len(connection.notices) == 1
@@ -62,7 +68,7 @@ def test_now_is_that_of_the_transaction_in_the_zone_of_the_session(connection: d
     seen = []
     for _ in range(3):
         connection.execute("BEGIN")
-        now, = set(thrice(connection, "SELECT now()"))
+        (now,) = set(thrice(connection, "SELECT now()"))
         for zone, hours in (("UTC", 0), ("Etc/GMT-9", 9)):
             connection.execute(f"SET timezone = '{zone}'")
             connection.execute("UPDATE t SET at = now() WHERE id > ?", (0,))

@@ -1,4 +1,5 @@
 """BEGIN, COMMIT and ROLLBACK answer alike the first time and as fast statements."""
+
 from __future__ import annotations
 
 import pytest
@@ -19,10 +20,19 @@ def test_fast_control_statements_give_the_same_tags_notices_and_errors() -> None
 
         for number in range(3):
             insert = f"INSERT INTO t VALUES ({number})"
-            assert answers("commit", "begin;", "begin;", insert, "ROLLBACK", "ROLLBACK", "begin;", insert, "commit"
-                           ) == [
-                ("COMMIT", 1), ("BEGIN", 0), ("BEGIN", 1), ("INSERT", 0), ("ROLLBACK", 0), ("ROLLBACK", 1),
-                ("BEGIN", 0), ("INSERT", 0), ("COMMIT", 0)]
+            assert answers(
+                "commit", "begin;", "begin;", insert, "ROLLBACK", "ROLLBACK", "begin;", insert, "commit"
+            ) == [
+                ("COMMIT", 1),
+                ("BEGIN", 0),
+                ("BEGIN", 1),
+                ("INSERT", 0),
+                ("ROLLBACK", 0),
+                ("ROLLBACK", 1),
+                ("BEGIN", 0),
+                ("INSERT", 0),
+                ("COMMIT", 0),
+            ]
             with pytest.raises(UniqueViolation):
                 answers("begin;", insert)
             assert answers("commit") == [("ROLLBACK", 0)]

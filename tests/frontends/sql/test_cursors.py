@@ -1,4 +1,5 @@
 """DECLARE, FETCH, MOVE and CLOSE."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -24,12 +25,27 @@ def ids(sql: SqlSession, text: str) -> list[Any]:
 
 # The answers of PostgreSQL 15, one after the other.
 DIRECTIONS = [
-    ("FETCH 2 FROM a", [1, 2]), ("FETCH BACKWARD 1 FROM a", [1]), ("FETCH 0 FROM a", [1]),
-    ("FETCH RELATIVE 0 FROM a", [1]), ("FETCH ABSOLUTE 0 FROM a", []), ("FETCH LAST FROM a", [5]),
-    ("FETCH a", []), ("FETCH PRIOR FROM a", [5]), ("FETCH FORWARD -2 IN a", [4, 3]), ("FETCH BACKWARD ALL a", [2, 1]),
-    ("FETCH FIRST FROM a", [1]), ("FETCH ABSOLUTE 9 FROM a", []), ("FETCH PRIOR FROM a", [5]), ("MOVE 2 FROM a", 0),
-    ("MOVE ABSOLUTE 2 FROM a", 1), ("MOVE LAST FROM a", 1), ("MOVE ABSOLUTE 0 FROM a", 0), ("MOVE ALL FROM a", 5),
-    ("MOVE RELATIVE 0 FROM a", 0), ("FETCH RELATIVE -2 FROM a", [4]), ("FETCH ABSOLUTE -2 FROM a", [4]),
+    ("FETCH 2 FROM a", [1, 2]),
+    ("FETCH BACKWARD 1 FROM a", [1]),
+    ("FETCH 0 FROM a", [1]),
+    ("FETCH RELATIVE 0 FROM a", [1]),
+    ("FETCH ABSOLUTE 0 FROM a", []),
+    ("FETCH LAST FROM a", [5]),
+    ("FETCH a", []),
+    ("FETCH PRIOR FROM a", [5]),
+    ("FETCH FORWARD -2 IN a", [4, 3]),
+    ("FETCH BACKWARD ALL a", [2, 1]),
+    ("FETCH FIRST FROM a", [1]),
+    ("FETCH ABSOLUTE 9 FROM a", []),
+    ("FETCH PRIOR FROM a", [5]),
+    ("MOVE 2 FROM a", 0),
+    ("MOVE ABSOLUTE 2 FROM a", 1),
+    ("MOVE LAST FROM a", 1),
+    ("MOVE ABSOLUTE 0 FROM a", 0),
+    ("MOVE ALL FROM a", 5),
+    ("MOVE RELATIVE 0 FROM a", 0),
+    ("FETCH RELATIVE -2 FROM a", [4]),
+    ("FETCH ABSOLUTE -2 FROM a", [4]),
     ("FETCH BACKWARD -2 FROM a", [5]),
 ]
 
@@ -60,11 +76,13 @@ def test_a_cursor_keeps_the_rows_of_its_beginning(sql: SqlSession) -> None:
 
 
 def test_values_of_all_types_come_back(sql: SqlSession) -> None:
-    text = ("SELECT 1, 1.50, 1e300::float8, 'x', NULL::int, '\\x00ff'::bytea, date '2020-02-29', "
-            "time '01:02:03.000004', timestamp '2020-01-01', "
-            " timestamptz '2020-01-01+02', interval '1 month 2 days 3 s', 'null'::jsonb, "
-            "'{\"a\": [1, null]}'::jsonb, array['null'::jsonb, NULL], array[1, NULL], true, "
-            "'00000000-0000-0000-0000-000000000001'::uuid, 12345678901234567890123456789012345678901234567890.10")
+    text = (
+        "SELECT 1, 1.50, 1e300::float8, 'x', NULL::int, '\\x00ff'::bytea, date '2020-02-29', "
+        "time '01:02:03.000004', timestamp '2020-01-01', "
+        " timestamptz '2020-01-01+02', interval '1 month 2 days 3 s', 'null'::jsonb, "
+        "'{\"a\": [1, null]}'::jsonb, array['null'::jsonb, NULL], array[1, NULL], true, "
+        "'00000000-0000-0000-0000-000000000001'::uuid, 12345678901234567890123456789012345678901234567890.10"
+    )
     sql.execute(f"DECLARE a CURSOR WITH HOLD FOR {text}")
     expected = sql.execute(text).fetchall()
     assert sql.execute("FETCH a").fetchall() == expected and isinstance(expected[0], tuple)

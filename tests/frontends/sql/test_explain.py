@@ -1,4 +1,5 @@
 """EXPLAIN: what it shows of the plan, and what ANALYZE adds."""
+
 from __future__ import annotations
 
 import re
@@ -36,8 +37,15 @@ def test_a_point_read_shows_its_scan_and_filter(database: phantomdb.Database) ->
 def test_a_complex_query_shows_its_nodes_and_executor(database: phantomdb.Database) -> None:
     shown = lines(database, "EXPLAIN SELECT b, count(*) FROM t GROUP BY b ORDER BY 2 DESC LIMIT 3")
     assert [line.replace("->", "").split()[0] for line in shown if "->" in line or not line.startswith(" ")] == [
-        "Limit", "Sort", "Project", "Aggregate", "Scan", "Fast", "Executor:"]
-    assert shown[-1] == "Executor: rows" and "Access: scan of t" in shown[-3]         # of ten rows
+        "Limit",
+        "Sort",
+        "Project",
+        "Aggregate",
+        "Scan",
+        "Fast",
+        "Executor:",
+    ]
+    assert shown[-1] == "Executor: rows" and "Access: scan of t" in shown[-3]  # of ten rows
     database.sql("SET phantomdb.executor = 'vector'")
     shown = lines(database, "EXPLAIN SELECT b, count(*) FROM t GROUP BY b")
     assert shown[-1].startswith("Executor: vector") and "Access: rows of t" in shown[-3]
@@ -45,25 +53,31 @@ def test_a_complex_query_shows_its_nodes_and_executor(database: phantomdb.Databa
     assert lines(database, "EXPLAIN SELECT a FROM t INTERSECT SELECT 1")[-1] == "Executor: rows"
 
 
-@pytest.mark.parametrize(("query", "found"), [
-    ("SELECT * FROM t x JOIN t y ON x.a = y.a WHERE x.a = 1", "Nested Loop (inner)"),
-    ("SELECT * FROM t x FULL JOIN t y ON x.a = y.a", "Full Join"), ("VALUES (1), (2)", "Values"),
-    ("SELECT 1 UNION ALL SELECT 2", "Union All"), ("SELECT DISTINCT b FROM t", "Distinct"),
-    ("SELECT sum(a) FILTER (WHERE a > 1) OVER (PARTITION BY b) FROM t", "Window"),
-    ("WITH RECURSIVE r(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM r WHERE n < 3) SELECT * FROM r", "(recursive)"),
-    ("SELECT a FROM t WHERE EXISTS (SELECT 1 FROM t y WHERE y.a > t.a)", "Nested Loop (semi)"),
-    ("SELECT a, (SELECT max(y.b) FROM t y WHERE y.a > t.a) FROM t", "SubPlan 1: Project"),
-    ("SELECT rank() OVER (ORDER BY a) FROM t WHERE b = (SELECT max(b) FROM t)", "SubPlan 1: Project"),
-    ("SELECT * FROM t WHERE b IN (SELECT b FROM t y WHERE y.a < 3)", "Hash Join (semi)"),
-    ("SELECT * FROM t x LEFT JOIN t y ON y.a = x.a", "(left)"),
-    ("SELECT * FROM generate_series(1, 3)", "Function Scan on generate_series"),
-    ("SELECT * FROM information_schema.tables", "Catalog Scan on information_schema.tables"),
-    ("INSERT INTO t VALUES (1) ON CONFLICT DO NOTHING", "Conflict Resolution: NOTHING"),
-    ("WITH gone AS (DELETE FROM t RETURNING a) SELECT * FROM gone", "->  Delete on t"),
-    ("UPDATE t SET b = 'x' WHERE a = 1", "Update on t"), ("DELETE FROM t", "Delete on t"),
-    ("SELECT CASE WHEN a IS NULL THEN 1 ELSE 2 END FROM t WHERE NOT (a IN (1, 2) OR b LIKE 'x%')", "CASE WHEN"),
-    ("SELECT * FROM t ORDER BY b NULLS FIRST, a DESC OFFSET 2", "Sort Key: b NULLS FIRST, a DESC"),
-])
+@pytest.mark.parametrize(
+    ("query", "found"),
+    [
+        ("SELECT * FROM t x JOIN t y ON x.a = y.a WHERE x.a = 1", "Nested Loop (inner)"),
+        ("SELECT * FROM t x FULL JOIN t y ON x.a = y.a", "Full Join"),
+        ("VALUES (1), (2)", "Values"),
+        ("SELECT 1 UNION ALL SELECT 2", "Union All"),
+        ("SELECT DISTINCT b FROM t", "Distinct"),
+        ("SELECT sum(a) FILTER (WHERE a > 1) OVER (PARTITION BY b) FROM t", "Window"),
+        ("WITH RECURSIVE r(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM r WHERE n < 3) SELECT * FROM r", "(recursive)"),
+        ("SELECT a FROM t WHERE EXISTS (SELECT 1 FROM t y WHERE y.a > t.a)", "Nested Loop (semi)"),
+        ("SELECT a, (SELECT max(y.b) FROM t y WHERE y.a > t.a) FROM t", "SubPlan 1: Project"),
+        ("SELECT rank() OVER (ORDER BY a) FROM t WHERE b = (SELECT max(b) FROM t)", "SubPlan 1: Project"),
+        ("SELECT * FROM t WHERE b IN (SELECT b FROM t y WHERE y.a < 3)", "Hash Join (semi)"),
+        ("SELECT * FROM t x LEFT JOIN t y ON y.a = x.a", "(left)"),
+        ("SELECT * FROM generate_series(1, 3)", "Function Scan on generate_series"),
+        ("SELECT * FROM information_schema.tables", "Catalog Scan on information_schema.tables"),
+        ("INSERT INTO t VALUES (1) ON CONFLICT DO NOTHING", "Conflict Resolution: NOTHING"),
+        ("WITH gone AS (DELETE FROM t RETURNING a) SELECT * FROM gone", "->  Delete on t"),
+        ("UPDATE t SET b = 'x' WHERE a = 1", "Update on t"),
+        ("DELETE FROM t", "Delete on t"),
+        ("SELECT CASE WHEN a IS NULL THEN 1 ELSE 2 END FROM t WHERE NOT (a IN (1, 2) OR b LIKE 'x%')", "CASE WHEN"),
+        ("SELECT * FROM t ORDER BY b NULLS FIRST, a DESC OFFSET 2", "Sort Key: b NULLS FIRST, a DESC"),
+    ],
+)
 def test_each_kind_of_node_is_shown(database: phantomdb.Database, query: str, found: str) -> None:
     assert any(found in line for line in lines(database, f"EXPLAIN {query}"))
 
@@ -86,12 +100,14 @@ def test_each_node_is_measured(database: phantomdb.Database) -> None:
     query = "SELECT count(*) FROM t x JOIN t y ON y.a = x.a + 1 WHERE x.a < 5 AND y.b <> 'n3'"
     shown = lines(database, f"EXPLAIN ANALYZE {query}")
     assert "Executor: rows" in shown and "Actual Rows: 1" in shown
-    joined, first, second = (next(line for line in shown if found in line)
-                             for found in ("(inner)", "Scan on t  (estimated rows=4)", "Scan on t  (estimated rows=1)"))
+    joined, first, second = (
+        next(line for line in shown if found in line)
+        for found in ("(inner)", "Scan on t  (estimated rows=4)", "Scan on t  (estimated rows=1)")
+    )
     assert "(actual rows=3 loops=1 " in joined and "(actual rows=4 loops=1 " in first
     assert "(actual rows=3 loops=4 " in second
     again = lines(database, f"EXPLAIN ANALYZE {query}")
-    assert any("(actual rows=3 loops=4 " in line for line in again)                    # counted for each run by itself
+    assert any("(actual rows=3 loops=4 " in line for line in again)  # counted for each run by itself
     database.sql("SET phantomdb.executor = 'vector'")
     [found] = database.sql(f"EXPLAIN (ANALYZE, FORMAT JSON) {query}").scalar()
     nodes = [found["Plan"]]
@@ -106,8 +122,10 @@ def test_each_node_is_measured(database: phantomdb.Database) -> None:
 def test_measured_plans_of_the_vector_executor_name_tables_and_columns(database: phantomdb.Database) -> None:
     database.sql("CREATE TABLE sale (id int PRIMARY KEY, item int, amount int); SET phantomdb.executor = 'vector'")
     database.sql("INSERT INTO sale SELECT i, i, i % 3 FROM generate_series(1, 10) AS g(i)")
-    query = ("SELECT b, sum(amount) AS total FROM t JOIN sale ON sale.item = t.a WHERE amount > 0 AND b <> 'c1 #1' "
-             "GROUP BY b ORDER BY total")
+    query = (
+        "SELECT b, sum(amount) AS total FROM t JOIN sale ON sale.item = t.a WHERE amount > 0 AND b <> 'c1 #1' "
+        "GROUP BY b ORDER BY total"
+    )
     shown = "\n".join(lines(database, f"EXPLAIN ANALYZE {query}"))
     for text in ("Scan on t ", "Scan on sale ", "sum(amount)", "Order By: total", "amount > 0", "'c1 #1'"):
         assert text in shown, shown
@@ -128,7 +146,7 @@ def test_blocks_that_are_read_are_counted(tmp_path: Path) -> None:
         database.sql("CREATE TABLE t (a int PRIMARY KEY, b text)")
         database.sql("INSERT INTO t SELECT i, 'text ' || i FROM generate_series(1, 2000) AS g(i)")
     with phantomdb.open(tmp_path / "db") as database:
-        [[plan]] = database.sql("EXPLAIN (ANALYZE, FORMAT JSON) SELECT count(b) FROM t").scalar(),
+        [[plan]] = (database.sql("EXPLAIN (ANALYZE, FORMAT JSON) SELECT count(b) FROM t").scalar(),)
         assert plan["Blocks Read"] > 0 and plan["Bytes Read"] > plan["Blocks Read"]
 
 
@@ -145,13 +163,18 @@ def test_verbose_and_prepared_plans_are_shown(database: phantomdb.Database) -> N
     assert "Actual Rows: 1" in lines(database, "EXPLAIN ANALYZE EXECUTE p (2)")
 
 
-@pytest.mark.parametrize(("text", "kind"), [
-    ("EXPLAIN CREATE TABLE x AS SELECT 1", e.FeatureNotSupported), ("EXPLAIN CREATE TABLE x (a int)", e.SyntaxFailure),
-    ("EXPLAIN (FORMAT HTML) SELECT 1", e.InvalidParameterValue),
-    ("EXPLAIN (ANALYZE, NONSENSE) SELECT 1", e.SyntaxFailure),
-    ("EXPLAIN SELECT * FROM nowhere", e.UndefinedTable), ("EXPLAIN", e.SyntaxFailure),
-    ("EXPLAIN ANALYZE", e.SyntaxFailure),
-])
+@pytest.mark.parametrize(
+    ("text", "kind"),
+    [
+        ("EXPLAIN CREATE TABLE x AS SELECT 1", e.FeatureNotSupported),
+        ("EXPLAIN CREATE TABLE x (a int)", e.SyntaxFailure),
+        ("EXPLAIN (FORMAT HTML) SELECT 1", e.InvalidParameterValue),
+        ("EXPLAIN (ANALYZE, NONSENSE) SELECT 1", e.SyntaxFailure),
+        ("EXPLAIN SELECT * FROM nowhere", e.UndefinedTable),
+        ("EXPLAIN", e.SyntaxFailure),
+        ("EXPLAIN ANALYZE", e.SyntaxFailure),
+    ],
+)
 def test_wrong_explain_statements_are_refused(database: phantomdb.Database, text: str, kind: type[Exception]) -> None:
     with pytest.raises(kind):
         database.sql(text)

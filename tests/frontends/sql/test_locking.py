@@ -1,4 +1,5 @@
 """SELECT ... FOR UPDATE and LOCK TABLE: who waits for whom, and what the commit refuses."""
+
 from __future__ import annotations
 
 import threading
@@ -75,8 +76,11 @@ def test_one_who_waited_sees_what_the_other_wrote(sql: SqlSession, other: SqlSes
     sql.execute("BEGIN")
     assert rows(sql, "SELECT state FROM job WHERE id = 1 FOR UPDATE") == [("open",)]
     found: list[Any] = []
-    waiting = threading.Thread(target=lambda: found.extend(
-        [other.execute("BEGIN"), *rows(other, "SELECT state FROM job WHERE state <> 'x' AND id = 1 FOR UPDATE")]))
+    waiting = threading.Thread(
+        target=lambda: found.extend(
+            [other.execute("BEGIN"), *rows(other, "SELECT state FROM job WHERE state <> 'x' AND id = 1 FOR UPDATE")]
+        )
+    )
     waiting.start()
     sql.execute("UPDATE job SET state = 'mine' WHERE id = 1")
     sql.execute("COMMIT")
@@ -151,13 +155,21 @@ def test_a_later_statement_that_waited_for_a_change_fails_at_once(sql: SqlSessio
         sql.execute("SELECT * FROM job WHERE id = 1 FOR UPDATE")
 
 
-@pytest.mark.parametrize("text", [
-    "SELECT count(*) FROM job FOR UPDATE", "SELECT DISTINCT state FROM job FOR UPDATE",
-    "SELECT state FROM job GROUP BY state FOR UPDATE", "SELECT unnest(array[1]) FROM job FOR SHARE",
-    "SELECT row_number() OVER () FROM job FOR UPDATE", "SELECT * FROM open_job FOR UPDATE",
-    "SELECT * FROM (SELECT * FROM job) x FOR UPDATE",
-    "SELECT 1 UNION (SELECT id FROM job FOR UPDATE)", "INSERT INTO part SELECT id, id, 1 FROM job FOR UPDATE",
-    "CREATE VIEW w AS SELECT * FROM job FOR UPDATE"])
+@pytest.mark.parametrize(
+    "text",
+    [
+        "SELECT count(*) FROM job FOR UPDATE",
+        "SELECT DISTINCT state FROM job FOR UPDATE",
+        "SELECT state FROM job GROUP BY state FOR UPDATE",
+        "SELECT unnest(array[1]) FROM job FOR SHARE",
+        "SELECT row_number() OVER () FROM job FOR UPDATE",
+        "SELECT * FROM open_job FOR UPDATE",
+        "SELECT * FROM (SELECT * FROM job) x FOR UPDATE",
+        "SELECT 1 UNION (SELECT id FROM job FOR UPDATE)",
+        "INSERT INTO part SELECT id, id, 1 FROM job FOR UPDATE",
+        "CREATE VIEW w AS SELECT * FROM job FOR UPDATE",
+    ],
+)
 def test_aggregates_and_distinct_cannot_be_locked(sql: SqlSession, text: str) -> None:
     with pytest.raises(e.FeatureNotSupported):
         sql.execute(text)
@@ -201,11 +213,14 @@ def test_malformed_lock_statements_are_syntax_errors(sql: SqlSession, text: str)
 
 # -------------------------------------------------------------------- definitions and those who use them
 
+
 @pytest.mark.parametrize("isolation", ["serializable", "snapshot"])
-@pytest.mark.parametrize("change", ["CREATE OR REPLACE VIEW open_job AS SELECT * FROM job WHERE state = 'done'",
-                                    "DROP VIEW open_job"])
-def test_changing_a_view_conflicts_with_its_user(sql: SqlSession, other: SqlSession, change: str, isolation: Isolation
-                                                 ) -> None:
+@pytest.mark.parametrize(
+    "change", ["CREATE OR REPLACE VIEW open_job AS SELECT * FROM job WHERE state = 'done'", "DROP VIEW open_job"]
+)
+def test_changing_a_view_conflicts_with_its_user(
+    sql: SqlSession, other: SqlSession, change: str, isolation: Isolation
+) -> None:
     sql.session.begin(isolation)
     sql.execute("INSERT INTO part SELECT id + 100, id, 0 FROM open_job")
     other.execute(change)
@@ -233,8 +248,11 @@ def test_workers_of_a_queue_do_not_refuse_each_other() -> None:
         for worker, job in reversed([*zip(workers, jobs, strict=True)]):
             worker.sql("UPDATE job SET state = 'done' WHERE id = ?", [job])
             worker.commit()
-        two = db.transaction().sql("SELECT id FROM job WHERE state = 'new' ORDER BY id LIMIT 2 OFFSET 1 "
-                                   "FOR UPDATE SKIP LOCKED").fetchall()
+        two = (
+            db.transaction()
+            .sql("SELECT id FROM job WHERE state = 'new' ORDER BY id LIMIT 2 OFFSET 1 FOR UPDATE SKIP LOCKED")
+            .fetchall()
+        )
         assert two == [(22,), (23,)]
 
 
@@ -245,8 +263,9 @@ def test_skip_locked_still_validates_reads_of_other_tables() -> None:
         db.sql("CREATE TABLE pause (id integer PRIMARY KEY)")
         db.sql("INSERT INTO job VALUES (1), (2)")
         worker = db.transaction()
-        assert worker.sql("SELECT id FROM job WHERE id NOT IN (SELECT id FROM pause) ORDER BY id LIMIT 1 "
-                          "FOR UPDATE SKIP LOCKED").fetchall() == [(1,)]
+        assert worker.sql(
+            "SELECT id FROM job WHERE id NOT IN (SELECT id FROM pause) ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED"
+        ).fetchall() == [(1,)]
         worker.sql("DELETE FROM job WHERE id = 1")
         db.sql("INSERT INTO pause VALUES (1)")
         with pytest.raises(phantomdb.RetryableConflict):

@@ -1,4 +1,5 @@
 """NaN and infinity among numerics: PostgreSQL 15's results, whatever way a statement takes."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -41,8 +42,10 @@ def sql() -> Iterator[SqlSession]:
 
 def outcome(sql: SqlSession, expression: str) -> str:
     try:
-        [(value,)] = sql.execute(f"SELECT {expression} FROM (SELECT 'NaN'::numeric AS a, 'Infinity'::numeric AS b, "
-                                 "'-inf'::numeric AS c) AS given").fetchall()
+        [(value,)] = sql.execute(
+            f"SELECT {expression} FROM (SELECT 'NaN'::numeric AS a, 'Infinity'::numeric AS b, "
+            "'-inf'::numeric AS c) AS given"
+        ).fetchall()
     except QueryError as error:
         return error.sqlstate
     return repr(value) if isinstance(value, str) and " " in value else str(value)
@@ -70,6 +73,7 @@ def test_nan_and_infinity_sort_and_group_alike_with_an_index(sql: SqlSession) ->
 def test_aggregates_pass_on_nan_and_infinity(sql: SqlSession) -> None:
     def of(aggregates: str, where: str) -> list[str]:
         return list(map(str, sql.execute(f"SELECT {aggregates} FROM t WHERE {where}").fetchone() or ()))
+
     every = "sum(n), avg(n), stddev(n), var_pop(n)"
     assert of(every, "true") == of(every, "id IN (2, 3)") == of(every, "id IN (1, 4)") == ["NaN"] * 4
     assert of(every, "id IN (2, 4)") == ["Infinity", "Infinity", "NaN", "NaN"]

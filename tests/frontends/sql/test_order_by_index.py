@@ -1,4 +1,5 @@
 """An index gives the first rows of an order, at whichever end that order has its NULLs."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -19,10 +20,13 @@ def db() -> Iterator[phantomdb.Database]:
     with phantomdb.open(":memory:") as db:
         for name, key in (("up", "n"), ("down", "n DESC NULLS LAST")):
             db.sql(f"CREATE TABLE {name} (id integer PRIMARY KEY, n integer); CREATE INDEX ON {name} ({key})")
-            db.sql(f"INSERT INTO {name} SELECT g, CASE WHEN g % 700 <> 3 THEN g * 7 % 3001 END "
-                   "FROM generate_series(0, 2999) g")
-        db["song"].insert_many([{"_id": number} if number in (3, 1403) else {"_id": number, "n": value(number)}
-                                for number in range(3000)])              # some NULLs are missing fields
+            db.sql(
+                f"INSERT INTO {name} SELECT g, CASE WHEN g % 700 <> 3 THEN g * 7 % 3001 END "
+                "FROM generate_series(0, 2999) g"
+            )
+        db["song"].insert_many(
+            [{"_id": number} if number in (3, 1403) else {"_id": number, "n": value(number)} for number in range(3000)]
+        )  # some NULLs are missing fields
         db["song"].create_index("n")
         yield db
 

@@ -1,4 +1,5 @@
 """Parameters of SQL: values of other libraries count as what they are, and what cannot be sent harms nothing."""
+
 from __future__ import annotations
 
 import datetime
@@ -29,22 +30,36 @@ def connection() -> Iterator[dbapi.Connection]:
 
 
 VALUES = [
-    ("i", np.int64(4), 4), ("i", np.int32(-4), -4), ("i", np.uint8(200), 200), ("f", np.float32(1.5), 1.5),
-    ("f", np.float64(0.1), 0.1), ("b", np.bool_(True), True), ("x", np.str_("a"), "a"), ("i", np.array(5), 5),
-    ("t", np.datetime64(MOMENT), MOMENT), ("t", np.datetime64("2024-01-02T03:04:05.123456789"), MOMENT),
-    ("t", np.datetime64("2024-01-02"), datetime.datetime(2024, 1, 2)), ("t", np.datetime64("NaT"), None),
+    ("i", np.int64(4), 4),
+    ("i", np.int32(-4), -4),
+    ("i", np.uint8(200), 200),
+    ("f", np.float32(1.5), 1.5),
+    ("f", np.float64(0.1), 0.1),
+    ("b", np.bool_(True), True),
+    ("x", np.str_("a"), "a"),
+    ("i", np.array(5), 5),
+    ("t", np.datetime64(MOMENT), MOMENT),
+    ("t", np.datetime64("2024-01-02T03:04:05.123456789"), MOMENT),
+    ("t", np.datetime64("2024-01-02"), datetime.datetime(2024, 1, 2)),
+    ("t", np.datetime64("NaT"), None),
     ("d", np.timedelta64(1500, "ms"), phantomdb.core.values.Interval(microseconds=1_500_000)),
-    ("t", pd.Timestamp(MOMENT), MOMENT), ("t", pd.NaT, None), ("i", pd.NA, None),
+    ("t", pd.Timestamp(MOMENT), MOMENT),
+    ("t", pd.NaT, None),
+    ("i", pd.NA, None),
     ("d", pd.Timedelta("1 day"), phantomdb.core.values.Interval(microseconds=0, days=1)),
-    ("i", pa.scalar(7), 7), ("x", pa.scalar("a"), "a")]
+    ("i", pa.scalar(7), 7),
+    ("x", pa.scalar("a"), "a"),
+]
 
 
 @pytest.mark.parametrize("column, value, stored", VALUES, ids=repr)
-def test_values_of_other_libraries_are_taken(connection: dbapi.Connection, column: str, value: Any,
-                                             stored: Any) -> None:
-    for _ in range(3):                                       # the first time it is planned, then there is a shorter way
+def test_values_of_other_libraries_are_taken(
+    connection: dbapi.Connection, column: str, value: Any, stored: Any
+) -> None:
+    for _ in range(3):  # the first time it is planned, then there is a shorter way
         assert connection.execute(f"INSERT INTO item ({column}) VALUES (?) RETURNING {column}", [value]).fetchone() == (
-            stored,)
+            stored,
+        )
         assert connection.execute(f"INSERT INTO item ({column}) VALUES (:v)", {"v": value}).rowcount == 1
     rows = [(None,), (value,), (stored,)]
     assert connection.executemany(f"INSERT INTO item ({column}) VALUES (?)", rows).rowcount == 3
@@ -53,8 +68,9 @@ def test_values_of_other_libraries_are_taken(connection: dbapi.Connection, colum
 
 
 def test_arrays_and_rows_of_frames_are_taken(connection: dbapi.Connection) -> None:
-    frame = pd.DataFrame({"i": [1, 2, 3], "t": pd.to_datetime(["2024-01-01", None, "2024-01-03"]),
-                          "x": ["a", None, "c"]})
+    frame = pd.DataFrame(
+        {"i": [1, 2, 3], "t": pd.to_datetime(["2024-01-01", None, "2024-01-03"]), "x": ["a", None, "c"]}
+    )
     connection.executemany("INSERT INTO item (i, t, x) VALUES (?, ?, ?)", list(frame.astype(object).to_numpy()))
     wanted = "SELECT i FROM item WHERE i = ANY(?) ORDER BY i"
     for values in (frame.i.to_numpy()[1:], frame.i[1:], [np.int64(2), 3], pa.array([2, 3])):
@@ -62,12 +78,22 @@ def test_arrays_and_rows_of_frames_are_taken(connection: dbapi.Connection) -> No
     assert connection.execute("SELECT count(t) FROM item WHERE t < ?", [frame.t[2]]).fetchone() == (1,)
 
 
-@pytest.mark.parametrize("text, parameters", [
-    ("SELECT ?", (object(),)), ("SELECT ?", ([1, object()],)), ("SELECT ?", ({"a": object()},)), ("SELECT 1", (1,)),
-    ("SELECT ?, ?", (1,)), ("SELECT :a", {"b": 1}), ("SELECT ?", (Decimal("sNaN"),)),
-    ("INSERT INTO item (i) VALUES (?)", (object(),))])
-def test_what_cannot_be_sent_leaves_the_transaction_as_it_was(connection: dbapi.Connection, text: str,
-                                                              parameters: Any) -> None:
+@pytest.mark.parametrize(
+    "text, parameters",
+    [
+        ("SELECT ?", (object(),)),
+        ("SELECT ?", ([1, object()],)),
+        ("SELECT ?", ({"a": object()},)),
+        ("SELECT 1", (1,)),
+        ("SELECT ?, ?", (1,)),
+        ("SELECT :a", {"b": 1}),
+        ("SELECT ?", (Decimal("sNaN"),)),
+        ("INSERT INTO item (i) VALUES (?)", (object(),)),
+    ],
+)
+def test_what_cannot_be_sent_leaves_the_transaction_as_it_was(
+    connection: dbapi.Connection, text: str, parameters: Any
+) -> None:
     """As with sqlite3 and the drivers of PostgreSQL."""
     connection.execute("INSERT INTO item (i) VALUES (1)")
     with pytest.raises(dbapi.Error):
@@ -86,12 +112,17 @@ def test_zoned_moments_and_times_are_converted_or_refused(tmp_path: Path) -> Non
 
     with phantomdb.open(tmp_path) as db:
         db.sql("CREATE TABLE event (id integer PRIMARY KEY, at timestamptz, clock time)")
-        for number in range(3):                              # the first time, and by the ways that know the statement
-            db.sql("INSERT INTO event VALUES (?, ?, ?)", [
-                number, datetime.datetime(2024, 1, 1, tzinfo=zone(5)), datetime.time(10, tzinfo=zone(5))])
-            for moment in (datetime.datetime(1, 1, 1, tzinfo=zone(5)),
-                           datetime.datetime(9999, 12, 31, 23, tzinfo=zone(-5))):
+        for number in range(3):  # the first time, and by the ways that know the statement
+            db.sql(
+                "INSERT INTO event VALUES (?, ?, ?)",
+                [number, datetime.datetime(2024, 1, 1, tzinfo=zone(5)), datetime.time(10, tzinfo=zone(5))],
+            )
+            for moment in (
+                datetime.datetime(1, 1, 1, tzinfo=zone(5)),
+                datetime.datetime(9999, 12, 31, 23, tzinfo=zone(-5)),
+            ):
                 with pytest.raises(DatetimeOutOfRange):
                     db.sql("UPDATE event SET at = ?", [moment])
         assert db.sql("SELECT DISTINCT at, clock FROM event").fetchall() == [
-            (datetime.datetime(2023, 12, 31, 19, tzinfo=datetime.UTC), datetime.time(10))]
+            (datetime.datetime(2023, 12, 31, 19, tzinfo=datetime.UTC), datetime.time(10))
+        ]

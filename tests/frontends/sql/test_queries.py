@@ -1,4 +1,5 @@
 """Queries of SQL: each clause once, with the answer PostgreSQL gives, and each error with its SQLSTATE and position."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -26,48 +27,62 @@ def test_each_clause_gives_postgresqls_rows(sql: SqlSession, query: str, expecte
     assert (rows if "ORDER BY" in query else sorted(rows)) == expected
 
 
-@pytest.mark.parametrize(("expression", "expected"), [
-    ("CAST(NULL AS integer) + id / 0", None), ("(id / 0) * NULL::integer IS NULL", True),
-    ("NULL::text || id / 0", None), ("NULL::integer = id / 0", None), ("abs(NULL::integer - id / 0)", None),
-    ("(NULL::integer + id) * 1.5 * (id / 0)", None), ("coalesce(NULL::integer + id / 0, 5)", 5),
-    ("concat(NULL::text, 'x')", "x"), ("NULL::integer IS DISTINCT FROM id", True), ("greatest(NULL::integer, 7)", 7)])
+@pytest.mark.parametrize(
+    ("expression", "expected"),
+    [
+        ("CAST(NULL AS integer) + id / 0", None),
+        ("(id / 0) * NULL::integer IS NULL", True),
+        ("NULL::text || id / 0", None),
+        ("NULL::integer = id / 0", None),
+        ("abs(NULL::integer - id / 0)", None),
+        ("(NULL::integer + id) * 1.5 * (id / 0)", None),
+        ("coalesce(NULL::integer + id / 0, 5)", 5),
+        ("concat(NULL::text, 'x')", "x"),
+        ("NULL::integer IS DISTINCT FROM id", True),
+        ("greatest(NULL::integer, 7)", 7),
+    ],
+)
 def test_a_null_constant_skips_the_other_operands(sql: SqlSession, expression: str, expected: Any) -> None:
     """PostgreSQL sees it before a row is read, so what would raise beside the NULL does not."""
     for end in ("WHERE id = 1", "ORDER BY 1 LIMIT 1", "GROUP BY id LIMIT 1"):
         assert sql.execute(f"SELECT {expression} FROM item {end}").fetchall() == [(expected,)]
 
 
-@pytest.mark.parametrize("query, sqlstate, position", [
-    ("SELECT nosuch FROM item", "42703", 8),
-    ("SELECT * FROM nosuch", "42P01", 15),
-    ("SELECT id FROM item a, item b", "42702", 8),
-    ("SELECT 1 FROM item, item", "42712", 21),
-    ("SELECT id FROM item WHERE ALL (SELECT price FROM item)", "42601", 27),
-    ("SELECT grp.false FROM item", "42P01", 8),
-    ("SELECT id, count(*) FROM item", "42803", None),
-    ("SELECT id FROM item WHERE count(*) > 1", "42803", 27),
-    ("SELECT id FROM item WHERE row_number() OVER () > 1", "42P20", 27),
-    ("SELECT nosuch(1)", "42883", 8),
-    ("SELECT true + 1", "42883", None),
-    ("SELECT id FROM item WHERE id", "42804", 27),
-    ("SELECT CASE WHEN true THEN 1 ELSE date '2020-01-01' END", "42804", 35),
-    ("SELECT cast('abc' AS integer)", "22P02", 13),
-    ("SELECT 1 / 0", "22012", None),
-    ("SELECT 2147483647 + 1", "22003", None),
-    ("SELECT (SELECT id FROM item)", "21000", None),
-    ("SELECT 1 UNION SELECT 1, 2", "42601", None),
-    ("SELECT 1 FROM", "42601", None),
-    ("SELECT 'abc", "42601", None),
-    ("SELECT id FROM item ORDER BY 4", "42P10", 30),
-    ("SELECT DISTINCT id FROM item ORDER BY price", "42P10", None),
-    ("SELECT $1", "42P02", None),
-    ("SELECT ARRAY[]", "42P18", None),
-    ("SELECT * FROM other.information_schema.tables", "0A000", None),
-    ("SELECT * FROM item TABLESAMPLE BERNOULLI (10) REPEATABLE (1)", "0A000", None),
-    ("SELECT " + "abs(" * 5000 + "1" + ")" * 5000, "54001", None),
-])
-def test_errors_have_their_sqlstate_and_position(sql: SqlSession, query: str, sqlstate: str,
-                                                 position: int | None) -> None:
+@pytest.mark.parametrize(
+    "query, sqlstate, position",
+    [
+        ("SELECT nosuch FROM item", "42703", 8),
+        ("SELECT * FROM nosuch", "42P01", 15),
+        ("SELECT id FROM item a, item b", "42702", 8),
+        ("SELECT 1 FROM item, item", "42712", 21),
+        ("SELECT id FROM item WHERE ALL (SELECT price FROM item)", "42601", 27),
+        ("SELECT grp.false FROM item", "42P01", 8),
+        ("SELECT id, count(*) FROM item", "42803", None),
+        ("SELECT id FROM item WHERE count(*) > 1", "42803", 27),
+        ("SELECT id FROM item WHERE row_number() OVER () > 1", "42P20", 27),
+        ("SELECT nosuch(1)", "42883", 8),
+        ("SELECT true + 1", "42883", None),
+        ("SELECT id FROM item WHERE id", "42804", 27),
+        ("SELECT CASE WHEN true THEN 1 ELSE date '2020-01-01' END", "42804", 35),
+        ("SELECT cast('abc' AS integer)", "22P02", 13),
+        ("SELECT 1 / 0", "22012", None),
+        ("SELECT 2147483647 + 1", "22003", None),
+        ("SELECT (SELECT id FROM item)", "21000", None),
+        ("SELECT 1 UNION SELECT 1, 2", "42601", None),
+        ("SELECT 1 FROM", "42601", None),
+        ("SELECT 'abc", "42601", None),
+        ("SELECT id FROM item ORDER BY 4", "42P10", 30),
+        ("SELECT DISTINCT id FROM item ORDER BY price", "42P10", None),
+        ("SELECT $1", "42P02", None),
+        ("SELECT ARRAY[]", "42P18", None),
+        ("SELECT * FROM other.information_schema.tables", "0A000", None),
+        ("SELECT * FROM item TABLESAMPLE BERNOULLI (10) REPEATABLE (1)", "0A000", None),
+        ("SELECT " + "abs(" * 5000 + "1" + ")" * 5000, "54001", None),
+    ],
+)
+def test_errors_have_their_sqlstate_and_position(
+    sql: SqlSession, query: str, sqlstate: str, position: int | None
+) -> None:
     with pytest.raises(QueryError) as caught:
         sql.execute(query)
     assert caught.value.sqlstate == sqlstate
@@ -75,16 +90,19 @@ def test_errors_have_their_sqlstate_and_position(sql: SqlSession, query: str, sq
         assert caught.value.position == position
 
 
-@pytest.mark.parametrize("query, parameters, expected", [
-    ("SELECT name FROM item WHERE id = ?", [2], "two"),
-    ("SELECT name FROM item WHERE id = $1", [2], "two"),
-    ("SELECT name FROM item WHERE id = :1 OR id = :1", [2], "two"),
-    ("SELECT name FROM item WHERE id = :key", {"key": 2}, "two"),
-    ("SELECT name FROM item WHERE id = ?", ["2"], "two"),
-    ("SELECT ?::text", [None], None),
-    ("SELECT ? || ?", ["a", "b"], "ab"),
-    ("SELECT ? + 1", [1], 2),
-])
+@pytest.mark.parametrize(
+    "query, parameters, expected",
+    [
+        ("SELECT name FROM item WHERE id = ?", [2], "two"),
+        ("SELECT name FROM item WHERE id = $1", [2], "two"),
+        ("SELECT name FROM item WHERE id = :1 OR id = :1", [2], "two"),
+        ("SELECT name FROM item WHERE id = :key", {"key": 2}, "two"),
+        ("SELECT name FROM item WHERE id = ?", ["2"], "two"),
+        ("SELECT ?::text", [None], None),
+        ("SELECT ? || ?", ["a", "b"], "ab"),
+        ("SELECT ? + 1", [1], 2),
+    ],
+)
 def test_each_style_of_parameters_is_bound(sql: SqlSession, query: str, parameters: Any, expected: Any) -> None:
     assert sql.execute(query, parameters).scalar() == expected
 
@@ -97,8 +115,10 @@ def test_a_parameter_is_never_part_of_the_text(sql: SqlSession) -> None:
 
 
 def test_output_columns_get_postgresqls_names(sql: SqlSession) -> None:
-    result = sql.execute("SELECT id, id + 1, count(*) OVER (), 'a'::text, (SELECT 1 AS x), CASE WHEN true THEN 1 END, "
-                         "id AS \"Mixed\", coalesce(id, 1) FROM item")
+    result = sql.execute(
+        "SELECT id, id + 1, count(*) OVER (), 'a'::text, (SELECT 1 AS x), CASE WHEN true THEN 1 END, "
+        'id AS "Mixed", coalesce(id, 1) FROM item'
+    )
     assert result.names == ("id", "?column?", "count", "text", "x", "case", "Mixed", "coalesce")
 
 
@@ -112,6 +132,7 @@ def test_planning_work_stays_bounded_in_deep_nesting(sql: SqlSession, monkeypatc
         def counted(*given: Any) -> Any:
             counts[name] += 1
             return method(*given)
+
         monkeypatch.setattr(owner, name, counted)
 
     count(pushdown, "_push_all")
@@ -120,8 +141,10 @@ def test_planning_work_stays_bounded_in_deep_nesting(sql: SqlSession, monkeypatc
     value, table = "1", "item"
     for number in range(14):
         value = f"(SELECT max(x{number}.id) + {value} FROM item x{number} WHERE x{number}.grp > {number - 20})"
-        table = (f"(SELECT a{number}.id, max(a{number}.grp) AS grp FROM {table} a{number} "
-                 f"JOIN item b{number} ON b{number}.id = a{number}.id GROUP BY a{number}.id)")
+        table = (
+            f"(SELECT a{number}.id, max(a{number}.grp) AS grp FROM {table} a{number} "
+            f"JOIN item b{number} ON b{number}.id = a{number}.id GROUP BY a{number}.id)"
+        )
     assert sql.execute(f"SELECT {value}").fetchall() == [(43,)]
     assert len(sql.execute(f"SELECT * FROM {table} t").fetchall()) == 3
     assert max(counts.values()) < 1000, counts

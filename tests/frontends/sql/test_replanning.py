@@ -1,4 +1,5 @@
 """When a repeated query is planned again."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -38,8 +39,9 @@ def test_a_query_leaves_the_vector_executor_when_its_table_has_shrunk(sql: SqlSe
     assert not query.is_for_vector
 
 
-def test_a_plan_that_reads_what_it_expects_outlasts_more_changes(sql: SqlSession, monkeypatch: pytest.MonkeyPatch
-                                                                 ) -> None:
+def test_a_plan_that_reads_what_it_expects_outlasts_more_changes(
+    sql: SqlSession, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr("phantomdb.core.query.fast.prepared.PROVEN_CHANGES", 50_000)
     query = prepared(sql, "SELECT sum(n) FROM t WHERE a = ?", (1,))
     first = query.row_plan()
@@ -67,8 +69,9 @@ def test_a_plan_that_reads_more_is_made_again(sql: SqlSession) -> None:
     assert query.row_plan() is not first
 
 
-def test_updates_renew_the_statistics_of_columns_without_a_count(sql: SqlSession, monkeypatch: pytest.MonkeyPatch
-                                                                 ) -> None:
+def test_updates_renew_the_statistics_of_columns_without_a_count(
+    sql: SqlSession, monkeypatch: pytest.MonkeyPatch
+) -> None:
     cache, table = sql.session.engine.figures, sql.session.catalog.table(sql.session.engine.table_ids(["t"])[0])
     samples: list[object] = []
     sample_of = figures.sample_of

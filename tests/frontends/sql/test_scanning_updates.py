@@ -1,4 +1,5 @@
 """An UPDATE may write rows while its scan goes on, and nobody can tell."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -19,8 +20,9 @@ def count(request: pytest.FixtureRequest) -> int:
 def session(request: pytest.FixtureRequest, count: int) -> Iterator[ProgramSession]:
     """Its table has the rows (i, i, 0); in a transaction, the odd ones are that one's own."""
     with phantomdb.open(":memory:") as db, db.session() as made:
-        made.sql("CREATE TABLE t (id integer PRIMARY KEY, n integer, runs integer CHECK (runs < 9));"
-                 "CREATE INDEX ON t (n)")
+        made.sql(
+            "CREATE TABLE t (id integer PRIMARY KEY, n integer, runs integer CHECK (runs < 9));CREATE INDEX ON t (n)"
+        )
         made.sql(f"INSERT INTO t SELECT i, i, 0 FROM generate_series(0, {count - 1}, 2) AS g(i)")
         if request.param:
             made.begin(request.param)
@@ -28,8 +30,9 @@ def session(request: pytest.FixtureRequest, count: int) -> Iterator[ProgramSessi
         yield made
 
 
-@pytest.mark.parametrize("change", [
-    "id = id + 1", "id = id + 100000", "n = n + 1 WHERE n >= 0", "n = n + 7 WHERE n < 100000 OR id = 3"])
+@pytest.mark.parametrize(
+    "change", ["id = id + 1", "id = id + 100000", "n = n + 1 WHERE n >= 0", "n = n + 7 WHERE n < 100000 OR id = 3"]
+)
 def test_a_row_that_moves_ahead_of_the_scan_changes_once(session: ProgramSession, count: int, change: str) -> None:
     for runs in (1, 2):
         assert session.sql(f"UPDATE t SET runs = runs + 1, {change}").row_count == count
@@ -44,8 +47,10 @@ def test_later_lookups_do_not_meet_changed_rows(session: ProgramSession, conditi
 
 @pytest.mark.parametrize("value", ["before(id)", "(SELECT n FROM t AS other WHERE other.id = t.id - 1)"])
 def test_values_come_from_the_rows_as_they_were(session: ProgramSession, value: str) -> None:
-    session.sql("CREATE FUNCTION before(at integer) RETURNS integer STABLE LANGUAGE plpgsql "
-                "AS $$ BEGIN RETURN (SELECT n FROM t WHERE id = at - 1); END $$")
+    session.sql(
+        "CREATE FUNCTION before(at integer) RETURNS integer STABLE LANGUAGE plpgsql "
+        "AS $$ BEGIN RETURN (SELECT n FROM t WHERE id = at - 1); END $$"
+    )
     session.sql(f"UPDATE t SET n = {value} WHERE id BETWEEN 1 AND 30")
     assert session.sql("SELECT n FROM t WHERE id BETWEEN 1 AND 30 ORDER BY id").fetchall() == [(n,) for n in range(30)]
 

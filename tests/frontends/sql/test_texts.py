@@ -1,4 +1,5 @@
 """Texts of several statements are one transaction, as PostgreSQL has it, unless they begin and end some themselves."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -18,24 +19,32 @@ def sql() -> Iterator[SqlSession]:
 
 
 def kept(sql: SqlSession) -> list[int]:
-    return [a for a, in sql.execute("SELECT a FROM t ORDER BY a").fetchall()]
+    return [a for (a,) in sql.execute("SELECT a FROM t ORDER BY a").fetchall()]
 
 
-@pytest.mark.parametrize(("text", "sqlstate", "expected"), [
-    ("INSERT INTO t VALUES (1); INSERT INTO t VALUES (2)", "", [1, 2]),
-    ("INSERT INTO t VALUES (1); INSERT INTO t VALUES (1)", "23505", []),
-    ("INSERT INTO t VALUES (1); SELECT 1 / 0", "22012", []),
-    ("CREATE TABLE u (a integer); INSERT INTO t VALUES (1); DROP TABLE missing", "42P01", []),
-    ("INSERT INTO t VALUES (1); COMMIT; INSERT INTO t VALUES (2); SELECT 1 / 0", "22012", [1]),
-    ("INSERT INTO t VALUES (1); ROLLBACK; INSERT INTO t VALUES (2)", "", [2]),
-    ("INSERT INTO t VALUES (1); BEGIN; INSERT INTO t VALUES (2); ROLLBACK", "", []),
-    ("INSERT INTO t VALUES (1); BEGIN; INSERT INTO t VALUES (2); COMMIT; INSERT INTO t VALUES (2)", "23505", [1, 2]),
-    ("BEGIN; INSERT INTO t VALUES (1); COMMIT; INSERT INTO t VALUES (2); INSERT INTO t VALUES (2)", "23505", [1]),
-    ("INSERT INTO t VALUES (1); SAVEPOINT a; INSERT INTO t VALUES (2)", "25P01", []),
-    ("INSERT INTO t VALUES (1); VACUUM t; INSERT INTO t VALUES (2); SELECT 1 / 0", "22012", [1]),
-])
-def test_an_error_undoes_the_statements_of_its_transaction(sql: SqlSession, text: str, sqlstate: str,
-                                                           expected: list[int]) -> None:
+@pytest.mark.parametrize(
+    ("text", "sqlstate", "expected"),
+    [
+        ("INSERT INTO t VALUES (1); INSERT INTO t VALUES (2)", "", [1, 2]),
+        ("INSERT INTO t VALUES (1); INSERT INTO t VALUES (1)", "23505", []),
+        ("INSERT INTO t VALUES (1); SELECT 1 / 0", "22012", []),
+        ("CREATE TABLE u (a integer); INSERT INTO t VALUES (1); DROP TABLE missing", "42P01", []),
+        ("INSERT INTO t VALUES (1); COMMIT; INSERT INTO t VALUES (2); SELECT 1 / 0", "22012", [1]),
+        ("INSERT INTO t VALUES (1); ROLLBACK; INSERT INTO t VALUES (2)", "", [2]),
+        ("INSERT INTO t VALUES (1); BEGIN; INSERT INTO t VALUES (2); ROLLBACK", "", []),
+        (
+            "INSERT INTO t VALUES (1); BEGIN; INSERT INTO t VALUES (2); COMMIT; INSERT INTO t VALUES (2)",
+            "23505",
+            [1, 2],
+        ),
+        ("BEGIN; INSERT INTO t VALUES (1); COMMIT; INSERT INTO t VALUES (2); INSERT INTO t VALUES (2)", "23505", [1]),
+        ("INSERT INTO t VALUES (1); SAVEPOINT a; INSERT INTO t VALUES (2)", "25P01", []),
+        ("INSERT INTO t VALUES (1); VACUUM t; INSERT INTO t VALUES (2); SELECT 1 / 0", "22012", [1]),
+    ],
+)
+def test_an_error_undoes_the_statements_of_its_transaction(
+    sql: SqlSession, text: str, sqlstate: str, expected: list[int]
+) -> None:
     found = ""
     try:
         sql.execute(text)
@@ -68,21 +77,22 @@ def test_a_text_that_meets_a_conflict_runs_again(sql: SqlSession) -> None:
     execute, runs = sql.run, []
 
     def run(statement: object, *arguments: object) -> object:
-        result = execute(statement, *arguments)              # type: ignore[arg-type]
+        result = execute(statement, *arguments)  # type: ignore[arg-type]
         if not runs:
             runs.append(other.execute("UPDATE n SET a = a + 10"))
         return result
 
-    sql.run = run                                            # type: ignore[assignment, method-assign]
+    sql.run = run  # type: ignore[assignment, method-assign]
     sql.execute("UPDATE n SET a = a + 1; UPDATE n SET a = a * 2")
     assert sql.execute("SELECT a FROM n").fetchall() == [(22,)]
 
 
 def test_a_text_may_exceed_the_memory_of_a_transaction() -> None:
-    with phantomdb.open("/db", file_system=phantomdb.core.filesystems.MemoryFileSystem(), durability="none",
-                        memtable_bytes=1 << 20) as db:
+    with phantomdb.open(
+        "/db", file_system=phantomdb.core.filesystems.MemoryFileSystem(), durability="none", memtable_bytes=1 << 20
+    ) as db:
         sql = SqlSession(db.session())
         rows = "INSERT INTO t SELECT n, repeat('x', 100) FROM generate_series({}, {}) n"
         sql.execute(f"CREATE TABLE t (a integer, b text); {rows.format(1, 3000)}; {rows.format(3001, 6000)}")
-        assert sql.notices == []                             # it is one transaction all the same
+        assert sql.notices == []  # it is one transaction all the same
         assert sql.execute("SELECT count(*) FROM t").fetchall() == [(6000,)]

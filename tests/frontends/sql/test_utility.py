@@ -1,4 +1,5 @@
 """Transactions, settings, prepared statements and upkeep as SQL; Database.sql and Transaction.sql."""
+
 from __future__ import annotations
 
 import threading
@@ -36,16 +37,22 @@ def show(sql: SqlSession, name: str) -> Any:
 
 # -------------------------------------------------------------------- transactions
 
-@pytest.mark.parametrize(("text", "isolation", "is_read_only"), [
-    ("BEGIN", "serializable", "off"), ("BEGIN WORK", "serializable", "off"),
-    ("begin transaction", "serializable", "off"),
-    ("START TRANSACTION", "serializable", "off"), ("BEGIN ISOLATION LEVEL SERIALIZABLE", "serializable", "off"),
-    ("BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY", "repeatable read", "on"),
-    ("START TRANSACTION ISOLATION LEVEL SNAPSHOT READ WRITE", "repeatable read", "off"),
-    ("BEGIN ISOLATION LEVEL READ COMMITTED", "read committed", "off"),
-    ("BEGIN TRANSACTION ISOLATION LEVEL READ UNCOMMITTED NOT DEFERRABLE", "read uncommitted", "off"),
-    ("BEGIN READ ONLY DEFERRABLE", "serializable", "on"),
-])
+
+@pytest.mark.parametrize(
+    ("text", "isolation", "is_read_only"),
+    [
+        ("BEGIN", "serializable", "off"),
+        ("BEGIN WORK", "serializable", "off"),
+        ("begin transaction", "serializable", "off"),
+        ("START TRANSACTION", "serializable", "off"),
+        ("BEGIN ISOLATION LEVEL SERIALIZABLE", "serializable", "off"),
+        ("BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY", "repeatable read", "on"),
+        ("START TRANSACTION ISOLATION LEVEL SNAPSHOT READ WRITE", "repeatable read", "off"),
+        ("BEGIN ISOLATION LEVEL READ COMMITTED", "read committed", "off"),
+        ("BEGIN TRANSACTION ISOLATION LEVEL READ UNCOMMITTED NOT DEFERRABLE", "read uncommitted", "off"),
+        ("BEGIN READ ONLY DEFERRABLE", "serializable", "on"),
+    ],
+)
 def test_begin_sets_isolation_and_access(sql: SqlSession, text: str, isolation: str, is_read_only: str) -> None:
     assert sql.execute(text).tag == "BEGIN"
     assert sql.session.in_transaction
@@ -90,15 +97,20 @@ def test_and_chain_begins_a_transaction_with_the_same_modes(sql: SqlSession, end
     assert values(sql, "SELECT a FROM t") == ([1] if end == "COMMIT" else [])
     with pytest.raises(e.UndefinedTable):
         sql.execute("SELECT * FROM nowhere")
-    assert sql.execute(f"{end} AND CHAIN").tag == "ROLLBACK"             # as in PostgreSQL, the failed one is over
+    assert sql.execute(f"{end} AND CHAIN").tag == "ROLLBACK"  # as in PostgreSQL, the failed one is over
     assert values(sql, "SELECT 1") == [1]
     sql.execute("COMMIT; BEGIN READ ONLY; COMMIT AND CHAIN")
     assert show(sql, "transaction_read_only") == "on"
 
 
 def test_misplaced_transaction_statements_give_a_notice(sql: SqlSession) -> None:
-    for text in ("COMMIT", "ROLLBACK", "SET TRANSACTION READ ONLY", "SET CONSTRAINTS ALL DEFERRED",
-                 "SET LOCAL timezone = 'UTC'"):
+    for text in (
+        "COMMIT",
+        "ROLLBACK",
+        "SET TRANSACTION READ ONLY",
+        "SET CONSTRAINTS ALL DEFERRED",
+        "SET LOCAL timezone = 'UTC'",
+    ):
         sql.execute(text)
         assert len(sql.notices) == 1, text
     sql.execute("BEGIN")
@@ -146,8 +158,9 @@ def test_isolation_is_set_before_the_first_query(sql: SqlSession) -> None:
 
 
 def test_set_constraints_defers_checks_to_the_commit(sql: SqlSession) -> None:
-    sql.execute("CREATE TABLE child (a int CONSTRAINT to_t REFERENCES t DEFERRABLE, "
-                "b int CONSTRAINT hard REFERENCES t)")
+    sql.execute(
+        "CREATE TABLE child (a int CONSTRAINT to_t REFERENCES t DEFERRABLE, b int CONSTRAINT hard REFERENCES t)"
+    )
     with pytest.raises(e.ForeignKeyViolation):
         sql.execute("INSERT INTO child VALUES (7)")
     for names in ("ALL", "to_t", "public.to_t"):
@@ -167,20 +180,29 @@ def test_set_constraints_defers_checks_to_the_commit(sql: SqlSession) -> None:
 
 # -------------------------------------------------------------------- settings
 
-@pytest.mark.parametrize(("text", "name", "shown"), [
-    ("SET timezone = 'Europe/Berlin'", "timezone", "Europe/Berlin"), ("SET TIME ZONE 'UTC'", "TIME ZONE", "UTC"),
-    ("SET SESSION application_name TO 'x y'", "application_name", "x y"),
-    ("SET client_encoding TO 'utf-8'", "client_encoding", "UTF8"), ("SET NAMES 'UTF8'", "client_encoding", "UTF8"),
-    ("SET statement_timeout = 1500", "statement_timeout", "1500ms"),
-    ("SET statement_timeout = '2min'", "statement_timeout", "2min"),
-    ("SET statement_timeout = 0", "statement_timeout", "0"), ("SET lock_timeout = '5s'", "lock_timeout", "5s"),
-    ("SET extra_float_digits = -3", "extra_float_digits", "-3"), ("SET datestyle TO ISO, mdy", "DateStyle", "ISO, MDY"),
-    ("SET row_security = yes", "row_security", "on"), ("SET search_path = 'A b', public", "search_path",
-                                                       '"A b", public'),
-    ("SET SCHEMA 'public'", "search_path", "public"), ("SET app.name = 'me'", "app.name", "me"),
-    ("SET default_transaction_isolation TO 'read committed'", "default_transaction_isolation", "read committed"),
-    ("SELECT 1", "server_version_num", "150000"),
-])
+
+@pytest.mark.parametrize(
+    ("text", "name", "shown"),
+    [
+        ("SET timezone = 'Europe/Berlin'", "timezone", "Europe/Berlin"),
+        ("SET TIME ZONE 'UTC'", "TIME ZONE", "UTC"),
+        ("SET SESSION application_name TO 'x y'", "application_name", "x y"),
+        ("SET client_encoding TO 'utf-8'", "client_encoding", "UTF8"),
+        ("SET NAMES 'UTF8'", "client_encoding", "UTF8"),
+        ("SET statement_timeout = 1500", "statement_timeout", "1500ms"),
+        ("SET statement_timeout = '2min'", "statement_timeout", "2min"),
+        ("SET statement_timeout = 0", "statement_timeout", "0"),
+        ("SET lock_timeout = '5s'", "lock_timeout", "5s"),
+        ("SET extra_float_digits = -3", "extra_float_digits", "-3"),
+        ("SET datestyle TO ISO, mdy", "DateStyle", "ISO, MDY"),
+        ("SET row_security = yes", "row_security", "on"),
+        ("SET search_path = 'A b', public", "search_path", '"A b", public'),
+        ("SET SCHEMA 'public'", "search_path", "public"),
+        ("SET app.name = 'me'", "app.name", "me"),
+        ("SET default_transaction_isolation TO 'read committed'", "default_transaction_isolation", "read committed"),
+        ("SELECT 1", "server_version_num", "150000"),
+    ],
+)
 def test_show_gives_what_set_has_set(sql: SqlSession, text: str, name: str, shown: str) -> None:
     sql.execute(text)
     assert show(sql, name) == shown
@@ -210,17 +232,29 @@ def test_reset_restores_defaults(sql: SqlSession) -> None:
     assert sql.session.search_path == ("public",) and sql.session.settings == {}
 
 
-@pytest.mark.parametrize(("text", "kind"), [
-    ("SET nothing = 1", e.UndefinedObject), ("SHOW nothing", e.UndefinedObject), ("RESET nothing", e.UndefinedObject),
-    ("SET server_version = '16'", e.InvalidParameterValue), ("SET timezone = 'Mars'", e.InvalidParameterValue),
-    ("SET client_encoding = 'LATIN1'", e.FeatureNotSupported),
-    ("SET statement_timeout = 'soon'", e.InvalidParameterValue),
-    ("SET statement_timeout = -1", e.InvalidParameterValue), ("SET row_security = maybe", e.InvalidParameterValue),
-    ("SET extra_float_digits = 9", e.InvalidParameterValue), ("SET bytea_output = 'escape'", e.InvalidParameterValue),
-    ("SET datestyle = 'German'", e.FeatureNotSupported), ("SET ROLE x", e.InvalidParameterValue),
-    ("SET default_transaction_isolation = 'none'", e.InvalidParameterValue), ("SET timezone", e.SyntaxFailure),
-    ("SET timezone =", e.SyntaxFailure), ("SET timezone = 'UTC' x", e.SyntaxFailure), ("SHOW", e.SyntaxFailure),
-])
+@pytest.mark.parametrize(
+    ("text", "kind"),
+    [
+        ("SET nothing = 1", e.UndefinedObject),
+        ("SHOW nothing", e.UndefinedObject),
+        ("RESET nothing", e.UndefinedObject),
+        ("SET server_version = '16'", e.InvalidParameterValue),
+        ("SET timezone = 'Mars'", e.InvalidParameterValue),
+        ("SET client_encoding = 'LATIN1'", e.FeatureNotSupported),
+        ("SET statement_timeout = 'soon'", e.InvalidParameterValue),
+        ("SET statement_timeout = -1", e.InvalidParameterValue),
+        ("SET row_security = maybe", e.InvalidParameterValue),
+        ("SET extra_float_digits = 9", e.InvalidParameterValue),
+        ("SET bytea_output = 'escape'", e.InvalidParameterValue),
+        ("SET datestyle = 'German'", e.FeatureNotSupported),
+        ("SET ROLE x", e.InvalidParameterValue),
+        ("SET default_transaction_isolation = 'none'", e.InvalidParameterValue),
+        ("SET timezone", e.SyntaxFailure),
+        ("SET timezone =", e.SyntaxFailure),
+        ("SET timezone = 'UTC' x", e.SyntaxFailure),
+        ("SHOW", e.SyntaxFailure),
+    ],
+)
 def test_wrong_settings_are_refused_and_change_nothing(sql: SqlSession, text: str, kind: type[Exception]) -> None:
     before = dict(sql.session.settings)
     with pytest.raises(kind):
@@ -263,6 +297,7 @@ def test_local_settings_end_with_the_transaction(sql: SqlSession) -> None:
 
 # -------------------------------------------------------------------- prepared statements
 
+
 def test_prepared_statements_run_with_their_arguments(sql: SqlSession) -> None:
     sql.execute("PREPARE add (int, text) AS INSERT INTO t VALUES ($1, $2) RETURNING a")
     assert values(sql, "EXECUTE add (1 + 1, upper('x'))") == [2]
@@ -289,7 +324,9 @@ def test_prepared_statements_run_with_their_arguments(sql: SqlSession) -> None:
 def test_declared_types_convert_the_arguments(sql: SqlSession) -> None:
     sql.execute("PREPARE p (numeric(5,1), date) AS SELECT pg_typeof($1), $2 + 1")
     assert [str(value) for value in sql.execute("EXECUTE p ('1.26', '2024-01-31')").fetchall()[0]] == [
-        "numeric", "2024-02-01"]
+        "numeric",
+        "2024-02-01",
+    ]
 
 
 def test_discard_all_resets_the_session(sql: SqlSession) -> None:
@@ -304,6 +341,7 @@ def test_discard_all_resets_the_session(sql: SqlSession) -> None:
 
 # -------------------------------------------------------------------- upkeep, and what is not there
 
+
 def test_checkpoint_and_vacuum_run_outside_transactions(sql: SqlSession, database: phantomdb.Database) -> None:
     sql.execute("INSERT INTO t VALUES (1, 'a')")
     assert sql.execute("CHECKPOINT").tag == "CHECKPOINT" and database.stats()["memtable_entries"] == 0
@@ -315,21 +353,37 @@ def test_checkpoint_and_vacuum_run_outside_transactions(sql: SqlSession, databas
         sql.execute("BEGIN; VACUUM")
 
 
-@pytest.mark.parametrize("text", [
-    "SECURITY LABEL ON TABLE t IS NULL",
-    "CLUSTER t", "COMMIT PREPARED 'x'", "PREPARE TRANSACTION 'x'", "SET TRANSACTION SNAPSHOT 'x'",
-    "DECLARE c BINARY CURSOR FOR SELECT 1",
-])
+@pytest.mark.parametrize(
+    "text",
+    [
+        "SECURITY LABEL ON TABLE t IS NULL",
+        "CLUSTER t",
+        "COMMIT PREPARED 'x'",
+        "PREPARE TRANSACTION 'x'",
+        "SET TRANSACTION SNAPSHOT 'x'",
+        "DECLARE c BINARY CURSOR FOR SELECT 1",
+    ],
+)
 def test_unsupported_utility_statements_are_refused_with_a_position(sql: SqlSession, text: str) -> None:
     with pytest.raises(e.FeatureNotSupported) as caught:
         sql.execute(text)
     assert caught.value.position is not None
 
 
-@pytest.mark.parametrize(("text", "position"), [
-    ("SELECT 1; FOO bar", 11), ("BEGIN ISOLATION LEVEL CHAOS", 23), ("BEGIN READ ONLY,", 17), ("ROLLBACK TO", 12),
-    ("COMMIT now", 8), ("DISCARD everything", 9), ("START", 6), ("  EXECUTE 1", 11), ("SET CONSTRAINTS ALL", 20),
-])
+@pytest.mark.parametrize(
+    ("text", "position"),
+    [
+        ("SELECT 1; FOO bar", 11),
+        ("BEGIN ISOLATION LEVEL CHAOS", 23),
+        ("BEGIN READ ONLY,", 17),
+        ("ROLLBACK TO", 12),
+        ("COMMIT now", 8),
+        ("DISCARD everything", 9),
+        ("START", 6),
+        ("  EXECUTE 1", 11),
+        ("SET CONSTRAINTS ALL", 20),
+    ],
+)
 def test_syntax_errors_have_a_position(sql: SqlSession, text: str, position: int) -> None:
     with pytest.raises(e.SyntaxFailure) as caught:
         sql.execute(text)
@@ -342,6 +396,7 @@ def test_one_text_runs_with_parameters_of_different_types(sql: SqlSession) -> No
 
 # -------------------------------------------------------------------- Database.sql, Transaction.sql
 
+
 def test_an_open_transaction_is_invisible_to_other_threads(database: phantomdb.Database) -> None:
     database.sql("BEGIN")
     database.sql("INSERT INTO t VALUES (1)")
@@ -350,7 +405,7 @@ def test_an_open_transaction_is_invisible_to_other_threads(database: phantomdb.D
     thread.start()
     thread.join()
     assert seen == [0] and database.sql("SELECT count(*) FROM t WHERE a = :a", {"a": 1}).scalar() == 1
-    database.close()                                         # rolls back
+    database.close()  # rolls back
     with phantomdb.open(database.path) as again:
         assert again.sql("SELECT count(*) FROM t").scalar() == 0
 
@@ -360,7 +415,7 @@ def test_sql_shares_a_transaction_with_keys(database: phantomdb.Database) -> Non
         txn.kv.put(b"k", b"v")
         txn.sql("INSERT INTO t VALUES (?, ?)", (1, "a"))
         with pytest.raises(e.UniqueViolation):
-            txn.sql("INSERT INTO t VALUES (1, 'b')")         # undone alone
+            txn.sql("INSERT INTO t VALUES (1, 'b')")  # undone alone
         assert txn.sql("SELECT b FROM t").fetchall() == [("a",)]
         assert database.sql("SELECT count(*) FROM t").scalar() == 0
         for text in ("COMMIT", "ROLLBACK"):
@@ -395,6 +450,8 @@ def test_an_installed_frontend_is_found(monkeypatch: pytest.MonkeyPatch) -> None
         def load() -> Any:
             return lambda: "installed"
 
-    monkeypatch.setattr("importlib.metadata.entry_points", lambda **given: [Entry] if given == {
-        "group": "phantomdb.frontends", "name": "other"} else [])
+    monkeypatch.setattr(
+        "importlib.metadata.entry_points",
+        lambda **given: [Entry] if given == {"group": "phantomdb.frontends", "name": "other"} else [],
+    )
     assert frontend.__wrapped__("other") == "installed"

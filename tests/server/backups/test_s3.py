@@ -1,4 +1,5 @@
 """Backups in a real S3 server on loopback: SeaweedFS, whose program `weed` must be on the PATH."""
+
 from __future__ import annotations
 
 import json
@@ -26,8 +27,12 @@ from phantomdb.core.storage.store import commit_clock_ts
 from tests.support.server.served import serving
 from tests.support.waiting import until
 
-pytestmark = [pytest.mark.long, pytest.mark.skipif(
-    shutil.which("weed") is None, reason="needs `weed`: conda-forge has it in the package seaweedfs")]
+pytestmark = [
+    pytest.mark.long,
+    pytest.mark.skipif(
+        shutil.which("weed") is None, reason="needs `weed`: conda-forge has it in the package seaweedfs"
+    ),
+]
 KEY, SECRET = "backups", "only-for-this-test"
 
 
@@ -35,18 +40,53 @@ KEY, SECRET = "backups", "only-for-this-test"
 def port(tmp_path_factory: pytest.TempPathFactory) -> Iterator[int]:
     """Of a server with the bucket `backups`."""
     folder = tmp_path_factory.mktemp("weed")
-    (folder / "s3.json").write_text(json.dumps({"identities": [{
-        "name": KEY, "credentials": [{"accessKey": KEY, "secretKey": SECRET}], "actions": ["Admin"]}]}))
+    (folder / "s3.json").write_text(
+        json.dumps(
+            {
+                "identities": [
+                    {"name": KEY, "credentials": [{"accessKey": KEY, "secretKey": SECRET}], "actions": ["Admin"]}
+                ]
+            }
+        )
+    )
     with ExitStack() as stack:
-        ports = {f"{part}.port{more}": stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1]
-                 for part in ("master", "volume", "filer", "s3") for more in ("", ".grpc")}
-    with pytest.MonkeyPatch.context() as patch, (folder / "log").open("w") as log, subprocess.Popen(
-            ["weed", "server", f"-dir={folder}", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.telemetry=false",
-             "-s3", "-s3.config=s3.json", "-s3.port.iceberg=0", "-master.volumeSizeLimitMB=64", "-volume.max=40",
-             "-filer.localSocket=filer.sock", "-s3.localSocket=s3.sock", "-master.electionTimeout=1s",
-             *(f"-{name}={number}" for name, number in ports.items())], cwd=folder, stdout=log, stderr=log) as weed:
-        for name, value in {"ACCESS_KEY_ID": KEY, "SECRET_ACCESS_KEY": SECRET, "SESSION_TOKEN": "",
-                            "EC2_METADATA_DISABLED": "true"}.items():
+        ports = {
+            f"{part}.port{more}": stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1]
+            for part in ("master", "volume", "filer", "s3")
+            for more in ("", ".grpc")
+        }
+    with (
+        pytest.MonkeyPatch.context() as patch,
+        (folder / "log").open("w") as log,
+        subprocess.Popen(
+            [
+                "weed",
+                "server",
+                f"-dir={folder}",
+                "-ip=127.0.0.1",
+                "-ip.bind=127.0.0.1",
+                "-master.telemetry=false",
+                "-s3",
+                "-s3.config=s3.json",
+                "-s3.port.iceberg=0",
+                "-master.volumeSizeLimitMB=64",
+                "-volume.max=40",
+                "-filer.localSocket=filer.sock",
+                "-s3.localSocket=s3.sock",
+                "-master.electionTimeout=1s",
+                *(f"-{name}={number}" for name, number in ports.items()),
+            ],
+            cwd=folder,
+            stdout=log,
+            stderr=log,
+        ) as weed,
+    ):
+        for name, value in {
+            "ACCESS_KEY_ID": KEY,
+            "SECRET_ACCESS_KEY": SECRET,
+            "SESSION_TOKEN": "",
+            "EC2_METADATA_DISABLED": "true",
+        }.items():
             patch.setenv(f"AWS_{name}", value)
         from pyarrow import fs
 
@@ -54,10 +94,16 @@ def port(tmp_path_factory: pytest.TempPathFactory) -> Iterator[int]:
             assert weed.poll() is None, (folder / "log").read_text()
             with suppress(OSError):
                 socket.create_connection(("127.0.0.1", ports["s3.port"])).close()
-                fs.S3FileSystem(access_key=KEY, secret_key=SECRET, region="us-east-1", allow_bucket_creation=True,
-                                endpoint_override=f"http://127.0.0.1:{ports['s3.port']}").create_dir("backups")
+                fs.S3FileSystem(
+                    access_key=KEY,
+                    secret_key=SECRET,
+                    region="us-east-1",
+                    allow_bucket_creation=True,
+                    endpoint_override=f"http://127.0.0.1:{ports['s3.port']}",
+                ).create_dir("backups")
                 return True
             return False
+
         try:
             until(has_bucket)
             yield ports["s3.port"]
@@ -135,15 +181,28 @@ def test_uploads_that_break_off_leave_the_last_good_state(port: int, tmp_path: P
 
 
 def test_a_server_that_is_killed_comes_back_from_its_bucket(port: int, tmp_path: Path) -> None:
-    with (serving(tmp_path / "db", "--backup-to", url(port, "a/b"), "--backup-changes-s", "0.1") as (_, address),
-          httpx.Client(base_url=address, timeout=60) as client):
+    with (
+        serving(tmp_path / "db", "--backup-to", url(port, "a/b"), "--backup-changes-s", "0.1") as (_, address),
+        httpx.Client(base_url=address, timeout=60) as client,
+    ):
         until(lambda: client.get("/backups").json()["bases"])
         client.post("/sql", json={"sql": "CREATE TABLE t AS SELECT 1 AS n"}).raise_for_status()
         moment = datetime.now(UTC)
         client.post("/sql", json={"sql": "DROP TABLE t"}).raise_for_status()
         until(lambda: datetime.fromisoformat(client.get("/backups").json()["spans"][-1]["last"]) > moment)
-    subprocess.run([sys.executable, "-m", "phantomdb.cli", "restore", url(port, "a/b"), tmp_path / "new", "--at",
-                    moment.isoformat()], check=True)
+    subprocess.run(
+        [
+            sys.executable,
+            "-m",
+            "phantomdb.cli",
+            "restore",
+            url(port, "a/b"),
+            tmp_path / "new",
+            "--at",
+            moment.isoformat(),
+        ],
+        check=True,
+    )
     with phantomdb.open(tmp_path / "new") as db:
         assert db.sql("SELECT n FROM t").fetchall() == [(1,)]
 

@@ -1,4 +1,5 @@
 """`serve --backup-to`, with its routes, metrics, commands and page."""
+
 from __future__ import annotations
 
 import json
@@ -142,8 +143,9 @@ def test_a_commit_that_is_too_large_leads_to_a_new_base(tmp_path: Path, monkeypa
 
 
 def test_backup_routes_need_an_admin_key(tmp_path: Path) -> None:
-    writer, admin = ({"Authorization": f"Bearer {keys.add(tmp_path, role, role_named(role))}"}
-                     for role in ("writer", "admin"))
+    writer, admin = (
+        {"Authorization": f"Bearer {keys.add(tmp_path, role, role_named(role))}"} for role in ("writer", "admin")
+    )
     with served(TABLE, keys_folder=str(tmp_path)) as client:
         assert {client.request(method, "/backups", headers=writer).status_code for method in ("GET", "POST")} == {403}
         assert client.get("/backups", headers=admin).json()["place"] is None
@@ -154,9 +156,13 @@ def test_backup_routes_need_an_admin_key(tmp_path: Path) -> None:
 def test_storage_that_is_silent_does_not_keep_a_server_alive(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     for name in ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_EC2_METADATA_DISABLED"):
         monkeypatch.setenv(name, "true")
-    with socket.create_server(("127.0.0.1", 0)) as silent, serving(
+    with (
+        socket.create_server(("127.0.0.1", 0)) as silent,
+        serving(
             tmp_path, "--backup-to", f"s3://b?endpoint=http://127.0.0.1:{silent.getsockname()[1]}&region=us-east-1"
-            ) as (process, _), silent.accept()[0]:
+        ) as (process, _),
+        silent.accept()[0],
+    ):
         process.terminate()
         assert process.wait(70) == 0
 
@@ -191,25 +197,39 @@ def test_a_cluster_is_backed_up_by_its_leader_through_spreading_and_failover(tmp
             with suppress(PhantomError), phantomdb.connect(url) as db:
                 if db.sql("SELECT count(*) FROM t").fetchone()[0] < number:
                     with db.transaction() as transaction:
-                        transaction.sql(f"CREATE TABLE made{number} (); INSERT INTO t VALUES ({number}); "
-                                        "UPDATE account SET money = money + 1 WHERE id = 0; "
-                                        f"UPDATE account SET money = money - 1 WHERE id = {number}")
+                        transaction.sql(
+                            f"CREATE TABLE made{number} (); INSERT INTO t VALUES ({number}); "
+                            "UPDATE account SET money = money + 1 WHERE id = 0; "
+                            f"UPDATE account SET money = money - 1 WHERE id = {number}"
+                        )
                 return True
             return False
+
         until(is_done)
         moments.append(datetime.now(UTC))
 
     with ExitStack() as stack:
         nodes: list[tuple[object, str, str]] = []
         for number in range(3):
-            process, http = stack.enter_context(serving(
-                tmp_path / str(number), "--node-port", "0", "--backup-to", archive, "--backup-changes-s", "0.3",
-                *(("--join", nodes[0][2]) if nodes else ())))
+            process, http = stack.enter_context(
+                serving(
+                    tmp_path / str(number),
+                    "--node-port",
+                    "0",
+                    "--backup-to",
+                    archive,
+                    "--backup-changes-s",
+                    "0.3",
+                    *(("--join", nodes[0][2]) if nodes else ()),
+                )
+            )
             nodes.append((process, http, process.stdout.readline().split()[-1]))
         until(lambda: httpx.get(f"{nodes[0][1]}/cluster", timeout=60).json().get("survives") == 1)
         with phantomdb.connect(nodes[0][2]) as db:
-            db.sql(f"{TABLE}; CREATE TABLE account (id int PRIMARY KEY, money int) PARTITION BY HASH (id); "
-                   "INSERT INTO account SELECT generate_series(0, 99), 0")
+            db.sql(
+                f"{TABLE}; CREATE TABLE account (id int PRIMARY KEY, money int) PARTITION BY HASH (id); "
+                "INSERT INTO account SELECT generate_series(0, 99), 0"
+            )
         until(lambda: httpx.get(f"{nodes[1][1]}/backups", timeout=60).json().get("age_s") is not None)
         transfer(nodes[0][2])
         assert (done := command("cluster", "spread", nodes[0][2])).exit_code == 0, done.output
@@ -225,5 +245,10 @@ def test_a_cluster_is_backed_up_by_its_leader_through_spreading_and_failover(tmp
         transfer(nodes[1][2])
         until(lambda: has(archive, moments[4]))
     for number, moment in enumerate(moments[:5], 1):
-        assert rows(archive, tmp_path / f"at{number}", "--at", moment.isoformat(), sql=(
-            f"SELECT *, (SELECT count(*) FROM made{number}) FROM ({total}) s")) == (100, 0, number, number, 0)
+        assert rows(
+            archive,
+            tmp_path / f"at{number}",
+            "--at",
+            moment.isoformat(),
+            sql=(f"SELECT *, (SELECT count(*) FROM made{number}) FROM ({total}) s"),
+        ) == (100, 0, number, number, 0)

@@ -1,4 +1,5 @@
 """The operator's pages of the console, and the routes and headers that they use."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -31,7 +32,8 @@ def client() -> Iterator[Client]:
 def test_an_admin_runs_as_a_role(client: Client) -> None:
     assert client.rows("SELECT id, current_user FROM note", headers=ADA) == [[1, "member"]]
     assert client.post("/graphql", json={"query": "{ note { id } }"}, headers=ADA).json() == {
-        "data": {"note": [{"id": 1}]}}
+        "data": {"note": [{"id": 1}]}
+    }
     assert client.get("/keys", headers=ADA).status_code == 403
     for wrong in ({"PhantomDB-Claims": "{}"}, ADA | {"PhantomDB-Claims": "[1]"}, {"PhantomDB-Role": "nobody"}):
         assert client.post("/sql", json={"sql": "TABLE note"}, headers=wrong).is_client_error
@@ -41,7 +43,8 @@ def test_only_an_admin_lists_keys_and_takes_roles(tmp_path: Path) -> None:
     admin, writer = [{"Authorization": f"Bearer {keys.add(tmp_path, role, role)}"} for role in ("admin", "writer")]
     with served(SETUP, keys_folder=str(tmp_path)) as client:
         assert [sorted(key) for key in client.get("/keys", headers=admin).json()["keys"]] == [
-            ["created", "name", "role"]] * 2
+            ["created", "name", "role"]
+        ] * 2
         assert client.get("/keys", headers=writer).status_code == 403
         client.sql("SELECT 1", headers=writer | {"PhantomDB-Role": "admin"}, status=403)
         assert client.rows("SELECT id FROM note", headers=admin | ADA) == [[1]]
@@ -57,9 +60,14 @@ def test_the_activity_page_cancels_a_statement(client: Client, tmp_path: Path) -
         browser.driver.save_screenshot(str(tmp_path / f"{name}.png"))
 
     def click(label: str) -> None:
-        browser.wait(label, lambda: browser.run(
-            "const found = [...document.querySelectorAll('button')].find(one => one.textContent === arguments[0]);"
-            "found?.click(); return Boolean(found)", label))
+        browser.wait(
+            label,
+            lambda: browser.run(
+                "const found = [...document.querySelectorAll('button')].find(one => one.textContent === arguments[0]);"
+                "found?.click(); return Boolean(found)",
+                label,
+            ),
+        )
 
     try:
         browser.open("/#/server")

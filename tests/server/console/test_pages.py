@@ -2,6 +2,7 @@
 
 The tests that need Chromium run in `make test-long`, and in CI; they look for chromium and chromedriver on the PATH.
 """
+
 from __future__ import annotations
 
 import re
@@ -68,6 +69,7 @@ def test_libraries_come_with_their_licences() -> None:
 
 # ---------------------------------------------------------------- in Chromium
 
+
 @pytest.fixture(scope="module")
 def browser(client: Client, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Browser]:
     found = Browser(str(client.base_url).rstrip("/"), tmp_path_factory.mktemp("chromium"))
@@ -80,7 +82,7 @@ def browser(client: Client, tmp_path_factory: pytest.TempPathFactory) -> Iterato
 def test_a_query_is_run_and_charted_by_keyboard_alone(browser: Browser) -> None:
     ready(browser).query("SELECT carrier, count(*) FROM flight WHERE id < 100 GROUP BY 1 ORDER BY 1")
     browser.wait("answer", lambda: browser.cells() == [["AA", "33"], ["DL", "33"], ["UA", "33"]])
-    for _ in range(6):                                       # out of the editor, over the line below it, to the tabs
+    for _ in range(6):  # out of the editor, over the line below it, to the tabs
         browser.press(browser.keys.TAB)
         if browser.run("return document.activeElement.role") == "tab":
             break
@@ -101,11 +103,16 @@ def test_an_error_is_marked_where_it_is(browser: Browser) -> None:
 @pytest.mark.long
 @pytest.mark.sample
 def test_the_plan_button_shows_the_plan_as_a_tree(browser: Browser) -> None:
-    ready(browser).press("SELECT a.name FROM flight JOIN airline a USING (carrier) WHERE id < 9", browser.keys.ESCAPE,
-                         browser.keys.TAB)
+    ready(browser).press(
+        "SELECT a.name FROM flight JOIN airline a USING (carrier) WHERE id < 9", browser.keys.ESCAPE, browser.keys.TAB
+    )
     browser.run("[...document.querySelectorAll('button')].find(button => button.textContent === 'Plan').click()")
-    nodes = browser.wait("plan", lambda: browser.run(
-        "return [...document.querySelectorAll('[role=treeitem]')].map(node => [node.ariaLevel, node.innerText])"))
+    nodes = browser.wait(
+        "plan",
+        lambda: browser.run(
+            "return [...document.querySelectorAll('[role=treeitem]')].map(node => [node.ariaLevel, node.innerText])"
+        ),
+    )
     assert nodes[0][0] == "1" and "8 rows" in nodes[0][1]
     assert any("Scan on airline" in text for _, text in nodes)
 
@@ -139,13 +146,13 @@ def test_rows_are_read_page_by_page_and_changed_in_place(browser: Browser, clien
     browser.wait("new row", lambda: client.rows("SELECT id, price FROM flight WHERE day = '2020-01-01'") == [[0, None]])
     client.sql("DELETE FROM flight WHERE id = 0")
     stop_live(browser)
-    time.sleep(0.5)                                                          # the last rows that were on their way
-    client.sql("UPDATE flight SET price = 3 WHERE id = 250")                 # behind the console's back
+    time.sleep(0.5)  # the last rows that were on their way
+    client.sql("UPDATE flight SET price = 3 WHERE id = 250")  # behind the console's back
     browser.run("document.querySelector('td').focus()")
     browser.press(keys.END, keys.ENTER, "4", keys.ENTER)
     browser.wait("refusal", lambda: "Somebody else has changed it, to 3.00" in browser.text())
     assert client.rows("SELECT price FROM flight WHERE id = 250") == [[3]] and browser.cells()[0][4] == "3.00"
-    browser.press(keys.ENTER)                                                # all the same
+    browser.press(keys.ENTER)  # all the same
     browser.wait("changed row", lambda: browser.cells()[0][4] == "4.00")
     client.sql("UPDATE flight SET price = 5, delay = 1 WHERE id = 250")
     browser.press(keys.HOME, keys.ARROW_LEFT, keys.ENTER)
@@ -154,7 +161,7 @@ def test_rows_are_read_page_by_page_and_changed_in_place(browser: Browser, clien
     browser.wait("refusal", lambda: "Now it has\ndelay: 1.0\nprice: 5.00" in browser.text())
     browser.press(keys.ESCAPE)
 
-    browser.run("document.querySelector('td a').click()")                    # a reference leads to its row
+    browser.run("document.querySelector('td a').click()")  # a reference leads to its row
     browser.wait("airline", lambda: browser.cells() == [["DL", "Delta"]])
 
 
@@ -164,8 +171,13 @@ def test_changes_are_seen_as_they_happen(browser: Browser, client: Client) -> No
     ready(browser, "/#/data/main/public/airline")
     browser.wait("subscription", lambda: browser.run("return document.querySelector('.live').ariaPressed") == "true")
     # It says so before the server has answered, so a change may come too early for it: then the next one is seen.
-    browser.wait("change", lambda: client.sql("UPDATE airline SET name = name || '!' WHERE carrier = 'DL'") and any(
-        "Delta!" in row[1] for row in browser.cells()))
+    browser.wait(
+        "change",
+        lambda: (
+            client.sql("UPDATE airline SET name = name || '!' WHERE carrier = 'DL'")
+            and any("Delta!" in row[1] for row in browser.cells())
+        ),
+    )
     assert browser.run("return document.activeElement.textContent") == "AA"  # where it was
     client.sql("UPDATE airline SET name = 'Delta' WHERE carrier = 'DL'")
 
@@ -173,8 +185,15 @@ def test_changes_are_seen_as_they_happen(browser: Browser, client: Client) -> No
 @pytest.mark.long
 @pytest.mark.sample
 def test_documents_are_shown_and_edited(browser: Browser, client: Client) -> None:
-    client.post("/collections/city/insert_many", json={"documents": [
-        {"_id": 1, "name": "Ulm", "size": {"people": 126000}, BAD: BAD}, {"_id": 2, "name": "Köln", "big": 2**60 + 1}]})
+    client.post(
+        "/collections/city/insert_many",
+        json={
+            "documents": [
+                {"_id": 1, "name": "Ulm", "size": {"people": 126000}, BAD: BAD},
+                {"_id": 2, "name": "Köln", "big": 2**60 + 1},
+            ]
+        },
+    )
     ready(browser).press(browser.keys.ESCAPE)
     browser.run("document.querySelector('[value=documents]').click()")
     browser.run("document.querySelector('.editor').shadowRoot.querySelector('.cm-content').focus()")
@@ -190,7 +209,7 @@ def test_documents_are_shown_and_edited(browser: Browser, client: Client) -> Non
     browser.wait("changed document", lambda: browser.cells()[0][1] == "Neu-Ulm")
     browser.press(keys.ARROW_DOWN, keys.HOME, keys.ARROW_LEFT, keys.ENTER)
     browser.wait("document", lambda: browser.run("return document.querySelector('dialog .editor')"))
-    browser.run("document.querySelector('dialog .main').click()")            # unchanged: all digits are still there
+    browser.run("document.querySelector('dialog .main').click()")  # unchanged: all digits are still there
     browser.wait("end", lambda: not browser.run("return document.querySelector('dialog')"))
     found = client.post("/collections/city/find", json={"sort": {"_id": 1}}).json()["documents"]
     assert found[0]["name"] == "Neu-Ulm" and found[1] == {"_id": 2, "name": "Köln", "big": 2**60 + 1}
@@ -201,30 +220,49 @@ def test_documents_are_shown_and_edited(browser: Browser, client: Client) -> Non
 def test_dates_of_documents_are_written_as_in_mongodbs_shell(browser: Browser) -> None:
     ready(browser)
     given = ['ISODate("2020-01-01")', 'new Date("2020-01-01T01:02")', 'ISODate("2020-01-01T00:00:00+02:00")', "Date(5)"]
-    found = browser.run("return import('/console/documents.js').then(({readQuery}) => arguments[0].map(text => "
-                        "readQuery(`c.find({at: ${text}})`).body.filter.at.$date))", given)
-    assert found == ["2020-01-01T00:00:00.000Z", "2020-01-01T01:02:00.000Z", "2019-12-31T22:00:00.000Z",
-                     "1970-01-01T00:00:00.005Z"]
+    found = browser.run(
+        "return import('/console/documents.js').then(({readQuery}) => arguments[0].map(text => "
+        "readQuery(`c.find({at: ${text}})`).body.filter.at.$date))",
+        given,
+    )
+    assert found == [
+        "2020-01-01T00:00:00.000Z",
+        "2020-01-01T01:02:00.000Z",
+        "2019-12-31T22:00:00.000Z",
+        "1970-01-01T00:00:00.005Z",
+    ]
 
 
 @pytest.mark.long
 @pytest.mark.sample
 def test_calls_of_mongodbs_shell_are_translated(browser: Browser) -> None:
     ready(browser)
-    given = ['db.getCollection("a b").find({n: NumberInt(2)}).limit(1).count()', "db.a.b.find({n: MinKey}).pretty()",
-             'c.count({n: Long(9007199254740993), at: ISODate("2020-01-01 01:02")})']
-    found = browser.run("return import('/console/documents.js').then(({readQuery}) => arguments[0].map(readQuery).map("
-                        "({collection, method, body}) => [collection, method, body]))", given)
-    assert found == [["a b", "count_documents", {"filter": {"n": {"$numberInt": "2"}}}],
-                     ["a.b", "find", {"filter": {"n": {"$minKey": 1}}}],
-                     ["c", "count_documents", {"filter": {"n": {"$numberLong": "9007199254740993"},
-                                                          "at": {"$date": "2020-01-01T01:02:00.000Z"}}}]]
+    given = [
+        'db.getCollection("a b").find({n: NumberInt(2)}).limit(1).count()',
+        "db.a.b.find({n: MinKey}).pretty()",
+        'c.count({n: Long(9007199254740993), at: ISODate("2020-01-01 01:02")})',
+    ]
+    found = browser.run(
+        "return import('/console/documents.js').then(({readQuery}) => arguments[0].map(readQuery).map("
+        "({collection, method, body}) => [collection, method, body]))",
+        given,
+    )
+    assert found == [
+        ["a b", "count_documents", {"filter": {"n": {"$numberInt": "2"}}}],
+        ["a.b", "find", {"filter": {"n": {"$minKey": 1}}}],
+        [
+            "c",
+            "count_documents",
+            {"filter": {"n": {"$numberLong": "9007199254740993"}, "at": {"$date": "2020-01-01T01:02:00.000Z"}}},
+        ],
+    ]
 
 
 @pytest.mark.long
 @pytest.mark.sample
 def test_an_edit_conflict_shows_both_versions(browser: Browser, client: Client) -> None:
     """Both versions are there to see, and the next try is for the new one."""
+
     def put(**more: object) -> None:
         client.put("/collections/note/1", json=more)
 
@@ -277,7 +315,7 @@ def test_graphql_queries_and_subscriptions_run_in_the_page(browser: Browser, cli
     ready(browser)
     browser.run("document.querySelector('[value=graphql]').click()")
     browser.run("document.querySelector('.editor').shadowRoot.querySelector('.cm-content').focus()")
-    browser.press("subscription { airline { name ")          # the editor closes what is opened
+    browser.press("subscription { airline { name ")  # the editor closes what is opened
     browser.with_control(browser.keys.ENTER)
     browser.wait("first result", lambda: len(browser.cells()) == 3)
     client.sql("INSERT INTO airline VALUES ('ZZ', 'Zed')")
@@ -305,12 +343,15 @@ def test_html_in_names_and_values_is_shown_as_text(browser: Browser) -> None:
 @pytest.mark.long
 @pytest.mark.sample
 @pytest.mark.parametrize(("width", "is_dark"), [(1280, False), (320, True)])
-def test_the_console_is_accessible_and_loads_nothing_foreign(client: Client, tmp_path: Path, width: int,
-                                                             is_dark: bool) -> None:
+def test_the_console_is_accessible_and_loads_nothing_foreign(
+    client: Client, tmp_path: Path, width: int, is_dark: bool
+) -> None:
     """No fault that axe finds, nothing that moves by itself, nothing wider than the page, nothing from elsewhere."""
     from axe_core_python.selenium import Axe
+
     browser = Browser(str(client.base_url).rstrip("/"), tmp_path / "profile", width, 700, is_dark=is_dark)
     try:
+
         def check(what: str) -> None:
             found = Axe().run(browser.driver)["violations"]
             assert not found, f"{what}: {[(fault['id'], fault['nodes'][0]['html'][:200]) for fault in found]}"

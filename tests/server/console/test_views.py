@@ -1,4 +1,5 @@
 """What the console shows can be found again by its address, saved whole, and made by clicking."""
+
 from __future__ import annotations
 
 import json
@@ -20,9 +21,16 @@ FLIGHTS = "/#/data/main/public/flight"
 @pytest.fixture(scope="module")
 def client() -> Iterator[Client]:
     with served(SETUP) as found:
-        found.post("/collections/city/insert_many", json={"documents": [
-            {"_id": 1, "name": "Ulm", "land": "DE"}, {"_id": 2, "name": "Köln", "land": "DE"},
-            {"_id": 3, "name": "Łódź", "land": "PL", "big": 2**60 + 1}]})
+        found.post(
+            "/collections/city/insert_many",
+            json={
+                "documents": [
+                    {"_id": 1, "name": "Ulm", "land": "DE"},
+                    {"_id": 2, "name": "Köln", "land": "DE"},
+                    {"_id": 3, "name": "Łódź", "land": "PL", "big": 2**60 + 1},
+                ]
+            },
+        )
         yield found
 
 
@@ -41,11 +49,18 @@ def browser(client: Client, files: Path, tmp_path_factory: pytest.TempPathFactor
 
 def click(browser: Browser, label: str, within: str = "body") -> None:
     """A button, a link or an entry of a menu, once it is there."""
-    browser.wait(label, lambda: browser.run("""
+    browser.wait(
+        label,
+        lambda: browser.run(
+            """
         const found = [...document.querySelectorAll(`${arguments[1]} :is(button, a, label)`)].find(one =>
             one.textContent.trim() === arguments[0] || one.querySelector("span")?.textContent === arguments[0])
         found?.click()
-        return Boolean(found)""", label, within))
+        return Boolean(found)""",
+            label,
+            within,
+        ),
+    )
 
 
 def shown(browser: Browser) -> tuple[list[str], int]:
@@ -59,7 +74,7 @@ def test_back_and_reload_give_the_same_view(browser: Browser) -> None:
     ready(browser, FLIGHTS)
     browser.wait("rows", lambda: len(browser.cells()) == 100)
     browser.run("document.querySelectorAll('.grid .more')[2].click()")
-    click(browser, "DL", ".menu")                            # one of the values that are there
+    click(browser, "DL", ".menu")  # one of the values that are there
     browser.wait("filtered rows", lambda: {row[2] for row in browser.cells()} == {"DL"})
     browser.run("document.querySelectorAll('.grid .more')[1].click()")
     click(browser, "Hide", ".menu")
@@ -85,9 +100,12 @@ def test_a_statement_in_the_url_runs_by_itself_only_if_it_reads(browser: Browser
     browser.wait("answer", lambda: browser.cells() == [["Delta"]])
     browser.driver.refresh()
     browser.wait("answer", lambda: browser.cells() == [["Delta"]])
-    for language, text in (("sql", "DELETE+FROM+flight"), ("sql", "SELECT+1%3B+COMMIT%3B+DELETE+FROM+flight"),
-                           ("documents", "flight.delete_many({})"),
-                           ("graphql", "mutation{deleteFlight(where:{}){id}}")):
+    for language, text in (
+        ("sql", "DELETE+FROM+flight"),
+        ("sql", "SELECT+1%3B+COMMIT%3B+DELETE+FROM+flight"),
+        ("documents", "flight.delete_many({})"),
+        ("graphql", "mutation{deleteFlight(where:{}){id}}"),
+    ):
         ready(browser, f"/#/query?language={language}&text={text}")
         browser.wait("refusal", lambda: "so it waits for Run" in browser.text())
     assert client.rows("SELECT count(*) FROM flight") == [[251]]
@@ -118,8 +136,13 @@ def test_csv_and_json_downloads_hold_all_rows(browser: Browser, files: Path) -> 
     assert saved(browser, files, "answer.csv").splitlines() == ["g", *map(str, range(1, 5001))]
 
 
-@pytest.mark.parametrize("text", [                           # asked for again; out of the browser
-    "SELECT -1 AS a, '=1+1' AS \"@b\", '- ü' AS c", "WITH x AS (DELETE FROM airline WHERE false) " + "TABLE shown"])
+@pytest.mark.parametrize(
+    "text",
+    [  # asked for again; out of the browser
+        "SELECT -1 AS a, '=1+1' AS \"@b\", '- ü' AS c",
+        "WITH x AS (DELETE FROM airline WHERE false) " + "TABLE shown",
+    ],
+)
 def test_texts_stay_texts_in_a_spreadsheet(browser: Browser, client: Client, files: Path, text: str) -> None:
     client.sql("""CREATE OR REPLACE VIEW shown AS SELECT -1 AS a, '=1+1' AS "@b", '- ü' AS c""")
     ready(browser).query(text)
@@ -135,9 +158,13 @@ def test_chart_settings_survive_reload_and_back(browser: Browser) -> None:
     chosen = "return [...document.querySelectorAll('.choices select')].map(one => one.selectedOptions[0].textContent)"
     assert browser.run(chosen) == ["Bars", "carrier", "low"]
     for label, option in (("Kind", "Points"), ("Across", "low"), ("Up", "high")):
-        browser.run("""const select = document.querySelector(`select[aria-label=${arguments[0]}]`)
+        browser.run(
+            """const select = document.querySelector(`select[aria-label=${arguments[0]}]`)
             select.value = [...select.options].find(one => one.textContent === arguments[1]).value
-            select.dispatchEvent(new Event("change"))""", label, option)
+            select.dispatchEvent(new Event("change"))""",
+            label,
+            option,
+        )
     browser.driver.refresh()
     browser.wait("the same", lambda: browser.run(chosen) == ["Points", "low", "high"])
     browser.query("SELECT 1 AS a, 2 AS b UNION SELECT 2, 3")
@@ -155,8 +182,10 @@ def test_the_first_column_stays_in_place_when_the_grid_scrolls_sideways(browser:
         browser.run("document.querySelectorAll('.grid .more')[3].click()")
         click(browser, "Wider", ".menu")
     assert "width=delay" in browser.run("return location.hash")
-    browser.run("document.querySelector('.grid table').style.minWidth = '3000px'; "
-                "document.querySelector('.grid').scrollLeft = 700")
+    browser.run(
+        "document.querySelector('.grid table').style.minWidth = '3000px'; "
+        "document.querySelector('.grid').scrollLeft = 700"
+    )
     assert browser.run("return document.querySelector('.grid').scrollLeft") > 0 and browser.run(left) == before
 
 
@@ -206,12 +235,14 @@ def test_a_live_page_reports_an_outage_and_catches_up(tmp_path: Path, browser: B
     with serving(tmp_path) as (process, address):
         browser.driver.get(f"{address}/#/data/main/public/{name}")
         browser.wait("live", lambda: browser.run("return document.querySelector('.live')?.ariaPressed") == "true")
-        process.send_signal(signal.SIGSTOP)                  # as if the network were gone
+        process.send_signal(signal.SIGSTOP)  # as if the network were gone
         browser.wait("the truth", lambda: "Not live since" in browser.text())
         body = b"""{"sql": "UPDATE stock SET state = 'sold out'"}"""
         with socket.create_connection(("127.0.0.1", int(address.rpartition(":")[2]))) as client:
-            client.sendall(b"POST /sql HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n"
-                           b"Content-Length: %d\r\n\r\n%s" % (len(body), body))
+            client.sendall(
+                b"POST /sql HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n"
+                b"Content-Length: %d\r\n\r\n%s" % (len(body), body)
+            )
             process.send_signal(signal.SIGCONT)
             browser.wait("the new row", lambda: "sold out" in browser.text())
         browser.wait("live", lambda: browser.run("return document.querySelector('.live').textContent") == "Live")

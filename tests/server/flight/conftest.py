@@ -1,4 +1,5 @@
 """A server with keys and a bank, in this process."""
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
@@ -14,7 +15,9 @@ from tests.support.server.protocols import Server, all_protocols
 def serve(tmp_path: Path) -> Iterator[Callable[..., Server]]:
     """Takes the server's options."""
     from tests.support.server.flight import BANK
+
     with ExitStack() as stack:
+
         def start(**options: object) -> Server:
             server = stack.enter_context(all_protocols(tmp_path, **options))
             server.db.sql(BANK)

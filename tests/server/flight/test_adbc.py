@@ -1,4 +1,5 @@
 """ADBC's driver for Flight SQL: queries, parameters, updates, ingestion, transactions, metadata, and the process."""
+
 from __future__ import annotations
 
 import datetime
@@ -21,11 +22,24 @@ from tests.support.waiting import PATIENCE_S, until
 
 
 def test_values_of_each_type_are_inserted_and_selected_unchanged(server: Server) -> None:
-    row = (1, 2.5, "ä'", b"\0", True, Decimal("1.50"), datetime.date(2020, 2, 29), [1, None],
-           datetime.datetime(2020, 1, 1, 1, 1, 1, 5, datetime.UTC), '{"a": 1}', None)
+    row = (
+        1,
+        2.5,
+        "ä'",
+        b"\0",
+        True,
+        Decimal("1.50"),
+        datetime.date(2020, 2, 29),
+        [1, None],
+        datetime.datetime(2020, 1, 1, 1, 1, 1, 5, datetime.UTC),
+        '{"a": 1}',
+        None,
+    )
     with adbc(server.flight, server.keys["admin"]) as (_, cursor):
-        cursor.execute("CREATE TABLE every (i integer PRIMARY KEY, f float8, t text, b bytea, o boolean, "
-                       "n numeric(9, 2), d date, a integer[], m timestamptz, j jsonb, u uuid)")
+        cursor.execute(
+            "CREATE TABLE every (i integer PRIMARY KEY, f float8, t text, b bytea, o boolean, "
+            "n numeric(9, 2), d date, a integer[], m timestamptz, j jsonb, u uuid)"
+        )
         cursor.execute(f"INSERT INTO every VALUES ({', '.join('?' * len(row))})", row)
         assert cursor.rowcount == 1
         assert cursor.execute("SELECT * FROM every WHERE i = $1", [1]).fetchall() == [row]
@@ -35,8 +49,10 @@ def test_values_of_each_type_are_inserted_and_selected_unchanged(server: Server)
 
 
 def test_numerics_without_a_precision_are_rounded_or_refused(server: Server) -> None:
-    server.db.sql("CREATE TABLE free (id integer PRIMARY KEY, n numeric); "
-                  "INSERT INTO free VALUES (1, 0.66666666666666666666), (2, 1e25)")
+    server.db.sql(
+        "CREATE TABLE free (id integer PRIMARY KEY, n numeric); "
+        "INSERT INTO free VALUES (1, 0.66666666666666666666), (2, 1e25)"
+    )
     with adbc(server.flight, server.keys["reader"]) as (_, cursor):
         assert cursor.execute("SELECT n FROM free WHERE id = 1").fetchall() == [(Decimal("0.666666666666666667"),)]
         with pytest.raises(Exception, match="cast the column"):
@@ -96,7 +112,7 @@ def test_an_upload_that_breaks_off_or_is_too_large_adds_nothing(serve: Callable[
 def test_statements_and_ingestions_commit_and_roll_back_together(server: Server) -> None:
     with adbc(server.flight, server.keys["writer"], autocommit=False) as (connection, cursor):
         for name, end in (("a", connection.commit), ("b", connection.rollback), ("c", connection.commit)):
-            cursor.execute("INSERT INTO item (name) VALUES (?)", [name])     # prepared in the first transaction
+            cursor.execute("INSERT INTO item (name) VALUES (?)", [name])  # prepared in the first transaction
             with connection.cursor() as other:
                 other.adbc_ingest("item", pa.table({"name": [name]}), "append")
                 assert other.execute("SELECT count(*) FROM item WHERE name = ?", [name]).fetchone() == (2,)
@@ -141,22 +157,36 @@ def test_commit_is_refused_for_another_key_or_a_wrong_row_count(server: Server) 
     assert server.db.sql("SELECT count(*) FROM item").scalar() == 1
 
 
-@pytest.mark.parametrize(("text", "code"), [
-    ("SET timezone = 'UTC'", "feature_not_supported"), ("CREATE TEMP TABLE t (n int)", "feature_not_supported"),
-    ("BEGIN", "invalid_transaction_state"), ("SELECT nothing", "undefined_column"), ("SELEC", "42601"),
-    (f"SELECT '{'ü' * 9000}'::int", "22P02")], ids=lambda text: text[:12])
+@pytest.mark.parametrize(
+    ("text", "code"),
+    [
+        ("SET timezone = 'UTC'", "feature_not_supported"),
+        ("CREATE TEMP TABLE t (n int)", "feature_not_supported"),
+        ("BEGIN", "invalid_transaction_state"),
+        ("SELECT nothing", "undefined_column"),
+        ("SELEC", "42601"),
+        (f"SELECT '{'ü' * 9000}'::int", "22P02"),
+    ],
+    ids=lambda text: text[:12],
+)
 def test_refusals_have_a_code_and_no_traceback(server: Server, text: str, code: str) -> None:
     with adbc(server.flight, server.keys["admin"]) as (_, cursor), pytest.raises(dbapi.Error, match=code) as error:
         cursor.execute(text).fetchall()
     assert "Traceback" not in str(error.value)
 
 
-@pytest.mark.parametrize(("command", "code"), [
-    (b"", "invalid_argument"), (b"SELECT 1", "invalid_argument"), (b"\xff" * 20, "invalid_argument"),
-    (flight_sql.pack("CommandStatementQuery", query="ab").replace(b"ab", b"\xff\xfe"), "invalid_argument"),
-    (flight_sql.pack("CommandPreparedStatementQuery", prepared_statement_handle=b"x"), "invalid_argument"),
-    (flight_sql.pack("CommandStatementUpdate", query="SELECT 1"), "invalid_argument"),
-    (flight_sql.pack("CommandGetCatalogs").replace(b"Catalogs", b"Xdbcinfo"), "feature_not_supported")])
+@pytest.mark.parametrize(
+    ("command", "code"),
+    [
+        (b"", "invalid_argument"),
+        (b"SELECT 1", "invalid_argument"),
+        (b"\xff" * 20, "invalid_argument"),
+        (flight_sql.pack("CommandStatementQuery", query="ab").replace(b"ab", b"\xff\xfe"), "invalid_argument"),
+        (flight_sql.pack("CommandPreparedStatementQuery", prepared_statement_handle=b"x"), "invalid_argument"),
+        (flight_sql.pack("CommandStatementUpdate", query="SELECT 1"), "invalid_argument"),
+        (flight_sql.pack("CommandGetCatalogs").replace(b"Catalogs", b"Xdbcinfo"), "feature_not_supported"),
+    ],
+)
 def test_unknown_commands_are_refused(server: Server, command: bytes, code: str) -> None:
     client = server.client(Flight)
     with pytest.raises(Exception, match=code), client.call() as options:
@@ -164,8 +194,10 @@ def test_unknown_commands_are_refused(server: Server, command: bytes, code: str)
 
 
 def test_metadata_describes_tables_and_keys(server: Server) -> None:
-    server.db.sql("CREATE TABLE entry (id integer, account integer REFERENCES account ON DELETE CASCADE, "
-                  "PRIMARY KEY (account, id))")
+    server.db.sql(
+        "CREATE TABLE entry (id integer, account integer REFERENCES account ON DELETE CASCADE, "
+        "PRIMARY KEY (account, id))"
+    )
     with adbc(server.flight, server.keys["reader"]) as (connection, _):
         assert connection.adbc_get_info()["vendor_name"] == "PhantomDB"
         assert "VIEW" in connection.adbc_get_table_types()
@@ -181,8 +213,21 @@ def test_metadata_describes_tables_and_keys(server: Server) -> None:
         return client.rows(client.info(name, **fields).endpoints[0].ticket)
 
     assert [row[3:5] for row in rows("CommandGetPrimaryKeys", table="entry")] == [("account", 1), ("id", 2)]
-    key = ("main", "public", "account", "id", "main", "public", "entry", "account", 1, "entry_account_fkey",
-           "account_pkey", 3, 0)
+    key = (
+        "main",
+        "public",
+        "account",
+        "id",
+        "main",
+        "public",
+        "entry",
+        "account",
+        1,
+        "entry_account_fkey",
+        "account_pkey",
+        3,
+        0,
+    )
     assert rows("CommandGetImportedKeys", table="entry") == rows("CommandGetExportedKeys", table="account") == [key]
     assert rows("CommandGetCrossReference", pk_table="account", fk_table="entry") == [key]
     assert rows("CommandGetImportedKeys", table="account") == []
@@ -192,23 +237,59 @@ def test_a_client_gets_the_database_that_it_names(server: Server) -> None:
     server.db.sql("CREATE DATABASE other")
     with adbc(server.flight, server.keys["reader"], database="other") as (_, cursor):
         assert cursor.execute("SELECT current_database()").fetchone() == ("other",)
-    with pytest.raises(dbapi.Error, match="3D000"), adbc(server.flight, server.keys["reader"], database="none") as (
-            _, cursor):
+    with (
+        pytest.raises(dbapi.Error, match="3D000"),
+        adbc(server.flight, server.keys["reader"], database="none") as (_, cursor),
+    ):
         cursor.execute("SELECT 1")
 
 
 def test_serve_speaks_tls_and_ends_although_a_client_does_not_read(tmp_path: Path) -> None:
     certificate, key = tmp_path / "certificate.pem", tmp_path / "key.pem"
-    subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes",
-                    "-keyout", key, "-out", certificate, "-subj", "/CN=test", "-addext", "subjectAltName=IP:127.0.0.1"],
-                   check=True, capture_output=True)
-    with serving(tmp_path / "db", "--flight-port", "0", "--certificate", certificate, "--certificate-key", key,
-                 "--shutdown-timeout-s", "1") as (process, _):
+    subprocess.run(
+        [
+            "openssl",
+            "req",
+            "-x509",
+            "-newkey",
+            "ec",
+            "-pkeyopt",
+            "ec_paramgen_curve:prime256v1",
+            "-nodes",
+            "-keyout",
+            key,
+            "-out",
+            certificate,
+            "-subj",
+            "/CN=test",
+            "-addext",
+            "subjectAltName=IP:127.0.0.1",
+        ],
+        check=True,
+        capture_output=True,
+    )
+    with serving(
+        tmp_path / "db",
+        "--flight-port",
+        "0",
+        "--certificate",
+        certificate,
+        "--certificate-key",
+        key,
+        "--shutdown-timeout-s",
+        "1",
+    ) as (process, _):
         url = process.stdout.readline().split()[-1]
         assert url.startswith("grpc+tls://127.0.0.1:")
         with flight.connect(url, tls_root_certs=certificate.read_bytes()) as connection:
-            info = connection.get_flight_info(flight.FlightDescriptor.for_command(flight_sql.pack(
-                "CommandStatementQuery", query="SELECT n, repeat('x', 999) FROM generate_series(1, 1000000000) n")))
+            info = connection.get_flight_info(
+                flight.FlightDescriptor.for_command(
+                    flight_sql.pack(
+                        "CommandStatementQuery",
+                        query="SELECT n, repeat('x', 999) FROM generate_series(1, 1000000000) n",
+                    )
+                )
+            )
             stream = connection.do_get(info.endpoints[0].ticket)
             assert stream.read_chunk().data["n"][0].as_py() == 1
             process.terminate()

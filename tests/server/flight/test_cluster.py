@@ -1,4 +1,5 @@
 """Any node of a cluster with spread tables serves a ticket, and one that is killed changes nothing."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -37,7 +38,7 @@ def nodes(tmp_path: Path) -> Iterator[dict[str, Server]]:
 def test_a_read_restarts_when_its_node_is_killed(nodes: dict[str, Server], monkeypatch: pytest.MonkeyPatch) -> None:
     urls = list(nodes)
     client = spark_client.Client.of({"url": ",".join(urls), "partitions": "3"}, 600)
-    query = "SELECT id, balance, repeat('x', 200000) AS padding FROM account"    # more than the sockets take
+    query = "SELECT id, balance, repeat('x', 200000) AS padding FROM account"  # more than the sockets take
     spool, killed = spark_client._spool, []
 
     def interrupted(batches: Iterator[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
@@ -79,8 +80,9 @@ def test_spark_reads_and_writes_spread_tables(nodes: dict[str, Server]) -> None:
 
 
 def test_a_transaction_ends_with_the_leader_of_the_root(nodes: dict[str, Server]) -> None:
-    (leader,) = eventually(lambda: [node["address"] for node in status(next(iter(nodes.values())))["nodes"]
-                                    if node["role"] == "leader"])
+    (leader,) = eventually(
+        lambda: [node["address"] for node in status(next(iter(nodes.values())))["nodes"] if node["role"] == "leader"]
+    )
     first, second, _ = sorted(nodes, key=lambda url: nodes[url].address != leader)
     with phantomdb.connect(nodes[second].url) as db, adbc(second, "none", autocommit=False) as (connection, cursor):
         db.sql(BANK)

@@ -1,4 +1,5 @@
 """A query in partitions: together they are one snapshot, and a ticket gives nobody more than their own rights."""
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -37,12 +38,26 @@ def test_all_partitions_of_a_query_read_one_snapshot(server: Server) -> None:
 
 
 @pytest.mark.parametrize("executor", ["row", "vector"])
-@pytest.mark.parametrize("key", [
-    "n", "-n::bigint", "md5(n::text)", "chr(n + 100) || 'x'", "md5(n::text)::uuid", "n / 8.0", "date '2020-01-01' + n",
-    "decode(md5(n::text), 'hex')", "to_timestamp(n)", "n % 2 = 0", "n % 3"])
+@pytest.mark.parametrize(
+    "key",
+    [
+        "n",
+        "-n::bigint",
+        "md5(n::text)",
+        "chr(n + 100) || 'x'",
+        "md5(n::text)::uuid",
+        "n / 8.0",
+        "date '2020-01-01' + n",
+        "decode(md5(n::text), 'hex')",
+        "to_timestamp(n)",
+        "n % 2 = 0",
+        "n % 3",
+    ],
+)
 def test_each_row_is_in_one_partition(server: Server, key: str, executor: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    server.db.sql(f"CREATE TABLE t AS SELECT {key} AS k, n FROM generate_series(1, 300) n; "
-                  "ALTER TABLE t ADD PRIMARY KEY (k, n)")
+    server.db.sql(
+        f"CREATE TABLE t AS SELECT {key} AS k, n FROM generate_series(1, 300) n; ALTER TABLE t ADD PRIMARY KEY (k, n)"
+    )
     if executor == "vector":
         monkeypatch.setattr("phantomdb.core.query.query_executor.QueryExecutor._by_rows", lambda *_: None)
     client = divided(server)
@@ -50,11 +65,19 @@ def test_each_row_is_in_one_partition(server: Server, key: str, executor: str, m
     assert len(tickets) > 1 and sorted(client.rows(*tickets)) == [(m,) for m in range(2, 302) if m % 7]
 
 
-@pytest.mark.parametrize("text", [
-    "SELECT sum(balance) FROM account", "SELECT id FROM account ORDER BY id DESC",
-    "SELECT DISTINCT balance FROM account",
-    "SELECT id FROM account ORDER BY id LIMIT 3", "SELECT row_number() OVER () FROM account", "TABLE keyless",
-    "SELECT count(*) FROM account a JOIN account b USING (id)", "SELECT n FROM people"])
+@pytest.mark.parametrize(
+    "text",
+    [
+        "SELECT sum(balance) FROM account",
+        "SELECT id FROM account ORDER BY id DESC",
+        "SELECT DISTINCT balance FROM account",
+        "SELECT id FROM account ORDER BY id LIMIT 3",
+        "SELECT row_number() OVER () FROM account",
+        "TABLE keyless",
+        "SELECT count(*) FROM account a JOIN account b USING (id)",
+        "SELECT n FROM people",
+    ],
+)
 def test_other_queries_have_one_partition(server: Server, text: str) -> None:
     server.db.sql("CREATE TABLE keyless AS SELECT id FROM account")
     server.db.collection("people").insert_many({"n": n} for n in range(10))
@@ -90,7 +113,7 @@ def test_reads_renew_the_lease_of_a_snapshot(server: Server, monkeypatch: pytest
 
     def is_kept() -> bool:
         transfer(server.db, Random(1))
-        server.db.store.control.collectable(0, 0)            # as a compaction does, without a retention
+        server.db.store.control.collectable(0, 0)  # as a compaction does, without a retention
         try:
             server.db.kv.snapshot(snapshot).close()
         except SnapshotTooOld:
@@ -133,15 +156,23 @@ def test_grants_and_policies_apply(server: Server) -> None:
     server.db.sql("CREATE ROLE clerk")
     clerk = divided(server, key=keys.add(server.folder, "ada", "clerk"))
     assert code_of(clerk.tickets, "SELECT id FROM account") == "insufficient_privilege"
-    server.db.sql("GRANT SELECT ON account TO clerk; ALTER TABLE account ENABLE ROW LEVEL SECURITY; "
-                  "CREATE POLICY few ON account USING (id < 3)")
-    (ticket,) = clerk.tickets("SELECT id FROM account")      # bounds would tell of the hidden rows
+    server.db.sql(
+        "GRANT SELECT ON account TO clerk; ALTER TABLE account ENABLE ROW LEVEL SECURITY; "
+        "CREATE POLICY few ON account USING (id < 3)"
+    )
+    (ticket,) = clerk.tickets("SELECT id FROM account")  # bounds would tell of the hidden rows
     assert sorted(clerk.rows(ticket)) == [(1,), (2,)]
 
 
-@pytest.mark.parametrize("change", [
-    "REVOKE SELECT ON account FROM staff", "REVOKE staff FROM clerk", "REVOKE USAGE ON SCHEMA public FROM PUBLIC",
-    "ALTER TABLE account ENABLE ROW LEVEL SECURITY"])
+@pytest.mark.parametrize(
+    "change",
+    [
+        "REVOKE SELECT ON account FROM staff",
+        "REVOKE staff FROM clerk",
+        "REVOKE USAGE ON SCHEMA public FROM PUBLIC",
+        "ALTER TABLE account ENABLE ROW LEVEL SECURITY",
+    ],
+)
 def test_a_ticket_does_not_outlive_a_right(server: Server, change: str) -> None:
     server.db.sql("CREATE ROLE clerk; CREATE ROLE staff; GRANT staff TO clerk; GRANT SELECT ON account TO staff")
     clerk = divided(server, key=keys.add(server.folder, "ada", "clerk"))

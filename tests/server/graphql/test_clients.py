@@ -1,5 +1,6 @@
 """GraphQL's own judges, of npm: the audits of graphql-http, and the client of graphql-ws, which also lives through a
 kill -9 of the server. npm installs them into a temporary folder."""
+
 from __future__ import annotations
 
 import json
@@ -31,16 +32,28 @@ def clients(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("clients")
     for script in CLIENTS.iterdir():
         shutil.copy(script, folder)
-    subprocess.run(["npm", "install", "--silent", "--no-audit", "--no-fund", "--prefix", folder, *PACKAGES], check=True,
-                   timeout=300)
+    subprocess.run(
+        ["npm", "install", "--silent", "--no-audit", "--no-fund", "--prefix", folder, *PACKAGES],
+        check=True,
+        timeout=300,
+    )
     return folder
 
 
 @contextmanager
 def serving(directory: Path, port: int = 0) -> Iterator[tuple[str, subprocess.Popen[str]]]:
     """(URL, process) of `phantomdb serve`."""
-    command = [sys.executable, "-m", "phantomdb.cli", "serve", str(directory), "--port", str(port), "--log-level",
-               "error"]
+    command = [
+        sys.executable,
+        "-m",
+        "phantomdb.cli",
+        "serve",
+        str(directory),
+        "--port",
+        str(port),
+        "--log-level",
+        "error",
+    ]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, env=environment()) as process:
         assert process.stdout is not None
         try:
@@ -88,8 +101,13 @@ def sql(url: str, text: str) -> None:
 
 def test_every_audit_passes(clients: Path, tmp_path: Path) -> None:
     with serving(tmp_path / "db") as (url, _):
-        done = subprocess.run(["node", str(clients / "audit.mjs"), f"{url}/graphql"], capture_output=True, text=True,
-                              timeout=300, check=True)
+        done = subprocess.run(
+            ["node", str(clients / "audit.mjs"), f"{url}/graphql"],
+            capture_output=True,
+            text=True,
+            timeout=300,
+            check=True,
+        )
     audits = [json.loads(line) for line in done.stdout.splitlines()]
     assert len(audits) > 55
     assert [audit for audit in audits if audit["status"] != "ok"] == []
@@ -107,7 +125,9 @@ def test_graphql_ws_receives_results_and_errors(clients: Path, tmp_path: Path) -
             assert len(client.next()["next"]["data"]["itemDeltas"]["steps"]) == 2
             client.send(id="query", query="{ item { id } }")
             assert [client.next(), client.next()] == [
-                {"id": "query", "next": {"data": {"item": [{"id": 1}, {"id": 2}]}}}, {"id": "query", "complete": True}]
+                {"id": "query", "next": {"data": {"item": [{"id": 1}, {"id": 2}]}}},
+                {"id": "query", "complete": True},
+            ]
             client.send(id="wrong", query="{ nothing }")
             assert client.next() == {"id": "wrong", "error": ["GRAPHQL_VALIDATION_FAILED"]}
             sql(url, "UPDATE item SET name = 'c' WHERE id = 1")
@@ -116,7 +136,8 @@ def test_graphql_ws_receives_results_and_errors(clients: Path, tmp_path: Path) -
             assert client.next() == {"id": "row", "complete": True}
             sql(url, "DELETE FROM item WHERE id = 1")
             assert client.next()["next"]["data"]["itemDeltas"] == {
-                "steps": [{"kind": "REMOVED", "place": 0, "row": None}]}
+                "steps": [{"kind": "REMOVED", "place": 0, "row": None}]
+            }
         finally:
             client.close()
 
@@ -144,7 +165,7 @@ def test_subscriptions_resume_after_a_kill(clients: Path, tmp_path: Path) -> Non
         stream.until("connected")
         for number in range(10):
             sql(url, f"INSERT INTO item VALUES ({number})")
-        follow(stream, 1)                                    # it may have begun after the first ones
+        follow(stream, 1)  # it may have begun after the first ones
         process.send_signal(signal.SIGKILL)
         process.wait()
     first = seen[0]

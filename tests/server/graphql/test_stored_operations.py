@@ -1,4 +1,5 @@
 """--graphql-operations: only the operations in these files are run."""
+
 from __future__ import annotations
 
 import json
@@ -31,8 +32,9 @@ def client(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Client]:
     (folder / "deep").mkdir(parents=True)
     (folder / "deep" / "items.graphql").write_text(DOCUMENT, "utf-8-sig")
     (folder / "relay.json").write_text(json.dumps({"r1": "{ item(limit: 1) { id } }"}))
-    (folder / "apollo.json").write_text(json.dumps({"version": 1, "operations": [
-        {"id": "a1", "name": "", "body": "{ item(limit: 1) { name } }"}]}))
+    (folder / "apollo.json").write_text(
+        json.dumps({"version": 1, "operations": [{"id": "a1", "name": "", "body": "{ item(limit: 1) { name } }"}]})
+    )
     with served(graphql_operations=str(folder), keys_folder=str(tmp_path)) as found:
         yield found
 
@@ -45,17 +47,31 @@ def ask(client: Client, query: str | None = None, id_: str | None = None, **more
 
 def test_an_operation_runs_by_its_id_or_its_text(client: Client) -> None:
     assert (ask(client, id_="r1"), ask(client, id_="a1")) == ({"item": [{"id": 1}]}, {"item": [{"name": "one"}]})
-    assert ask(client, id_=sha256(DOCUMENT.encode()).hexdigest(), operationName="Count") == ask(
-        client, DOCUMENT, operationName="Count") == {"itemAggregate": {"count": 3}}
+    assert (
+        ask(client, id_=sha256(DOCUMENT.encode()).hexdigest(), operationName="Count")
+        == ask(client, DOCUMENT, operationName="Count")
+        == {"itemAggregate": {"count": 3}}
+    )
     rewritten = """fragment Id on Item { id __typename } fragment Name on Item { name }
                    query One($id: Int!) {\n  itemById(id: $id) {\n ...Name, ...Id __typename } }"""
     assert ask(client, rewritten, variables={"id": 2}) == {"itemById": {"name": "two", "id": 2, "__typename": "Item"}}
 
 
-@pytest.mark.parametrize("text", [
-    "{ item { id } }", "{ item(limit: 2) { id } }", "{ __schema { types { name } } }", "{", "{ __typename }",
-    DOCUMENT.replace("{ name }", "{ price }"), DOCUMENT + "mutation M { deleteItem(where: {}) { id } }",
-    "subscription { item(limit: 1) { id } }", "fragment F on Item { id }", "{" * 500 + "}" * 500])
+@pytest.mark.parametrize(
+    "text",
+    [
+        "{ item { id } }",
+        "{ item(limit: 2) { id } }",
+        "{ __schema { types { name } } }",
+        "{",
+        "{ __typename }",
+        DOCUMENT.replace("{ name }", "{ price }"),
+        DOCUMENT + "mutation M { deleteItem(where: {}) { id } }",
+        "subscription { item(limit: 1) { id } }",
+        "fragment F on Item { id }",
+        "{" * 500 + "}" * 500,
+    ],
+)
 def test_other_operations_are_refused(client: Client, text: str) -> None:
     digest = sha256(text.encode()).hexdigest()
     assert ask(client, text) == ask(client, text, digest) == ask(client, id_=digest) == REFUSED
@@ -63,7 +79,9 @@ def test_other_operations_are_refused(client: Client, text: str) -> None:
 
 def test_a_document_that_repeats_a_stored_operations_name_is_refused(client: Client) -> None:
     assert ask(client, "query Count { item { price } }" + DOCUMENT, operationName="Count") in (
-        REFUSED, "GRAPHQL_VALIDATION_FAILED")
+        REFUSED,
+        "GRAPHQL_VALIDATION_FAILED",
+    )
 
 
 def test_an_admin_key_is_exempt_and_stores_nothing(client: Client, tmp_path: Path) -> None:
@@ -82,8 +100,10 @@ def test_files_change_without_a_restart(client: Client, tmp_path: Path) -> None:
     assert (ask(client, "{ item(limit: 0) { id } }"), ask(client, id_="r1")) == ({"item": []}, REFUSED)
 
 
-@pytest.mark.parametrize(("name", "text", "words"), [
-    ("a.graphql", "{ a }\n{ b", "a.graphql, line 2"), ("a.json", "[1]", "is neither"), ("a.gql", "", "has no Graph")])
+@pytest.mark.parametrize(
+    ("name", "text", "words"),
+    [("a.graphql", "{ a }\n{ b", "a.graphql, line 2"), ("a.json", "[1]", "is neither"), ("a.gql", "", "has no Graph")],
+)
 def test_a_bad_file_is_named(tmp_path: Path, name: str, text: str, words: str) -> None:
     (tmp_path / name).write_text(text)
     with pytest.raises(InvalidArgument, match=words):

@@ -1,5 +1,6 @@
 """GraphQL over HTTP and WebSockets, by httpx and websockets. The packages graphql-http and graphql-ws judge it in
 tests/server/graphql/test_clients.py."""
+
 from __future__ import annotations
 
 import hashlib
@@ -78,28 +79,45 @@ def begun(client: Client, **options: Any) -> Iterator[Socket]:
 
 # -------------------------------------------------------------------- HTTP
 
-@pytest.mark.parametrize("accept, answered", [
-    ("", JSON), ("*/*", JSON), (f"{RESPONSE}, {JSON};q=0.9", RESPONSE), (f"{RESPONSE};q=0.5, {JSON}", JSON),
-    ("text/html, application/*;q=0.8", JSON), ("text/html", None), (f"{JSON};q=0", None)])
+
+@pytest.mark.parametrize(
+    "accept, answered",
+    [
+        ("", JSON),
+        ("*/*", JSON),
+        (f"{RESPONSE}, {JSON};q=0.9", RESPONSE),
+        (f"{RESPONSE};q=0.5, {JSON}", JSON),
+        ("text/html, application/*;q=0.8", JSON),
+        ("text/html", None),
+        (f"{JSON};q=0", None),
+    ],
+)
 def test_accept_chooses_the_media_type(client: Client, accept: str, answered: str | None) -> None:
     found = client.post("/graphql", json={"query": "{ airline { code } }"}, headers={"accept": accept})
     assert found.status_code == (200 if answered else 406)
     assert found.headers["content-type"] == (answered or JSON)
 
 
-@pytest.mark.parametrize("body, json_status, response_status, code", [
-    ({"query": "{"}, 200, 400, "GRAPHQL_PARSE_FAILED"),
-    ({"query": "{ nothing }"}, 200, 400, "GRAPHQL_VALIDATION_FAILED"),
-    ({"query": "{ flight(limit: 5000) { id } }"}, 200, 400, "page_too_large"),
-    ({"query": "mutation { insertAirline(rows: {code: \"AA\", name: \"\"}) { code } }"}, 200, 200, "unique_violation"),
-    ({"query": "subscription { airline { code } }"}, 406, 406, "not_acceptable"),
-    ({"query": 5}, 400, 400, "malformed_request"), ([], 400, 400, "malformed_request"),
-    ({}, 400, 400, "no_query"), ({"query": " " * 100_000}, 413, 413, "too_large")])
-def test_the_status_of_an_error_depends_on_the_media_type(client: Client, body: Any, json_status: int,
-                                                          response_status: int, code: str) -> None:
+@pytest.mark.parametrize(
+    "body, json_status, response_status, code",
+    [
+        ({"query": "{"}, 200, 400, "GRAPHQL_PARSE_FAILED"),
+        ({"query": "{ nothing }"}, 200, 400, "GRAPHQL_VALIDATION_FAILED"),
+        ({"query": "{ flight(limit: 5000) { id } }"}, 200, 400, "page_too_large"),
+        ({"query": 'mutation { insertAirline(rows: {code: "AA", name: ""}) { code } }'}, 200, 200, "unique_violation"),
+        ({"query": "subscription { airline { code } }"}, 406, 406, "not_acceptable"),
+        ({"query": 5}, 400, 400, "malformed_request"),
+        ([], 400, 400, "malformed_request"),
+        ({}, 400, 400, "no_query"),
+        ({"query": " " * 100_000}, 413, 413, "too_large"),
+    ],
+)
+def test_the_status_of_an_error_depends_on_the_media_type(
+    client: Client, body: Any, json_status: int, response_status: int, code: str
+) -> None:
     for accept, status in ((JSON, json_status), (RESPONSE, response_status)):
         found = client.post("/graphql", json=body, headers={"accept": accept})
-        if status != 413:                                    # refused before anybody knows what it is
+        if status != 413:  # refused before anybody knows what it is
             assert found.json()["errors"][0]["extensions"]["code"] == code
         assert found.status_code == status
 
@@ -108,7 +126,7 @@ def test_get_runs_queries_and_no_mutations(client: Client) -> None:
     text = "query ($code: String!) { airlineByCode(code: $code) { name } }"
     found = client.get("/graphql", params={"query": text, "variables": '{"code": "AA"}', "operationName": ""})
     assert found.json() == {"data": {"airlineByCode": {"name": "American"}}}
-    refused = client.get("/graphql", params={"query": "mutation { deleteAirlineByCode(code: \"XX\") { code } }"})
+    refused = client.get("/graphql", params={"query": 'mutation { deleteAirlineByCode(code: "XX") { code } }'})
     assert (refused.status_code, refused.headers["allow"]) == (405, "POST")
     assert client.rows("SELECT count(*) FROM airline") == [[3]]
     for media_type in ("text/plain", "application/json; charset=latin-1"):
@@ -125,22 +143,26 @@ def test_a_persisted_query_runs_by_its_hash(client: Client) -> None:
         return found["data"] if "data" in found else found["errors"][0]["extensions"]["code"]
 
     assert ask() == "PERSISTED_QUERY_NOT_FOUND"
-    assert ask(query="{ airline { code } }") == "BAD_USER_INPUT"              # not what the hash says
+    assert ask(query="{ airline { code } }") == "BAD_USER_INPUT"  # not what the hash says
     assert ask(query=text) == ask() == {"airport": [{"code": code} for code in ("DEN", "JFK", "LAX")]}
 
 
 def test_subscriptions_come_as_server_sent_events(client: Client) -> None:
     """text/event-stream."""
-    with client.stream("POST", "/graphql", json={"query": "subscription { airportByCode(code: \"LAX\") { name } }"},
-                       headers={"accept": "text/event-stream"}) as answer:
+    with client.stream(
+        "POST",
+        "/graphql",
+        json={"query": 'subscription { airportByCode(code: "LAX") { name } }'},
+        headers={"accept": "text/event-stream"},
+    ) as answer:
         lines = (line for line in answer.iter_lines() if line)
-        assert [next(lines), next(lines)] == [
-            "event: next", 'data: {"data":{"airportByCode":{"name":"Los Angeles"}}}']
+        assert [next(lines), next(lines)] == ["event: next", 'data: {"data":{"airportByCode":{"name":"Los Angeles"}}}']
         client.sql("UPDATE airport SET name = 'L.A.' WHERE code = 'LAX'")
         assert [next(lines), next(lines)] == ["event: next", 'data: {"data":{"airportByCode":{"name":"L.A."}}}']
 
 
 # -------------------------------------------------------------------- WebSockets
+
 
 def test_one_socket_carries_several_operations(client: Client) -> None:
     with begun(client) as peer:
@@ -154,24 +176,34 @@ def test_one_socket_carries_several_operations(client: Client) -> None:
         assert found == [
             {"id": "a", "type": "next", "payload": {"data": {"flightById": {"miles": 7}}}},
             {"id": "b", "type": "complete"},
-            {"id": "b", "type": "next", "payload": {"data": {"updateFlightById": {"id": 1}}}}]
+            {"id": "b", "type": "next", "payload": {"data": {"updateFlightById": {"id": 1}}}},
+        ]
         peer.send({"id": "a", "type": "complete"}, {"type": "ping", "payload": {}})
         assert peer.next() == {"type": "pong"}
         client.sql("UPDATE flight SET miles = 8 WHERE id = 1")
-        peer.subscribe("a", "{ __typename }")              # the id is free again
+        peer.subscribe("a", "{ __typename }")  # the id is free again
         assert [peer.next()["type"], peer.next()["type"]] == ["next", "complete"]
 
 
 ENDLESS = {"id": "1", "type": "subscribe", "payload": {"query": "subscription { airline { code } }"}}
 
 
-@pytest.mark.parametrize("messages, code", [
-    ([ENDLESS], 4401), ([INIT, INIT], 4429), ([INIT, ENDLESS, ENDLESS], 4409), (["{"], 4400),
-    ([INIT, {"type": "?"}], 4400),
-    ([INIT, {"type": "subscribe", "id": "1"}], 4400), ([], 4408),
-    ([{**INIT, "payload": {"Authorization": "Bearer nobody"}}], 4403)])
-def test_a_breach_of_the_protocol_closes_with_its_code(client: Client, monkeypatch: pytest.MonkeyPatch,
-                                                       messages: list[Any], code: int) -> None:
+@pytest.mark.parametrize(
+    "messages, code",
+    [
+        ([ENDLESS], 4401),
+        ([INIT, INIT], 4429),
+        ([INIT, ENDLESS, ENDLESS], 4409),
+        (["{"], 4400),
+        ([INIT, {"type": "?"}], 4400),
+        ([INIT, {"type": "subscribe", "id": "1"}], 4400),
+        ([], 4408),
+        ([{**INIT, "payload": {"Authorization": "Bearer nobody"}}], 4403),
+    ],
+)
+def test_a_breach_of_the_protocol_closes_with_its_code(
+    client: Client, monkeypatch: pytest.MonkeyPatch, messages: list[Any], code: int
+) -> None:
     if not messages:
         monkeypatch.setattr(websocket, "INIT_TIMEOUT_S", 0.1)
     with raw(client) as peer:
@@ -202,8 +234,10 @@ def test_half_open_connections_are_found(monkeypatch: pytest.MonkeyPatch) -> Non
     """A client that has vanished without a word answers no ping."""
     monkeypatch.setattr(uvicorn, "Config", partial(uvicorn.Config, ws_ping_interval=0.3, ws_ping_timeout=0.3))
     with served(FLIGHTS) as client, socket.create_connection((client.base_url.host, client.base_url.port)) as silent:
-        protocol = ClientProtocol(parse_uri(str(client.base_url).replace("http", "ws") + "/graphql"),
-                                  subprotocols=[Subprotocol("graphql-transport-ws")])
+        protocol = ClientProtocol(
+            parse_uri(str(client.base_url).replace("http", "ws") + "/graphql"),
+            subprotocols=[Subprotocol("graphql-transport-ws")],
+        )
         protocol.send_request(protocol.connect())
         silent.sendall(b"".join(protocol.data_to_send()))
         while protocol.state is not State.OPEN:
@@ -211,14 +245,14 @@ def test_half_open_connections_are_found(monkeypatch: pytest.MonkeyPatch) -> Non
         for message in (INIT, ENDLESS):
             protocol.send_text(json.dumps(message).encode())
         silent.sendall(b"".join(protocol.data_to_send()))
-        until(lambda: client.service.database.queries.live.watcher_count)        # it has begun
+        until(lambda: client.service.database.queries.live.watcher_count)  # it has begun
         wait_for_nobody(client)
 
 
 def test_a_slow_subscriber_gets_the_last_state_and_delays_no_other(client: Client) -> None:
     """Who does not read gets, in the end, the last state; the others everything at once."""
-    text = "subscription { airportByCode(code: \"JFK\") { name } }"
-    with socket.socket() as small:                           # else the kernel holds all of it for the client
+    text = 'subscription { airportByCode(code: "JFK") { name } }'
+    with socket.socket() as small:  # else the kernel holds all of it for the client
         small.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 16)
         small.connect((client.base_url.host, client.base_url.port))
         check_slow_client(client, small, text)

@@ -1,4 +1,5 @@
 """Transactions on one connection keep nothing of each other, whether the fast path or a thread has run them."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -20,16 +21,21 @@ def db() -> Iterator[RemoteDatabase]:
         yield db
 
 
-@pytest.mark.parametrize(("text", "parameters", "probe"), [
-    (INSERT, ["cup"], "SELECT lastval()"),
-    ("PREPARE one AS SELECT 1", [], "EXECUTE one"),
-    ("CREATE TEMPORARY TABLE scratch (a int)", [], "SELECT * FROM scratch")])
-def test_a_transaction_inherits_no_session_state(db: RemoteDatabase, text: str, parameters: list[str], probe: str
-                                                 ) -> None:
+@pytest.mark.parametrize(
+    ("text", "parameters", "probe"),
+    [
+        (INSERT, ["cup"], "SELECT lastval()"),
+        ("PREPARE one AS SELECT 1", [], "EXECUTE one"),
+        ("CREATE TEMPORARY TABLE scratch (a int)", [], "SELECT * FROM scratch"),
+    ],
+)
+def test_a_transaction_inherits_no_session_state(
+    db: RemoteDatabase, text: str, parameters: list[str], probe: str
+) -> None:
     for _ in range(3):
         with db.transaction() as txn:
             mark = txn.savepoint()
-            with pytest.raises(KeyError), mark:              # so that nothing is written, and the end needs no thread
+            with pytest.raises(KeyError), mark:  # so that nothing is written, and the end needs no thread
                 txn.sql(text, parameters)
                 raise KeyError
         with db.transaction() as txn, pytest.raises(phantomdb.PhantomError):

@@ -1,4 +1,5 @@
 """Changes by statements that a server knows: their commits share the waiting for the disk, and nothing else is new."""
+
 from __future__ import annotations
 
 import socket
@@ -73,6 +74,7 @@ def test_commits_of_many_clients_share_their_waits(db: Any, shared: list[int]) -
 
 def test_concurrent_increments_of_one_row_all_count(db: Any) -> None:
     """Those that meet another one are tried again."""
+
     def work(_: int) -> list[Any]:
         return [db.sql("UPDATE item SET n = n + 1 WHERE id = ? RETURNING n", [0]).scalar() for _ in range(20)]
 
@@ -82,8 +84,10 @@ def test_concurrent_increments_of_one_row_all_count(db: Any) -> None:
 
 
 def test_transactions_that_hold_what_they_read_keep_nobody_waiting_but_each_other(
-        db: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    db: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """run() holds from its second try on."""
+
     def step(txn: Any) -> None:
         found = txn.sql("SELECT n FROM item WHERE id = ?", [0]).scalar()
         txn.sql("UPDATE item SET n = ? WHERE id = ?", [found + 1, 0])
@@ -114,7 +118,8 @@ def test_concurrent_puts_and_deletes_are_batched_and_all_stored(server: NodeServ
         list(pool.map(work, range(CLIENTS)))
     assert sum(shared) >= 22 * CLIENTS
     assert dict(db.kv.scan()) == {b"%d" % me: b"19" for me in range(CLIENTS)} | {
-        b"large %d" % me: bytes(100_000) for me in range(CLIENTS)}
+        b"large %d" % me: bytes(100_000) for me in range(CLIENTS)
+    }
 
 
 def test_errors_and_empty_changes_leave_the_rows_right(db: Any, shared: list[int]) -> None:
@@ -164,8 +169,10 @@ def test_calls_that_are_sent_ahead_are_answered_in_their_order(server: NodeServe
         link.send([2, "sql", "SELECT n FROM item WHERE id = ?", [1]])
         insert, select = (link.answer(number)[10] for number in (1, 2))
         for start in range(3, 300, 30):
-            calls = [[number, "run", insert, [number, number]] if number % 3 else [number, "run", select, [number - 1]]
-                     for number in range(start, start + 30)]
+            calls = [
+                [number, "run", insert, [number, number]] if number % 3 else [number, "run", select, [number - 1]]
+                for number in range(start, start + 30)
+            ]
             link.socket.sendall(b"".join(frames.message(packed(call)) for call in calls))
             for number, *_ in calls:
                 answer = link.answer(number)
@@ -202,11 +209,17 @@ def test_small_reads_take_no_thread(server: NodeServer, db: Any, monkeypatch: py
     db.kv.put(b"cup", b"1")
 
     def read() -> list[Any]:
-        return [db.sql("SELECT n FROM item WHERE id BETWEEN ? AND ? ORDER BY id", [3, last]).fetchall()[-1]
-                for last in (50, 102, 103, 500)] + [
+        return [
+            db.sql("SELECT n FROM item WHERE id BETWEEN ? AND ? ORDER BY id", [3, last]).fetchall()[-1]
+            for last in (50, 102, 103, 500)
+        ] + [
             db.sql("SELECT n FROM item WHERE id >= ? ORDER BY id LIMIT ?", [5, 7]).fetchall()[-1],
-            db.collection("part").find_one({"_id": 5}), db.collection("part").find_one({"_id": 55}),
-            db.collection("part").find_one({"n": 6}), db.kv.get(b"cup"), db.kv.get(b"none")]
+            db.collection("part").find_one({"_id": 5}),
+            db.collection("part").find_one({"_id": 55}),
+            db.collection("part").find_one({"n": 6}),
+            db.kv.get(b"cup"),
+            db.kv.get(b"none"),
+        ]
 
     found = read()
     assert found == [(50,), (102,), (103,), (500,), (11,), {"_id": 5, "n": 5}, None, {"_id": 6, "n": 6}, b"1", None]
@@ -223,8 +236,10 @@ def test_what_is_on_the_disk_is_read_by_threads(monkeypatch: pytest.MonkeyPatch)
     calls: list[str] = []
     run = Calls.run
     monkeypatch.setattr(Calls, "run", lambda self, name, *more: calls.append(name) or run(self, name, *more))
-    with (phantomdb.open("/db", file_system=MemoryFileSystem(), block_cache_bytes=0) as database,
-          socket.create_server(("127.0.0.1", 0)) as listener):
+    with (
+        phantomdb.open("/db", file_system=MemoryFileSystem(), block_cache_bytes=0) as database,
+        socket.create_server(("127.0.0.1", 0)) as listener,
+    ):
         database.sql("CREATE TABLE item (id integer PRIMARY KEY, n integer)")
         database.sql("INSERT INTO item SELECT i, i FROM generate_series(1, 1000) AS i")
         database.collection("part").insert_many([{"_id": number} for number in range(1000)])
@@ -232,6 +247,7 @@ def test_what_is_on_the_disk_is_read_by_threads(monkeypatch: pytest.MonkeyPatch)
         node = NodeServer(database, [listener])
         node.start()
         with phantomdb.connect(f"phantomdb://127.0.0.1:{listener.getsockname()[1]}") as db:
+
             def read() -> None:
                 assert db.sql("SELECT n FROM item WHERE id = ?", [500]).fetchall() == [(500,)]
                 assert db.sql("SELECT n FROM item WHERE id BETWEEN ? AND ?", [5, 6]).fetchall() == [(5,), (6,)]
@@ -253,6 +269,7 @@ def test_what_is_on_the_disk_is_read_by_threads(monkeypatch: pytest.MonkeyPatch)
 
 def test_transactions_that_read_take_no_thread(db: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     """Those that write take one for their end."""
+
     def read() -> Any:
         with db.transaction() as txn:
             return txn.sql("SELECT n FROM item WHERE id = ?", [0]).fetchall()

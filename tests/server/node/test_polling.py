@@ -1,4 +1,5 @@
 """The loop asks again before it sleeps, but only while that pays."""
+
 from __future__ import annotations
 
 import itertools

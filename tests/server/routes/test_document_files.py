@@ -1,4 +1,5 @@
 """Documents as files: a document a line, or a table."""
+
 from __future__ import annotations
 
 import io
@@ -10,12 +11,19 @@ from python_calamine import CalamineWorkbook
 
 from tests.support.server.served import Client, served
 
-COUNT = 12_000                           # more than a page has
+COUNT = 12_000  # more than a page has
 EXCEL = "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet"
-MIXED = [{"_id": 1, "text": 'a "b", c\nd', "n": 1},
-         {"_id": 2, "text": "", "n": 2.5, "when": {"$date": "2020-01-02T03:04:05Z"}, "yes": True},
-         {"_id": {"$oid": "5f0000000000000000000001"}, "text": None, "deep": {"a": [1, None]}, "n": 9007199254740993,
-          "=1+1": "=1+1"}]
+MIXED = [
+    {"_id": 1, "text": 'a "b", c\nd', "n": 1},
+    {"_id": 2, "text": "", "n": 2.5, "when": {"$date": "2020-01-02T03:04:05Z"}, "yes": True},
+    {
+        "_id": {"$oid": "5f0000000000000000000001"},
+        "text": None,
+        "deep": {"a": [1, None]},
+        "n": 9007199254740993,
+        "=1+1": "=1+1",
+    },
+]
 
 
 @pytest.fixture(scope="module")
@@ -43,15 +51,21 @@ def test_documents_are_exported_as_csv(client: Client) -> None:
     assert lines[:3] == ["_id,even", "0,true", "1,false"] and len(lines) == COUNT + 1
     assert file(client, "mixed/find", "text/csv").decode() == (
         '_id,text,n,when,yes,deep,=1+1\n1,"a ""b"", c\nd",1,,,,\n'
-        '2,"",2.5,2020-01-02T03:04:05Z,true,,\n5f0000000000000000000001,,9007199254740993,,,"{""a"":[1,null]}",=1+1\n')
+        '2,"",2.5,2020-01-02T03:04:05Z,true,,\n5f0000000000000000000001,,9007199254740993,,,"{""a"":[1,null]}",=1+1\n'
+    )
 
 
 def test_csv_for_spreadsheets_keeps_texts_and_accents(client: Client) -> None:
     """A spreadsheet shows its texts as they are, and reads its accents."""
     text = file(client, "mixed/find", "text/csv;for=spreadsheets").decode()
     assert text.startswith("\ufeff_id,") and ",'=1+1\n" in text
-    answer = client.post("/sql", headers={"accept": "text/csv; for=spreadsheets"}, json={
-        "sql": "SELECT -1 AS a, -1.5e-7 AS b, '=1+1' AS \"@x\", '+49 30' AS d, '-1+2' AS e, '-2' AS f, '- ü' AS g"})
+    answer = client.post(
+        "/sql",
+        headers={"accept": "text/csv; for=spreadsheets"},
+        json={
+            "sql": "SELECT -1 AS a, -1.5e-7 AS b, '=1+1' AS \"@x\", '+49 30' AS d, '-1+2' AS e, '-2' AS f, '- ü' AS g"
+        },
+    )
     assert answer.content.decode() == "\ufeffa,b,'@x,d,e,f,g\n-1,-0.00000015,'=1+1,'+49 30,'-1+2,-2,'- ü\n"
 
 

@@ -1,4 +1,5 @@
 """Documents over HTTP: PyMongo's calls as relaxed Extended JSON."""
+
 from __future__ import annotations
 
 import threading
@@ -27,10 +28,15 @@ def call(client: Client, path: str, status: int = 200, headers: dict[str, str] |
 
 def test_an_extended_json_document_is_read_back_unchanged(client: Client) -> None:
     document = {
-        "_id": {"$oid": "5f0000000000000000000001"}, "when": {"$date": "2020-01-02T03:04:05Z"}, "n": 9007199254740993,
-        "price": {"$numberDecimal": "1.10"}, "raw": {"$binary": {"base64": "AP8=", "subType": "00"}},
-        "id": {"$binary": {"base64": "Uqsk3lbtQm268S/va3qkVA==", "subType": "04"}}, "x": {"$numberDouble": "NaN"},
-        "deep": [{"a": None, "b": True}, 1.5, "ä"]}
+        "_id": {"$oid": "5f0000000000000000000001"},
+        "when": {"$date": "2020-01-02T03:04:05Z"},
+        "n": 9007199254740993,
+        "price": {"$numberDecimal": "1.10"},
+        "raw": {"$binary": {"base64": "AP8=", "subType": "00"}},
+        "id": {"$binary": {"base64": "Uqsk3lbtQm268S/va3qkVA==", "subType": "04"}},
+        "x": {"$numberDouble": "NaN"},
+        "deep": [{"a": None, "b": True}, 1.5, "ä"],
+    }
     assert call(client, "thing/insert_one", document=document) == {"inserted_id": document["_id"]}
     assert call(client, "thing/find", filter={"_id": document["_id"]})["documents"] == [document]
     assert client.get("/collections/thing/5f0000000000000000000001").json() == document
@@ -40,7 +46,10 @@ def test_each_call_of_a_collection_has_a_route(client: Client) -> None:
     documents = [{"_id": n, "n": n % 3} for n in range(10)]
     assert call(client, "number/insert_many", documents=documents) == {"inserted_ids": list(range(10))}
     assert call(client, "number/update_many", filter={"n": 1}, update={"$set": {"odd": True}}) == {
-        "matched_count": 3, "modified_count": 3, "upserted_id": None}
+        "matched_count": 3,
+        "modified_count": 3,
+        "upserted_id": None,
+    }
     assert call(client, "number/count_documents", filter={"odd": True}) == {"count": 3}
     assert call(client, "number/distinct", key="n") == {"values": [0, 1, 2]}
     assert call(client, "number/delete_one", filter={"_id": 9}) == {"deleted_count": 1}
@@ -66,35 +75,53 @@ def test_sql_and_documents_share_a_transaction(client: Client) -> None:
     call(client, "item/insert_one", headers=headers, document={"id": 7, "name": "seven"})
     assert client.rows("UPDATE item SET price = 7 WHERE id = 7 RETURNING name", headers=headers) == [["seven"]]
     assert call(client, "item/find", headers=headers, filter={"id": 7})["documents"][0]["price"] == {
-        "$numberDecimal": "7.00"}
+        "$numberDecimal": "7.00"
+    }
     assert call(client, "item/count_documents", filter={"id": 7}) == {"count": 0}
     client.post(f"/transactions/{token}/rollback")
     assert client.rows("SELECT count(*) FROM item WHERE id = 7") == [[0]]
 
 
-@pytest.mark.parametrize(("path", "arguments", "status"), [
-    ("item/find", {"filter": 1}, 422), ("item/find", {"nothing": 1}, 422), ("item/insert_one", {}, 422),
-    ("item/insert_one", {"document": {"id": 1, "name": "again"}}, 422), ("item/find", {"filter": {"$where": "1"}}, 422),
-    ("item/find", {"filter": {"_id": {"$oid": "x"}}}, 422), ("item/find", {"session": 1}, 422),
-    ("item/create_index", {"keys": [[]]}, 422), ("item/drop_index", {"index_or_name": [{"a": 1}]}, 422),
-    ("item/find", {"sort": [[1]]}, 422), ("$x/find", {}, 422),
-    ("item/nothing", {}, 405)])
+@pytest.mark.parametrize(
+    ("path", "arguments", "status"),
+    [
+        ("item/find", {"filter": 1}, 422),
+        ("item/find", {"nothing": 1}, 422),
+        ("item/insert_one", {}, 422),
+        ("item/insert_one", {"document": {"id": 1, "name": "again"}}, 422),
+        ("item/find", {"filter": {"$where": "1"}}, 422),
+        ("item/find", {"filter": {"_id": {"$oid": "x"}}}, 422),
+        ("item/find", {"session": 1}, 422),
+        ("item/create_index", {"keys": [[]]}, 422),
+        ("item/drop_index", {"index_or_name": [{"a": 1}]}, 422),
+        ("item/find", {"sort": [[1]]}, 422),
+        ("$x/find", {}, 422),
+        ("item/nothing", {}, 405),
+    ],
+)
 def test_wrong_calls_get_their_status(client: Client, path: str, arguments: dict[str, Any], status: int) -> None:
     assert call(client, path, status, **arguments)["message"]
 
 
 def test_a_body_that_is_no_object_is_refused(client: Client) -> None:
     for text, status in ((b"[]", 422), (b"{", 400), (b"[" * 100_000, 422), (b"\xff", 400)):
-        answer: httpx.Response = client.post("/collections/item/find", content=text,
-                                             headers={"content-type": "application/json"})
+        answer: httpx.Response = client.post(
+            "/collections/item/find", content=text, headers={"content-type": "application/json"}
+        )
         assert answer.status_code == status
 
 
-@pytest.mark.parametrize(("path", "text"), [
-    ("/collections/thing/insert_one", rb'{"document": {"\ud800": 1}}'),
-    ("/collections/thing/find", rb'{"filter": {"$\ud800": 1}}'), ("/sql", rb'{"sql": "SELECT \ud800"}'),
-    ("/sql", rb'{"sql": "SELECT $1::integer", "parameters": ["\ud800"]}'),
-    ("/graphql", rb'{"query": "{ \ud800 }"}'), ("/graphql", rb'{"query": "{ a }", "operationName": "\ud800"}')])
+@pytest.mark.parametrize(
+    ("path", "text"),
+    [
+        ("/collections/thing/insert_one", rb'{"document": {"\ud800": 1}}'),
+        ("/collections/thing/find", rb'{"filter": {"$\ud800": 1}}'),
+        ("/sql", rb'{"sql": "SELECT \ud800"}'),
+        ("/sql", rb'{"sql": "SELECT $1::integer", "parameters": ["\ud800"]}'),
+        ("/graphql", rb'{"query": "{ \ud800 }"}'),
+        ("/graphql", rb'{"query": "{ a }", "operationName": "\ud800"}'),
+    ],
+)
 def test_a_lone_surrogate_gets_an_error_that_is_no_server_fault(client: Client, path: str, text: bytes) -> None:
     """JSON can have it, UTF-8 cannot, and the error quotes it."""
     answer = client.post(path, content=text, headers={"content-type": "application/json"})
@@ -104,13 +131,14 @@ def test_a_lone_surrogate_gets_an_error_that_is_no_server_fault(client: Client, 
 
 def test_an_endless_match_stops_nobody_else(monkeypatch: pytest.MonkeyPatch) -> None:
     """Backtracking would take years, with the interpreter to itself."""
-    monkeypatch.setattr(expressions, "MATCH_SECONDS", 10.0)                  # longer than the request
+    monkeypatch.setattr(expressions, "MATCH_SECONDS", 10.0)  # longer than the request
     slow: list[int] = []
     endless = {"filter": {"text": {"$regex": "^(x|x)+$"}}}
     with served("", request_timeout_s=2) as own:
         call(own, "text/insert_one", document={"text": "x" * 60 + "y"})
-        thread = threading.Thread(target=lambda: slow.append(
-            own.post("/collections/text/count_documents", json=endless).status_code))
+        thread = threading.Thread(
+            target=lambda: slow.append(own.post("/collections/text/count_documents", json=endless).status_code)
+        )
         thread.start()
         until(lambda: own.service.running)
         assert own.get("/health", timeout=5).status_code == 200 and thread.is_alive()

@@ -1,4 +1,5 @@
 """POST /import: what a browser sends goes into a table as `phantomdb import` does it."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator

@@ -1,9 +1,10 @@
 """Requests made of the server's own description: right ones, and wrong ones of all kinds.
 
-    schemathesis draws a case, as the description has it or against it   -->  sent as it is
-        |-- with names that there are, operators and statements in it    -->  sent: it gets further
-        '-- with bytes of its body and headers damaged                   -->  sent
+schemathesis draws a case, as the description has it or against it   -->  sent as it is
+    |-- with names that there are, operators and statements in it    -->  sent: it gets further
+    '-- with bytes of its body and headers damaged                   -->  sent
 """
+
 from __future__ import annotations
 
 import json
@@ -23,9 +24,9 @@ from tests.support.server.served import ITEMS, Client, served
 
 pytestmark = pytest.mark.long
 
-REFUSED_FOR_NOW = {503, 504}             # too much work, or too long: right answers to some statements
+REFUSED_FOR_NOW = {503, 504}  # too much work, or too long: right answers to some statements
 CHECKS = [content_type_conformance, response_schema_conformance]
-REQUESTS, PARTS = 100_000, 4             # parts run side by side
+REQUESTS, PARTS = 100_000, 4  # parts run side by side
 COLLECTIONS = ["item", "thing", "other"]
 WORDS = """
     _id id name price a a.b a.0 a.$ a.$[] a.$[x] $ $$ROOT $name $eq $ne $gt $lt $in $nin $not $and $or $nor
@@ -36,15 +37,29 @@ WORDS = """
     $regularExpression $timestamp $minKey
     """.split()
 STATEMENTS = [
-    "SELECT * FROM item", "SELECT * FROM item WHERE id = $1", "SELECT id / $1, name || $2 FROM item", "TABLE thing",
-    "INSERT INTO item VALUES ($1, $2)", "UPDATE item SET price = ? WHERE name = ?", "DELETE FROM item WHERE id = :id",
-    "SELECT $1::jsonb -> $2, ARRAY[$1], $1::interval, $1::numeric", "BEGIN", "COMMIT; SELECT 1", "SELECT 1; SELECT 2"]
+    "SELECT * FROM item",
+    "SELECT * FROM item WHERE id = $1",
+    "SELECT id / $1, name || $2 FROM item",
+    "TABLE thing",
+    "INSERT INTO item VALUES ($1, $2)",
+    "UPDATE item SET price = ? WHERE name = ?",
+    "DELETE FROM item WHERE id = :id",
+    "SELECT $1::jsonb -> $2, ARRAY[$1], $1::interval, $1::numeric",
+    "BEGIN",
+    "COMMIT; SELECT 1",
+    "SELECT 1; SELECT 2",
+]
 HEADERS = {
     "Accept": ["text/csv", "application/x-ndjson", "application/vnd.apache.arrow.stream", "\xff", ""],
     "Content-Type": ["text/plain", "application/json; charset=latin-1", "multipart/form-data", ""],
-    "Phantom-Transaction": ["", "x", "\xe9" * 100], "Authorization": ["Bearer x", "Bearer ", "Basic eDp4", "\x80"],
-    "Origin": ["null", "http://[", "http://localhost"], "Host": ["[", "localhost:x", "127.0.0.1"],
-    "Accept-Encoding": ["gzip", "\xff"], "Range": ["bytes=0-1"], "Content-Encoding": ["gzip"]}
+    "Phantom-Transaction": ["", "x", "\xe9" * 100],
+    "Authorization": ["Bearer x", "Bearer ", "Basic eDp4", "\x80"],
+    "Origin": ["null", "http://[", "http://localhost"],
+    "Host": ["[", "localhost:x", "127.0.0.1"],
+    "Accept-Encoding": ["gzip", "\xff"],
+    "Range": ["bytes=0-1"],
+    "Content-Encoding": ["gzip"],
+}
 
 
 def seasoned(value: Any, choose: random.Random) -> Any:
@@ -59,8 +74,8 @@ def seasoned(value: Any, choose: random.Random) -> Any:
 def damaged(data: bytes, choose: random.Random) -> bytes:
     """With a piece of it cut out, put elsewhere too, or overwritten."""
     start = choose.randrange(len(data) + 1)
-    piece = data[start:start + choose.choice([1, 1, 5, 50])]
-    rest = data[start + len(piece):]
+    piece = data[start : start + choose.choice([1, 1, 5, 50])]
+    rest = data[start + len(piece) :]
     match choose.randrange(4):
         case 0:
             return data[:start]
@@ -80,16 +95,18 @@ class Sender:
         self._session = requests.Session()
 
     def send(self, case: schemathesis.Case) -> None:
-        choose = random.Random(repr((case.path_parameters, case.body)))      # so that a failure comes again
+        choose = random.Random(repr((case.path_parameters, case.body)))  # so that a failure comes again
         case.validate_response(self._send(self._prepared(case)), checks=CHECKS)
         if "name" in case.path_parameters:
             case.path_parameters["name"] = choose.choice(COLLECTIONS)
-        if isinstance(case.body, dict):                      # the names of arguments stay
-            case.body = {name: choose.choice(STATEMENTS) if name == "sql" else seasoned(value, choose)
-                         for name, value in case.body.items()}
+        if isinstance(case.body, dict):  # the names of arguments stay
+            case.body = {
+                name: choose.choice(STATEMENTS) if name == "sql" else seasoned(value, choose)
+                for name, value in case.body.items()
+            }
         self._checked(self._prepared(case))
         bad = self._prepared(case)
-        bad.headers.pop("Content-Length", None)              # made anew, or the next request were taken for a body
+        bad.headers.pop("Content-Length", None)  # made anew, or the next request were taken for a body
         bad.prepare_body(damaged(bad.body if isinstance(bad.body, bytes) else b"", choose), None)
         name = choose.choice([*HEADERS])
         bad.headers[name] = choose.choice(HEADERS[name]).encode("latin-1")
@@ -97,15 +114,26 @@ class Sender:
 
     def _prepared(self, case: schemathesis.Case) -> requests.PreparedRequest:
         found = case.as_transport_kwargs(base_url=self.address)
-        return self._session.prepare_request(requests.Request(**{
-            name: found[name] for name in ("method", "url", "headers", "params", "data", "json", "cookies")
-            if name in found}))
+        return self._session.prepare_request(
+            requests.Request(
+                **{
+                    name: found[name]
+                    for name in ("method", "url", "headers", "params", "data", "json", "cookies")
+                    if name in found
+                }
+            )
+        )
 
     def _send(self, request: requests.PreparedRequest) -> requests.Response:
         self.sent += 1
         answer = self._session.send(request, timeout=30)
         assert answer.status_code < 500 or answer.status_code in REFUSED_FOR_NOW, (
-            request.method, request.url, request.headers, request.body, answer.text)
+            request.method,
+            request.url,
+            request.headers,
+            request.body,
+            answer.text,
+        )
         return answer
 
     def _checked(self, request: requests.PreparedRequest) -> None:
@@ -115,13 +143,20 @@ class Sender:
             assert json.loads(answer.content)["error"]["code"], answer.content
 
 
-@pytest.mark.parametrize(("part", "requests_min"), [
-    pytest.param(0, 900, marks=pytest.mark.sample), *((part, REQUESTS // PARTS) for part in range(1, PARTS + 1))])
+@pytest.mark.parametrize(
+    ("part", "requests_min"),
+    [pytest.param(0, 900, marks=pytest.mark.sample), *((part, REQUESTS // PARTS) for part in range(1, PARTS + 1))],
+)
 def test_random_requests_get_well_formed_answers(part: int, requests_min: int) -> None:
     """Each gets an answer in time, of the form that was promised."""
     # Drawing a case takes longer than all else, and the first of a strategy longest.
-    rounds = settings(max_examples=min(40, requests_min // 100), database=None, deadline=None,
-                      phases=[Phase.generate], suppress_health_check=list(HealthCheck))
+    rounds = settings(
+        max_examples=min(40, requests_min // 100),
+        database=None,
+        deadline=None,
+        phases=[Phase.generate],
+        suppress_health_check=list(HealthCheck),
+    )
     with served(ITEMS, request_timeout_s=5) as client:
         sender = Sender(client)
 
@@ -135,7 +170,7 @@ def test_random_requests_get_well_formed_answers(part: int, requests_min: int) -
                 mode = (GenerationMode.POSITIVE, GenerationMode.NEGATIVE)[number % 2]
                 try:
                     seed(number)(rounds(given(case=operation.as_strategy(generation_mode=mode))(send)))()
-                except Unsatisfiable:                        # nothing about it can be wrong
+                except Unsatisfiable:  # nothing about it can be wrong
                     pass
             if sender.sent >= requests_min:
                 break

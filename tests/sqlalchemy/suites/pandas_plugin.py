@@ -2,6 +2,7 @@
 
 They ask SQLAlchemy for the address of a server; here it gives a database in memory.
 """
+
 from __future__ import annotations
 
 import sys
@@ -11,7 +12,7 @@ import sqlalchemy
 
 import phantomdb.dbapi
 
-sys.modules["psycopg2"] = phantomdb.dbapi            # the tests run where it is installed
+sys.modules["psycopg2"] = phantomdb.dbapi  # the tests run where it is installed
 _create_engine = sqlalchemy.create_engine
 
 

@@ -1,4 +1,5 @@
 """What SQLAlchemy's own tests may ask: all that they ask of PostgreSQL, less what is not there."""
+
 from __future__ import annotations
 
 from sqlalchemy.testing import exclusions

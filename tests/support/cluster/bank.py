@@ -1,4 +1,5 @@
 """Clients at every node that move money between the groups of a spread table, and auditors beside them."""
+
 from __future__ import annotations
 
 import threading
@@ -15,7 +16,7 @@ from tests.support.cluster.isolation_workload import NO_EFFECT
 from tests.support.waiting import PATIENCE_S, until
 
 ACCOUNTS, OPENING = 40, 100
-DORMANT = 2000                           # rows that only make the indexes worth using
+DORMANT = 2000  # rows that only make the indexes worth using
 PAUSE_S = 0.05
 ACCOUNT = "SELECT id, balance, code FROM account"
 
@@ -26,15 +27,19 @@ class Bank:
     def __init__(self, urls: Sequence[str]) -> None:
         self._url, self._numbers = urls[0], count(ACCOUNTS)
         with phantomdb.connect(self._url) as db:
-            db.sql("CREATE TABLE account (id integer PRIMARY KEY, balance integer, code integer UNIQUE) "
-                   "PARTITION BY HASH (id)")
+            db.sql(
+                "CREATE TABLE account (id integer PRIMARY KEY, balance integer, code integer UNIQUE) "
+                "PARTITION BY HASH (id)"
+            )
             db.sql("CREATE INDEX ON account (balance)")
-            db.sql("CREATE TABLE transfer (id integer PRIMARY KEY, payer integer REFERENCES account, payee integer, "
-                   "amount integer) PARTITION BY HASH (id)")
+            db.sql(
+                "CREATE TABLE transfer (id integer PRIMARY KEY, payer integer REFERENCES account, payee integer, "
+                "amount integer) PARTITION BY HASH (id)"
+            )
             db.sql(f"INSERT INTO account SELECT n, {OPENING}, n FROM generate_series(0, {ACCOUNTS - 1}) AS n")
             db.sql(f"INSERT INTO account SELECT -n, -1000000 - n, -n FROM generate_series(1, {DORMANT}) AS n")
             db.sql("ANALYZE account")
-        self.outcomes: dict[int, tuple[str, str]] = {}       # by transfer: (isolation, "committed" or an error's code)
+        self.outcomes: dict[int, tuple[str, str]] = {}  # by transfer: (isolation, "committed" or an error's code)
         self._failed: set[int] = set()
         self._audits: Counter[str] = Counter()
         self._problems: list[str] = []
@@ -94,8 +99,15 @@ class Bank:
         until(lambda: committed() >= wanted)
 
     def check(self) -> None:
-        until(lambda: self._problems or (len(self._audits) == len(ISOLATIONS) and all(
-            (isolation, "committed") in list(self.outcomes.values()) for isolation in ISOLATIONS)))
+        until(
+            lambda: (
+                self._problems
+                or (
+                    len(self._audits) == len(ISOLATIONS)
+                    and all((isolation, "committed") in list(self.outcomes.values()) for isolation in ISOLATIONS)
+                )
+            )
+        )
         self._is_over.set()
         for thread in self._threads:
             thread.join(PATIENCE_S)

@@ -1,4 +1,5 @@
 """The simulation's machines with real databases: the engine's log in place of the one in memory."""
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -15,8 +16,14 @@ from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.storage.verification import operations_of
 from phantomdb.testing.memory_log import MARK, Entry
 
-OPTIONS: dict[str, Any] = {"memtable_bytes": 1 << 20, "log_segment_bytes": 64 << 10, "block_cache_bytes": 1 << 20,
-                           "value_threshold_bytes": 64, "retention_s": 0, "replicated": True}
+OPTIONS: dict[str, Any] = {
+    "memtable_bytes": 1 << 20,
+    "log_segment_bytes": 64 << 10,
+    "block_cache_bytes": 1 << 20,
+    "value_threshold_bytes": 64,
+    "retention_s": 0,
+    "replicated": True,
+}
 PREFIX = 0x6B
 KEYS = 5
 
@@ -26,7 +33,7 @@ def decode(data: bytes) -> list[tuple[int, bytes, bytes]]:
     entries, at = [], 0
     while at < len(data):
         index, size = unpack_from("<QQ", data, at)
-        [(_, _, key, value)] = operations_of(index, data[at + 16:at + 16 + size])
+        [(_, _, key, value)] = operations_of(index, data[at + 16 : at + 16 + size])
         entries.append((index, key[1:], value))
         at += 16 + size
     return entries
@@ -148,8 +155,9 @@ class DiskLog:
         assert dict(self.db.kv.scan()) == expected, "readers see something else than the log says"
 
     def has(self, index: int, term: int) -> bool:
-        return index <= self.start or any(section.term == term and section.index <= index <= section.last
-                                          for section in self.sections())
+        return index <= self.start or any(
+            section.term == term and section.index <= index <= section.last for section in self.sections()
+        )
 
     @property
     def checkpoint(self) -> tuple[Section, bytes]:

@@ -3,6 +3,7 @@
 The first server to pass a step for which FOLDER has a file dies there. While FOLDER has the file LIMIT, the balancer
 stops at the number of groups that it names.
 """
+
 from __future__ import annotations
 
 import os
@@ -27,8 +28,13 @@ STEPS: dict[str, tuple[object, str, Callable[..., object]]] = {
     "the map has both halves": (keeper.Groups, "change", lambda *call: any(one.is_new for one in call[-1].groups)),
     "the new store has its first mark": (keeper, "begin_group", lambda log, *_: log.start),
     "the hand-over is in the leader's log": (Participant, "hand_over", lambda *_: True),
-    "the split is committed": (keeper.Splits, "reported", lambda splits, group, last: (
-        last and last[1] < splits._folders.made[group].trees and splits._last[group].is_handing_over)),
+    "the split is committed": (
+        keeper.Splits,
+        "reported",
+        lambda splits, group, last: (
+            last and last[1] < splits._folders.made[group].trees and splits._last[group].is_handing_over
+        ),
+    ),
     "one file is linked": (checkpoint, "link_or_copy", lambda _files, _source, target, *_: "leaving" not in target),
     "the new replica is noted": (Folders, "note", lambda _folders, group, *_: group % 8),
     "the trees are dropped": (Background, "drop", lambda *_: True),

@@ -1,4 +1,5 @@
 """What can happen to one host of a network of hosts.py."""
+
 from __future__ import annotations
 
 import time
@@ -51,7 +52,7 @@ def cut_from_all(host: Host) -> None:
 
 
 def hands_over(host: Host) -> None:
-    with suppress(phantomdb.PhantomError):                   # a busy machine may take too long
+    with suppress(phantomdb.PhantomError):  # a busy machine may take too long
         ask(nodes_at(host.network.url), "transfer", None)
 
 

@@ -4,6 +4,7 @@
 
 They have no route to anywhere else, need no privileges where user namespaces are allowed, and end with the test.
 """
+
 from __future__ import annotations
 
 import json
@@ -26,7 +27,7 @@ from tests.support.paths import environment
 
 UNSHARE = ["unshare", "--map-root-user", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
 NODE_PORT, PEER_PORT = 8643, 8644
-SWITCH = 9                               # the clients' address, where hosts have 1, 2, ...
+SWITCH = 9  # the clients' address, where hosts have 1, 2, ...
 _FILTER = "add table inet faults; add chain inet faults in { type filter hook input priority 0; }"
 _SHAPE = "root tbf rate {} burst 32k latency {}"
 
@@ -36,13 +37,17 @@ def inside(scenario: Callable[..., None], folder: Path, *arguments: object) -> N
     for program in ("unshare", "nsenter", "ip", "tc", "nft"):
         if not shutil.which(program):
             pytest.skip(f"it needs {program}; on Debian: apt-get install util-linux iproute2 nftables")
-    needs = ("ip link add name switch type bridge; ip link add type veth; "
-             f"tc qdisc add dev switch {_SHAPE.format('1mbit', '1ms')}; nft '{_FILTER}'")
+    needs = (
+        "ip link add name switch type bridge; ip link add type veth; "
+        f"tc qdisc add dev switch {_SHAPE.format('1mbit', '1ms')}; nft '{_FILTER}'"
+    )
     probe = subprocess.run([*UNSHARE, "sh", "-ec", needs], capture_output=True, text=True, check=False)
     if probe.returncode:
         pytest.skip(f"this machine makes no network of namespaces: {probe.stderr.strip()}")
-    program = (f"import pathlib, {scenario.__module__} as module\n"
-               f"module.{scenario.__name__}(pathlib.Path({str(folder)!r}), *{arguments!r})")
+    program = (
+        f"import pathlib, {scenario.__module__} as module\n"
+        f"module.{scenario.__name__}(pathlib.Path({str(folder)!r}), *{arguments!r})"
+    )
     done = subprocess.run([*UNSHARE, sys.executable, "-uPc", program], timeout=1800, check=False, env=environment())
     assert done.returncode == 0, f"see its output, and the servers' logs in {folder}"
 
@@ -61,8 +66,9 @@ class Host:
         self._port = f"port{number}"
         run("ip", "link", "add", self._port, "type", "veth", "peer", "name", "eth0", "netns", self._holder.pid)
         run("ip", "link", "set", self._port, "master", "switch", "up")
-        self.run("sh", "-ec",
-                 f"ip link set lo up; ip link set eth0 up; ip address add {network.subnet(number)} dev eth0")
+        self.run(
+            "sh", "-ec", f"ip link set lo up; ip link set eth0 up; ip address add {network.subnet(number)} dev eth0"
+        )
         self.run("nft", _FILTER)
 
     def run(self, *command: object) -> None:
@@ -71,8 +77,21 @@ class Host:
     def start(self, *options: str) -> None:
         with self.folder.with_suffix(".log").open("a") as log:
             self.server = subprocess.Popen(
-                [*self._enter, sys.executable, "-m", "phantomdb.cli", "serve", self.folder, f"--host={self.ip}",
-                 f"--node-port={NODE_PORT}", *options], stdout=subprocess.PIPE, stderr=log, text=True)
+                [
+                    *self._enter,
+                    sys.executable,
+                    "-m",
+                    "phantomdb.cli",
+                    "serve",
+                    self.folder,
+                    f"--host={self.ip}",
+                    f"--node-port={NODE_PORT}",
+                    *options,
+                ],
+                stdout=subprocess.PIPE,
+                stderr=log,
+                text=True,
+            )
         self.url = [self.server.stdout.readline() for _ in range(2)][1].split()[-1]
 
     def kill(self) -> None:
@@ -93,8 +112,10 @@ class Host:
     def ignore(self, *numbers: int, port: int | None = None) -> None:
         """Drop what comes from these. With a port they cannot reach that one, while this host still reaches them."""
         for number in numbers:
-            self._drop(f"{'ip6' if self.network.is_ipv6 else 'ip'} saddr {self.network.ip(number)} "
-                       + (f"tcp dport {port}" if port else ""))
+            self._drop(
+                f"{'ip6' if self.network.is_ipv6 else 'ip'} saddr {self.network.ip(number)} "
+                + (f"tcp dport {port}" if port else "")
+            )
 
     def _drop(self, packets: str) -> None:
         self.run("nft", f"add rule inet faults in {packets} drop")
@@ -116,8 +137,12 @@ class Network:
     def __init__(self, folder: Path, *, is_ipv6: bool = False, count: int = 3) -> None:
         assert os.getpid() == 1, "this is not a namespace of the test"
         self.folder, self.is_ipv6 = folder, is_ipv6
-        run("sh", "-ec", "ip link set lo up; ip link add name switch type bridge mcast_snooping 0; "
-            f"ip link set switch up; ip address add {self.subnet(SWITCH)} dev switch")
+        run(
+            "sh",
+            "-ec",
+            "ip link set lo up; ip link add name switch type bridge mcast_snooping 0; "
+            f"ip link set switch up; ip address add {self.subnet(SWITCH)} dev switch",
+        )
         self.hosts = {number: Host(self, number) for number in range(1, count + 1)}
         self.hosts[1].folder.mkdir()
         key = add(self.hosts[1].folder, "ops", Role.ADMIN)
@@ -147,10 +172,12 @@ class Network:
 
     def settle(self, seconds: float = 120) -> None:
         """Wait until all vote, and answer."""
+
         def all_answer() -> bool:
             found = self.status()
             return found["survives"] and sum(
-                node["is_alive"] and node["role"] != "learner" for node in found["nodes"]) == len(self.hosts)
+                node["is_alive"] and node["role"] != "learner" for node in found["nodes"]
+            ) == len(self.hosts)
 
         eventually(all_answer, seconds)
 

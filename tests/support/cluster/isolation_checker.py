@@ -10,6 +10,7 @@ The levels differ only in which events are one moment. At SERIALIZABLE all reads
 `snapshot` all reads are, and the commit comes later; at READ COMMITTED each statement has its own. The history is right
 if that order has no cycle.
 """
+
 from __future__ import annotations
 
 import subprocess
@@ -26,7 +27,7 @@ import msgspec
 
 from tests.support.waiting import PATIENCE_S, until
 
-LEVELS = ("serializable", "snapshot", "read committed", "statement")         # the last: one outside of a transaction
+LEVELS = ("serializable", "snapshot", "read committed", "statement")  # the last: one outside of a transaction
 
 
 class Transaction(msgspec.Struct):
@@ -34,24 +35,29 @@ class Transaction(msgspec.Struct):
     level: str
     began: float
     ended: float
-    reads: list[tuple[int, list[int]]] = []          # (list, what it held), with the transaction's own values
-    appends: list[tuple[int, int]] = []              # (list, value)
-    claims: list[int] = []                           # names
+    reads: list[tuple[int, list[int]]] = []  # (list, what it held), with the transaction's own values
+    appends: list[tuple[int, int]] = []  # (list, value)
+    claims: list[int] = []  # names
     outcome: Literal["committed", "aborted", "unknown"] = "committed"
     error: str = ""
 
 
 class Contents(msgspec.Struct):
     lists: dict[int, list[int]] = {}
-    claims: list[tuple[int, int]] = []               # (name, the transaction's number)
+    claims: list[tuple[int, int]] = []  # (name, the transaction's number)
 
 
 def problems(history: list[Transaction], final: Contents) -> list[str]:
     """What the history shows that must not happen."""
-    stored = Counter([("list", key, value) for key, values in final.lists.items() for value in values]
-                     + [("claim", name, owner) for name, owner in final.claims])
-    found = [f"twice: the unique name {name}" for name, times in Counter(name for name, _ in final.claims).items()
-             if times > 1]
+    stored = Counter(
+        [("list", key, value) for key, values in final.lists.items() for value in values]
+        + [("claim", name, owner) for name, owner in final.claims]
+    )
+    found = [
+        f"twice: the unique name {name}"
+        for name, times in Counter(name for name, _ in final.claims).items()
+        if times > 1
+    ]
     found += [f"twice: {write}" for write, times in stored.items() if times > 1]
     written = {write for one in history for write in _writes(one)}
     found += [f"from nowhere: {write}" for write in stored.keys() - written]
@@ -84,9 +90,9 @@ def _wrong_reads(one: Transaction, final: Contents) -> Iterator[str]:
     """Even a transaction that fails sees only what is committed."""
     for key, values in one.reads:
         seen = _of_others(one, key, values)
-        if seen != final.lists.get(key, [])[:len(seen)]:
+        if seen != final.lists.get(key, [])[: len(seen)]:
             yield f"read what was never committed: {values} of {final.lists.get(key)} in {one}"
-        elif one.outcome == "committed" and seen != values and values != final.lists.get(key, [])[:len(values)]:
+        elif one.outcome == "committed" and seen != values and values != final.lists.get(key, [])[: len(values)]:
             yield f"lost update: {values} of {final.lists.get(key)} in {one}"
 
 
@@ -137,17 +143,26 @@ def _cycle(history: list[Transaction], final: Contents) -> list[str]:
 class Workload:
     """Its clients run from now until check() or close(). `python` is the command of the version that they use."""
 
-    def __init__(self, url: str, file: Path, levels: Sequence[str] = LEVELS,
-                 python: Sequence[str] = (sys.executable,), *, is_spread: bool = False) -> None:
+    def __init__(
+        self,
+        url: str,
+        file: Path,
+        levels: Sequence[str] = LEVELS,
+        python: Sequence[str] = (sys.executable,),
+        *,
+        is_spread: bool = False,
+    ) -> None:
         self._file, self._levels = file, levels
         with file.open("wb") as output:
             program = Path(__file__).with_name("isolation_workload.py")
-            self._process = subprocess.Popen([*python, program, url, ",".join(levels), *["spread"] * is_spread],
-                                             stdin=subprocess.PIPE, stdout=output)
+            self._process = subprocess.Popen(
+                [*python, program, url, ",".join(levels), *["spread"] * is_spread], stdin=subprocess.PIPE, stdout=output
+            )
         self.goes_on()
 
     def goes_on(self, commits: int = 10) -> None:
         """Wait until so many more are acknowledged."""
+
         def count() -> int:
             assert self._process.poll() is None, "the clients have ended"
             return self._file.read_bytes().count(b'"committed"')

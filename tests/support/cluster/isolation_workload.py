@@ -5,6 +5,7 @@ Arguments: URL LEVELS [spread]. With the last, the tables are spread by their id
 They work until the standard input ends. Each line of the output is a transaction as isolation_checker.py reads it, and
 the last one is what the database holds then. It uses only what every released version offers, unless it spreads.
 """
+
 from __future__ import annotations
 
 import json
@@ -21,7 +22,7 @@ from phantomdb.core.errors import PhantomError, RetryableConflict
 CLIENTS = 6
 LISTS = 2000
 LISTS_AT_A_TIME = 4
-USES_OF_A_LIST = 20                      # transactions that begin before the next list comes into use
+USES_OF_A_LIST = 20  # transactions that begin before the next list comes into use
 PAUSE_S = 0.02
 NO_EFFECT = {"not_leader", "connection_lost", "unique_violation", "group_unavailable"}
 _numbers, _values = count(), count(1)
@@ -44,9 +45,10 @@ def step(session: Any, level: str, random: Random, record: dict[str, Any]) -> No
     else:
         record["appends"].append([key, value := next(_values)])
         if kind == "append":
-            [(items,)] = session.sql("UPDATE list SET items = items || ? WHERE id = ? RETURNING items",
-                                     [f" {value}", key]).fetchall()
-        else:                                                # at READ COMMITTED only a lock prevents a lost update
+            [(items,)] = session.sql(
+                "UPDATE list SET items = items || ? WHERE id = ? RETURNING items", [f" {value}", key]
+            ).fetchall()
+        else:  # at READ COMMITTED only a lock prevents a lost update
             lock = " FOR UPDATE" if level == "read committed" else ""
             [(items,)] = session.sql(f"SELECT items FROM list WHERE id = ?{lock}", [key]).fetchall()
             session.sql("UPDATE list SET items = ? WHERE id = ?", [items := f"{items} {value}", key])
@@ -54,8 +56,15 @@ def step(session: Any, level: str, random: Random, record: dict[str, Any]) -> No
 
 
 def attempt(db: Any, level: str, random: Random) -> dict[str, Any]:
-    record = {"number": next(_numbers), "level": level, "began": time.monotonic(), "reads": [], "appends": [],
-              "claims": [], "outcome": "committed"}
+    record = {
+        "number": next(_numbers),
+        "level": level,
+        "began": time.monotonic(),
+        "reads": [],
+        "appends": [],
+        "claims": [],
+        "outcome": "committed",
+    }
     may_commit = level == "statement"
     try:
         if level == "statement":
@@ -95,8 +104,14 @@ def main(url: str, levels: list[str], clause: str) -> None:
         for thread in threads:
             thread.join()
     with phantomdb.connect(url) as db, db.transaction() as txn:
-        print(json.dumps({"lists": {key: numbers(items) for key, items in txn.sql("SELECT id, items FROM list")},
-                          "claims": [list(row[1:]) for row in txn.sql("SELECT * FROM claim")]}))
+        print(
+            json.dumps(
+                {
+                    "lists": {key: numbers(items) for key, items in txn.sql("SELECT id, items FROM list")},
+                    "claims": [list(row[1:]) for row in txn.sql("SELECT * FROM claim")],
+                }
+            )
+        )
 
 
 if __name__ == "__main__":

@@ -1,5 +1,6 @@
 """A node in a process of its own: python node_process.py FOLDER REPLICA. It reads a command a line, [number, name,
 arguments...], runs each in a thread, and writes [number, answer, error]."""
+
 from __future__ import annotations
 
 import ctypes
@@ -23,7 +24,7 @@ def main(folder: str, replica: int) -> None:
     database = phantomdb.open(folder, replicated=True)
     log = StoreLog(database.store)
     if replica == 1 and not log.sections()[-1].members.voters:
-        begin_group(log, replica)                    # the others join it
+        begin_group(log, replica)  # the others join it
 
     def replace(arrival: IncomingCheckpoint) -> LocalStore:
         nonlocal database
@@ -36,9 +37,16 @@ def main(folder: str, replica: int) -> None:
 
     def status(raft: Any, _now: float) -> dict[str, Any]:
         leading = raft.leading
-        return {"term": raft.term, "leader": raft.leader, "leads": bool(leading), "committed": raft.committed,
-                "last": log.last, "voters": raft.members.voters, "learners": raft.members.learners,
-                "match": {peer.replica: peer.match for peer in leading.peers.values()} if leading else {}}
+        return {
+            "term": raft.term,
+            "leader": raft.leader,
+            "leads": bool(leading),
+            "committed": raft.committed,
+            "last": log.last,
+            "voters": raft.members.voters,
+            "learners": raft.members.learners,
+            "match": {peer.replica: peer.match for peer in leading.peers.values()} if leading else {},
+        }
 
     def slow(seconds: float) -> None:
         """The disk, from now on."""
@@ -52,20 +60,22 @@ def main(folder: str, replica: int) -> None:
         "hand_over": node.hand_over,
         "status": lambda: node.call(status),
         "change": lambda voters, learners: node.call(
-            lambda raft, now: raft.change(tuple(voters), tuple(learners), now)),
+            lambda raft, now: raft.change(tuple(voters), tuple(learners), now)
+        ),
         "transfer": lambda transferee: node.call(lambda raft, now: raft.transfer(transferee, now)),
         "put": lambda key, value: database.kv.put(key.encode(), value.encode()),
         "get": lambda key: (node.catch_up(5), (database.kv.get(key.encode()) or b"").decode())[1],
-        "hold": lambda seconds: ctypes.PyDLL(None).usleep(int(seconds * 1e6)),       # which keeps the GIL
+        "hold": lambda seconds: ctypes.PyDLL(None).usleep(int(seconds * 1e6)),  # which keeps the GIL
         "slow": slow,
         "dump": lambda: {key.decode(): value.decode() for key, value in database.kv.scan()},
     }
+
     def run(number: int, name: str, *arguments: Any) -> None:
         try:
             answer = [number, commands[name](*arguments), ""]
         except Exception as error:
             answer = [number, None, f"{type(error).__name__}: {error}"]
-        os.write(1, json.dumps(answer).encode() + b"\n")         # at once, whole
+        os.write(1, json.dumps(answer).encode() + b"\n")  # at once, whole
 
     with ThreadPoolExecutor(50) as pool:
         for line in sys.stdin:

@@ -1,4 +1,5 @@
 """Calls of the clients' protocol, without a client that would number or repeat them."""
+
 from __future__ import annotations
 
 from typing import Any

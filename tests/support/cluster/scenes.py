@@ -1,7 +1,8 @@
 """Five simulated nodes in known roles, for tests that script a failure of the protocol of transactions.
 
-    node 1 leads the root       node 2 leads group A (1, 2, 3)       node 4 leads group B (2, 3, 4)       5 has no group
+node 1 leads the root       node 2 leads group A (1, 2, 3)       node 4 leads group B (2, 3, 4)       5 has no group
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
@@ -25,7 +26,7 @@ from phantomdb.testing.world import World
 A, B = 0, 16
 A1, A2, B1, B2, R1, R2 = (Key(group, number) for group in (A, B, ROOT) for number in (1, 2))
 LEADERS = {ROOT: 1, A: 2, B: 4}
-SWEPT_S = 3 * SWEEP_S + SILENT_S     # after which no outcome of a finished transaction is left
+SWEPT_S = 3 * SWEEP_S + SILENT_S  # after which no outcome of a finished transaction is left
 
 
 class Script(Scene):
@@ -60,6 +61,7 @@ class Script(Scene):
 
     def hold(self, method: str, source: int = 5) -> None:
         """Keep this node's frames with such a request on their way, until let_go()."""
+
         def intercept(sender: int, target: int, frame: bytes) -> bool:
             if is_held := sender == source and any(one[2] == method for one in msgspec.msgpack.decode(frame[2:])):
                 self.held.append((sender, target, frame))
@@ -80,7 +82,8 @@ class Script(Scene):
         """Lose one group's messages of consensus on these links, until mend(). The connections stay."""
         links, send = set(links), self.network.send
         self.network.send = lambda source, target, data, **more: (
-            not ((source, target) in links and data[0] == group + 1) and send(source, target, data, **more))
+            not ((source, target) in links and data[0] == group + 1) and send(source, target, data, **more)
+        )
 
     def mend(self) -> None:
         vars(self.network).pop("send", None)
@@ -92,9 +95,16 @@ class Script(Scene):
 
     # ---- transactions
 
-    def start_change(self, reads: Iterable[Key], writes: Iterable[Key], node: int = 5,
-                     isolation: Isolation = "serializable", pause: Future[None] | None = None) -> Transaction:
+    def start_change(
+        self,
+        reads: Iterable[Key],
+        writes: Iterable[Key],
+        node: int = 5,
+        isolation: Isolation = "serializable",
+        pause: Future[None] | None = None,
+    ) -> Transaction:
         """`pause` lies between its reads and its commit."""
+
         async def steps(session: Session) -> None:
             await session.begin()
             await session.read(reads)
@@ -106,8 +116,9 @@ class Script(Scene):
 
         return self.begin(self.machines[node], steps, isolation)
 
-    def paused(self, reads: Iterable[Key], writes: Iterable[Key], node: int = 5,
-               isolation: Isolation = "serializable") -> tuple[Transaction, Callable[[], None]]:
+    def paused(
+        self, reads: Iterable[Key], writes: Iterable[Key], node: int = 5, isolation: Isolation = "serializable"
+    ) -> tuple[Transaction, Callable[[], None]]:
         """A transaction that is about to commit, and what lets it."""
         pause: Future[None] = Future()
         record = self.start_change(reads, writes, node, isolation, pause)
@@ -136,10 +147,10 @@ def script() -> Iterator[Script]:
         for group, number in LEADERS.items():
             scene.lead(group, number)
         scene.until(scene.is_at_rest)
-        assert scene.change([A1, B1], [A1, B1, R1]).outcome == "committed"       # transaction 1
+        assert scene.change([A1, B1], [A1, B1, R1]).outcome == "committed"  # transaction 1
         scene.until(scene.is_at_rest)
         try:
             yield scene
-        finally:                                             # a checker's complaint says more than a test's
+        finally:  # a checker's complaint says more than a test's
             scene.mend()
             scene.check()

@@ -1,4 +1,5 @@
 """Servers of a cluster as people start them: processes of `phantomdb serve` on free ports of this machine."""
+
 from __future__ import annotations
 
 import socket
@@ -28,8 +29,23 @@ class Server:
     def launch(self, *more: str, python: Sequence[str] = (sys.executable,)) -> None:
         """Does not wait for the URLs, which a server that cannot start never prints."""
         self.process = subprocess.Popen(
-            [*python, "-m", "phantomdb.cli", "serve", str(self.folder), "--port", "0", "--node-port", "0",
-             "--log-level", "error", *(more or self.more)], stdout=subprocess.PIPE, text=True)
+            [
+                *python,
+                "-m",
+                "phantomdb.cli",
+                "serve",
+                str(self.folder),
+                "--port",
+                "0",
+                "--node-port",
+                "0",
+                "--log-level",
+                "error",
+                *(more or self.more),
+            ],
+            stdout=subprocess.PIPE,
+            text=True,
+        )
 
     def start(self, *more: str, python: Sequence[str] = (sys.executable,)) -> None:
         self.launch(*more, python=python)
@@ -56,8 +72,9 @@ class Server:
 class Nearby:
     """A node in this process."""
 
-    def __init__(self, folder: Path, join: str | None = None, listener: socket.socket | None = None, **options: Any
-                 ) -> None:
+    def __init__(
+        self, folder: Path, join: str | None = None, listener: socket.socket | None = None, **options: Any
+    ) -> None:
         """`listener`: another one's, to be found where that was."""
         self._listener, self._peer = listener or listen("127.0.0.1", 0), reserve("127.0.0.1")
         self.address = f"127.0.0.1:{self._listener.getsockname()[1]}"
@@ -128,13 +145,19 @@ def groups_are_whole(server: Server | Nearby) -> bool:
 
 def is_whole(found: dict[str, Any]) -> bool:
     """Whether each group has a leader and all its replicas, and nothing is under way."""
-    return all(group["leader"] and len(group["replicas"]) == found["copies"] and all(
-        replica["role"] in ("leader", "follower") and not replica["problem"] for replica in group["replicas"])
-        for group in found["groups"])
+    return all(
+        group["leader"]
+        and len(group["replicas"]) == found["copies"]
+        and all(replica["role"] in ("leader", "follower") and not replica["problem"] for replica in group["replicas"])
+        for group in found["groups"]
+    )
 
 
 def are_equal(server: Server | Nearby, count: int) -> bool:
     """Whether so many nodes vote and have all there is."""
     nodes = status(server)["nodes"]
-    return [node["role"] for node in nodes].count("learner") == 0 and len(nodes) == count and all(
-        node["is_alive"] and node["lag_s"] == 0 for node in nodes)
+    return (
+        [node["role"] for node in nodes].count("learner") == 0
+        and len(nodes) == count
+        and all(node["is_alive"] and node["lag_s"] == 0 for node in nodes)
+    )

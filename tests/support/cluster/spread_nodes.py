@@ -1,4 +1,5 @@
 """A cluster in this process, for tests of groups."""
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -32,7 +33,7 @@ class Cluster:
         return self
 
     def start(self, number: int) -> Nearby:
-        join = self.any.address if self.nodes else None      # after a restart all have new ports
+        join = self.any.address if self.nodes else None  # after a restart all have new ports
         self.nodes[number] = Nearby(self.folder / str(number), join, **self._options)
         return self.nodes[number]
 
@@ -63,9 +64,14 @@ class Cluster:
 
     def is_whole(self) -> bool:
         """Whether each group has all its replicas, with the same rows, and no account is missing."""
-        return groups_are_whole(self.any) and self.totals() == (ACCOUNTS, 100 * ACCOUNTS) and all(
-            len({*digests.values()}) == 1 and None not in digests.values()
-            for digests in compared_groups(self.any.address).values())
+        return (
+            groups_are_whole(self.any)
+            and self.totals() == (ACCOUNTS, 100 * ACCOUNTS)
+            and all(
+                len({*digests.values()}) == 1 and None not in digests.values()
+                for digests in compared_groups(self.any.address).values()
+            )
+        )
 
     def groups(self, number: int) -> Groups:
         return self.nodes[number].host.member.groups
@@ -85,8 +91,9 @@ class Cluster:
 
     def leaders_are_as_mapped(self) -> bool:
         known = self.groups(min(self.nodes)).refresh()
-        return all(self.groups(number).leader(group.number) == group.leader
-                   for group in known.groups for number in self.nodes)
+        return all(
+            self.groups(number).leader(group.number) == group.leader for group in known.groups for number in self.nodes
+        )
 
 
 def begin_split(cluster: Cluster, number: int) -> None:
@@ -98,8 +105,11 @@ def is_over(cluster: Cluster, number: int, trees: int) -> bool:
     replicas = cluster.replicas(number)
     splits = [committed_split(replica.store, number) for replica in replicas]
     return all(split and split[1:] == (trees, False) for split in splits) and not any(
-        table.entry_count for replica in replicas for table in replica.store.tree.tables()
-        if table.partition >= number + trees)
+        table.entry_count
+        for replica in replicas
+        for table in replica.store.tree.tables()
+        if table.partition >= number + trees
+    )
 
 
 def split(cluster: Cluster, number: int, trees: int) -> None:

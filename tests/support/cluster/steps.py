@@ -1,4 +1,5 @@
 """A group whose every step a test decides: time stands still, and messages arrive when they are let through."""
+
 from __future__ import annotations
 
 from collections.abc import Iterable
@@ -17,12 +18,12 @@ class Group:
         self.now = 0.0
         self.logs: dict[int, MemoryLog] = {}
         self.rafts: dict[int, Raft] = {}
-        self.hanging: set[int] = set()               # their disks sync nothing
-        self.cut: set[tuple[int, int]] = set()       # links that lose everything
-        self.reads: list[tuple[int, int, int | None]] = []       # replica, number, index
+        self.hanging: set[int] = set()  # their disks sync nothing
+        self.cut: set[tuple[int, int]] = set()  # links that lose everything
+        self.reads: list[tuple[int, int, int | None]] = []  # replica, number, index
         self.behind: dict[int, int] = {}
         self.role_changes: dict[int, list[RoleChange]] = {}
-        self.passed: list[AnyMessage] = []           # all messages that have arrived
+        self.passed: list[AnyMessage] = []  # all messages that have arrived
         everybody = tuple(range(1, count + 1))
         for replica in everybody:
             self.add(replica, Members(everybody, newest_id=count))
@@ -59,8 +60,11 @@ class Group:
         among = set(replicas) or set(self.rafts)
         for _ in range(1000):
             messages = [message for replica in sorted(among) for message in self.turn(replica).messages]
-            busy = [log for replica, log in self.logs.items()
-                    if replica in among - self.hanging and log.written > log.synced]
+            busy = [
+                log
+                for replica, log in self.logs.items()
+                if replica in among - self.hanging and log.written > log.synced
+            ]
             if not messages and not busy:
                 return
             for message in messages:

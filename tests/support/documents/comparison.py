@@ -1,4 +1,5 @@
 """Runs the random calls of one seed on a database, and tells whether two answers are the same."""
+
 from __future__ import annotations
 
 import math
@@ -11,8 +12,8 @@ from pymongo.errors import OperationFailure
 
 from tests.support.documents.random_calls import FIELDS, INDEXES, Calls
 
-CALLS = 100                              # of one seed
-Call = Callable[[Any], Any]              # a database -> its answer
+CALLS = 100  # of one seed
+Call = Callable[[Any], Any]  # a database -> its answer
 
 
 def load(client: Any, seed: int) -> Any:
@@ -34,8 +35,11 @@ def calls(seed: int) -> Iterator[tuple[Any, Call]]:
 
 
 def _find(draw: Calls, _seed: int) -> tuple[Any, Call]:
-    arguments = {"filter": draw.filter(), "sort": draw.sort() if draw.often(0.3) else {"_id": 1},
-                 "projection": draw.projection() if draw.often(0.3) else None}
+    arguments = {
+        "filter": draw.filter(),
+        "sort": draw.sort() if draw.often(0.3) else {"_id": 1},
+        "projection": draw.projection() if draw.often(0.3) else None,
+    }
     if draw.often(0.1):
         path = draw.choice(["ns", "os.n"])
         arguments |= {"filter": {path: {"$gte": draw.number()}}, "projection": {f"{path.partition('.')[0]}.$": 1}}
@@ -45,7 +49,8 @@ def _find(draw: Calls, _seed: int) -> tuple[Any, Call]:
 def _distinct(draw: Calls, _seed: int) -> tuple[Any, Call]:
     path, filter_ = draw.choice(FIELDS), draw.filter()
     return ("distinct", path, filter_), lambda database: _unordered(
-        [{"_id": value} for value in database.item.distinct(path, filter_)])
+        [{"_id": value} for value in database.item.distinct(path, filter_)]
+    )
 
 
 def _update(draw: Calls, seed: int) -> tuple[Any, Call]:
@@ -56,34 +61,55 @@ def _update(draw: Calls, seed: int) -> tuple[Any, Call]:
         filter_, update, array_filters = {"ns": draw.comparison()}, draw.modifier("ns.$"), None
     # MongoDB refuses an upsert with $expr, and forgets the fields of a filter that it knows to match nothing.
     may_insert = not re.search(r"\$expr|\$(all|in)': \[]", repr(filter_))
-    is_counted_anyway = isinstance(update, dict) and re.search(r"\$(sort|slice)", repr(update))       # by MongoDB
-    statements = [{"q": {**filter_, "_id": identity}, "u": update, "upsert": identity == 8 and may_insert,
-                   **({"arrayFilters": array_filters} if array_filters else {})} for identity in range(9)]
+    is_counted_anyway = isinstance(update, dict) and re.search(r"\$(sort|slice)", repr(update))  # by MongoDB
+    statements = [
+        {
+            "q": {**filter_, "_id": identity},
+            "u": update,
+            "upsert": identity == 8 and may_insert,
+            **({"arrayFilters": array_filters} if array_filters else {}),
+        }
+        for identity in range(9)
+    ]
 
     def call(database: Any) -> Any:
         _reset(database, seed)
         reply = database.command("update", "changed", updates=statements, ordered=False)
         documents = list(database.changed.find(sort={"_id": 1}))
-        if filter_ and "upserted" in reply:                  # it has the fields of the filter in any order
+        if filter_ and "upserted" in reply:  # it has the fields of the filter in any order
             documents.append(_sorted_fields(documents.pop()))
         errors = {error["index"]: error["code"] for error in reply.get("writeErrors", ())}
-        is_single = isinstance(update, dict) and len(update) == 1        # of two errors, either may be the first
-        return {"errors": errors if is_single else list(errors),
-                "documents": _fields(update, documents), "n": reply["n"],
-                "modified": None if is_counted_anyway else reply["nModified"]}
+        is_single = isinstance(update, dict) and len(update) == 1  # of two errors, either may be the first
+        return {
+            "errors": errors if is_single else list(errors),
+            "documents": _fields(update, documents),
+            "n": reply["n"],
+            "modified": None if is_counted_anyway else reply["nModified"],
+        }
+
     return ("update", filter_, update, array_filters), call
 
 
 def _find_and_modify(draw: Calls, seed: int) -> tuple[Any, Call]:
-    change = draw.choice([{"remove": True}, {"update": draw.inner(), "new": draw.often(0.5)},
-                          {"update": draw.modifier(draw.choice(FIELDS)), "new": draw.often(0.5)}])
-    arguments = {"query": draw.filter(), "sort": draw.sort(), **change,
-                 "fields": draw.projection() if draw.often(0.3) else {}}
+    change = draw.choice(
+        [
+            {"remove": True},
+            {"update": draw.inner(), "new": draw.often(0.5)},
+            {"update": draw.modifier(draw.choice(FIELDS)), "new": draw.often(0.5)},
+        ]
+    )
+    arguments = {
+        "query": draw.filter(),
+        "sort": draw.sort(),
+        **change,
+        "fields": draw.projection() if draw.often(0.3) else {},
+    }
 
     def call(database: Any) -> Any:
         _reset(database, seed)
         reply = database.command("findAndModify", "changed", **arguments)
         return [reply["lastErrorObject"], reply["value"], *database.changed.find(sort={"_id": 1})]
+
     return ("findAndModify", arguments), call
 
 
@@ -95,7 +121,8 @@ def _reset(database: Any, seed: int) -> None:
 def _aggregate(draw: Calls, _seed: int) -> tuple[Any, Call]:
     pipeline, is_ordered = draw.pipeline()
     return ("aggregate", pipeline), lambda database: (list if is_ordered else _unordered)(
-        _fields(pipeline, list(database.item.aggregate(pipeline))))
+        _fields(pipeline, list(database.item.aggregate(pipeline)))
+    )
 
 
 def _fields(pipeline: Any, value: Any) -> Any:
@@ -112,13 +139,18 @@ def _sorted_fields(value: Any) -> Any:
 
 def _unordered(groups: Any) -> list[Any]:
     """Groups in one order. Which of several equal numbers names a group is open, so these become doubles."""
+
     def plain(value: Any) -> Any:
         if isinstance(value, dict):
             return {name: plain(item) for name, item in value.items()}
         if isinstance(value, list):
             return list(map(plain, value))
-        return float(str(value)) + 0.0 if isinstance(value, int | float | Decimal128) and (
-            not isinstance(value, bool)) else value
+        return (
+            float(str(value)) + 0.0
+            if isinstance(value, int | float | Decimal128) and (not isinstance(value, bool))
+            else value
+        )
+
     return sorted(({**group, "_id": plain(group.get("_id"))} for group in groups), key=lambda group: repr(group["_id"]))
 
 

@@ -1,4 +1,5 @@
 """Filters in plain Python, written from MongoDB's documentation: what the matcher in C is held against."""
+
 from __future__ import annotations
 
 import re
@@ -66,6 +67,7 @@ def compare(operator: str, operand: Any) -> Test:
         if is_nan(value) != is_nan(operand) and left[0] == right[0]:
             return False
         return {"$lt": left < right, "$lte": left <= right, "$gt": left > right, "$gte": left >= right}[operator]
+
     return test
 
 
@@ -109,12 +111,22 @@ def holds(document: Any, path: str, operator: str, operand: Any) -> bool:
         case "$mod":
             return anywhere(document, path, lambda value: divides(value, *operand))
         case "$regex":
-            return anywhere(document, path, lambda value: (
-                re.search(operand.pattern, value) is not None if isinstance(value, str) and type(value) is str
-                else is_regex(value) and order_key(value) == order_key(operand)))
+            return anywhere(
+                document,
+                path,
+                lambda value: (
+                    re.search(operand.pattern, value) is not None
+                    if isinstance(value, str) and type(value) is str
+                    else is_regex(value) and order_key(value) == order_key(operand)
+                ),
+            )
         case "$elemMatch":
-            return anywhere(document, path, lambda value: isinstance(value, list) and any(
-                element_matches(item, operand) for item in value), False)
+            return anywhere(
+                document,
+                path,
+                lambda value: isinstance(value, list) and any(element_matches(item, operand) for item in value),
+                False,
+            )
     raise NotImplementedError(operator)
 
 
@@ -130,7 +142,7 @@ def divides(value: Any, divisor: int, remainder: int) -> bool:
     if not is_number(value) or is_nan(value):
         return False
     number = number_of(value)
-    if not -2**63 <= number < 2**63:
+    if not -(2**63) <= number < 2**63:
         return False
     whole = int(number)
     return (abs(whole) % abs(divisor)) * (-1 if whole < 0 else 1) == remainder

@@ -1,4 +1,5 @@
 """Random pipelines that make sense: each stage asks for fields that there are, of the kind it needs."""
+
 from __future__ import annotations
 
 import datetime
@@ -11,28 +12,70 @@ from hypothesis import strategies as st
 NOW = datetime.datetime(2024, 5, 6, 7, 8, 9, 10_000)
 IDS = [ObjectId("65f0c0ffee0000000000000" + digit) for digit in "012"]
 Draw = Callable[[Any], Any]
-Fields = dict[str, list[str]]            # paths by the kind of their values
+Fields = dict[str, list[str]]  # paths by the kind of their values
 
-STORED: Fields = {"int": ["a", "o.f", "_id"], "float": ["b", "m"], "text": ["c"], "date": ["d"], "bool": ["e"],
-                  "id": ["u"]}
-CONSTANTS: dict[str, list[Any]] = {"int": [0, 1, -2], "float": [1.5, 0.0], "text": ["y", ""], "date": [NOW],
-                                   "bool": [True, False], "id": [IDS[0]]}
+STORED: Fields = {
+    "int": ["a", "o.f", "_id"],
+    "float": ["b", "m"],
+    "text": ["c"],
+    "date": ["d"],
+    "bool": ["e"],
+    "id": ["u"],
+}
+CONSTANTS: dict[str, list[Any]] = {
+    "int": [0, 1, -2],
+    "float": [1.5, 0.0],
+    "text": ["y", ""],
+    "date": [NOW],
+    "bool": [True, False],
+    "id": [IDS[0]],
+}
 COMPARISONS = ("$eq", "$ne", "$lt", "$lte", "$gt", "$gte")
-_PARTS = ("$year", "$month", "$dayOfMonth", "$dayOfWeek", "$dayOfYear", "$isoWeek", "$isoWeekYear", "$isoDayOfWeek",
-          "$hour", "$minute", "$second")
+_PARTS = (
+    "$year",
+    "$month",
+    "$dayOfMonth",
+    "$dayOfWeek",
+    "$dayOfYear",
+    "$isoWeek",
+    "$isoWeekYear",
+    "$isoDayOfWeek",
+    "$hour",
+    "$minute",
+    "$second",
+)
 # kind of the result -> operators, with the kinds of their arguments
 OPERATORS: dict[str, list[tuple[str, tuple[str, ...]]]] = {
-    "int": [*((name, ("int", "int")) for name in ("$add", "$subtract", "$multiply", "$mod")), ("$abs", ("int",)),
-            ("$cond", ("bool", "int", "int")), ("$ifNull", ("int", "int")), *((name, ("date",)) for name in _PARTS)],
-    "float": [("$add", ("float", "int")), ("$subtract", ("int", "float")), ("$multiply", ("float", "float")),
-              ("$divide", ("int", "int")), ("$divide", ("float", "int")), ("$cond", ("bool", "float", "float")),
-              ("$cond", ("bool", "float", "zero")), ("$ifNull", ("float", "zero")), ("$floor", ("float",)),
-              ("$ceil", ("float",)), ("$abs", ("float",))],
+    "int": [
+        *((name, ("int", "int")) for name in ("$add", "$subtract", "$multiply", "$mod")),
+        ("$abs", ("int",)),
+        ("$cond", ("bool", "int", "int")),
+        ("$ifNull", ("int", "int")),
+        *((name, ("date",)) for name in _PARTS),
+    ],
+    "float": [
+        ("$add", ("float", "int")),
+        ("$subtract", ("int", "float")),
+        ("$multiply", ("float", "float")),
+        ("$divide", ("int", "int")),
+        ("$divide", ("float", "int")),
+        ("$cond", ("bool", "float", "float")),
+        ("$cond", ("bool", "float", "zero")),
+        ("$ifNull", ("float", "zero")),
+        ("$floor", ("float",)),
+        ("$ceil", ("float",)),
+        ("$abs", ("float",)),
+    ],
     "text": [("$concat", ("text", "text")), ("$cond", ("any", "text", "text")), ("$ifNull", ("text", "text"))],
     "date": [("$ifNull", ("date", "date"))],
     "id": [("$ifNull", ("id", "id")), ("$cond", ("bool", "id", "id"))],
-    "bool": [*((name, (kind, kind)) for name in COMPARISONS for kind in ("int", "float", "text", "id")),
-             ("$and", ("bool", "any")), ("$or", ("any", "bool")), ("$not", ("any",))]}
+    "bool": [
+        *((name, (kind, kind)) for name in COMPARISONS for kind in ("int", "float", "text", "id")),
+        ("$and", ("bool", "any")),
+        ("$or", ("any", "bool")),
+        ("$not", ("any",)),
+    ],
+}
 
 
 BEFORE = ("match", "change", "unwind", "lookup", "drop")
@@ -81,11 +124,14 @@ def group(draw: Draw, fields: Fields) -> tuple[dict[str, Any], Fields]:
         kind = a_kind(draw, fields)
         made[kind].append(path)
         return expression(draw, fields, kind, 1)
+
     identity = draw(st.sampled_from([None, "one", "two"]))
     argument = {"_id": identity and (key("_id") if identity == "one" else {"k": key("_id.k"), "l": key("_id.l")})}
     for name in draw(st.lists(st.sampled_from("pqr"), unique=True, min_size=1)):
-        kind, operator = a_kind(draw, fields), draw(st.sampled_from(
-            ["$sum", "$avg", "$min", "$max", "$count", "$first", "$last"]))
+        kind, operator = (
+            a_kind(draw, fields),
+            draw(st.sampled_from(["$sum", "$avg", "$min", "$max", "$count", "$first", "$last"])),
+        )
         if operator in ("$sum", "$avg") and kind not in ("int", "float"):
             operator = "$count"
         argument[name] = {operator: {} if operator == "$count" else expression(draw, fields, kind, 1)}
@@ -114,8 +160,9 @@ def changed(draw: Draw, fields: Fields) -> tuple[dict[str, Any], Fields]:
 
 
 @st.composite
-def pipelines(draw: Draw, stored: Fields = STORED, before: tuple[str, ...] = BEFORE, other: str = "t"
-              ) -> list[dict[str, Any]]:
+def pipelines(
+    draw: Draw, stored: Fields = STORED, before: tuple[str, ...] = BEFORE, other: str = "t"
+) -> list[dict[str, Any]]:
     fields, found = stored, list[dict[str, Any]]()
     for name in draw(st.lists(st.sampled_from(before), max_size=3)):
         if name == "match":
@@ -130,20 +177,30 @@ def pipelines(draw: Draw, stored: Fields = STORED, before: tuple[str, ...] = BEF
             local, foreign = draw(st.tuples(st.sampled_from(fields["int"]), st.sampled_from(["k", "_id", "z"])))
             if fields["id"] and draw(st.booleans()):
                 local, foreign = "u", "v"
-            found += [{"$lookup": {"from": other, "localField": local, "foreignField": foreign, "as": "t"}},
-                      {"$unwind": {"path": "$t", "preserveNullAndEmptyArrays": draw(st.booleans())}}]
+            found += [
+                {"$lookup": {"from": other, "localField": local, "foreignField": foreign, "as": "t"}},
+                {"$unwind": {"path": "$t", "preserveNullAndEmptyArrays": draw(st.booleans())}},
+            ]
             fields = fields | {"int": [*fields["int"], "t.k"], "text": [*fields["text"], "t.name"]}
         elif name == "drop":
             found.append(draw(st.sampled_from([{"$project": {"u": 0}}, {"$unset": ["u"]}])))
     for place in range(draw(st.integers(1, 4))):
-        name = draw(st.sampled_from(["group", "sort", "count", "by count"] if place == 0 else
-                                    ["group", "sort", "sort", "match", "change", "limit"]))
+        name = draw(
+            st.sampled_from(
+                ["group", "sort", "count", "by count"]
+                if place == 0
+                else ["group", "sort", "sort", "match", "change", "limit"]
+            )
+        )
         if name == "group":
             stage, fields = group(draw, fields)
             found.append(stage)
         elif name == "sort":
-            found += [sort(draw, fields), *draw(st.lists(st.sampled_from([{"$skip": 1}, {"$limit": 4}]), max_size=2)),
-                      *([{"$limit": 5}] if place == 0 else [])]
+            found += [
+                sort(draw, fields),
+                *draw(st.lists(st.sampled_from([{"$skip": 1}, {"$limit": 4}]), max_size=2)),
+                *([{"$limit": 5}] if place == 0 else []),
+            ]
         elif name == "count":
             return [*found, {"$count": "n"}]
         elif name == "by count":
@@ -167,4 +224,5 @@ def has_order(pipeline: list[dict[str, Any]]) -> bool:
     """Whether the documents come in one order only."""
     names = [next(iter(stage)) for stage in pipeline]
     return "$sort" in names and not {"$group", "$sortByCount", "$unwind"} & set(
-        names[len(names) - names[::-1].index("$sort"):])
+        names[len(names) - names[::-1].index("$sort") :]
+    )

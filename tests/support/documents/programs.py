@@ -1,4 +1,5 @@
 """MongoDB's own programs for the long tests: those on PATH, or conda-forge's, which micromamba installs once."""
+
 from __future__ import annotations
 
 import shutil
@@ -14,7 +15,7 @@ import pytest
 from tests.support.paths import ROOT
 
 BUILD = ROOT / "build"
-SERVER = "mongodb=8.0"                   # documents have the semantics of this version
+SERVER = "mongodb=8.0"  # documents have the semantics of this version
 
 
 def program(name: str, package: str, version: str = "") -> str:
@@ -36,8 +37,21 @@ def mongodb(folder: Path) -> Iterator[str]:
     with socket.create_server(("127.0.0.1", 0)) as free:
         port = free.getsockname()[1]
     url = f"mongodb://127.0.0.1:{port}"
-    with subprocess.Popen([mongod, "--dbpath", folder, "--port", str(port), "--bind_ip", "127.0.0.1", "--nounixsocket",
-                           "--wiredTigerCacheSizeGB", "0.25"], stdout=subprocess.DEVNULL) as process:
+    with subprocess.Popen(
+        [
+            mongod,
+            "--dbpath",
+            folder,
+            "--port",
+            str(port),
+            "--bind_ip",
+            "127.0.0.1",
+            "--nounixsocket",
+            "--wiredTigerCacheSizeGB",
+            "0.25",
+        ],
+        stdout=subprocess.DEVNULL,
+    ) as process:
         try:
             with pymongo.MongoClient(url, serverSelectionTimeoutMS=120_000) as client:
                 client.admin.command("ping")

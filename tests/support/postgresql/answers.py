@@ -1,4 +1,5 @@
 """Answers of both databases in one form: names and types of the columns, and the values as PostgreSQL writes them."""
+
 from __future__ import annotations
 
 import json
@@ -18,8 +19,15 @@ from phantomdb.frontends.sql.frontend import SqlSession
 
 Row = tuple[str | None, ...]
 # Types of PostgreSQL that are another one here.
-_HERE = {"character varying": "text", "name": "text", "regtype": "text", "regproc": "text", '"char"': "text",
-         "json": "jsonb", "oid": "bigint"}
+_HERE = {
+    "character varying": "text",
+    "name": "text",
+    "regtype": "text",
+    "regproc": "text",
+    '"char"': "text",
+    "json": "jsonb",
+    "oid": "bigint",
+}
 _NUMERIC = ("numeric", "real", "double precision")
 _ZEROS = re.compile(r"(\.\d*?)0+(?!\d)")
 
@@ -89,11 +97,12 @@ def _written(value: Any, type_: Type) -> str | None:
     if value is None:
         return None
     if type_.kind is Kind.BOOL:
-        return "t" if value else "f"                         # its own form differs from its cast to text
+        return "t" if value else "f"  # its own form differs from its cast to text
     return value if type_.kind is Kind.TEXT else str(cast(value, type_, TEXT))
 
 
 # -------------------------------------------------------------------- equality
+
 
 def complaint(expected: Answer | Refusal, found: Answer | Refusal, is_ordered: bool) -> str:
     """What is wrong; "": nothing."""
@@ -126,14 +135,19 @@ def _here(name: str) -> str:
 def different_rows(theirs: Answer, ours: Answer, is_ordered: bool) -> list[tuple[Row, Row]]:
     first, second = theirs.rows, ours.rows
     if not is_ordered:
-        first, second = (sorted(answer.rows, key=lambda row: [_sorted_by(value, type_) for value, type_
-                                                              in zip(row, answer.types, strict=True)])
-                         for answer in (theirs, ours))
-    pairs = [(one, other) for one, other in zip(first, second, strict=True)
-             if not _are_same_rows(one, other, theirs.types)]
+        first, second = (
+            sorted(
+                answer.rows,
+                key=lambda row: [_sorted_by(value, type_) for value, type_ in zip(row, answer.types, strict=True)],
+            )
+            for answer in (theirs, ours)
+        )
+    pairs = [
+        (one, other) for one, other in zip(first, second, strict=True) if not _are_same_rows(one, other, theirs.types)
+    ]
     if is_ordered:
         return pairs
-    left = [other for _, other in pairs]                     # nearly equal numbers may have sorted them otherwise
+    left = [other for _, other in pairs]  # nearly equal numbers may have sorted them otherwise
     for one, _ in pairs:
         if (match := next((other for other in left if _are_same_rows(one, other, theirs.types)), None)) is not None:
             left.remove(match)
@@ -141,8 +155,10 @@ def different_rows(theirs: Answer, ours: Answer, is_ordered: bool) -> list[tuple
 
 
 def _are_same_rows(one: Row, other: Row, types: list[str]) -> bool:
-    return all(value == found or (value is not None and found is not None and _is_same(value, found, type_))
-               for value, found, type_ in zip(one, other, types, strict=True))
+    return all(
+        value == found or (value is not None and found is not None and _is_same(value, found, type_))
+        for value, found, type_ in zip(one, other, types, strict=True)
+    )
 
 
 def _sorted_by(value: str | None, type_: str) -> tuple[int, str]:
@@ -163,8 +179,8 @@ def _is_same(value: str, found: str, type_: str) -> bool:
         one, other = Decimal(value), Decimal(found)
         if not one.is_finite() or not other.is_finite():
             return False
-        _, shown, exponent = one.as_tuple()                  # only quotients and the like have so many digits
-        nearly = max(Decimal(10) ** max(int(exponent), -15), abs(one) / 10 ** 15)
+        _, shown, exponent = one.as_tuple()  # only quotients and the like have so many digits
+        nearly = max(Decimal(10) ** max(int(exponent), -15), abs(one) / 10**15)
         return one == other or (len(shown) >= 9 and abs(one - other) <= nearly)
     return math.isclose(float(value), float(found), rel_tol=1e-5 if type_ == "real" else 1e-11, abs_tol=1e-13)
 

@@ -1,4 +1,5 @@
 """Runs PostgreSQL's programs and psycopg against either server."""
+
 from __future__ import annotations
 
 import os
@@ -21,9 +22,15 @@ class Server(NamedTuple):
 
     def run(self, program: str, database: str, *arguments: str, text: str = "") -> str:
         """The output of a program, which must not fail."""
-        done = subprocess.run([self.programs / program, "-h", "127.0.0.1", "-p", str(self.port), "-U", "phantomdb",
-                               *arguments, database], input=text, capture_output=True, encoding="utf-8", timeout=300,
-                              env=os.environ | {"LC_ALL": "C.UTF-8"}, check=False)
+        done = subprocess.run(
+            [self.programs / program, "-h", "127.0.0.1", "-p", str(self.port), "-U", "phantomdb", *arguments, database],
+            input=text,
+            capture_output=True,
+            encoding="utf-8",
+            timeout=300,
+            env=os.environ | {"LC_ALL": "C.UTF-8"},
+            check=False,
+        )
         assert done.returncode == 0, done.stderr
         return done.stdout
 
@@ -61,8 +68,11 @@ class Both(NamedTuple):
         """Runs statements, one for each line and what is indented below it, and requires equal answers."""
         statements = script.strip().replace("\n    ", " ").splitlines()
         theirs, ours = (server.answers(database, statements) for server in self)
-        wrong = [f"{text}\n  is {got}\n  not {wanted}" for (text, got), (_, wanted) in zip(ours, theirs, strict=True)
-                 if got != wanted]
+        wrong = [
+            f"{text}\n  is {got}\n  not {wanted}"
+            for (text, got), (_, wanted) in zip(ours, theirs, strict=True)
+            if got != wanted
+        ]
         assert not wrong, "\n".join(wrong)
 
 

@@ -4,6 +4,7 @@ Values: answers.py takes these as equal. What the vector executor computes has o
 without declared digits, and quotients have 16 digits after the point there; sums of floats depend on the order of their
 rows; varchar without a length is text.
 """
+
 from __future__ import annotations
 
 # PostgreSQL answers and we refuse: SQLSTATE, a part of the message, why.

@@ -1,7 +1,8 @@
 """Random queries and changes on the tables of sample_tables.py.
 
-    Queries(random.Random(5)).query()     ->  Query: its text, and how far the order of its rows is determined
+Queries(random.Random(5)).query()     ->  Query: its text, and how far the order of its rows is determined
 """
+
 from __future__ import annotations
 
 import random
@@ -12,51 +13,96 @@ from dataclasses import dataclass
 from tests.support.postgresql.random_expressions import NUMBER, SORTED, TEMPLATES, Expressions
 from tests.support.postgresql.sample_tables import TABLES
 
-_WITHOUT_LEAST = ("bool", "uuid", "bytes", "json", "ints", "texts")       # min() and max() do not take them all
-Columns = Mapping[str, Sequence[str]]                        # kinds of values -> columns that have it
+_WITHOUT_LEAST = ("bool", "uuid", "bytes", "json", "ints", "texts")  # min() and max() do not take them all
+Columns = Mapping[str, Sequence[str]]  # kinds of values -> columns that have it
 _KINDS = [kind for kind in TEMPLATES for _ in range(3 if kind in ("int", "num", "text") else 1)]
 _AGGREGATES = [
-    ("big", "count(*)"), ("big", "count({any})"), ("big", "count(distinct {any})"), ("big", "sum({int})"),
-    ("num", "sum({big})"), ("num", "sum({num})"), ("num", "avg({exact})"), ("float", "avg({float})"),
-    ("num", "sum(distinct {dec})"), ("any", "min({any})"), ("any", "max({any})"), ("bool", "bool_and({bool})"),
-    ("bool", "bool_or({bool})"), ("bool", "every({bool})"), ("text", "string_agg({text}, ',' order by {same})"),
-    ("ints", "array_agg({int} order by {same} desc)"), ("texts", "array_agg(distinct {text})"),
-    ("json", "jsonb_agg({int} order by {same})"), ("num", "stddev({int})"), ("num", "variance({dec})"),
-    ("num", "var_pop({int})"), ("float", "corr({int}, {small})"), ("int", "mode() within group (order by {int})"),
+    ("big", "count(*)"),
+    ("big", "count({any})"),
+    ("big", "count(distinct {any})"),
+    ("big", "sum({int})"),
+    ("num", "sum({big})"),
+    ("num", "sum({num})"),
+    ("num", "avg({exact})"),
+    ("float", "avg({float})"),
+    ("num", "sum(distinct {dec})"),
+    ("any", "min({any})"),
+    ("any", "max({any})"),
+    ("bool", "bool_and({bool})"),
+    ("bool", "bool_or({bool})"),
+    ("bool", "every({bool})"),
+    ("text", "string_agg({text}, ',' order by {same})"),
+    ("ints", "array_agg({int} order by {same} desc)"),
+    ("texts", "array_agg(distinct {text})"),
+    ("json", "jsonb_agg({int} order by {same})"),
+    ("num", "stddev({int})"),
+    ("num", "variance({dec})"),
+    ("num", "var_pop({int})"),
+    ("float", "corr({int}, {small})"),
+    ("int", "mode() within group (order by {int})"),
     ("int", "percentile_disc(0.5) within group (order by {int})"),
-    ("float", "percentile_cont(0.25) within group (order by {int})"), ("int", "bit_and({int})"),
-    ("int", "bit_or({int})"), ("json", "jsonb_object_agg({int}::text, {same})"), ("num", "stddev_pop({dec})"),
-    ("float", "regr_slope({int}, {small})"), ("real", "sum({real})"), ("float", "sum({float})"),
-    ("span", "sum({span})"), ("span", "avg({span})"),
+    ("float", "percentile_cont(0.25) within group (order by {int})"),
+    ("int", "bit_and({int})"),
+    ("int", "bit_or({int})"),
+    ("json", "jsonb_object_agg({int}::text, {same})"),
+    ("num", "stddev_pop({dec})"),
+    ("float", "regr_slope({int}, {small})"),
+    ("real", "sum({real})"),
+    ("float", "sum({float})"),
+    ("span", "sum({span})"),
+    ("span", "avg({span})"),
 ]
 _WINDOWS = [
-    ("big", "row_number()"), ("big", "rank()"), ("big", "dense_rank()"), ("float", "percent_rank()"),
-    ("float", "cume_dist()"), ("int", "ntile(3)"), ("any", "lag({any})"), ("any", "lead({any}, 2)"),
-    ("any", "first_value({any})"), ("any", "last_value({any})"), ("any", "nth_value({any}, 2)"), ("big", "count(*)"),
-    ("big", "sum({int})"), ("num", "avg({int})"), ("any", "max({any})"), ("text", "string_agg({text}, '')"),
-    ("int", "lag({int}, 1, 0)"), ("num", "sum({num})"), ("ints", "array_agg({int})"),
+    ("big", "row_number()"),
+    ("big", "rank()"),
+    ("big", "dense_rank()"),
+    ("float", "percent_rank()"),
+    ("float", "cume_dist()"),
+    ("int", "ntile(3)"),
+    ("any", "lag({any})"),
+    ("any", "lead({any}, 2)"),
+    ("any", "first_value({any})"),
+    ("any", "last_value({any})"),
+    ("any", "nth_value({any}, 2)"),
+    ("big", "count(*)"),
+    ("big", "sum({int})"),
+    ("num", "avg({int})"),
+    ("any", "max({any})"),
+    ("text", "string_agg({text}, '')"),
+    ("int", "lag({int}, 1, 0)"),
+    ("num", "sum({num})"),
+    ("ints", "array_agg({int})"),
     ("big", "count({any}) filter (where {bool})"),
 ]
 _FRAMES = [
-    "", "", "", " rows between 1 preceding and current row",
-    " rows between unbounded preceding and unbounded following", " rows between current row and 2 following",
-    " groups between 1 preceding and 1 following", " range unbounded preceding",
+    "",
+    "",
+    "",
+    " rows between 1 preceding and current row",
+    " rows between unbounded preceding and unbounded following",
+    " rows between current row and 2 following",
+    " groups between 1 preceding and 1 following",
+    " range unbounded preceding",
     " rows between 1 preceding and 1 following exclude current row",
-    " range between current row and unbounded following", " rows between 2 preceding and 1 preceding",
+    " range between current row and unbounded following",
+    " rows between 2 preceding and 1 preceding",
 ]
 _FROM_FUNCTIONS = [
-    ("int", "generate_series(1, 4)"), ("int", "unnest(array[3, null, 1])"),
-    ("text", "regexp_split_to_table('a b c', ' ')"), ("text", "jsonb_array_elements_text('[1, \"x\", null]')"),
+    ("int", "generate_series(1, 4)"),
+    ("int", "unnest(array[3, null, 1])"),
+    ("text", "regexp_split_to_table('a b c', ' ')"),
+    ("text", "jsonb_array_elements_text('[1, \"x\", null]')"),
     ("json", "jsonb_array_elements('[1, {\"a\": 2}]')"),
     ("ts", "generate_series(timestamp '2024-01-30', timestamp '2024-04-01', interval '1 month')"),
-    ("text", "string_to_table('x,y', ',')"), ("text", "jsonb_object_keys('{\"a\": 1, \"b\": 2}')"),
+    ("text", "string_to_table('x,y', ',')"),
+    ("text", 'jsonb_object_keys(\'{"a": 1, "b": 2}\')'),
 ]
 
 
 @dataclass(frozen=True)
 class Query:
     sql: str
-    is_ordered: bool = False         # by all its columns
+    is_ordered: bool = False  # by all its columns
 
 
 class Queries:
@@ -101,7 +147,7 @@ class Queries:
                 kind = self.choose.choice(["int", "text", "num"])
                 value = self.expressions.value(kind, columns)
                 text = f"{text} {self.choose.choice(['cross', 'left'])} join lateral (select {value} as p) as {alias}"
-                text += " on true" if " left join lateral" in text[-len(value) - 60:] else ""
+                text += " on true" if " left join lateral" in text[-len(value) - 60 :] else ""
                 columns = _union(columns, {kind: [f"{alias}.p"]})
                 continue
             other, more = self.table()
@@ -126,8 +172,13 @@ class Queries:
         if self.chance(0.5):
             shared = self.choose.choice(["k", "k, t"])
             return f"other {word} few using ({shared})", {"int": ["k", "i", "id"], "num": ["n"], "ts": ["at"]}
-        return f"other natural {word} few", {"int": ["k", "i", "id"], "text": ["t"], "num": ["n"], "ts": ["at"],
-                                             "dec": ["dd"]}
+        return f"other natural {word} few", {
+            "int": ["k", "i", "id"],
+            "text": ["t"],
+            "num": ["n"],
+            "ts": ["at"],
+            "dec": ["dd"],
+        }
 
     # ---------------------------------------------------------------- SELECT
 
@@ -142,9 +193,17 @@ class Queries:
         kind = self.choose.choice(["int", "text"])
         value, found = self.expressions.value(kind, columns, 1), self.expressions.value(kind, inner, 1)
         where = f" where {self.expressions.value('bool', _union(columns, inner), 1)}" if self.chance(0.6) else ""
-        start, selected = self.choose.choice([
-            (f"{value} in", found), (f"{value} not in", found), ("exists", "1"), ("not exists", ""),
-            (f"{value} = any", found), (f"{value} > all", found), (f"{value} <=", f"max({found})")])
+        start, selected = self.choose.choice(
+            [
+                (f"{value} in", found),
+                (f"{value} not in", found),
+                ("exists", "1"),
+                ("not exists", ""),
+                (f"{value} = any", found),
+                (f"{value} > all", found),
+                (f"{value} <=", f"max({found})"),
+            ]
+        )
         return f"{start} (select {selected} from {name} as {alias}{where})"
 
     def where(self, columns: Columns) -> str:
@@ -185,7 +244,7 @@ class Queries:
             # a constant is a key of its own kind
             keys.append((kind, value if re.search(r"\ba\d+\.", value) else self.choose.choice(columns[kind])))
         keys = [key for place, key in enumerate(keys) if key[1] not in [other for _, other in keys[:place]]]
-        made = keys[:max(len(names) - 1, 0) if names else None]
+        made = keys[: max(len(names) - 1, 0) if names else None]
         while len(made) < (len(names) or len(keys) + self.choose.choice([1, 2])):
             kind, call = self.call(_AGGREGATES, columns)
             if self.chance(0.15):
@@ -228,17 +287,26 @@ class Queries:
         elif choice < 0.22:
             inner, _ = self.select(1, names=("p", "q"))
             materialized = self.choose.choice(["", "", "materialized ", "not materialized "])
-            sql, kinds = (f"with c(x, y) as {materialized}({inner}) "
-                          "select * from c one left join c two on one.x = two.x"), [""]
+            sql, kinds = (
+                (f"with c(x, y) as {materialized}({inner}) select * from c one left join c two on one.x = two.x"),
+                [""],
+            )
             if self.chance(0.4):
                 value = self.expressions.value("int", {"int": ["n"], "text": ["t"]})
-                sql, kinds = ("with recursive r(n, t) as (select 1, 'a' union all select n + 1, t || n::text from r "
-                              f"where n < 5) select n, t, {value} from r"), ["int", "text", "int"]
+                sql, kinds = (
+                    (
+                        "with recursive r(n, t) as (select 1, 'a' union all select n + 1, t || n::text from r "
+                        f"where n < 5) select n, t, {value} from r"
+                    ),
+                    ["int", "text", "int"],
+                )
         else:
             sql, kinds = self.select()
         if self.chance(0.5) and all(kind in SORTED for kind in kinds):
-            keys = [f"{place}{self.choose.choice(['', '', ' desc', ' asc nulls first', ' desc nulls last'])}"
-                    for place in self.choose.sample(range(1, len(kinds) + 1), len(kinds))]
+            keys = [
+                f"{place}{self.choose.choice(['', '', ' desc', ' asc nulls first', ' desc nulls last'])}"
+                for place in self.choose.sample(range(1, len(kinds) + 1), len(kinds))
+            ]
             limit = self.choose.choice(["", "", " limit 3", " limit 4 offset 2", " offset 1", " fetch first row only"])
             return Query(f"{sql} order by {', '.join(keys)}{limit}", True)
         return Query(sql)
@@ -260,8 +328,11 @@ class Queries:
         rest = [column for _, column in there if column != on[1]]
         self.choose.shuffle(rest)
         keys = ", ".join([on[1], *(f"{column}{self.choose.choice(['', ' desc'])}" for column in rest)])
-        return Query(f"select distinct on ({on[1]}) {on[1]}, {rest[0]}, {rest[-1]} from {source}{self.where(columns)} "
-                     f"order by {keys}", True)
+        return Query(
+            f"select distinct on ({on[1]}) {on[1]}, {rest[0]}, {rest[-1]} from {source}{self.where(columns)} "
+            f"order by {keys}",
+            True,
+        )
 
     # ---------------------------------------------------------------- changes
 
@@ -298,9 +369,14 @@ class Queries:
             body = f"values (2, {rows[0]}), (30, {rows[1]})"
         there = _by_kind([(kinds[column], f"{source}.{column}") for source in ("excluded", name) for column in named])
         first, value = named[0], self.expressions.value(kinds[named[0]], there, 1)
-        conflict = self.choose.choice([
-            f"({key}) do nothing", "do nothing", f"({key}) do update set {first} = {value}",
-            f"({key}) do update set {first} = excluded.{first} where {self.expressions.value('bool', there, 1)}"])
+        conflict = self.choose.choice(
+            [
+                f"({key}) do nothing",
+                "do nothing",
+                f"({key}) do update set {first} = {value}",
+                f"({key}) do update set {first} = excluded.{first} where {self.expressions.value('bool', there, 1)}",
+            ]
+        )
         return f"insert into {name} ({key}, {', '.join(named)}) {body} on conflict {conflict} returning *"
 
 

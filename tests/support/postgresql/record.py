@@ -6,6 +6,7 @@ FOLDER has a folder with the sqllogictest scripts of each project: see tests/pos
 A script is run by a private PostgreSQL and by PhantomDB, each with an empty schema: the statements that PostgreSQL's
 own run has passed (postgresql15-*.tsv). Kept are those to which both give the same answer; the others are printed.
 """
+
 from __future__ import annotations
 
 import json
@@ -33,7 +34,7 @@ def statements(text: str, lines: set[int]) -> Iterator[str]:
         rows = block.split("\n")
         for place, row in enumerate(rows, number + 1):
             if row.startswith(("statement ", "query ")) and place in lines:
-                sql = "\n".join(rows[place - number:]).partition("\n----")[0].strip()
+                sql = "\n".join(rows[place - number :]).partition("\n----")[0].strip()
                 if sql:
                     yield sql
                 break

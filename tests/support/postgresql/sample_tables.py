@@ -2,6 +2,7 @@
 
 Values are written as SQL literals of the column's type, so that both read the same text.
 """
+
 from __future__ import annotations
 
 import random
@@ -21,34 +22,73 @@ TYPES: dict[str, tuple[str, list[str]]] = {
     "float": (
         "double precision",
         [
-            "0", "1", "-1.5", "0.1", "1.7e308", "5e-324", "NaN", "Infinity", "-Infinity", "-0", "2.5", "1e15",
+            "0",
+            "1",
+            "-1.5",
+            "0.1",
+            "1.7e308",
+            "5e-324",
+            "NaN",
+            "Infinity",
+            "-Infinity",
+            "-0",
+            "2.5",
+            "1e15",
             "123456789.125",
         ],
     ),
     "text": (
         "text",
         [
-            "", "a", "A", "b", "ab", "abc", "a%b", "a_b", " pad ", "it''s", '"q"', "Ärger", "straße", "ÉCOLE", "12",
-            "-3.5", "true", "2024-02-29", "a,b,,c", "x\\y", "日本語", "hello world", "null",
+            "",
+            "a",
+            "A",
+            "b",
+            "ab",
+            "abc",
+            "a%b",
+            "a_b",
+            " pad ",
+            "it''s",
+            '"q"',
+            "Ärger",
+            "straße",
+            "ÉCOLE",
+            "12",
+            "-3.5",
+            "true",
+            "2024-02-29",
+            "a,b,,c",
+            "x\\y",
+            "日本語",
+            "hello world",
+            "null",
         ],
     ),
     "vc": ("varchar(8)", ["", "a", "ab", "ABC", "ü", "two word", "'' ''", "10", "z"]),
     "char": ("char(4)", ["", "a", "ab", "abcd", "é", "b   "]),
     "bool": ("boolean", ["true", "false"]),
     "date": (
-        "date", ["2024-02-29", "1970-01-01", "1999-12-31", "2000-01-01", "0005-01-01", "9990-12-31", "2023-07-15"],
+        "date",
+        ["2024-02-29", "1970-01-01", "1999-12-31", "2000-01-01", "0005-01-01", "9990-12-31", "2023-07-15"],
     ),
     "ts": (
         "timestamp",
         [
-            "2024-02-29 12:30:45.123456", "1970-01-01 00:00:00", "1999-12-31 23:59:59.999999", "2000-01-01 00:00:00",
-            "2023-07-15 08:05:09", "0005-01-01 00:00:00",
+            "2024-02-29 12:30:45.123456",
+            "1970-01-01 00:00:00",
+            "1999-12-31 23:59:59.999999",
+            "2000-01-01 00:00:00",
+            "2023-07-15 08:05:09",
+            "0005-01-01 00:00:00",
         ],
     ),
     "tz": (
         "timestamptz",
         [
-            "2024-02-29 12:30:45.5+02", "1970-01-01 00:00:00+00", "1999-12-31 23:59:59.999999-05",
+            "2024-02-29 12:30:45.5+02",
+            "1970-01-01 00:00:00+00",
+            "1999-12-31 23:59:59.999999-05",
             "2023-07-15 08:05:09+00",
         ],
     ),
@@ -56,15 +96,30 @@ TYPES: dict[str, tuple[str, list[str]]] = {
     "span": (
         "interval",
         [
-            "0", "1 day", "-1 day 02:03:04", "1 year 2 mons", "31 days", "1 mon", "00:00:00.000001", "-3 mons 4 days",
+            "0",
+            "1 day",
+            "-1 day 02:03:04",
+            "1 year 2 mons",
+            "31 days",
+            "1 mon",
+            "00:00:00.000001",
+            "-3 mons 4 days",
             "25:00:00",
         ],
     ),
     "json": (
         "jsonb",
         [
-            '{"a": 1, "b": [1, 2, {"c": null}]}', '[1, 2.50, "x"]', "null", '"text"', "1.0", "true", "{}", "[]",
-            '{"a": {"b": "ü"}, "n": 12.5}', '{"a": "1", "t": "its"}',
+            '{"a": 1, "b": [1, 2, {"c": null}]}',
+            '[1, 2.50, "x"]',
+            "null",
+            '"text"',
+            "1.0",
+            "true",
+            "{}",
+            "[]",
+            '{"a": {"b": "ü"}, "n": 12.5}',
+            '{"a": "1", "t": "its"}',
         ],
     ),
     "ints": ("integer[]", ["{}", "{1}", "{1,2,3}", "{3,NULL,1}", "{NULL}", "{2,2,1}"]),
@@ -72,7 +127,8 @@ TYPES: dict[str, tuple[str, list[str]]] = {
     "uuid": (
         "uuid",
         [
-            "00000000-0000-0000-0000-000000000000", "ffffffff-ffff-ffff-ffff-ffffffffffff",
+            "00000000-0000-0000-0000-000000000000",
+            "ffffffff-ffff-ffff-ffff-ffffffffffff",
             "12345678-1234-5678-1234-567812345678",
         ],
     ),
@@ -112,7 +168,8 @@ TABLES: dict[str, tuple[int, dict[str, str]]] = {
         },
     ),
     "other": (
-        9, {"id": "int", "i": "int", "t": "text", "n": "num", "day": "date", "f": "float", "o": "bool", "k": "int"},
+        9,
+        {"id": "int", "i": "int", "t": "text", "n": "num", "day": "date", "f": "float", "o": "bool", "k": "int"},
     ),
     "few": (5, {"k": "int", "t": "text", "dd": "dec", "at": "ts"}),
 }
@@ -127,8 +184,13 @@ def definitions(choose: random.Random) -> list[str]:
     made = []
     for name, (count, columns) in TABLES.items():
         key = next(iter(columns))
-        made.append(f"CREATE TABLE {name} (" + ", ".join(
-            f"{column} {TYPES[kind][0]}{' PRIMARY KEY' * (column == key)}" for column, kind in columns.items()) + ")")
+        made.append(
+            f"CREATE TABLE {name} ("
+            + ", ".join(
+                f"{column} {TYPES[kind][0]}{' PRIMARY KEY' * (column == key)}" for column, kind in columns.items()
+            )
+            + ")"
+        )
         rows = []
         for row in range(1, count + 1):
             values = [str(row)]

@@ -1,4 +1,5 @@
 """PostgreSQL on a socket in a temporary folder: nobody else can reach it, and nothing of it stays."""
+
 from __future__ import annotations
 
 import os
@@ -15,8 +16,15 @@ import psycopg
 _DEBIAN = Path("/usr/lib/postgresql")
 # C.UTF-8: texts are sorted by code point, as ours are, and have upper and lower case beyond ASCII
 _INITDB = ["--username=judge", "--auth=trust", "--encoding=UTF8", "--locale=C.UTF-8", "--no-sync"]
-_SETTINGS = {"listen_addresses": "", "fsync": "off", "timezone": "UTC", "log_min_messages": "fatal", "jit": "off",
-             "max_connections": "10", "shared_buffers": "16MB"}
+_SETTINGS = {
+    "listen_addresses": "",
+    "fsync": "off",
+    "timezone": "UTC",
+    "log_min_messages": "fatal",
+    "jit": "off",
+    "max_connections": "10",
+    "shared_buffers": "16MB",
+}
 
 
 def folder_of_programs() -> Path | None:
@@ -36,7 +44,7 @@ class PostgresServer:
             with socket.create_server(("127.0.0.1", 0)) as free:
                 self.port = free.getsockname()[1]
             chosen = _SETTINGS | {"listen_addresses": "127.0.0.1", "port": str(self.port)}
-        self.folder = tempfile.mkdtemp(prefix="judge-")      # short: a socket's path has 107 bytes
+        self.folder = tempfile.mkdtemp(prefix="judge-")  # short: a socket's path has 107 bytes
         # it refuses to run as root
         self._user: dict[str, Any] = {}
         if os.geteuid() == 0:
@@ -46,15 +54,28 @@ class PostgresServer:
         try:
             self._run("initdb", *_INITDB)
             settings = " ".join(f"-c {name}='{value}'" for name, value in chosen.items())
-            self._run("pg_ctl", "start", "--wait", "--silent", f"--log={self.folder}/log",
-                      f"--options=-k {self.folder} {settings}")
+            self._run(
+                "pg_ctl",
+                "start",
+                "--wait",
+                "--silent",
+                f"--log={self.folder}/log",
+                f"--options=-k {self.folder} {settings}",
+            )
         except BaseException:
             shutil.rmtree(self.folder, ignore_errors=True)
             raise
 
     def _run(self, program: str, *arguments: str) -> None:
-        done = subprocess.run([self.programs / program, "-D", f"{self.folder}/data", *arguments], cwd=self.folder,
-                              stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True, check=False, **self._user)
+        done = subprocess.run(
+            [self.programs / program, "-D", f"{self.folder}/data", *arguments],
+            cwd=self.folder,
+            stdout=subprocess.DEVNULL,
+            stderr=subprocess.PIPE,
+            text=True,
+            check=False,
+            **self._user,
+        )
         if done.returncode:
             log = Path(self.folder, "log")
             raise RuntimeError(f"{program}: {done.stderr}{log.read_text() if log.exists() else ''}")

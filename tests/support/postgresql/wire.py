@@ -1,4 +1,5 @@
 """A server of PostgreSQL's protocol in the test's process, and a client that sends messages just as they are given."""
+
 from __future__ import annotations
 
 import socket
@@ -49,14 +50,16 @@ def parse(text: str, name: str = "", types: Sequence[int] = ()) -> bytes:
     return message(b"P", texts(name, text) + struct.pack(f">H{len(types)}I", len(types), *types))
 
 
-def bind(*values: bytes | None, name: str = "", portal: str = "", formats: Sequence[int] = (),
-         results: Sequence[int] = ()) -> bytes:
+def bind(
+    *values: bytes | None, name: str = "", portal: str = "", formats: Sequence[int] = (), results: Sequence[int] = ()
+) -> bytes:
     def codes(numbers: Sequence[int]) -> bytes:
         return struct.pack(f">H{len(numbers)}H", len(numbers), *numbers)
 
     fields = b"".join(b"\xff" * 4 if value is None else struct.pack(">i", len(value)) + value for value in values)
-    return message(b"B", texts(portal, name) + codes(formats) + struct.pack(">H", len(values)) + fields
-                   + codes(results))
+    return message(
+        b"B", texts(portal, name) + codes(formats) + struct.pack(">H", len(values)) + fields + codes(results)
+    )
 
 
 def describe(kind: str, name: str = "") -> bytes:
@@ -86,7 +89,7 @@ class Message(NamedTuple):
         at, values = 2, list[bytes | None]()
         while at < len(self.body):
             (size,) = struct.unpack_from(">i", self.body, at)
-            values.append(None if size < 0 else self.body[at + 4:at + 4 + size])
+            values.append(None if size < 0 else self.body[at + 4 : at + 4 + size])
             at += 4 + max(size, 0)
         return values
 
@@ -118,7 +121,7 @@ class Wire:
 
     def start(self, **options: str) -> list[Message]:
         answers = self.ask(startup(**options))
-        self.key = b"".join(answer.body for answer in answers if answer.letter == "K")       # for a cancel request
+        self.key = b"".join(answer.body for answer in answers if answer.letter == "K")  # for a cancel request
         return answers
 
     def read(self) -> Message | None:

@@ -1,4 +1,5 @@
 """Statements that run or wait for long, and waiting until pg_stat_activity shows them."""
+
 from __future__ import annotations
 
 import time

@@ -1,4 +1,5 @@
 """Tables for fast statements, and whether such a statement has given an answer."""
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -39,8 +40,10 @@ def opened(db: phantomdb.Database) -> SqlSession:
 
 
 def fill(sql: SqlSession) -> None:
-    sql.execute("INSERT INTO item VALUES (1, 1, 1, 'a', 1.5, 1.25, NULL), (2, 1, NULL, 'b', NULL, NULL, NULL), "
-                "(3, 2, NULL, 'a', 2.5, 0, '2020-01-01')")
+    sql.execute(
+        "INSERT INTO item VALUES (1, 1, 1, 'a', 1.5, 1.25, NULL), (2, 1, NULL, 'b', NULL, NULL, NULL), "
+        "(3, 2, NULL, 'a', 2.5, 0, '2020-01-01')"
+    )
     sql.execute("INSERT INTO line VALUES (1, 1, 10), (2, 99, 20)")
     sql.execute("INSERT INTO pair VALUES (1, 'x', 5), (1, 'y', 6)")
     sql.execute("INSERT INTO heap VALUES (1, 'p'), (1, 'q'), (NULL, 'r')")
@@ -52,13 +55,18 @@ def watched(original: Callable[..., Any], seen: list[bool]) -> Callable[..., Any
         answer = original(self, session, given)
         seen.append(answer is not None)
         return answer
+
     return run
 
 
 def runs_of(monkeypatch: pytest.MonkeyPatch) -> list[bool]:
     """Of each run of a fast statement, whether it gave an answer."""
     seen: list[bool] = []
-    for class_, name in ((fast_statements.FastRead, "run"), (FastQuery, "run"), (fast_statements.FastChange, "run"),
-                         (fast_statements.FastChange, "run_many")):
+    for class_, name in (
+        (fast_statements.FastRead, "run"),
+        (FastQuery, "run"),
+        (fast_statements.FastChange, "run"),
+        (fast_statements.FastChange, "run_many"),
+    ):
         monkeypatch.setattr(class_, name, watched(getattr(class_, name), seen))
     return seen

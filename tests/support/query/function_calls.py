@@ -1,4 +1,5 @@
 """Calls a function as a statement would: overload resolved by the types, arguments converted, value as text."""
+
 from __future__ import annotations
 
 from typing import Any
@@ -10,11 +11,16 @@ from phantomdb.core.values import INT, NULL, Type, casts
 
 def call(name: str, *arguments: Any) -> Any:
     """Arguments are values, typed by their Python class (a small int is an integer), or pairs (value, type)."""
-    pairs = [argument if isinstance(argument, tuple) and len(argument) == 2 and isinstance(argument[1], Type)
-             else (argument, type_of(argument)) for argument in arguments]
+    pairs = [
+        argument
+        if isinstance(argument, tuple) and len(argument) == 2 and isinstance(argument[1], Type)
+        else (argument, type_of(argument))
+        for argument in arguments
+    ]
     resolved = registry.resolve(name, [type_ for _, type_ in pairs])
-    values = [casts.cast(value, given, wanted)
-              for (value, given), wanted in zip(pairs, resolved.arguments, strict=True)]
+    values = [
+        casts.cast(value, given, wanted) for (value, given), wanted in zip(pairs, resolved.arguments, strict=True)
+    ]
     if resolved.overload.is_strict and None in values:
         return None
     return resolved.overload.python(*values)

@@ -1,8 +1,9 @@
 """Plans in few words, for tests of the executors.
 
-    t = table(1, [(1, "a"), (2, None)], INT, TEXT)         Values of a Scan are given by MemorySource
-    rows(project(filtered(t, call("<", t[0], 2)), t[1]))
+t = table(1, [(1, "a"), (2, None)], INT, TEXT)         Values of a Scan are given by MemorySource
+rows(project(filtered(t, call("<", t[0], 2)), t[1]))
 """
+
 from __future__ import annotations
 
 import itertools
@@ -46,8 +47,13 @@ def call(name: str, *arguments: Any) -> p.Call:
     return p.Call(registry.resolve(name, [argument.type for argument in given]).result, name, given)
 
 
-def aggregate_call(name: str, *arguments: Any, order_by: Sequence[p.SortKey] = (), distinct: bool = False,
-                   condition: p.Expression | None = None) -> p.AggregateCall:
+def aggregate_call(
+    name: str,
+    *arguments: Any,
+    order_by: Sequence[p.SortKey] = (),
+    distinct: bool = False,
+    condition: p.Expression | None = None,
+) -> p.AggregateCall:
     given = tuple(value(argument) for argument in arguments)
     result = registry.resolve(name, [argument.type for argument in given]).result
     return p.AggregateCall(result, name, given, distinct, tuple(order_by), condition)
@@ -63,8 +69,8 @@ class MemorySource:
     def __init__(self) -> None:
         self.tables: dict[int, tuple[tuple[Type, ...], list[tuple[Any, ...]]]] = {}
         self.scans: list[p.Scan] = []
-        self.conditions: list[tuple[p.Expression, ...]] = []     # of each scan
-        self.openings = 0                                        # of streams
+        self.conditions: list[tuple[p.Expression, ...]] = []  # of each scan
+        self.openings = 0  # of streams
         self.as_stream = False
 
     def add(self, *types: Type, rows: Sequence[tuple[Any, ...]]) -> p.Scan:
@@ -85,8 +91,9 @@ class MemorySource:
         self.scans.append(scan)
         self.conditions.append(tuple(conditions))
         types, rows = self.tables[scan.table]
-        arrays = [vector_values.to_arrow([row[item.source] for row in rows], types[item.source])
-                  for item in scan.columns] or [pa.nulls(len(rows))]
+        arrays = [
+            vector_values.to_arrow([row[item.source] for row in rows], types[item.source]) for item in scan.columns
+        ] or [pa.nulls(len(rows))]
         table = pa.Table.from_arrays(arrays, [str(position) for position in range(len(arrays))])
         if not self.as_stream:
             return table
@@ -94,6 +101,7 @@ class MemorySource:
         def batches() -> Iterator[pa.RecordBatch]:
             self.openings += 1
             yield from table.to_batches(max_chunksize=2)
+
         return Stream(table.schema, len(rows), batches)
 
 
@@ -113,7 +121,7 @@ def outputs(node: p.Node) -> tuple[p.Column, ...]:
             return node.columns + ((node.ordinality,) if node.ordinality else ())
         case p.Values() | p.CommonScan() | p.SetOperation() | p.Distinct():
             return node.columns
-    return outputs(node.input)           # type: ignore[attr-defined]
+    return outputs(node.input)  # type: ignore[attr-defined]
 
 
 def query(node: p.Node, *wanted: p.Column) -> p.Query:
@@ -148,6 +156,7 @@ def down(expression: p.Expression, nulls_first: bool = True) -> p.SortKey:
 
 # -------------------------------------------------------------------- functions that only Python knows
 
+
 class _Product:
     def __init__(self) -> None:
         self.value = 1
@@ -166,9 +175,12 @@ def _split(text: str, separator: str) -> list[tuple[str, int]]:
 def register_product(patch: pytest.MonkeyPatch) -> None:
     """test_product(int), an aggregate, and test_split(text, text), a table of two columns, until the test ends."""
     kind = registry.FunctionKind
-    for overload in (registry.Overload("test_product", kind.AGGREGATE, (INT,), INT, _Product),
-                     registry.Overload("test_split", kind.TABLE, (TEXT, TEXT), TEXT, _split,
-                                       columns=(("part", TEXT), ("number", INT)))):
+    for overload in (
+        registry.Overload("test_product", kind.AGGREGATE, (INT,), INT, _Product),
+        registry.Overload(
+            "test_split", kind.TABLE, (TEXT, TEXT), TEXT, _split, columns=(("part", TEXT), ("number", INT))
+        ),
+    ):
         patch.setitem(registry._OVERLOADS, overload.name, [overload])
 
 

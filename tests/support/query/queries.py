@@ -14,6 +14,7 @@ Left out of queries altogether, because an answer may differ and be right: sums 
 the order of the rows; casts of floats to text; upper and lower case beyond ASCII; division of decimals, whose digits
 differ.
 """
+
 from __future__ import annotations
 
 import datetime
@@ -38,8 +39,20 @@ INT = next(type_ for type_ in TYPES if type_.name == "integer")
 BIGINT = next(type_ for type_ in TYPES if type_.name == "bigint")
 BOOL = TYPES[0]
 TEXT = next(type_ for type_ in TYPES if type_.name == "text")
-_ORDERED = {"bool", "int", "float", "decimal", "text", "bytes", "date", "time", "timestamp", "timestamptz", "uuid",
-            "interval"}
+_ORDERED = {
+    "bool",
+    "int",
+    "float",
+    "decimal",
+    "text",
+    "bytes",
+    "date",
+    "time",
+    "timestamp",
+    "timestamptz",
+    "uuid",
+    "interval",
+}
 
 
 class Maker:
@@ -85,8 +98,14 @@ class Maker:
             values = [type_.values if self.chance(8) else st.none() for _, type_ in columns[1:]]
             first = row if has_key else self.number(0, 3)
             made = [first] + [self.draw(value) for value in values]
-            table.rows.append(tuple([value[:3] if type_.name == "varchar(3)" and value else value
-                                     for value, (_, type_) in zip(made, columns, strict=True)]))
+            table.rows.append(
+                tuple(
+                    [
+                        value[:3] if type_.name == "varchar(3)" and value else value
+                        for value, (_, type_) in zip(made, columns, strict=True)
+                    ]
+                )
+            )
         return table
 
     # ---------------------------------------------------------------- expressions
@@ -107,8 +126,12 @@ class Maker:
     def computed(self, source: Source, type_: ColumnType, depth: int) -> Sql:
         choice = self.number(0, 3)
         if choice == 0:
-            return form("CASE WHEN {} THEN {} ELSE {} END", self.condition(source, depth),
-                        self.value(source, type_, depth), self.value(source, type_, depth))
+            return form(
+                "CASE WHEN {} THEN {} ELSE {} END",
+                self.condition(source, depth),
+                self.value(source, type_, depth),
+                self.value(source, type_, depth),
+            )
         if choice == 1:
             name = self.pick(["coalesce", "nullif"] + (["greatest", "least"] if type_.family in _ORDERED else []))
             return form(name + "({}, {})", self.value(source, type_, depth), self.value(source, type_, depth))
@@ -143,8 +166,11 @@ class Maker:
         if choice >= 7:
             if choice == 9:
                 return form("(NOT {})", self.condition(source, depth - 1))
-            return form("({} " + self.pick(["AND", "OR"]) + " {})", self.condition(source, depth - 1),
-                        self.condition(source, depth - 1))
+            return form(
+                "({} " + self.pick(["AND", "OR"]) + " {})",
+                self.condition(source, depth - 1),
+                self.condition(source, depth - 1),
+            )
         one = self.value(source, type_, depth - 1)
         if choice == 0:
             return form("({} IS NULL)" if self.chance(5) else "({} IS NOT NULL)", one)
@@ -166,14 +192,16 @@ class Maker:
         choice = self.number(0, 9)
         if choice < 5 or depth <= 0:
             table, alias = self.pick(tables), self.alias()
-            return same(f"{table.name} {alias}"), [Column(same(f"{alias}.{name}"), type_)
-                                                   for name, type_ in table.columns]
+            return same(f"{table.name} {alias}"), [
+                Column(same(f"{alias}.{name}"), type_) for name, type_ in table.columns
+            ]
         if choice == 5:
             self.features.add("derived table")
             alias = self.alias()
             query, types = self.select(tables, depth - 1, is_named=True)
-            return form("({}) " + alias, query), [Column(same(f"{alias}.o{place}"), type_)
-                                                  for place, type_ in enumerate(types)]
+            return form("({}) " + alias, query), [
+                Column(same(f"{alias}.o{place}"), type_) for place, type_ in enumerate(types)
+            ]
         left, one = self.source(tables, depth - 1)
         right, other = self.source(tables, depth - 1)
         right = form("({})", right) if " JOIN " in right.ours and not right.ours.startswith("(") else right
@@ -200,15 +228,20 @@ class Maker:
         self.features.add(["exists", "in", "scalar subquery", "not exists"][choice])
         if choice in (0, 3):
             return form("NOT EXISTS (SELECT 1{}{})" if choice == 3 else "EXISTS (SELECT 1{}{})", start, where)
-        pairs = [(a, b) for a in source for b in inner
-                 if a.type.family == b.type.family and a.type.family in _ORDERED - {"interval"}]
+        pairs = [
+            (a, b)
+            for a in source
+            for b in inner
+            if a.type.family == b.type.family and a.type.family in _ORDERED - {"interval"}
+        ]
         a, b = self.pick(pairs) if pairs else (Column(same("1"), INT), Column(same(f"{alias}.id"), INT))
         if choice == 1:
             return form("{} " + self.pick(["IN", "NOT IN"]) + " (SELECT {}{}{})", a.sql, b.sql, start, where)
         aggregate = self.pick(["max", "min"]) if a.type.family not in ("bool", "uuid", "bytes") else "count"
         compared = form("{}", a.sql) if aggregate != "count" else literal_of(BIGINT, 1)
-        return form("{} " + self.pick(["=", "<", ">="]) + " (SELECT " + aggregate + "({}){}{})", compared, b.sql,
-                    start, where)
+        return form(
+            "{} " + self.pick(["=", "<", ">="]) + " (SELECT " + aggregate + "({}){}{})", compared, b.sql, start, where
+        )
 
     # ---------------------------------------------------------------- SELECT
 
@@ -226,8 +259,10 @@ class Maker:
         if not self.chance(6) or any(type_.family == "json" for type_ in types):
             return same(""), False
         # rows that are equal in all columns may stand in any order: nobody can see it
-        keys = [f"{place + 1}{self.pick(['', ' DESC', ' ASC NULLS FIRST', ' DESC NULLS LAST'])}"
-                for place in range(len(types))]
+        keys = [
+            f"{place + 1}{self.pick(['', ' DESC', ' ASC NULLS FIRST', ' DESC NULLS LAST'])}"
+            for place in range(len(types))
+        ]
         text = " ORDER BY " + ", ".join(keys)
         self.features.add("order by")
         if self.chance(4):
@@ -236,15 +271,23 @@ class Maker:
         return same(text), True
 
     def set_operation(self, tables: Sequence[Table]) -> tuple[Sql, list[ColumnType]]:
-        types = [self.pick([type_ for type_ in self.types if type_.family in _ORDERED and type_.family != "interval"
-                            and type_.name != "varchar(3)"])         # DuckDB cuts nothing off
-                 for _ in range(self.number(1, 2))]
+        types = [
+            self.pick(
+                [
+                    type_
+                    for type_ in self.types
+                    if type_.family in _ORDERED and type_.family != "interval" and type_.name != "varchar(3)"
+                ]
+            )  # DuckDB cuts nothing off
+            for _ in range(self.number(1, 2))
+        ]
         sides = []
         for _ in range(2):
             source, columns = self.source(tables, 1)
             # both sides of exactly one type: the rules of common types are compared elsewhere
-            items = [form("CAST({} AS {})", self.value(columns, type_, 1), Sql(type_.name, type_.duck))
-                     for type_ in types]
+            items = [
+                form("CAST({} AS {})", self.value(columns, type_, 1), Sql(type_.name, type_.duck)) for type_ in types
+            ]
             sides.append(form("SELECT {} FROM {} WHERE {}", joined(", ", items), source, self.condition(columns, 1)))
         operator = self.pick(["UNION", "UNION ALL", "INTERSECT", "EXCEPT", "INTERSECT ALL", "EXCEPT ALL"])
         self.features.add(operator.lower())
@@ -298,8 +341,14 @@ class Maker:
         keys = [on.sql, *(form("{} DESC", column.sql) if self.chance(3) else column.sql for column in rest)]
         shown = [self.pick(usable) for _ in range(self.number(1, 2))]
         items = [form("{}" + (f" AS o{place}" if is_named else ""), column.sql) for place, column in enumerate(shown)]
-        text = form("SELECT DISTINCT ON ({}) {} FROM {}{} ORDER BY {}", on.sql, joined(", ", items), source, where,
-                    joined(", ", keys))
+        text = form(
+            "SELECT DISTINCT ON ({}) {} FROM {}{} ORDER BY {}",
+            on.sql,
+            joined(", ", items),
+            source,
+            where,
+            joined(", ", keys),
+        )
         return form("SELECT * FROM ({}) " + self.alias(), text), [column.type for column in shown]
 
     def windows(self, columns: Source) -> tuple[list[Sql], list[ColumnType]]:
@@ -326,10 +375,15 @@ class Maker:
                 items.append(form(self.pick(["first_value", "last_value"]) + "({}) OVER ({})", column.sql, whole))
                 types.append(column.type)
             else:
-                frame = self.pick([
-                    "ROWS BETWEEN 1 PRECEDING AND CURRENT ROW", "ROWS BETWEEN CURRENT ROW AND UNBOUNDED FOLLOWING",
-                    "ROWS UNBOUNDED PRECEDING", "RANGE UNBOUNDED PRECEDING",
-                    "GROUPS BETWEEN 1 PRECEDING AND 1 FOLLOWING"])
+                frame = self.pick(
+                    [
+                        "ROWS BETWEEN 1 PRECEDING AND CURRENT ROW",
+                        "ROWS BETWEEN CURRENT ROW AND UNBOUNDED FOLLOWING",
+                        "ROWS UNBOUNDED PRECEDING",
+                        "RANGE UNBOUNDED PRECEDING",
+                        "GROUPS BETWEEN 1 PRECEDING AND 1 FOLLOWING",
+                    ]
+                )
                 items.append(form("count({}) OVER ({} " + frame + ")", column.sql, whole))
                 types.append(BIGINT)
         return items, types

@@ -1,4 +1,5 @@
 """Chromium on the console, for its tests: what stands on the page, and keys to press."""
+
 from __future__ import annotations
 
 import os
@@ -29,27 +30,42 @@ class Browser:
     def __init__(self, base: str, folder: Path, width: int = 1280, height: int = 800, *, is_dark: bool = False) -> None:
         from selenium import webdriver
         from selenium.webdriver.common.keys import Keys
+
         chromium, driver = shutil.which("chromium"), shutil.which("chromedriver")
         assert chromium and driver, "apt-get install chromium chromium-driver"
         options = webdriver.ChromeOptions()
         options.binary_location = chromium
         options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
-        for flag in ("headless", "disable-gpu", "disable-quic", "no-first-run", "disable-background-networking",
-                     "disable-component-update", "disable-sync", "disable-dev-shm-usage", f"user-data-dir={folder}",
-                     *(["no-sandbox"] if os.geteuid() == 0 else [])):
+        for flag in (
+            "headless",
+            "disable-gpu",
+            "disable-quic",
+            "no-first-run",
+            "disable-background-networking",
+            "disable-component-update",
+            "disable-sync",
+            "disable-dev-shm-usage",
+            f"user-data-dir={folder}",
+            *(["no-sandbox"] if os.geteuid() == 0 else []),
+        ):
             options.add_argument(f"--{flag}")
         self.keys, self.base = Keys, base
         self.driver = webdriver.Chrome(options, webdriver.ChromeService(driver))
-        self.driver.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", {
-            "width": width, "height": height, "deviceScaleFactor": 1, "mobile": False})
-        self.driver.execute_cdp_cmd("Emulation.setEmulatedMedia", {
-            "features": [{"name": "prefers-color-scheme", "value": "dark" if is_dark else "light"}]})
+        self.driver.execute_cdp_cmd(
+            "Emulation.setDeviceMetricsOverride",
+            {"width": width, "height": height, "deviceScaleFactor": 1, "mobile": False},
+        )
+        self.driver.execute_cdp_cmd(
+            "Emulation.setEmulatedMedia",
+            {"features": [{"name": "prefers-color-scheme", "value": "dark" if is_dark else "light"}]},
+        )
 
     def open(self, path: str = "/") -> None:
         """As on the first visit."""
-        self.driver.get("about:blank")                       # another part of the same page would load nothing
-        self.driver.execute_cdp_cmd("Storage.clearDataForOrigin", {
-            "origin": self.base, "storageTypes": "local_storage"})
+        self.driver.get("about:blank")  # another part of the same page would load nothing
+        self.driver.execute_cdp_cmd(
+            "Storage.clearDataForOrigin", {"origin": self.base, "storageTypes": "local_storage"}
+        )
         self.driver.get(self.base + path)
 
     def run(self, script: str, *arguments: Any) -> Any:
@@ -67,10 +83,12 @@ class Browser:
 
     def press(self, *keys: str) -> None:
         from selenium.webdriver.common.action_chains import ActionChains
+
         ActionChains(self.driver, 0).send_keys(*keys).perform()
 
     def with_control(self, key: str) -> None:
         from selenium.webdriver.common.action_chains import ActionChains
+
         ActionChains(self.driver, 0).key_down(self.keys.CONTROL).send_keys(key).key_up(self.keys.CONTROL).perform()
 
     def query(self, text: str) -> None:
@@ -80,20 +98,28 @@ class Browser:
         self.with_control(self.keys.ENTER)
 
     def cells(self) -> list[list[str]]:
-        return list(self.run("return [...document.querySelectorAll('.grid tbody tr')].map(row => "
-                             "[...row.querySelectorAll('td')].map(cell => cell.textContent))"))
+        return list(
+            self.run(
+                "return [...document.querySelectorAll('.grid tbody tr')].map(row => "
+                "[...row.querySelectorAll('td')].map(cell => cell.textContent))"
+            )
+        )
 
     def problems(self) -> list[str]:
         """What the browser complained about, without answers that are errors on purpose."""
-        return [entry["message"] for entry in self.driver.get_log("browser")
-                # Typing over coloured text, Chromium itself tries to keep the colour by a style attribute.
-                if "status of 4" not in entry["message"] and "Applying inline style" not in entry["message"]]
+        return [
+            entry["message"]
+            for entry in self.driver.get_log("browser")
+            # Typing over coloured text, Chromium itself tries to keep the colour by a style attribute.
+            if "status of 4" not in entry["message"] and "Applying inline style" not in entry["message"]
+        ]
 
 
 def ready(browser: Browser, path: str = "/") -> Browser:
     browser.open(path)
-    browser.wait("catalog", lambda: "airline" in browser.run(
-        "return document.getElementById('catalog')?.textContent ?? ''"))
+    browser.wait(
+        "catalog", lambda: "airline" in browser.run("return document.getElementById('catalog')?.textContent ?? ''")
+    )
     return browser
 
 

@@ -1,4 +1,5 @@
 """A bank under transfers, and clients of it."""
+
 from __future__ import annotations
 
 import os
@@ -25,8 +26,10 @@ BANK = f"""CREATE TABLE account (id integer PRIMARY KEY, balance bigint NOT NULL
 
 def transfer(db: Any, random: Random) -> None:
     source, target = random.sample(range(1, ACCOUNTS + 1), 2)
-    db.sql("UPDATE account SET balance = balance + CASE id WHEN $1 THEN -$3 ELSE $3 END WHERE id IN ($1, $2)",
-           [source, target, random.randint(1, 50)])
+    db.sql(
+        "UPDATE account SET balance = balance + CASE id WHEN $1 THEN -$3 ELSE $3 END WHERE id IN ($1, $2)",
+        [source, target, random.randint(1, 50)],
+    )
 
 
 @contextmanager
@@ -56,10 +59,14 @@ def transfers(db: Any) -> Iterator[Callable[[], None]]:
 @contextmanager
 def adbc(url: str, key: str, *, autocommit: bool = True, **headers: object) -> Iterator[tuple[Any, Any]]:
     """(connection, cursor); `headers` are ours, without their prefix."""
-    options = {f"adbc.flight.sql.rpc.call_header.phantomdb-{name.replace('_', '-')}": str(value)
-               for name, value in headers.items()}
-    with (dbapi.connect(url, {"username": "any", "password": key, **options}, autocommit=autocommit) as connection,
-          connection.cursor() as cursor):
+    options = {
+        f"adbc.flight.sql.rpc.call_header.phantomdb-{name.replace('_', '-')}": str(value)
+        for name, value in headers.items()
+    }
+    with (
+        dbapi.connect(url, {"username": "any", "password": key, **options}, autocommit=autocommit) as connection,
+        connection.cursor() as cursor,
+    ):
         yield connection, cursor
 
 
@@ -69,7 +76,13 @@ def run(program: Path, *arguments: str, engine: str = "", **variables: str) -> s
         folder = Path(os.environ.get("PHANTOMDB_ENGINES", ROOT / "build" / "engines"), engine)
         assert folder.is_dir(), "make engines"
         variables["PYTHONPATH"] = os.pathsep.join(filter(None, [str(folder), os.environ.get("PYTHONPATH")]))
-    done = subprocess.run([sys.executable, program, *arguments], env=os.environ | variables, capture_output=True,
-                          text=True, timeout=10 * PATIENCE_S, check=False)
+    done = subprocess.run(
+        [sys.executable, program, *arguments],
+        env=os.environ | variables,
+        capture_output=True,
+        text=True,
+        timeout=10 * PATIENCE_S,
+        check=False,
+    )
     assert done.returncode == 0, done.stderr[-5000:]
     return done.stdout

@@ -1,4 +1,5 @@
 """A server with all its protocols in the test's process, and a client of each that offers the same few requests."""
+
 from __future__ import annotations
 
 import hashlib
@@ -41,7 +42,7 @@ CREATE TABLE item (id serial PRIMARY KEY, name text);
 INSERT INTO item (name) VALUES ('one');
 CREATE TABLE slow (id serial PRIMARY KEY, name text, slept text DEFAULT pg_sleep(600));
 CREATE TABLE locked (id serial PRIMARY KEY, name text, got text DEFAULT pg_advisory_xact_lock(1))"""
-CLOSED = "closed"                        # the code of a connection that ended without an answer
+CLOSED = "closed"  # the code of a connection that ended without an answer
 
 
 class Refused(Exception):
@@ -84,6 +85,7 @@ class Server:
     def flight(self) -> str:
         """The URL of Flight SQL, which starts with its first use."""
         from phantomdb.server.flight.port import FlightPort
+
         port = self._stack.enter_context(closing(FlightPort("127.0.0.1", 0)))
         self._stack.enter_context(port.serving(self.db, self.admission, b"a secret of the tests"))
         return str(port.url)
@@ -96,10 +98,18 @@ class Server:
 
     def figure(self, name: str, **labels: str) -> float:
         """The sum of the samples of /metrics that have these labels."""
-        text = httpx.get(f"{self.url}/metrics", headers={"authorization": f"Bearer {self.keys['admin']}"},
-                         timeout=PATIENCE_S, verify=False).text
-        return sum(sample.value for family in text_string_to_metric_families(text) for sample in family.samples
-                   if sample.name == f"phantomdb_{name}" and labels.items() <= sample.labels.items())
+        text = httpx.get(
+            f"{self.url}/metrics",
+            headers={"authorization": f"Bearer {self.keys['admin']}"},
+            timeout=PATIENCE_S,
+            verify=False,
+        ).text
+        return sum(
+            sample.value
+            for family in text_string_to_metric_families(text)
+            for sample in family.samples
+            if sample.name == f"phantomdb_{name}" and labels.items() <= sample.labels.items()
+        )
 
 
 @contextmanager
@@ -111,7 +121,7 @@ def all_protocols(folder: Path, **options: Any) -> Iterator[Server]:
 class Client:
     """One connection, which repeats nothing. Its requests raise Refused with our code for the error."""
 
-    protocol: str                        # as the log and the metrics name it
+    protocol: str  # as the log and the metrics name it
     has_transactions = True
     requests_per_read = 1
 
@@ -142,12 +152,16 @@ class Http(Client):
 
     def __init__(self, server: Server, key: str) -> None:
         super().__init__(server, key)
-        self.http = httpx.Client(base_url=server.url, headers={"authorization": f"Bearer {key}"} if key else {},
-                                  timeout=PATIENCE_S, verify=False)
+        self.http = httpx.Client(
+            base_url=server.url,
+            headers={"authorization": f"Bearer {key}"} if key else {},
+            timeout=PATIENCE_S,
+            verify=False,
+        )
 
     def _post(self, path: str, **body: Any) -> Any:
         answer = self.http.post(path, json=body)
-        if answer.is_error:                                  # uvicorn refuses connections in plain text
+        if answer.is_error:  # uvicorn refuses connections in plain text
             raise Refused(answer.json()["error"]["code"] if answer.text.startswith("{") else "overloaded")
         return answer.json()
 
@@ -189,15 +203,18 @@ class WebSocket(Client):
             raise Refused(self._CLOSES.get(closed.rcvd.code, CLOSED) if closed.rcvd else CLOSED) from None
 
     def log_in(self) -> None:
-        self._socket = self._stack.enter_context(connect(
-            f"ws://127.0.0.1:{self._server.http[1]}/graphql", subprotocols=[Subprotocol("graphql-transport-ws")]))
+        self._socket = self._stack.enter_context(
+            connect(
+                f"ws://127.0.0.1:{self._server.http[1]}/graphql", subprotocols=[Subprotocol("graphql-transport-ws")]
+            )
+        )
         self._ask({"type": "connection_init", "payload": {"Authorization": f"Bearer {self._key}"}})
 
     def _run(self, text: str) -> None:
         answer = self._ask({"type": "subscribe", "id": "1", "payload": {"query": text}})
         errors = answer["payload"] if answer["type"] == "error" else answer["payload"].get("errors")
         if answer["type"] == "next":
-            self._ask(None)                                  # "complete"
+            self._ask(None)  # "complete"
         if errors:
             raise Refused(errors[0]["extensions"]["code"])
 
@@ -287,8 +304,11 @@ class Mongo(_OnSocket):
         self.command(insert=table, documents=[{"name": name}])
 
     def begin(self) -> None:
-        self._transaction = {"lsid": {"id": bson.Binary(id(self).to_bytes(16, "big"), 4)}, "autocommit": False,
-                             "txnNumber": self._transaction.get("txnNumber", 0) + bson.Int64(1)}
+        self._transaction = {
+            "lsid": {"id": bson.Binary(id(self).to_bytes(16, "big"), 4)},
+            "autocommit": False,
+            "txnNumber": self._transaction.get("txnNumber", 0) + bson.Int64(1),
+        }
         self.command(find="item", startTransaction=True)
 
     def commit(self) -> None:
@@ -303,6 +323,7 @@ class Postgres(_OnSocket):
 
     def ask(self, data: bytes, until: str = "Z") -> Message:
         """The last answer. An error has our code in the field for PostgreSQL's routine."""
+
         def read(file: Any) -> bytes:
             head = file.read(5)
             return bytes(head and head[:1] + file.read(int.from_bytes(head[1:], "big") - 4))
@@ -317,15 +338,17 @@ class Postgres(_OnSocket):
         return answer
 
     def log_in(self) -> None:
-        if self.ask(startup(), "R").body[3] == 0:            # the server has no keys
+        if self.ask(startup(), "R").body[3] == 0:  # the server has no keys
             self.ask(b"")
             return
         first = b"n=,r=nonce"
-        challenge = self.ask(message(b"p", b"SCRAM-SHA-256\0" + (len(first) + 3).to_bytes(4, "big") + b"n,," + first),
-                             "R").body[4:]
+        challenge = self.ask(
+            message(b"p", b"SCRAM-SHA-256\0" + (len(first) + 3).to_bytes(4, "big") + b"n,," + first), "R"
+        ).body[4:]
         nonce, salt, rounds = (part[2:] for part in challenge.split(b","))
-        key = hmac.digest(hashlib.pbkdf2_hmac("sha256", self._key.encode(), b64decode(salt), int(rounds)),
-                          b"Client Key", "sha256")
+        key = hmac.digest(
+            hashlib.pbkdf2_hmac("sha256", self._key.encode(), b64decode(salt), int(rounds)), b"Client Key", "sha256"
+        )
         final = b"c=biws,r=" + nonce
         signature = hmac.digest(hashlib.sha256(key).digest(), b",".join([first, challenge, final]), "sha256")
         self.ask(message(b"p", final + b",p=" + b64encode(bytes(a ^ b for a, b in zip(key, signature, strict=True)))))
@@ -353,6 +376,7 @@ class Flight(Client):
 
     def __init__(self, server: Server, key: str) -> None:
         from pyarrow import flight
+
         super().__init__(server, key)
         self.connection, self.transaction = flight.connect(server.flight), b""
         self.headers = {"authorization": f"Bearer {key}"}
@@ -361,9 +385,11 @@ class Flight(Client):
     def call(self) -> Iterator[Any]:
         """The options of a call."""
         from pyarrow import flight
+
         try:
-            yield flight.FlightCallOptions(timeout=PATIENCE_S, headers=[
-                (name.encode(), value.encode()) for name, value in self.headers.items()])
+            yield flight.FlightCallOptions(
+                timeout=PATIENCE_S, headers=[(name.encode(), value.encode()) for name, value in self.headers.items()]
+            )
         except flight.FlightError as error:
             raise Refused(json.loads(error.extra_info)["code"] if error.extra_info else CLOSED) from error
 
@@ -381,8 +407,11 @@ class Flight(Client):
 
     def rows(self, *tickets: Any) -> list[tuple[Any, ...]]:
         with self.call() as options:
-            return [tuple(row.values()) for ticket in tickets
-                    for row in self.connection.do_get(ticket, options).read_all().to_pylist()]
+            return [
+                tuple(row.values())
+                for ticket in tickets
+                for row in self.connection.do_get(ticket, options).read_all().to_pylist()
+            ]
 
     def read(self) -> None:
         self.rows(*self.tickets("SELECT name FROM item WHERE name = 'one'"))
@@ -390,10 +419,12 @@ class Flight(Client):
     @staticmethod
     def _descriptor(name: str, **fields: object) -> Any:
         from pyarrow import flight
+
         return flight.FlightDescriptor.for_command(flight_sql.pack(name, **fields))
 
     def sql(self, text: str) -> None:
         import pyarrow as pa
+
         descriptor = self._descriptor("CommandStatementUpdate", query=text, transaction_id=self.transaction)
         with self.call() as options:
             self.connection.do_put(descriptor, pa.schema([]), options)[0].close()

@@ -1,4 +1,5 @@
 """A server in this process, and a relay in front of it that cuts, holds or slows connections."""
+
 from __future__ import annotations
 
 import socket
@@ -12,7 +13,7 @@ import phantomdb
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.server.node.loop import NodeServer
 
-GUARD_S = 60.0                           # against a hang
+GUARD_S = 60.0  # against a hang
 
 
 def until(condition: Callable[[], object]) -> None:
@@ -30,9 +31,9 @@ class Relay:
         self.address = f"127.0.0.1:{self._listener.getsockname()[1]}"
         self.url = f"phantomdb://{self.address}"
         self.accepted = self.answered_bytes = 0
-        self.flows = threading.Event()                       # cleared: nothing passes, as with a frozen server
+        self.flows = threading.Event()  # cleared: nothing passes, as with a frozen server
         self.flows.set()
-        self.loses_answer = False                            # the next answer ends its connection instead
+        self.loses_answer = False  # the next answer ends its connection instead
         self._sockets: list[socket.socket] = []
         self._threads = [threading.Thread(target=self._accept)]
         self._threads[0].start()
@@ -95,7 +96,7 @@ class Served:
         self.server.start()
 
     def ids(self) -> list[int]:
-        return [number for number, in self.database.sql("SELECT id FROM item ORDER BY id")]
+        return [number for (number,) in self.database.sql("SELECT id FROM item ORDER BY id")]
 
     def close(self) -> None:
         self.server.close()

@@ -1,4 +1,5 @@
 """The HTTP server in a thread of the test's process, over a database in memory, and a client of it; or as a process."""
+
 from __future__ import annotations
 
 import re
@@ -35,8 +36,9 @@ class Client(httpx.Client):
 
     service: Service
 
-    def sql(self, text: str, *parameters: Any, status: int = 200, headers: dict[str, str] | None = None, **more: Any
-            ) -> dict[str, Any]:
+    def sql(
+        self, text: str, *parameters: Any, status: int = 200, headers: dict[str, str] | None = None, **more: Any
+    ) -> dict[str, Any]:
         """What POST /sql answers, or its error."""
         answer = self.post("/sql", json={"sql": text, "parameters": list(parameters), **more}, headers=headers)
         assert answer.status_code == status, answer.text
@@ -88,8 +90,10 @@ def serving(folder: Path, *arguments: str | Path, before: str = "") -> Iterator[
 @contextmanager
 def shared_database(setup: str = "") -> Iterator[str]:
     """The address of a database in memory, as phantomdb.connect() takes it."""
-    with phantomdb.open("/db", file_system=MemoryFileSystem(), durability="none") as database, \
-            socket.create_server(("127.0.0.1", 0)) as listener:
+    with (
+        phantomdb.open("/db", file_system=MemoryFileSystem(), durability="none") as database,
+        socket.create_server(("127.0.0.1", 0)) as listener,
+    ):
         database.sql(setup)
         server = NodeServer(database, [listener])
         server.start()

@@ -1,4 +1,5 @@
 """Tokens of users, the key set that verifies them, and a table whose rows depend on them."""
+
 from __future__ import annotations
 
 import base64
@@ -29,8 +30,11 @@ def key_file(folder: Path, *keys: dict[str, Any], name: str = "jwks.json") -> st
 
 def token(sub: str = "a", *, key: Any = SECRET, algorithm: str = "HS256", kid: str | None = "one", **more: Any) -> str:
     """A claim that is None is left out."""
-    claims = {name: value for name, value in {"sub": sub, "role": "member", "exp": 1 << 40, **more}.items()
-              if value is not None}
+    claims = {
+        name: value
+        for name, value in {"sub": sub, "role": "member", "exp": 1 << 40, **more}.items()
+        if value is not None
+    }
     return jwt.encode(claims, key, algorithm, kid and {"kid": kid})
 
 

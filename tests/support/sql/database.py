@@ -1,4 +1,5 @@
 """A database with a few tables and a SQL session on it, for tests of the SQL frontend."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator

@@ -1,4 +1,5 @@
 """SQL definitions on a catalog that is a value: no store, no rows."""
+
 from __future__ import annotations
 
 import itertools

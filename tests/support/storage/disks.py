@@ -1,4 +1,5 @@
 """Disks with a database on them, for tests that damage it or copy it."""
+
 from __future__ import annotations
 
 import time
@@ -12,8 +13,14 @@ from phantomdb.core.database import Database
 from phantomdb.core.filesystems import MemoryFileSystem
 
 SMALL: dict[str, Any] = {
-    "memtable_bytes": 256 << 10, "table_bytes": 64 << 10, "block_bytes": 512, "log_segment_bytes": 64 << 10,
-    "level0_compaction_count": 2, "retention_s": 0, "value_threshold_bytes": 64, "value_file_bytes": 64 << 10,
+    "memtable_bytes": 256 << 10,
+    "table_bytes": 64 << 10,
+    "block_bytes": 512,
+    "log_segment_bytes": 64 << 10,
+    "level0_compaction_count": 2,
+    "retention_s": 0,
+    "value_threshold_bytes": 64,
+    "value_file_bytes": 64 << 10,
 }
 PARTITIONS = pytest.mark.parametrize("partitions", [1, 4])
 State = dict[bytes, bytes]
@@ -78,8 +85,13 @@ def build(partitions: int = 1, *, close: bool = False) -> tuple[MemoryFileSystem
     db.kv.delete_range(key(200), key(210))
     db.flush()
     for number in range(0, 60, 2):
-        db.kv.write([(key(number), b"logged%d" % number * (10 if number % 3 == 0 else 1)),
-                     (b"both%d" % number, b"1"), (b"other%d" % number, b"1")])
+        db.kv.write(
+            [
+                (key(number), b"logged%d" % number * (10 if number % 3 == 0 else 1)),
+                (b"both%d" % number, b"1"),
+                (b"other%d" % number, b"1"),
+            ]
+        )
     db.kv.delete_range(key(300), key(305))
     db.sync()
     settle(db)
@@ -121,5 +133,18 @@ def damages(disk: MemoryFileSystem, count: int) -> Iterator[tuple[str, int, Memo
             yield name, offset, image
 
 
-__all__ = ["PARTITIONS", "SMALL", "State", "build", "damages", "files_of", "key", "opened", "read", "rewrite",
-           "size_of", "spots", "state_of"]
+__all__ = [
+    "PARTITIONS",
+    "SMALL",
+    "State",
+    "build",
+    "damages",
+    "files_of",
+    "key",
+    "opened",
+    "read",
+    "rewrite",
+    "size_of",
+    "spots",
+    "state_of",
+]

@@ -1,4 +1,5 @@
 """Does the operations of model.py on a real database, and gives its answers."""
+
 from __future__ import annotations
 
 import contextlib
@@ -21,7 +22,7 @@ class Driver:
     def __init__(self, path: str, **options: Any) -> None:
         self.path, self.options = path, options
         self.db = phantomdb.open(path, **options)
-        self.timestamps: list[int] = []                     # of version 1, 2, ...
+        self.timestamps: list[int] = []  # of version 1, 2, ...
         self.newest = self.db.timestamp
         self.snapshots: dict[int, Any] = {}
         self.transactions: dict[int, phantomdb.Transaction] = {}
@@ -29,8 +30,11 @@ class Driver:
 
     def answer(self, operation: Operation) -> Any:
         name, place, *arguments = operation
-        if place is not None and name not in ("snapshot", "begin") and place[1] not in (
-                self.snapshots if place[0] == "snapshot" else self.transactions):
+        if (
+            place is not None
+            and name not in ("snapshot", "begin")
+            and place[1] not in (self.snapshots if place[0] == "snapshot" else self.transactions)
+        ):
             return NOT_OPEN
         result = getattr(self, name)(place, *arguments)
         if self.db.timestamp != self.newest:
@@ -67,8 +71,9 @@ class Driver:
     def multi_get(self, place: Place, keys: list[bytes]) -> Any:
         return self.keyspace(place).multi_get(keys)
 
-    def scan(self, place: Place, start: bytes | None, stop: bytes | None, reverse: bool, limit: int | None,
-             take: int | None) -> Any:
+    def scan(
+        self, place: Place, start: bytes | None, stop: bytes | None, reverse: bool, limit: int | None, take: int | None
+    ) -> Any:
         rows = self.keyspace(place).scan(start, stop, reverse=reverse, limit=limit)
         if take is None:
             return list(rows)
@@ -175,8 +180,9 @@ def run(operations: list[Operation], path: str, **options: Any) -> list[tuple[Op
         for number, operation in enumerate([*operations, ("reopen", None, "close")]):
             looks: list[Operation] = []
             if operation[0] not in READS and (operation[1] is None or operation[0] in ("commit", "snapshot")):
-                looks = [(name, place, *rest) for name, *rest in LOOKS
-                         for place in (None, ("snapshot", 0), ("snapshot", 1))]
+                looks = [
+                    (name, place, *rest) for name, *rest in LOOKS for place in (None, ("snapshot", 0), ("snapshot", 1))
+                ]
             for one in (operation, *looks):
                 answer = driver.answer(one)
                 try:
@@ -197,12 +203,17 @@ SHORT = [b"", b"\0", b"a", b"a\0", b"aa", b"ab", b"b", b"ba", b"c", b"f0003", b"
 LONG = [b"a" * 300, b"a" * 301, b"a" * 299 + b"b", b"b" * 1500, b"f0010" + b"x" * 700]
 KEYS = st.one_of(st.sampled_from(SHORT), st.sampled_from(LONG), st.binary(max_size=2))
 # Read in the database and in each open snapshot after each change.
-LOOKS: list[tuple[Any, ...]] = [("scan", None, None, False, None, None), ("scan", None, None, True, None, None),
-                                ("multi_get", SHORT + LONG), *(("get", key) for key in SHORT + LONG)]
+LOOKS: list[tuple[Any, ...]] = [
+    ("scan", None, None, False, None, None),
+    ("scan", None, None, True, None, None),
+    ("multi_get", SHORT + LONG),
+    *(("get", key) for key in SHORT + LONG),
+]
 READS = {"get", "multi_get", "scan", "range_scan"}
 BOUNDS = st.one_of(st.none(), KEYS)
-VALUES = st.builds(lambda tag, size: b"%d." % tag * size,
-                   st.integers(0, 99), st.sampled_from([0, 1, 1, 1, 5, 20, 22, 33, 100, 400]))
+VALUES = st.builds(
+    lambda tag, size: b"%d." % tag * size, st.integers(0, 99), st.sampled_from([0, 1, 1, 1, 5, 20, 22, 33, 100, 400])
+)
 SLOTS = st.integers(0, 1)
 SNAPSHOT = st.tuples(st.just("snapshot"), SLOTS)
 TRANSACTION = st.tuples(st.just("transaction"), SLOTS)
@@ -245,27 +256,53 @@ OPERATION = st.one_of(
 
 def _session(slot: int, isolation: str, steps: list[Operation]) -> list[Operation]:
     place = ("transaction", slot)
-    return [("begin", place, isolation), *((name, place, *rest) for name, _, *rest in steps),
-            ("scan", place, None, None, False, None, None), ("scan", place, None, None, True, None, None),
-            ("multi_get", place, SHORT + LONG), ("commit", place)]
+    return [
+        ("begin", place, isolation),
+        *((name, place, *rest) for name, _, *rest in steps),
+        ("scan", place, None, None, False, None, None),
+        ("scan", place, None, None, True, None, None),
+        ("multi_get", place, SHORT + LONG),
+        ("commit", place),
+    ]
 
 
 # A whole transaction at a time: drawn one by one, its operations seldom meet.
-SESSION = st.builds(_session, SLOTS, st.sampled_from(["serializable", "snapshot"]), st.lists(st.one_of(
-    _operation("put", st.none(), KEYS, VALUES), _operation("delete", st.none(), KEYS),
-    _operation("delete_range", st.none(), BOUNDS, BOUNDS), _operation("write", st.none(), WRITES),
-    _operation("get", st.none(), KEYS), _operation("savepoint", st.none()), _operation("undo", st.none()),
-    _operation("scan", st.none(), BOUNDS, BOUNDS, st.booleans(), st.one_of(st.none(), FEW), st.none())), max_size=8))
+SESSION = st.builds(
+    _session,
+    SLOTS,
+    st.sampled_from(["serializable", "snapshot"]),
+    st.lists(
+        st.one_of(
+            _operation("put", st.none(), KEYS, VALUES),
+            _operation("delete", st.none(), KEYS),
+            _operation("delete_range", st.none(), BOUNDS, BOUNDS),
+            _operation("write", st.none(), WRITES),
+            _operation("get", st.none(), KEYS),
+            _operation("savepoint", st.none()),
+            _operation("undo", st.none()),
+            _operation("scan", st.none(), BOUNDS, BOUNDS, st.booleans(), st.one_of(st.none(), FEW), st.none()),
+        ),
+        max_size=8,
+    ),
+)
 _STEP = st.one_of(*[OPERATION.map(lambda operation: [operation])] * 5, SESSION)
 # Long lists, since bugs need a history, and short ones for a failing list to shrink to.
 _LONG = st.lists(_STEP, min_size=30, max_size=60)
 OPERATIONS = st.one_of(st.lists(_STEP, min_size=1, max_size=29), _LONG, _LONG).map(
-    lambda steps: [operation for step in steps for operation in step])
+    lambda steps: [operation for step in steps for operation in step]
+)
 
 SMALL: dict[str, Any] = {
-    "memtable_bytes": 256 << 10, "table_bytes": 64 << 10, "block_bytes": 512, "log_segment_bytes": 64 << 10,
-    "value_file_bytes": 64 << 10, "level0_compaction_count": 2, "value_threshold_bytes": 64, "retention_s": 0,
-    "block_cache_bytes": 1 << 20, "durability": "none",
+    "memtable_bytes": 256 << 10,
+    "table_bytes": 64 << 10,
+    "block_bytes": 512,
+    "log_segment_bytes": 64 << 10,
+    "value_file_bytes": 64 << 10,
+    "level0_compaction_count": 2,
+    "value_threshold_bytes": 64,
+    "retention_s": 0,
+    "block_cache_bytes": 1 << 20,
+    "durability": "none",
 }
 CHOICES: dict[str, list[Any]] = {
     "partitions": [1, 1, 2, 3, 8],

@@ -15,6 +15,7 @@ A commit is where more than one answer may be right. It must be refused when som
 differently; it may be refused, and mostly will be, when it was changed at all (written again with the same value,
 or put and deleted again: whether compaction still shows that depends on when it ran).
 """
+
 from __future__ import annotations
 
 from dataclasses import dataclass, field
@@ -26,7 +27,7 @@ Place = tuple[str, int] | None
 Operation = tuple[Any, ...]
 Write = tuple[bytes, bytes | None]
 
-NOT_OPEN = "not open"                # the answer when a slot is empty: drawn lists need not be tidy
+NOT_OPEN = "not open"  # the answer when a slot is empty: drawn lists need not be tidy
 CONFLICT, TOO_OLD = "conflict", "snapshot_too_old"
 DONE = "done"
 
@@ -53,8 +54,10 @@ def only(key: bytes) -> Range:
 
 def pairs_of_fill(first: int, count: int, tag: int, size: int) -> list[Write]:
     """Many rows from few numbers; every seventh is a delete."""
-    return [(b"f%04d" % number, None if (number + tag) % 7 == 0 else b"%d.%d," % (tag, number) * size)
-            for number in range(first, first + count)]
+    return [
+        (b"f%04d" % number, None if (number + tag) % 7 == 0 else b"%d.%d," % (tag, number) * size)
+        for number in range(first, first + count)
+    ]
 
 
 def scanned(state: State, start: bytes | None, stop: bytes | None, reverse: bool, limit: int | None) -> Rows:
@@ -73,9 +76,9 @@ class Version:
 
 @dataclass
 class TransactionModel:
-    base: int                                    # the version it reads
+    base: int  # the version it reads
     serializable: bool
-    state: State                                 # that version and its own writes
+    state: State  # that version and its own writes
     written: list[Range] = field(default_factory=list)
     read: list[Range] = field(default_factory=list)
     savepoints: list[tuple[State, int]] = field(default_factory=list)
@@ -92,7 +95,7 @@ class TransactionModel:
         self.state = {key: value for key, value in self.state.items() if key not in bounds}
 
     def remember(self, key: bytes) -> None:
-        if not any(key in bounds for bounds in self.written):      # else its own write answers, whatever others do
+        if not any(key in bounds for bounds in self.written):  # else its own write answers, whatever others do
             self.read.append(only(key))
 
 
@@ -100,7 +103,7 @@ class Model:
     """The whole database: versions, open snapshots, open transactions."""
 
     def __init__(self, *, keeps_versions: bool) -> None:
-        self.keeps_versions = keeps_versions                       # a retention window longer than the test
+        self.keeps_versions = keeps_versions  # a retention window longer than the test
         self.versions = [Version({}, [])]
         self.snapshots: dict[int, int] = {}
         self.transactions: dict[int, TransactionModel] = {}
@@ -150,8 +153,9 @@ class Model:
     def delete(self, operation: Operation, answer: Any, place: Place, key: bytes) -> None:
         self.write(operation, answer, place, [(key, None)])
 
-    def delete_range(self, operation: Operation, answer: Any, place: Place, start: bytes | None,
-                     stop: bytes | None) -> None:
+    def delete_range(
+        self, operation: Operation, answer: Any, place: Place, start: bytes | None, stop: bytes | None
+    ) -> None:
         require(operation, answer, DONE)
         bounds = Range(start or b"", stop)
         if place is not None:
@@ -174,8 +178,17 @@ class Model:
                 self.transactions[place[1]].remember(key)
         require(operation, answer, [self.state(place).get(key) for key in keys])
 
-    def scan(self, operation: Operation, answer: Any, place: Place, start: bytes | None, stop: bytes | None,
-             reverse: bool, limit: int | None, take: int | None) -> None:
+    def scan(
+        self,
+        operation: Operation,
+        answer: Any,
+        place: Place,
+        start: bytes | None,
+        stop: bytes | None,
+        reverse: bool,
+        limit: int | None,
+        take: int | None,
+    ) -> None:
         """`take`: how many rows are asked for before the scan is dropped; None: until it ends."""
         found = scanned(self.state(place), start, stop, reverse, limit)
         rows = found if take is None else found[:take]
@@ -218,13 +231,14 @@ class Model:
     def begin(self, operation: Operation, answer: Any, place: Place, isolation: str) -> None:
         assert place is not None
         require(operation, answer, DONE)
-        self.transactions[place[1]] = TransactionModel(len(self.versions) - 1, isolation == "serializable",
-                                                       dict(self.newest))
+        self.transactions[place[1]] = TransactionModel(
+            len(self.versions) - 1, isolation == "serializable", dict(self.newest)
+        )
 
     def commit(self, operation: Operation, answer: Any, place: Place) -> None:
         assert place is not None
         transaction = self.transactions.pop(place[1])
-        since = self.versions[transaction.base + 1:]
+        since = self.versions[transaction.base + 1 :]
         before, now = self.versions[transaction.base].state, self.newest
         checked = transaction.read if transaction.serializable else transaction.written
         must, may = False, False
@@ -232,8 +246,9 @@ class Model:
             for bounds in checked:
                 touched = any(bounds.meets(changed) for version in since for changed in version.changed)
                 may = may or touched
-                must = must or (touched and any(before.get(key) != now.get(key) for key in {*before, *now}
-                                                if key in bounds))
+                must = must or (
+                    touched and any(before.get(key) != now.get(key) for key in {*before, *now} if key in bounds)
+                )
         require(operation, answer, *([CONFLICT] if must else [DONE, CONFLICT] if may else [DONE]))
         if answer == DONE and transaction.written:
             state = dict(now)

@@ -1,4 +1,5 @@
 """Databases as nodes of a cluster without consensus: a test says who leads and what is committed."""
+
 from __future__ import annotations
 
 import time
@@ -13,8 +14,12 @@ from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.filesystems import MemoryFileSystem
 
 SMALL: dict[str, Any] = {
-    "memtable_bytes": 1 << 20, "log_segment_bytes": 64 << 10, "log_kept_bytes": 1 << 20, "block_cache_bytes": 1 << 20,
-    "value_threshold_bytes": 512, "retention_s": 0,
+    "memtable_bytes": 1 << 20,
+    "log_segment_bytes": 64 << 10,
+    "log_kept_bytes": 1 << 20,
+    "block_cache_bytes": 1 << 20,
+    "value_threshold_bytes": 512,
+    "retention_s": 0,
 }
 ONE = Members(voters=(1,), newest_id=1)
 
@@ -52,7 +57,7 @@ class Node:
         core = TransactionCore(self.db.store.engine, True, 0, 1 << 20)
         TransactionKeySpace(core, 0x6B).put(key, value)
         begun, answer = core.begin_commit(), Future[Any]()
-        if begun is None:                                    # it would have to wait for room
+        if begun is None:  # it would have to wait for room
             return self.put(key, value)
         self.log.replica.expect([(begun, answer)])
         return answer

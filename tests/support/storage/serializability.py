@@ -12,6 +12,7 @@ anomalies from experimental observations", 2020). With the final lists as the or
 The history is strictly serializable when the graph of these edges has no cycle. The edges of time would be
 as many as pairs; a chain of "this one had returned" nodes stands for them.
 """
+
 from __future__ import annotations
 
 from dataclasses import dataclass, field
@@ -46,7 +47,7 @@ def find_cycle(edges: dict[Any, set[Any]]) -> list[Any] | None:
                 on_path.discard(path.pop())
                 continue
             if node in on_path:
-                return path[path.index(node):]
+                return path[path.index(node) :]
             if node in finished:
                 continue
             path.append(node)
@@ -67,29 +68,31 @@ def check_history(history: list[Transaction], final: dict[bytes, Elements]) -> N
                 writers[key, element] = transaction.name
                 assert written.count(element) == 1, f"lost or doubled update: {element} in {key!r} = {written}"
             at = written.index(elements[0])
-            assert written[at:at + len(elements)] == elements, f"torn: {elements} in {key!r} = {written}"
+            assert written[at : at + len(elements)] == elements, f"torn: {elements} in {key!r} = {written}"
     for key, elements in final.items():
         for element in elements:
             assert (key, element) in writers, f"{element} in {key!r} comes from no committed transaction"
         for earlier, later in zip(elements, elements[1:], strict=False):
             one, other = writers[key, earlier], writers[key, later]
             if one != other:
-                edges[one].add(other)                                           # ww
+                edges[one].add(other)  # ww
     for transaction in history:
         for key, seen in transaction.reads.items():
             written = final.get(key, ())
-            assert written[:len(seen)] == seen, f"{seen} was never the list {key!r}, which ended as {written}"
+            assert written[: len(seen)] == seen, f"{seen} was never the list {key!r}, which ended as {written}"
             if seen:
-                edges[writers[key, seen[-1]]].add(transaction.name)             # wr
+                edges[writers[key, seen[-1]]].add(transaction.name)  # wr
             if len(seen) < len(written):
                 following = writers[key, written[len(seen)]]
                 if following != transaction.name:
-                    edges[transaction.name].add(following)                      # rw
+                    edges[transaction.name].add(following)  # rw
     for name, followers in edges.items():
         assert name not in followers, f"transaction {name} saw its own write as another's"
     # time: returned(1) -> returned(2) -> ..., each transaction -> its own, and the last one before it began -> it
-    events = sorted([(transaction.returned, 0, transaction.name) for transaction in history]
-                    + [(transaction.began, 1, transaction.name) for transaction in history])
+    events = sorted(
+        [(transaction.returned, 0, transaction.name) for transaction in history]
+        + [(transaction.began, 1, transaction.name) for transaction in history]
+    )
     last: tuple[str, int] | None = None
     for _, is_start, name in events:
         if is_start:
@@ -112,10 +115,10 @@ def check_timestamps(history: list[Transaction], final: dict[bytes, Elements]) -
     # one that only read is serial just behind its snapshot, which is the timestamp of the one that wrote it
     for transaction in sorted(history, key=lambda transaction: (transaction.timestamp, not transaction.appends)):
         for key, seen in transaction.reads.items():
-            assert seen == final.get(key, ())[:position.get(key, 0)], f"{transaction} did not see what was before it"
+            assert seen == final.get(key, ())[: position.get(key, 0)], f"{transaction} did not see what was before it"
         for key, elements in transaction.appends.items():
             at = position.get(key, 0)
-            assert final[key][at:at + len(elements)] == elements, f"{transaction} is not at its place"
+            assert final[key][at : at + len(elements)] == elements, f"{transaction} is not at its place"
             position[key] = at + len(elements)
     returned_ts = 0
     by_return = sorted(history, key=lambda transaction: transaction.returned)

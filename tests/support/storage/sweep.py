@@ -15,6 +15,7 @@ state of the history must be there, all of it and nothing else:
     lowest <= number <= highest       lowest: the last batch that had to survive
                                       highest: the last batch that had begun
 """
+
 from __future__ import annotations
 
 import contextlib
@@ -31,8 +32,14 @@ from phantomdb.core.filesystems import MemoryFileSystem
 ROOT = "/db"
 COUNTER = b"#"
 SMALL: dict[str, Any] = {
-    "memtable_bytes": 256 << 10, "table_bytes": 64 << 10, "block_bytes": 512, "log_segment_bytes": 64 << 10,
-    "value_file_bytes": 64 << 10, "level0_compaction_count": 2, "retention_s": 0, "block_cache_bytes": 1 << 20,
+    "memtable_bytes": 256 << 10,
+    "table_bytes": 64 << 10,
+    "block_bytes": 512,
+    "log_segment_bytes": 64 << 10,
+    "value_file_bytes": 64 << 10,
+    "level0_compaction_count": 2,
+    "retention_s": 0,
+    "block_cache_bytes": 1 << 20,
 }
 
 HAS_MAINTENANCE = importlib.util.find_spec("phantomdb.core.maintenance") is not None
@@ -46,11 +53,11 @@ class History:
 
     def __init__(self, durability: str = "commit") -> None:
         self.durability = durability
-        self.states: list[State] = [{}]          # states[n]: all there is after n batches
+        self.states: list[State] = [{}]  # states[n]: all there is after n batches
         self.begun = 0
         self.acknowledged = 0
-        self.durable = 0                         # must survive a loss of power
-        self.refused: list[State] = []           # after batches that failed
+        self.durable = 0  # must survive a loss of power
+        self.refused: list[State] = []  # after batches that failed
 
     @contextlib.contextmanager
     def batch(self, pairs: Iterable[Pair], deleted: tuple[bytes, bytes] | None = None) -> Iterator[list[Pair]]:
@@ -69,7 +76,7 @@ class History:
         try:
             yield pairs
         except BaseException:
-            self.refused.append(self.states.pop())       # must not be there, unless a failed sync leaves it in doubt
+            self.refused.append(self.states.pop())  # must not be there, unless a failed sync leaves it in doubt
             self.begun -= 1
             raise
         self.acknowledged = self.begun
@@ -88,7 +95,7 @@ class History:
 class Run:
     """What a scenario works with."""
 
-    disk: Any                                    # MemoryFileSystem, or FaultyFileSystem around one
+    disk: Any  # MemoryFileSystem, or FaultyFileSystem around one
     options: dict[str, Any]
     history: History
     random: random.Random
@@ -112,9 +119,13 @@ class Run:
     def some_pairs(self, count: int, *, value_bytes: int = 20, keys: int = 60) -> list[Pair]:
         """Puts and, one time in five, deletes of keys that recur."""
         choose = self.random
-        return [(b"k%03d" % choose.randrange(keys),
-                 None if choose.random() < 0.2 else choose.randbytes(choose.randint(1, value_bytes)))
-                for _ in range(count)]
+        return [
+            (
+                b"k%03d" % choose.randrange(keys),
+                None if choose.random() < 0.2 else choose.randbytes(choose.randint(1, value_bytes)),
+            )
+            for _ in range(count)
+        ]
 
     def flush(self) -> None:
         before = self.history.acknowledged
@@ -169,8 +180,10 @@ def require_state(found: State, history: History, lowest: int, highest: int) -> 
     if found != expected:
         keys = [key for key in sorted({*found, *expected}) if found.get(key) != expected.get(key)]
         first = keys[0]
-        raise AssertionError(f"after batch {number} of {lowest}..{highest} {len(keys)} keys differ; first {first!r}: "
-                             f"{found.get(first)!r:.60}, not {expected.get(first)!r:.60}")
+        raise AssertionError(
+            f"after batch {number} of {lowest}..{highest} {len(keys)} keys differ; first {first!r}: "
+            f"{found.get(first)!r:.60}, not {expected.get(first)!r:.60}"
+        )
     return number
 
 
@@ -188,19 +201,20 @@ def check_image(image: MemoryFileSystem, options: dict[str, Any], history: Histo
         db.close()
     with phantomdb.open(ROOT, file_system=image, **options) as db:
         assert state_of(db) == expected
-        if number % 2:                           # what was deleted must not come back by merging
+        if number % 2:  # what was deleted must not come back by merging
             db.compact()
             assert state_of(db) == expected
 
 
-Check = Callable[[MemoryFileSystem, Run, str, int, int], None]       # image, run, mode, lowest, highest
+Check = Callable[[MemoryFileSystem, Run, str, int, int], None]  # image, run, mode, lowest, highest
 
 
 class Sweep:
     """Takes and checks crash images before every `stride`-th operation of a disk, beginning with `first`."""
 
-    def __init__(self, run: Run, *, stride: int = 1, first: int = 0, torn_seeds: int = 3,
-                 check: Check | None = None) -> None:
+    def __init__(
+        self, run: Run, *, stride: int = 1, first: int = 0, torn_seeds: int = 3, check: Check | None = None
+    ) -> None:
         self.run, self.stride, self.first, self.torn_seeds = run, stride, first, torn_seeds
         self.check = check or self._check
         self.checked = 0
@@ -220,7 +234,7 @@ class Sweep:
             try:
                 lowest = self.run.history.lowest(mode)
                 copies = {path: list(bounds) for path, bounds in self.run.copies.items()}
-                image = self.run.disk.crash_image(mode, seed)            # type: ignore[arg-type]
+                image = self.run.disk.crash_image(mode, seed)  # type: ignore[arg-type]
                 highest = self.run.history.begun
                 self.check(image, self.run, mode, lowest, highest)
                 check_copies(image, self.run, copies)
@@ -248,12 +262,13 @@ def check_copies(image: MemoryFileSystem, run: Run, copies: dict[str, list[int]]
             require_state(state_of(db), run.history, lowest, highest)
 
 
-def check_recovery(image: MemoryFileSystem, run: Run, mode: str, lowest: int, highest: int, *,
-                   stride: int = 10) -> None:
+def check_recovery(
+    image: MemoryFileSystem, run: Run, mode: str, lowest: int, highest: int, *, stride: int = 10
+) -> None:
     """A crash while the database recovers from a crash: nothing more may be lost."""
     durability = run.history.durability
     history = History(durability)
-    history.states = run.history.states[:highest + 1]
+    history.states = run.history.states[: highest + 1]
     history.begun, history.acknowledged = highest, lowest
     history.durable = lowest if mode != "kept" or durability == "commit" else run.history.lowest("lost")
     again = Run(image, run.options, history, random.Random(highest))
@@ -261,7 +276,7 @@ def check_recovery(image: MemoryFileSystem, run: Run, mode: str, lowest: int, hi
     db = again.open()
     try:
         number = require_state(state_of(db), history, lowest, highest)
-        del history.states[number + 1:]
+        del history.states[number + 1 :]
         history.begun = history.acknowledged = number
         for _ in range(3):
             again.write(again.some_pairs(3))
@@ -277,8 +292,15 @@ def new_run(scenario: Scenario, seed: int = 1) -> Run:
     return Run(MemoryFileSystem(), options, History(scenario.durability), random.Random(seed))
 
 
-def sweep(scenario: Scenario, *, stride: int = 1, first: int = 0, torn_seeds: int = 3, seed: int = 1,
-          check: Check | None = None) -> Sweep:
+def sweep(
+    scenario: Scenario,
+    *,
+    stride: int = 1,
+    first: int = 0,
+    torn_seeds: int = 3,
+    seed: int = 1,
+    check: Check | None = None,
+) -> Sweep:
     """Runs a scenario and checks crashes on its way. Raises AssertionError for the first that lost something."""
     run = new_run(scenario, seed)
     watcher = Sweep(run, stride=stride, first=first, torn_seeds=torn_seeds, check=check)
@@ -306,6 +328,7 @@ def count_operations(scenario: Scenario, seed: int = 1) -> int:
 
 
 # ---------------------------------------------------------------- the write paths
+
 
 def _commits(run: Run) -> None:
     for _ in range(30):
@@ -343,8 +366,12 @@ def _rolls(run: Run) -> None:
 
 def _recycling(run: Run) -> None:
     for step in range(60):
-        run.write([(b"k%03d" % (step * 3 % 40), run.random.randbytes(3000)),
-                   (b"k%03d" % (step * 7 % 40), run.random.randbytes(3000) if step % 5 else None)])
+        run.write(
+            [
+                (b"k%03d" % (step * 3 % 40), run.random.randbytes(3000)),
+                (b"k%03d" % (step * 7 % 40), run.random.randbytes(3000) if step % 5 else None),
+            ]
+        )
         if step % 14 == 13:
             run.flush()
 
@@ -373,7 +400,7 @@ def _reopening(run: Run) -> None:
         if step % 2:
             run.close()
         else:
-            run.db.store.abandon()               # as at the exit of the process: nothing is flushed
+            run.db.store.abandon()  # as at the exit of the process: nothing is flushed
         run.open()
 
 
@@ -441,5 +468,22 @@ def scenario(name: str) -> Scenario:
     return next(scenario for scenario in SCENARIOS if scenario.name == name)
 
 
-__all__ = ["COUNTER", "ROOT", "SCENARIOS", "SMALL", "Crash", "History", "Run", "Scenario", "State", "Sweep",
-           "check_image", "count_operations", "new_run", "require_state", "scenario", "state_of", "sweep"]
+__all__ = [
+    "COUNTER",
+    "ROOT",
+    "SCENARIOS",
+    "SMALL",
+    "Crash",
+    "History",
+    "Run",
+    "Scenario",
+    "State",
+    "Sweep",
+    "check_image",
+    "count_operations",
+    "new_run",
+    "require_state",
+    "scenario",
+    "state_of",
+    "sweep",
+]

@@ -4,6 +4,7 @@
 
 Run in a process of its own by test_debug_build.py, on builds that count objects or watch memory.
 """
+
 from __future__ import annotations
 
 import contextlib
@@ -23,9 +24,17 @@ from phantomdb.core.errors import DatabaseLocked, InvalidArgument, LimitExceeded
 from phantomdb.core.filesystems import MemoryFileSystem
 
 SMALL: dict[str, Any] = {
-    "memtable_bytes": 256 << 10, "table_bytes": 64 << 10, "block_bytes": 512, "log_segment_bytes": 64 << 10,
-    "value_file_bytes": 64 << 10, "level0_compaction_count": 2, "retention_s": 0, "block_cache_bytes": 256 << 10,
-    "value_threshold_bytes": 64, "durability": "none", "max_open_tables": 16,
+    "memtable_bytes": 256 << 10,
+    "table_bytes": 64 << 10,
+    "block_bytes": 512,
+    "log_segment_bytes": 64 << 10,
+    "value_file_bytes": 64 << 10,
+    "level0_compaction_count": 2,
+    "retention_s": 0,
+    "block_cache_bytes": 256 << 10,
+    "value_threshold_bytes": 64,
+    "durability": "none",
+    "max_open_tables": 16,
 }
 
 
@@ -35,16 +44,20 @@ def key_of(number: int) -> bytes:
 
 def write_and_read(db: phantomdb.Database, choose: random.Random) -> None:
     for _ in range(40):
-        db.kv.write([(key_of(choose.randrange(2000)), choose.randbytes(choose.choice([0, 10, 60, 100, 2000])))
-                     for _ in range(20)])
+        db.kv.write(
+            [
+                (key_of(choose.randrange(2000)), choose.randbytes(choose.choice([0, 10, 60, 100, 2000])))
+                for _ in range(20)
+            ]
+        )
     db.kv.delete_range(key_of(100), key_of(200))
     list(db.kv.scan(reverse=True))
-    next(db.kv.scan())                                           # never read to its end
+    next(db.kv.scan())  # never read to its end
     db.kv.multi_get([key_of(number) for number in range(500)])
     db.kv.range_scan(key_of(50), 30)
     with db.kv.snapshot() as snapshot:
         list(snapshot.scan(limit=50))
-    db.kv.snapshot()                                             # never closed
+    db.kv.snapshot()  # never closed
 
 
 def transact(db: phantomdb.Database, choose: random.Random) -> None:
@@ -67,8 +80,12 @@ def transact(db: phantomdb.Database, choose: random.Random) -> None:
     left_open.kv.put(b"never", b"x" * 500)
     with contextlib.suppress(LimitExceeded):
         db.kv.write([(key_of(number), b"v" * 60) for number in range(5000)])
-    threads = [threading.Thread(target=db.run, args=(lambda txn: txn.kv.put(
-        b"counter", b"%d" % (int(txn.kv.get(b"counter") or 0) + 1)),)) for _ in range(4)]
+    threads = [
+        threading.Thread(
+            target=db.run, args=(lambda txn: txn.kv.put(b"counter", b"%d" % (int(txn.kv.get(b"counter") or 0) + 1)),)
+        )
+        for _ in range(4)
+    ]
     for thread in threads:
         thread.start()
     for thread in threads:
@@ -127,7 +144,7 @@ def main(folder: Path, rounds: int) -> None:
     for number in range(rounds):
         one_round(folder, number)
         memory.append(resident_kib())
-    gc.collect()                                                 # what the threads of the last database still held
+    gc.collect()  # what the threads of the last database still held
     print(json.dumps({"counts": census.counts(), "memory_kib": memory}))
 
 

@@ -1,4 +1,5 @@
 """Small catalogs for tests: tables of columns a, b, c; expressions and views over named columns."""
+
 from __future__ import annotations
 
 import itertools
@@ -30,18 +31,27 @@ def uses(*columns: int, kind: Type = BOOL) -> StoredExpression:
 
 def columns(*named: str, **typed: Type) -> tuple[ColumnDefinition, ...]:
     return tuple(ColumnDefinition(name, INT) for name in named) + tuple(
-        ColumnDefinition(name, kind) for name, kind in typed.items())
+        ColumnDefinition(name, kind) for name, kind in typed.items()
+    )
 
 
 def make(catalog: Catalog, name: str, *constraints: Any, of: Any = None) -> tuple[Catalog, Table]:
-    change = define.create_table(catalog, PUBLIC_ID, TableDefinition(name, columns("a", "b", "c") if of is None else of,
-                                                                     constraints))
-    assert change.work == ()                                     # there are no rows
+    change = define.create_table(
+        catalog, PUBLIC_ID, TableDefinition(name, columns("a", "b", "c") if of is None else of, constraints)
+    )
+    assert change.work == ()  # there are no rows
     return change.catalog, change.catalog.table(change.created)
 
 
-def view_of(catalog: Catalog, name: str, *tables: tuple[int, tuple[int, ...]], views: tuple[int, ...] = (),
-            or_replace: bool = False, of: tuple[str, ...] = ("x",), kind: Type = INT) -> Any:
+def view_of(
+    catalog: Catalog,
+    name: str,
+    *tables: tuple[int, tuple[int, ...]],
+    views: tuple[int, ...] = (),
+    or_replace: bool = False,
+    of: tuple[str, ...] = ("x",),
+    kind: Type = INT,
+) -> Any:
     """A view that reads (table, columns)."""
     node: plan.Node = plan.Values((), ())
     for table, used in tables:
@@ -51,8 +61,9 @@ def view_of(catalog: Catalog, name: str, *tables: tuple[int, tuple[int, ...]], v
         named = plan.Project(scan, tuple(plan.Item(item, item) for item in made))
         node = plan.Join(plan.JoinKind.CROSS, node, named)
     query = plan.Query(node, of, tuple(plan.Column(kind, 100) for _ in of))
-    return define.create_view(catalog, PUBLIC_ID, ViewDefinition(name, of, (kind,) * len(of), "select", query, views),
-                              or_replace)
+    return define.create_view(
+        catalog, PUBLIC_ID, ViewDefinition(name, of, (kind,) * len(of), "select", query, views), or_replace
+    )
 
 
 def find(catalog: Catalog, name: str) -> Any:

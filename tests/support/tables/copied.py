@@ -1,4 +1,5 @@
 """A table with a column copy, and ways to ask it."""
+
 from __future__ import annotations
 
 from pathlib import Path
@@ -29,8 +30,11 @@ def ask(db: phantomdb.Database, text: str = SUM, sql: SqlSession | None = None) 
 
 def ways(db: phantomdb.Database, text: str = SUM, sql: SqlSession | None = None) -> list[str]:
     """Runs the query, and returns how EXPLAIN says that its tables were read."""
-    return [line.strip().removeprefix("Access: ") for (line,) in ask(db, f"EXPLAIN ANALYZE {text}", sql)
-            if "Access: " in line]
+    return [
+        line.strip().removeprefix("Access: ")
+        for (line,) in ask(db, f"EXPLAIN ANALYZE {text}", sql)
+        if "Access: " in line
+    ]
 
 
 def by_copy(db: phantomdb.Database, text: str = SUM, sql: SqlSession | None = None) -> list[Any]:

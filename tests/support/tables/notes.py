@@ -1,4 +1,5 @@
 """The application that these tests share: notes that have owners and can be shared."""
+
 from __future__ import annotations
 
 from collections.abc import Callable

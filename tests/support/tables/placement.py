@@ -1,4 +1,5 @@
 """Where the keys of a table really lie."""
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -25,7 +26,7 @@ def keys_by_place(groups: LocalGroups, number: int) -> dict[int, list[bytes]]:
     for group, participant in groups.participants.items():
         rows, _ = LeadingEngine(participant.engine, group).page(start, stop, False, 0, 0, 1 << 30, 1 << 30)
         if rows:
-            found[group] = [key[len(start):] for key, _, _ in decode(rows)]
+            found[group] = [key[len(start) :] for key, _, _ in decode(rows)]
     return found
 
 

@@ -1,4 +1,5 @@
 """Tables made and written without SQL, and the question whether index and table agree."""
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
@@ -61,17 +62,26 @@ class House:
 
     def table(self, name: str, columns: dict[str, Any], *given: Any, key: Sequence[str] = (), **options: Any) -> int:
         """Makes a table; a column is its type or the other arguments of ColumnDefinition."""
-        made = tuple(definition.ColumnDefinition(name, **column) if isinstance(column, dict)
-                     else definition.ColumnDefinition(name, column) for name, column in columns.items())
+        made = tuple(
+            definition.ColumnDefinition(name, **column)
+            if isinstance(column, dict)
+            else definition.ColumnDefinition(name, column)
+            for name, column in columns.items()
+        )
         keys = (constraints.KeyDefinition(tuple(key), is_primary=True),) if key else ()
-        return self.change(lambda catalog: definition.create_table(
-            catalog, PUBLIC_ID, definition.TableDefinition(name, made, (*keys, *given), **options)))
+        return self.change(
+            lambda catalog: definition.create_table(
+                catalog, PUBLIC_ID, definition.TableDefinition(name, made, (*keys, *given), **options)
+            )
+        )
 
     def index(self, table: int, *columns: Any, is_online: bool = False, **options: Any) -> int:
         """Makes an index over column ids or IndexColumns."""
         parts = tuple(part if isinstance(part, IndexColumn) else IndexColumn(part) for part in columns)
-        return self.change(lambda catalog: constraints.create_index(
-            catalog, table, constraints.IndexDefinition(parts, **options)), is_online)
+        return self.change(
+            lambda catalog: constraints.create_index(catalog, table, constraints.IndexDefinition(parts, **options)),
+            is_online,
+        )
 
     def definition(self, table: int) -> Table:
         with self.transaction() as rows:

@@ -2,6 +2,7 @@
 
 queries.py makes tables and queries of them, and says what is left out.
 """
+
 from __future__ import annotations
 
 import datetime
@@ -42,6 +43,7 @@ def joined(separator: str, parts: Sequence[Sql]) -> Sql:
 
 # -------------------------------------------------------------------- types and values
 
+
 @dataclass(frozen=True)
 class ColumnType:
     """A type of a column. `family`: types of one are compared and computed with each other."""
@@ -65,15 +67,44 @@ def _to_real(value: float) -> float:
 
 
 _SPECIAL = [0.0, -0.0, 1.0, -1.5, 0.5, math.nan, math.inf, -math.inf]
-_TEXTS = st.sampled_from(["", "a", "A", "b", "ab", "a%", "_", " ", "a ", "'", '"', "é", "e\u0301", "ß", "\U0001f468",
-                          "\uffff", "\x7f", "zz", "NULL"])
-_DAYS = st.sampled_from([datetime.date(1, 1, 1), datetime.date(9999, 12, 31), datetime.date(2024, 2, 29),
-                         datetime.date(1969, 12, 31), datetime.date(2000, 1, 1)])
+_TEXTS = st.sampled_from(
+    [
+        "",
+        "a",
+        "A",
+        "b",
+        "ab",
+        "a%",
+        "_",
+        " ",
+        "a ",
+        "'",
+        '"',
+        "é",
+        "e\u0301",
+        "ß",
+        "\U0001f468",
+        "\uffff",
+        "\x7f",
+        "zz",
+        "NULL",
+    ]
+)
+_DAYS = st.sampled_from(
+    [
+        datetime.date(1, 1, 1),
+        datetime.date(9999, 12, 31),
+        datetime.date(2024, 2, 29),
+        datetime.date(1969, 12, 31),
+        datetime.date(2000, 1, 1),
+    ]
+)
 _CLOCKS = st.sampled_from([datetime.time(0), datetime.time(23, 59, 59, 999999), datetime.time(12, 30, 0, 1)])
 _MOMENTS = st.builds(datetime.datetime.combine, _DAYS, _CLOCKS)
 _UUIDS = st.sampled_from([UUID(int=0), UUID(int=(1 << 128) - 1), UUID(int=1 << 127), UUID(int=5)])
-_SPANS = st.builds(Interval, st.integers(-2, 2), st.sampled_from([0, 1, -1, 30, -30, 60]),
-                   st.sampled_from([0, 1, -1, 86_400_000_000]))
+_SPANS = st.builds(
+    Interval, st.integers(-2, 2), st.sampled_from([0, 1, -1, 30, -30, 60]), st.sampled_from([0, 1, -1, 86_400_000_000])
+)
 
 
 def _decimals(digits: int, scale: int) -> st.SearchStrategy[Decimal]:
@@ -105,8 +136,14 @@ TYPES = [
     ColumnType("integer[]", "INTEGER[]", "array", st.lists(st.integers(-1, 1) | st.none(), max_size=3)),
     ColumnType("numeric", "", "decimal", _decimals(60, 20) | _decimals(3, 1) | _decimals(20, 0), False),
     ColumnType("char(3)", "", "char", st.sampled_from(["", "a", "ab ", "abc", "é"]), False),
-    ColumnType("jsonb", "", "json", st.sampled_from(
-        [JSON_NULL, True, 1, Decimal("1.0"), "a", [], [1, None], {}, {"a": 1}, {"a": {"b": [1]}}]), False, False),
+    ColumnType(
+        "jsonb",
+        "",
+        "json",
+        st.sampled_from([JSON_NULL, True, 1, Decimal("1.0"), "a", [], [1, None], {}, {"a": 1}, {"a": {"b": [1]}}]),
+        False,
+        False,
+    ),
 ]
 
 
@@ -135,6 +172,7 @@ def _shown(value: Any) -> str:
 
 # -------------------------------------------------------------------- tables
 
+
 @dataclass(frozen=True)
 class Column:
     sql: Sql
@@ -145,7 +183,7 @@ class Column:
 class Table:
     name: str
     columns: list[tuple[str, ColumnType]]
-    key: str                                                 # "" for none
+    key: str  # "" for none
     indexes: list[str]
     rows: list[tuple[Any, ...]] = field(default_factory=list)
 

@@ -1,4 +1,5 @@
 """What the tests of rows share: Hypothesis strategies for values of each kind, and their order in plain Python."""
+
 from __future__ import annotations
 
 import datetime
@@ -13,27 +14,43 @@ from hypothesis import strategies as st
 from phantomdb.core.values import Interval, Kind
 
 UTC = datetime.UTC
-INTS = st.integers(-2**63, 2**63 - 1) | st.integers(-300, 300)
+INTS = st.integers(-(2**63), 2**63 - 1) | st.integers(-300, 300)
 FLOATS = st.floats()
 DECIMALS = st.decimals(allow_nan=False) | st.decimals(-1000, 1000, places=2) | st.just(Decimal("NaN"))
 TEXTS = st.text(st.characters(exclude_categories=["Cs"])) | st.text("\0\1\2a", max_size=12)
 BYTES = st.binary(max_size=30) | st.lists(st.sampled_from([0, 1, 2, 253, 254, 255]), max_size=10).map(bytes)
-TIMESTAMPTZ = st.datetimes(datetime.datetime(2, 1, 1), datetime.datetime(9998, 1, 1),
-                           timezones=st.just(UTC) | st.timezones())
-INTERVALS = st.builds(Interval, st.integers(-2**31, 2**31 - 1) | st.integers(-3, 3),
-                      st.integers(-2**31, 2**31 - 1) | st.integers(-70, 70),
-                      st.integers(-2**63 + 1, 2**63 - 1) | st.sampled_from([0, 86_400_000_000, -1, 1]))
+TIMESTAMPTZ = st.datetimes(
+    datetime.datetime(2, 1, 1), datetime.datetime(9998, 1, 1), timezones=st.just(UTC) | st.timezones()
+)
+INTERVALS = st.builds(
+    Interval,
+    st.integers(-(2**31), 2**31 - 1) | st.integers(-3, 3),
+    st.integers(-(2**31), 2**31 - 1) | st.integers(-70, 70),
+    st.integers(-(2**63) + 1, 2**63 - 1) | st.sampled_from([0, 86_400_000_000, -1, 1]),
+)
 SCALARS: dict[Kind, st.SearchStrategy[Any]] = {
-    Kind.BOOL: st.booleans(), Kind.INT: INTS, Kind.FLOAT: FLOATS, Kind.DECIMAL: DECIMALS, Kind.TEXT: TEXTS,
-    Kind.BYTES: BYTES, Kind.DATE: st.dates(), Kind.TIME: st.times(), Kind.TIMESTAMP: st.datetimes(),
-    Kind.TIMESTAMPTZ: TIMESTAMPTZ, Kind.INTERVAL: INTERVALS, Kind.UUID: st.uuids(),
+    Kind.BOOL: st.booleans(),
+    Kind.INT: INTS,
+    Kind.FLOAT: FLOATS,
+    Kind.DECIMAL: DECIMALS,
+    Kind.TEXT: TEXTS,
+    Kind.BYTES: BYTES,
+    Kind.DATE: st.dates(),
+    Kind.TIME: st.times(),
+    Kind.TIMESTAMP: st.datetimes(),
+    Kind.TIMESTAMPTZ: TIMESTAMPTZ,
+    Kind.INTERVAL: INTERVALS,
+    Kind.UUID: st.uuids(),
 }
 LEAVES = st.none() | st.one_of(*SCALARS.values())
-DOCUMENTS = st.recursive(LEAVES, lambda inner: st.lists(inner, max_size=4) | st.dictionaries(TEXTS, inner, max_size=4),
-                         max_leaves=12)
-VALUES = SCALARS | {Kind.JSON: DOCUMENTS.filter(lambda value: value is not None),
-                    Kind.ARRAY: st.lists(st.none() | INTS, max_size=6) | st.lists(TEXTS, max_size=4),
-                    Kind.ANY: DOCUMENTS.filter(lambda value: value is not None)}
+DOCUMENTS = st.recursive(
+    LEAVES, lambda inner: st.lists(inner, max_size=4) | st.dictionaries(TEXTS, inner, max_size=4), max_leaves=12
+)
+VALUES = SCALARS | {
+    Kind.JSON: DOCUMENTS.filter(lambda value: value is not None),
+    Kind.ARRAY: st.lists(st.none() | INTS, max_size=6) | st.lists(TEXTS, max_size=4),
+    Kind.ANY: DOCUMENTS.filter(lambda value: value is not None),
+}
 KINDS = list(VALUES)
 
 
@@ -54,8 +71,21 @@ def same(a: object, b: object) -> bool:
     return type(a) is type(b) and a == b
 
 
-CLASSES = [type(None), float, str, dict, list, bytes, UUID, bool, datetime.date, datetime.datetime, datetime.tzinfo,
-           datetime.time, Interval]
+CLASSES = [
+    type(None),
+    float,
+    str,
+    dict,
+    list,
+    bytes,
+    UUID,
+    bool,
+    datetime.date,
+    datetime.datetime,
+    datetime.tzinfo,
+    datetime.time,
+    Interval,
+]
 
 
 def number(value: Any) -> tuple[int, Any]:
@@ -93,7 +123,7 @@ def scalar_order(value: Any) -> Any:
         total = (value.months * 30 + value.days) * 86_400_000_000 + value.microseconds
         return (total, value.months, value.days)
     if isinstance(value, datetime.datetime) and value.tzinfo is not None:
-        return value.astimezone(UTC)                        # times in a gap of their zone are equal to nothing
+        return value.astimezone(UTC)  # times in a gap of their zone are equal to nothing
     return 0 if value is None else value
 
 

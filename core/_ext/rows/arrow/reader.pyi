@@ -1,4 +1,5 @@
 """Rows of a scan as Arrow record batches, through the Arrow PyCapsule interface."""
+
 from collections.abc import Iterator, Sequence
 from typing import Final, Self
 
@@ -20,9 +21,19 @@ class ArrowColumn:
     (1 to 38) and `scale` for decimal, `element` for array. `default`: the value of rows that were written without the
     column. `path`: the column is this field of the document at `position`. InvalidArgument: there is no such column."""
 
-    def __new__(cls, name: str, source: int, position: int, kind: int, bits: int = 64, precision: int = 38,
-                scale: int = 0, element: ArrowColumn | None = None, default: object = None,
-                path: FieldPath | None = None) -> Self: ...
+    def __new__(
+        cls,
+        name: str,
+        source: int,
+        position: int,
+        kind: int,
+        bits: int = 64,
+        precision: int = 38,
+        scale: int = 0,
+        element: ArrowColumn | None = None,
+        default: object = None,
+        path: FieldPath | None = None,
+    ) -> Self: ...
     @property
     def name(self) -> str:
         """Name of the column."""
@@ -44,9 +55,16 @@ class ArrowReader(Iterator[ArrowBatch]):
     field does not. After an error the reader is exhausted. `scan` may be a list of (key, record); `secret`: 16 bytes
     on which the identities of long keys depend."""
 
-    def __new__(cls, scan: Scan | TransactionScan | list[tuple[bytes, bytes]], prefix_length: int, key: KeyCodec | None,
-                record: RecordCodec | None, columns: Sequence[ArrowColumn], batch_rows: int = 65536,
-                secret: bytes = ...) -> Self: ...
+    def __new__(
+        cls,
+        scan: Scan | TransactionScan | list[tuple[bytes, bytes]],
+        prefix_length: int,
+        key: KeyCodec | None,
+        record: RecordCodec | None,
+        columns: Sequence[ArrowColumn],
+        batch_rows: int = 65536,
+        secret: bytes = ...,
+    ) -> Self: ...
     @property
     def failed_column(self) -> int:
         """After InvalidArgument or FieldMismatch: the position of the column that a value did not fit."""

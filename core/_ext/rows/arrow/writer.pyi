@@ -1,4 +1,5 @@
 """Arrow columns as what the store keeps of rows: keys, records and index entries."""
+
 from collections.abc import Iterable, Sequence
 
 import pyarrow as pa
@@ -11,13 +12,20 @@ from phantomdb.core._ext.rows.write_rules import Operation
 def value_bytes(kind: int, values: list[object]) -> list[bytes | None]:
     """Values of one kind as a record holds them; None stays None."""
 
-def encode_rows(form: RowFormat, columns: Sequence[pa.Array], row_count: int, first_row_id: int, rows: PackedPairs,
-                indexes: Iterable[tuple[ColumnIndex, PackedPairs]]) -> None:
+def encode_rows(
+    form: RowFormat,
+    columns: Sequence[pa.Array],
+    row_count: int,
+    first_row_id: int,
+    rows: PackedPairs,
+    indexes: Iterable[tuple[ColumnIndex, PackedPairs]],
+) -> None:
     """Appends (key, record) of each row to `rows`, and its entries to the pairs of the indexes. `columns`: all of the
     table, each in the Arrow type of its own type, or binary, of value_bytes(); uuids may be canonical text.
     `first_row_id`: for a table with a hidden key. ValueError: a column has another type or length."""
 
-def insert_rows(writer: RowWriter, operation: Operation, columns: Sequence[pa.Array], row_count: int, first_row_id: int,
-                at: object) -> None:
+def insert_rows(
+    writer: RowWriter, operation: Operation, columns: Sequence[pa.Array], row_count: int, first_row_id: int, at: object
+) -> None:
     """Inserts such rows, with all that an INSERT does except for defaults, NOT NULL and checks. If a row is refused,
     the attribute `row` of `at` gets its position. ValueError: the table has triggers BEFORE or generated columns."""

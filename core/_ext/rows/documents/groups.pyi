@@ -1,4 +1,5 @@
 """Groups documents by one value, with sums and counts of numbers."""
+
 from collections.abc import Sequence
 from typing import Self
 

@@ -1,4 +1,5 @@
 """A filter as a tree of C nodes, tested on encoded documents without the GIL and without Python objects."""
+
 from typing import Any, Self
 
 from typing_extensions import Buffer

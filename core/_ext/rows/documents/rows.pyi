@@ -1,4 +1,5 @@
 """Documents of a collection, written and read in one call: a dict becomes key, record and index entries, and back."""
+
 from collections.abc import Iterable
 from typing import Any, Final, Self
 
@@ -25,7 +26,8 @@ class DocumentRows:
     def equal(self, index_number: int, value: object, most: int, version: bytes) -> Any:
         """The documents that have `value` in a single-part index, as of the newest commit. STALE: there are more than
         `most`, or the catalog's version row differs from `version`."""
-    def add_entries(self, core: TransactionCore, index: DocumentIndex, start: bytes, stop: bytes,
-                    limit: int | None = None) -> tuple[int, bytes] | None:
+    def add_entries(
+        self, core: TransactionCore, index: DocumentIndex, start: bytes, stop: bytes, limit: int | None = None
+    ) -> tuple[int, bytes] | None:
         """Adds the entries in `index` for up to `limit` documents of the range. Returns the number of documents and the
         key to resume from; None where insert() would refuse, and some entries may have been written."""

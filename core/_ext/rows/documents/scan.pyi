@@ -1,4 +1,5 @@
 """The documents of some ranges that match a filter, a few at a time."""
+
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any, Self
 
@@ -14,9 +15,18 @@ class DocumentScan:
     document more than once; it is returned once. `projection`: the names of the fields to decode, None for all.
     `check`: called now and then; what it raises ends the call."""
 
-    def __new__(cls, table: DocumentRows, core: TransactionCore, matcher: Matcher | None, index: KeyCodec | None,
-                ranges: Iterable[tuple[bytes, bytes]], is_reverse: bool = False, may_repeat: bool = False,
-                projection: Sequence[str] | None = None, check: Callable[[], None] | None = None) -> Self: ...
+    def __new__(
+        cls,
+        table: DocumentRows,
+        core: TransactionCore,
+        matcher: Matcher | None,
+        index: KeyCodec | None,
+        ranges: Iterable[tuple[bytes, bytes]],
+        is_reverse: bool = False,
+        may_repeat: bool = False,
+        projection: Sequence[str] | None = None,
+        check: Callable[[], None] | None = None,
+    ) -> Self: ...
     @property
     def examined_count(self) -> int:
         """Documents looked at so far."""

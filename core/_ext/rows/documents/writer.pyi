@@ -1,4 +1,5 @@
 """Gives documents to the row writer without making a row of Python's values."""
+
 from typing import Any, Self
 
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore

@@ -1,4 +1,5 @@
 """Scans: rows of a range in key order, gathered without the GIL."""
+
 from collections.abc import Iterator
 
 class Scan(Iterator[tuple[bytes, bytes]]):

@@ -1,4 +1,5 @@
 """The file seam: POSIX files, or a Python object that stands in for them."""
+
 import os
 from typing import Any, Final, Protocol, Self, final
 

@@ -1,4 +1,5 @@
 """The lock of a database's folder, and what its holder may touch."""
+
 from typing import Final
 
 SOCKET_NAME: Final[str]
@@ -11,6 +12,7 @@ PAUSE_S: Final[float]
 def take(descriptor: int, kind: int, folder: str) -> None:
     """flock() on the lock file of `folder`. It waits for a holder that is closing, or is about to. Raises
     BlockingIOError for any other."""
+
 def wait_for_release(path: str) -> None:
     """Returns once the holder of this lock file is not, or no longer, closing."""
 

@@ -1,4 +1,5 @@
 """Reading segments of the write-ahead log, one checked record at a time."""
+
 import os
 from collections.abc import Iterator
 from typing import final
@@ -13,6 +14,7 @@ class LogSegment:
     `end_reason` says why: "end of file", "end of records" (free space, or a torn tail), "damaged
     record" (a later one proves that it had been synced) or "damaged header" (nothing is read then).
     """
+
     path: str
     end_reason: str | None
     def __init__(self, file_system: FileSystem, path: str | os.PathLike[str]) -> None: ...

@@ -1,4 +1,5 @@
 """Opening an engine: its log goes back into memtables."""
+
 from collections.abc import Iterable
 
 from phantomdb.core._ext.storage.engine import Engine

@@ -1,4 +1,5 @@
 """Memtable: the newest writes, in order, in one arena."""
+
 from typing import final
 
 @final

@@ -1,4 +1,5 @@
 """Cursors driven from Python, move by move: for tests and debugging."""
+
 from collections.abc import Iterable
 from typing import TypeAlias, final
 
@@ -25,7 +26,14 @@ class CursorProbe:
     def previous(self) -> _Row | None:
         """To the row before the current one."""
 
-def read_rows(sources: list[list[_Row]], snapshot: int, *, tombstones: Iterable[tuple[bytes, bytes, int]] = (),
-              start: bytes | None = None, stop: bytes | None = None, reverse: bool = False,
-              fail_after: int | None = None) -> tuple[list[_Row], int]:
+def read_rows(
+    sources: list[list[_Row]],
+    snapshot: int,
+    *,
+    tombstones: Iterable[tuple[bytes, bytes, int]] = (),
+    start: bytes | None = None,
+    stop: bytes | None = None,
+    reverse: bool = False,
+    fail_after: int | None = None,
+) -> tuple[list[_Row], int]:
     """The rows a reader sees at `snapshot`, as (key, ts, kind, value), and how many moves that took."""

@@ -1,4 +1,5 @@
 """The log for Python: without an engine, for tests and for tools that measure."""
+
 import os
 from collections.abc import Iterable
 from typing import final
@@ -13,10 +14,18 @@ class LogProbe:
     with a commit_ts in `missing` are treated as if their values were gone from the value log. All methods except
     close() are thread-safe.
     """
+
     recovered: list[tuple[int, int, bytes]]
     positions: list[int]
-    def __init__(self, file_system: FileSystem, directory: str | os.PathLike[str], segment_bytes: int,
-                 syncs_commits: bool, first_segment: int = 1, missing: Iterable[int] = ()) -> None: ...
+    def __init__(
+        self,
+        file_system: FileSystem,
+        directory: str | os.PathLike[str],
+        segment_bytes: int,
+        syncs_commits: bool,
+        first_segment: int = 1,
+        missing: Iterable[int] = (),
+    ) -> None: ...
     def append(self, payload: bytes, commit_ts: int) -> int:
         """Appends a record; returns the position after it."""
     def cut(self, lsn: int) -> None:

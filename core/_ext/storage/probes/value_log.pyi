@@ -1,4 +1,5 @@
 """A value log driven from Python, for tests."""
+
 from typing import final
 
 from phantomdb.core._ext.storage.disk.files import FileSystem

@@ -1,4 +1,5 @@
 """An engine as one of several that hold the same: its log is the log they agree on."""
+
 from collections.abc import Callable, Iterable
 from typing import Any, final
 

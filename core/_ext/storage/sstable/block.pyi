@@ -1,4 +1,5 @@
 """Blocks of sorted entries: their encoded form, for tests and inspection."""
+
 from collections.abc import Iterable
 
 def encode_blocks(entries: Iterable[tuple[bytes, int, int, bytes]], target_bytes: int = 4096) -> list[bytes]:

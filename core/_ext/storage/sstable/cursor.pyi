@@ -1,4 +1,5 @@
 """A cursor over the versions in sorted tables."""
+
 from collections.abc import Iterable, Iterator
 from typing import final
 

@@ -1,4 +1,5 @@
 """One table file looked at on its own: for verify, inspect and repair."""
+
 from collections.abc import Iterator
 from typing import Any, final
 

@@ -1,4 +1,5 @@
 """Transactions: optimistic, validated at commit; core/transactions.py has the public interface."""
+
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Self, TypeAlias
 
@@ -91,11 +92,13 @@ class TransactionKeySpace:
         """put() for each pair, delete() where the value is None."""
     def delete_range(self, start: Buffer | None = None, stop: Buffer | None = None) -> None:
         """Removes all keys with start <= key < stop when the transaction commits; None is an open end."""
-    def scan(self, start: Buffer | None = None, stop: Buffer | None = None, reverse: bool = False,
-             limit: int | None = None) -> TransactionScan:
+    def scan(
+        self, start: Buffer | None = None, stop: Buffer | None = None, reverse: bool = False, limit: int | None = None
+    ) -> TransactionScan:
         """(key, value) with start <= key < stop in key order (or backwards), writes made before it included."""
-    def own_writes(self, start: Buffer | None = None, stop: Buffer | None = None, limit: int = 100
-                   ) -> list[tuple[bytes, bytes]]:
+    def own_writes(
+        self, start: Buffer | None = None, stop: Buffer | None = None, limit: int = 100
+    ) -> list[tuple[bytes, bytes]]:
         """Up to `limit` (key, value) pairs that this transaction has put with start <= key < stop, in key order. They
         are not recorded as reads."""
     def cover(self, start: Buffer | None = None, stop: Buffer | None = None, always: bool = False) -> None:

@@ -1,4 +1,5 @@
 """Flush and compaction: several sorted sources become new tables, without what nobody may read any more."""
+
 from collections.abc import Callable, Collection, Iterable
 from typing import TypeAlias, TypedDict, final
 
@@ -52,8 +53,7 @@ class ValueLogHandle:
     """Lends a value log to write_tables, so that it can relocate values."""
 
     @staticmethod
-    def create(file_system: FileSystem, directory: str, *, first_number: int,
-               file_bytes: int = ...) -> ValueLogHandle:
+    def create(file_system: FileSystem, directory: str, *, first_number: int, file_bytes: int = ...) -> ValueLogHandle:
         """A value log of its own in `directory`, apart from any database: for tools and tests."""
 
 @final
@@ -72,13 +72,27 @@ class CompactionResult:
     """Sizes of all outputs."""
     seconds: float
 
-def write_tables(file_system: FileSystem, directory: str, sources: list[_Source] | list[list[TableHandle]], *,
-                 next_number: Callable[[], int], name_format: str = "%012d.table", block_bytes: int = 4096,
-                 compress: bool = True, target_bytes: int, snapshots: list[int], horizon: int,
-                 deeper: Iterable[tuple[bytes, bytes]] = (), start: bytes | None = None, stop: bytes | None = None,
-                 cancel: Cancel | None = None, limiter: RateLimiter | None = None,
-                 relocate: Collection[int] = frozenset(), values: ValueLogHandle | None = None,
-                 forget_ts: bool = True) -> CompactionResult:
+def write_tables(
+    file_system: FileSystem,
+    directory: str,
+    sources: list[_Source] | list[list[TableHandle]],
+    *,
+    next_number: Callable[[], int],
+    name_format: str = "%012d.table",
+    block_bytes: int = 4096,
+    compress: bool = True,
+    target_bytes: int,
+    snapshots: list[int],
+    horizon: int,
+    deeper: Iterable[tuple[bytes, bytes]] = (),
+    start: bytes | None = None,
+    stop: bytes | None = None,
+    cancel: Cancel | None = None,
+    limiter: RateLimiter | None = None,
+    relocate: Collection[int] = frozenset(),
+    values: ValueLogHandle | None = None,
+    forget_ts: bool = True,
+) -> CompactionResult:
     """Merge `sources` into new tables in `directory`; they are synced, and so is the directory.
 
     sources: newest first; each a memtable or a list of tables with ascending, disjoint ranges.

@@ -1,4 +1,5 @@
 """Handover: after a compaction, the keys that were cached from its input tables are cached from its outputs."""
+
 from phantomdb.core._ext.storage.sstable.table import TableHandle
 
 def hand_over(replaced: TableHandle, outputs: list[TableHandle]) -> None:

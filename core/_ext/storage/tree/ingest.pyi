@@ -1,4 +1,5 @@
 """Writes sorted pairs as finished tables, bypassing log and memtable."""
+
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, final
 

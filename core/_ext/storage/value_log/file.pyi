@@ -1,4 +1,5 @@
 """One value file, record by record: for inspection, verification and repair."""
+
 from collections.abc import Iterator
 from typing import final
 

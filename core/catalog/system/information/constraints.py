@@ -1,4 +1,5 @@
 """information_schema: constraints and triggers."""
+
 from __future__ import annotations
 
 from collections import Counter
@@ -33,32 +34,50 @@ def _not_null(context: VirtualContext) -> Iterator[tuple[Table, Column, dict[str
     for _, of in context.directory.all(Table):
         for column in of.columns:
             if not column.is_nullable:
-                yield of, column, named(context, "constraint", of,
-                                        f"{oid(of.schema)}_{oid(of.id)}_{column.id}_not_null")
+                yield (
+                    of,
+                    column,
+                    named(context, "constraint", of, f"{oid(of.schema)}_{oid(of.id)}_{column.id}_not_null"),
+                )
 
 
 def _timing(constraint: Constraint) -> dict[str, object]:
     return {"is_deferrable": yes(constraint.timing[0]), "initially_deferred": yes(constraint.timing[1])}
 
 
-@table("information_schema.table_constraints", f"""{_CONSTRAINT}, {_TABLE}, constraint_type text, is_deferrable text=NO,
-    initially_deferred text=NO, enforced text=YES, nulls_distinct text""")
+@table(
+    "information_schema.table_constraints",
+    f"""{_CONSTRAINT}, {_TABLE}, constraint_type text, is_deferrable text=NO,
+    initially_deferred text=NO, enforced text=YES, nulls_distinct text""",
+)
 def _table_constraints(context: VirtualContext) -> Iterator[Row]:
     for of, constraint, names in _of_tables(context):
         item = constraint.definition
-        yield names | named(context, "table", of) | _timing(constraint) | {
-            "constraint_type": _KINDS[constraint.kind],
-            "nulls_distinct": yes(item.nulls_distinct) if isinstance(item, Index) and not item.is_primary else None}
+        yield (
+            names
+            | named(context, "table", of)
+            | _timing(constraint)
+            | {
+                "constraint_type": _KINDS[constraint.kind],
+                "nulls_distinct": yes(item.nulls_distinct) if isinstance(item, Index) and not item.is_primary else None,
+            }
+        )
     for _, of in context.directory.all(Table):
         for reference in of.references:
-            yield named(context, "constraint", of, reference.name) | named(context, "table", of) | {
-                "constraint_type": "FOREIGN KEY", "enforced": "NO"}
+            yield (
+                named(context, "constraint", of, reference.name)
+                | named(context, "table", of)
+                | {"constraint_type": "FOREIGN KEY", "enforced": "NO"}
+            )
     for of, _column, names in _not_null(context):
         yield names | named(context, "table", of) | {"constraint_type": "CHECK"}
 
 
-@table("information_schema.key_column_usage", f"""{_CONSTRAINT}, {_TABLE}, column_name name, ordinal_position int,
-    position_in_unique_constraint int""")
+@table(
+    "information_schema.key_column_usage",
+    f"""{_CONSTRAINT}, {_TABLE}, column_name name, ordinal_position int,
+    position_in_unique_constraint int""",
+)
 def _key_columns(context: VirtualContext) -> Iterator[Row]:
     for of, constraint, names in _of_tables(context):
         key = constraint.definition
@@ -66,16 +85,25 @@ def _key_columns(context: VirtualContext) -> Iterator[Row]:
             there = None
             if isinstance(key, ForeignKey) and (behind := context.directory.indexes.get(constraint.index)):
                 there = [part.column for part in behind.index.columns].index(key.target_columns[position]) + 1
-            yield names | named(context, "table", of) | {
-                "column_name": of.column_by_id(number).name, "ordinal_position": position + 1,
-                "position_in_unique_constraint": there}
+            yield (
+                names
+                | named(context, "table", of)
+                | {
+                    "column_name": of.column_by_id(number).name,
+                    "ordinal_position": position + 1,
+                    "position_in_unique_constraint": there,
+                }
+            )
 
 
 def _used(context: VirtualContext, of: Table, constraint: Constraint) -> tuple[Table, tuple[int, ...]]:
     """A foreign key uses the columns that it references."""
     key = constraint.definition
-    return (context.catalog.table(key.target), key.target_columns) if isinstance(key, ForeignKey) else (
-        of, constraint.columns)
+    return (
+        (context.catalog.table(key.target), key.target_columns)
+        if isinstance(key, ForeignKey)
+        else (of, constraint.columns)
+    )
 
 
 @table("information_schema.constraint_column_usage", f"{_TABLE}, column_name name, {_CONSTRAINT}")
@@ -88,13 +116,19 @@ def _column_usage(context: VirtualContext) -> Iterator[Row]:
 
 @table("information_schema.constraint_table_usage", f"{_TABLE}, {_CONSTRAINT}")
 def _table_usage(context: VirtualContext) -> Iterator[Row]:
-    return (names | named(context, "table", _used(context, of, constraint)[0])
-            for of, constraint, names in _of_tables(context) if constraint.kind != "c")
+    return (
+        names | named(context, "table", _used(context, of, constraint)[0])
+        for of, constraint, names in _of_tables(context)
+        if constraint.kind != "c"
+    )
 
 
-@table("information_schema.referential_constraints", f"""{_CONSTRAINT}, unique_constraint_catalog name,
+@table(
+    "information_schema.referential_constraints",
+    f"""{_CONSTRAINT}, unique_constraint_catalog name,
     unique_constraint_schema name, unique_constraint_name name, match_option text=NONE, update_rule text, delete_rule
-    text""")
+    text""",
+)
 def _references(context: VirtualContext) -> Iterator[Row]:
     for _, constraint, names in _of_tables(context):
         if isinstance(key := constraint.definition, ForeignKey):
@@ -108,30 +142,45 @@ def _checks(context: VirtualContext) -> Iterator[Row]:
     for item in context.directory.constraints.values():
         if isinstance(check := item.definition, Check):
             yield named(context, "constraint", item.owner, item.name) | {
-                "check_clause": f"({expression_text(context.catalog, item.owner, check.condition)})"}
+                "check_clause": f"({expression_text(context.catalog, item.owner, check.condition)})"
+            }
     for _, column, names in _not_null(context):
         yield names | {"check_clause": f"{quote_ident(column.name)} IS NOT NULL"}
 
 
-@table("information_schema.domain_constraints", f"""{_CONSTRAINT}, domain_catalog name, domain_schema name, domain_name
-    name, is_deferrable text=NO, initially_deferred text=NO""")
+@table(
+    "information_schema.domain_constraints",
+    f"""{_CONSTRAINT}, domain_catalog name, domain_schema name, domain_name
+    name, is_deferrable text=NO, initially_deferred text=NO""",
+)
 def _domain_constraints(context: VirtualContext) -> Iterator[Row]:
-    return (named(context, "constraint", item.owner, item.name) | named(context, "domain", item.owner)
-            for item in context.directory.constraints.values() if isinstance(item.owner, Domain))
+    return (
+        named(context, "constraint", item.owner, item.name) | named(context, "domain", item.owner)
+        for item in context.directory.constraints.values()
+        if isinstance(item.owner, Domain)
+    )
 
 
 # -------------------------------------------------------------------- triggers
 
+
 def _trigger_names(context: VirtualContext, of: Table, name: str) -> dict[str, object]:
     names = named(context, "trigger", of, name)
-    return names | {"event_object_catalog": context.database, "event_object_schema": names["trigger_schema"],
-                    "event_object_table": of.name}
+    return names | {
+        "event_object_catalog": context.database,
+        "event_object_schema": names["trigger_schema"],
+        "event_object_table": of.name,
+    }
 
 
-@table("information_schema.triggers", _TRIGGER.format("event_manipulation text, ") + """, action_order int,
+@table(
+    "information_schema.triggers",
+    _TRIGGER.format("event_manipulation text, ")
+    + """, action_order int,
     action_condition text, action_statement text, action_orientation text, action_timing text,
     action_reference_old_table name, action_reference_new_table name, action_reference_old_row name,
-    action_reference_new_row name, created timestamptz""")
+    action_reference_new_row name, created timestamptz""",
+)
 def _triggers(context: VirtualContext) -> Iterator[Row]:
     order: Counter[tuple[object, ...]] = Counter()
     for entry in sorted(context.directory.triggers.values(), key=lambda entry: entry.trigger.name):
@@ -140,15 +189,20 @@ def _triggers(context: VirtualContext) -> Iterator[Row]:
         for event in [name for name, is_meant in events.items() if is_meant]:
             order[kind := (of.id, event, trigger.for_statement, trigger.is_after)] += 1
             yield _trigger_names(context, of, trigger.name) | {
-                "event_manipulation": event, "action_order": order[kind],
+                "event_manipulation": event,
+                "action_order": order[kind],
                 "action_condition": partial(definitions.trigger_condition, context.catalog, of, trigger),
                 "action_statement": definitions.trigger_action(context.catalog, trigger),
                 "action_orientation": "STATEMENT" if trigger.for_statement else "ROW",
-                "action_timing": "AFTER" if trigger.is_after else "BEFORE"}
+                "action_timing": "AFTER" if trigger.is_after else "BEFORE",
+            }
 
 
 @table("information_schema.triggered_update_columns", _TRIGGER.format("") + ", event_object_column name")
 def _trigger_columns(context: VirtualContext) -> Iterator[Row]:
-    return (_trigger_names(context, entry.table, entry.trigger.name) | {
-        "event_object_column": entry.table.column_by_id(number).name}
-        for entry in context.directory.triggers.values() for number in entry.trigger.columns)
+    return (
+        _trigger_names(context, entry.table, entry.trigger.name)
+        | {"event_object_column": entry.table.column_by_id(number).name}
+        for entry in context.directory.triggers.values()
+        for number in entry.trigger.columns
+    )

@@ -1,4 +1,5 @@
 """information_schema: schemas, relations, columns and types."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -15,8 +16,8 @@ from phantomdb.core.catalog.system.types import TYPES, UserType, type_oid
 from phantomdb.core.catalog.views import is_updatable
 from phantomdb.core.values import Composite, Kind, Type
 
-_BYTES_PER_CHARACTER = 4                 # of UTF-8, at most
-_MAX_TEXT_BYTES = 1 << 30                # what PostgreSQL reports for text
+_BYTES_PER_CHARACTER = 4  # of UTF-8, at most
+_MAX_TEXT_BYTES = 1 << 30  # what PostgreSQL reports for text
 _TABLE = "table_catalog name, table_schema name, table_name name"
 _VIEW = "view_catalog name, view_schema name, view_name name"
 _DOMAIN = "domain_catalog name, domain_schema name, domain_name name"
@@ -30,21 +31,30 @@ def yes(is_so: bool) -> str:
     return "YES" if is_so else "NO"
 
 
-def named(context: VirtualContext, prefix: str, item: UserType | Sequence | Function, name: str = ""
-          ) -> dict[str, object]:
+def named(
+    context: VirtualContext, prefix: str, item: UserType | Sequence | Function, name: str = ""
+) -> dict[str, object]:
     """The three columns that name an object, or a part of it."""
-    return {f"{prefix}_catalog": context.database, f"{prefix}_schema": context.catalog.schema_by_id(item.schema).name,
-            f"{prefix}_name": name or item.name}
+    return {
+        f"{prefix}_catalog": context.database,
+        f"{prefix}_schema": context.catalog.schema_by_id(item.schema).name,
+        f"{prefix}_name": name or item.name,
+    }
 
 
 def type_names(context: VirtualContext, number: int, prefix: str = "udt") -> dict[str, object]:
     if (item := lookup.user_type(context.catalog, number)) is not None:
         is_array = bool(oids.id_of(number, oids.ARRAY))
         return named(context, prefix, item, "_" * is_array + item.name) | {
-            "data_type": "ARRAY" if is_array else "USER-DEFINED"}
-    row = TYPES.get(number) or TYPES[type_oid(Type(Kind.ROW))]           # the rows of a table that is gone
-    return {f"{prefix}_catalog": context.database, f"{prefix}_schema": "pg_catalog", f"{prefix}_name": row.name,
-            "data_type": "ARRAY" if row.element else row.shown}
+            "data_type": "ARRAY" if is_array else "USER-DEFINED"
+        }
+    row = TYPES.get(number) or TYPES[type_oid(Type(Kind.ROW))]  # the rows of a table that is gone
+    return {
+        f"{prefix}_catalog": context.database,
+        f"{prefix}_schema": "pg_catalog",
+        f"{prefix}_name": row.name,
+        "data_type": "ARRAY" if row.element else row.shown,
+    }
 
 
 def _sizes(type_: Type) -> dict[str, object]:
@@ -55,8 +65,10 @@ def _sizes(type_: Type) -> dict[str, object]:
     if type_.form:
         return {"character_maximum_length": type_.length}
     if type_.kind is Kind.TEXT and type_.enumeration is None:
-        return {"character_maximum_length": type_.length,
-                "character_octet_length": type_.length * _BYTES_PER_CHARACTER if type_.length else _MAX_TEXT_BYTES}
+        return {
+            "character_maximum_length": type_.length,
+            "character_octet_length": type_.length * _BYTES_PER_CHARACTER if type_.length else _MAX_TEXT_BYTES,
+        }
     if type_.kind is Kind.INT:
         return {"numeric_precision": type_.bits, "numeric_precision_radix": 2, "numeric_scale": 0}
     if type_.kind is Kind.FLOAT:
@@ -75,87 +87,132 @@ def _catalog_name(context: VirtualContext) -> Iterator[Row]:
     yield {"catalog_name": context.database}
 
 
-@table("information_schema.schemata", """catalog_name name, schema_name name, schema_owner name,
+@table(
+    "information_schema.schemata",
+    """catalog_name name, schema_name name, schema_owner name,
     default_character_set_catalog name, default_character_set_schema name, default_character_set_name name, sql_path
-    text""")
+    text""",
+)
 def _schemata(context: VirtualContext) -> Iterator[Row]:
     for name in oids.SYSTEM_SCHEMAS:
         yield {"catalog_name": context.database, "schema_name": name, "schema_owner": context.user}
     for schema in context.directory.schemas:
-        yield {"catalog_name": context.database, "schema_name": schema.name,
-               "schema_owner": owner_name(context, schema)}
+        yield {
+            "catalog_name": context.database,
+            "schema_name": schema.name,
+            "schema_owner": owner_name(context, schema),
+        }
 
 
 def _relations(context: VirtualContext) -> Iterator[tuple[str, Table | View]]:
     """Tables and views on which the role has a right, with the names of their schemas. The standard has no
     materialized views."""
     rights = current_rights(context.catalog)
-    return ((schema.name, item) for schema, item in context.directory.members
-            if (isinstance(item, View) or (isinstance(item, Table) and item.materialized is None))
-            and isinstance(stored := context.catalog.get(item.id), Table | View)         # a partition is a view
-            and any(rights.may_any(name, stored) for name in PRIVILEGES["table"]))
+    return (
+        (schema.name, item)
+        for schema, item in context.directory.members
+        if (isinstance(item, View) or (isinstance(item, Table) and item.materialized is None))
+        and isinstance(stored := context.catalog.get(item.id), Table | View)  # a partition is a view
+        and any(rights.may_any(name, stored) for name in PRIVILEGES["table"])
+    )
 
 
-@table("information_schema.tables", f"""{_TABLE}, table_type text, self_referencing_column_name name,
+@table(
+    "information_schema.tables",
+    f"""{_TABLE}, table_type text, self_referencing_column_name name,
     reference_generation text, user_defined_type_catalog name, user_defined_type_schema name, user_defined_type_name
-    name, is_insertable_into text, is_typed text=NO, commit_action text""")
+    name, is_insertable_into text, is_typed text=NO, commit_action text""",
+)
 def _tables(context: VirtualContext) -> Iterator[Row]:
     for schema, item in _relations(context):
         kind = "VIEW" if isinstance(item, View) else "LOCAL TEMPORARY" if schema == TEMPORARY_SCHEMA else "BASE TABLE"
         yield named(context, "table", item) | {
-            "table_type": kind, "is_insertable_into": yes(isinstance(item, Table) or is_updatable(item.query))}
+            "table_type": kind,
+            "is_insertable_into": yes(isinstance(item, Table) or is_updatable(item.query)),
+        }
 
 
-@table("information_schema.columns", f"""{_TABLE}, column_name name, ordinal_position int, column_default text,
+@table(
+    "information_schema.columns",
+    f"""{_TABLE}, column_name name, ordinal_position int, column_default text,
     is_nullable text, {_TYPE}, {_DOMAIN}, udt_catalog name, udt_schema name, udt_name name, scope_catalog name,
     scope_schema name, scope_name name, maximum_cardinality int, dtd_identifier text, is_self_referencing text=NO,
     is_identity text=NO, identity_generation text, identity_start text, identity_increment text, identity_maximum text,
     identity_minimum text, identity_cycle text=NO, is_generated text=NEVER, generation_expression text, is_updatable
-    text""")
+    text""",
+)
 def _columns(context: VirtualContext) -> Iterator[Row]:
     rights = current_rights(context.catalog)
     for _, item in _relations(context):
         stored = context.catalog.relation(item.id)
         relation = named(context, "table", item) | {
-            "is_updatable": yes(isinstance(item, Table) or is_updatable(item.query))}
-        columns = context.columns(item) if isinstance(item, Table) else list(map(
-            Column, range(1, len(item.column_names) + 1), item.column_names, item.column_types))
+            "is_updatable": yes(isinstance(item, Table) or is_updatable(item.query))
+        }
+        columns = (
+            context.columns(item)
+            if isinstance(item, Table)
+            else list(map(Column, range(1, len(item.column_names) + 1), item.column_names, item.column_types))
+        )
         for column in columns:
             if not any(rights.may(name, stored, column.id) for name in PRIVILEGES["column"]):
                 continue
-            row = relation | _typed(context, column.type) | {
-                "column_name": column.name, "ordinal_position": column.id, "dtd_identifier": str(column.id),
-                "is_nullable": yes(column.is_nullable)}
+            row = (
+                relation
+                | _typed(context, column.type)
+                | {
+                    "column_name": column.name,
+                    "ordinal_position": column.id,
+                    "dtd_identifier": str(column.id),
+                    "is_nullable": yes(column.is_nullable),
+                }
+            )
             yield row | _properties(context, item, column) if isinstance(item, Table) else row
 
 
 def _properties(context: VirtualContext, of: Table, column: Column) -> dict[str, object]:
     text = partial(definitions.default_text, context.catalog, of, column)
-    row: dict[str, object] = {"column_default": text} if column.generated is None else {
-        "is_generated": "ALWAYS", "generation_expression": text}
+    row: dict[str, object] = (
+        {"column_default": text}
+        if column.generated is None
+        else {"is_generated": "ALWAYS", "generation_expression": text}
+    )
     if column.collation:
-        row |= {"collation_catalog": context.database, "collation_schema": "pg_catalog",
-                "collation_name": column.collation}
+        row |= {
+            "collation_catalog": context.database,
+            "collation_schema": "pg_catalog",
+            "collation_name": column.collation,
+        }
     if column.domain is not None:
         row |= named(context, "domain", context.catalog.domain(column.domain))
     if column.identity and column.sequence is not None:
         sequence = context.catalog.sequence(column.sequence)
-        row |= {"is_identity": "YES", "identity_generation": column.identity.upper(),
-                "identity_start": str(sequence.start), "identity_increment": str(sequence.increment),
-                "identity_maximum": str(sequence.maximum), "identity_minimum": str(sequence.minimum),
-                "identity_cycle": yes(sequence.is_cyclic)}
+        row |= {
+            "is_identity": "YES",
+            "identity_generation": column.identity.upper(),
+            "identity_start": str(sequence.start),
+            "identity_increment": str(sequence.increment),
+            "identity_maximum": str(sequence.maximum),
+            "identity_minimum": str(sequence.minimum),
+            "identity_cycle": yes(sequence.is_cyclic),
+        }
     return row
 
 
-@table("information_schema.views", f"""{_TABLE}, view_definition text, check_option text, is_updatable text,
+@table(
+    "information_schema.views",
+    f"""{_TABLE}, view_definition text, check_option text, is_updatable text,
     is_insertable_into text, is_trigger_updatable text=NO, is_trigger_deletable text=NO, is_trigger_insertable_into
-    text=NO""")
+    text=NO""",
+)
 def _views(context: VirtualContext) -> Iterator[Row]:
     for _, item in context.directory.all(View):
         can_change = yes(is_updatable(item.query))
         yield named(context, "table", item) | {
-            "view_definition": partial(definitions.view_definition, item), "is_updatable": can_change,
-            "check_option": item.check_option.upper() or "NONE", "is_insertable_into": can_change}
+            "view_definition": partial(definitions.view_definition, item),
+            "is_updatable": can_change,
+            "check_option": item.check_option.upper() or "NONE",
+            "is_insertable_into": can_change,
+        }
 
 
 def _used_by_views(context: VirtualContext) -> Iterator[tuple[View, Table | View, dict[str, object]]]:
@@ -172,76 +229,122 @@ def _view_tables(context: VirtualContext) -> Iterator[Row]:
 
 @table("information_schema.view_column_usage", f"{_VIEW}, {_TABLE}, column_name name")
 def _view_columns(context: VirtualContext) -> Iterator[Row]:
-    return (names | {"column_name": column.name} for view, used, names in _used_by_views(context)
-            if isinstance(used, Table) for column in used.columns if uses_column(view, used.id, column.id))
+    return (
+        names | {"column_name": column.name}
+        for view, used, names in _used_by_views(context)
+        if isinstance(used, Table)
+        for column in used.columns
+        if uses_column(view, used.id, column.id)
+    )
 
 
-@table("information_schema.sequences", """sequence_catalog name, sequence_schema name, sequence_name name, data_type
+@table(
+    "information_schema.sequences",
+    """sequence_catalog name, sequence_schema name, sequence_name name, data_type
     text, numeric_precision int, numeric_precision_radix int=2, numeric_scale int=0, start_value text, minimum_value
-    text, maximum_value text, increment text, cycle_option text""")
+    text, maximum_value text, increment text, cycle_option text""",
+)
 def _sequences(context: VirtualContext) -> Iterator[Row]:
     """Without those of identity columns, which the standard counts as parts of their columns."""
     internal = {column.sequence for _, of in context.directory.all(Table) for column in of.columns if column.identity}
     for _, item in context.directory.all(Sequence):
         if item.id not in internal:
             yield named(context, "sequence", item) | {
-                "data_type": str(Type(Kind.INT, item.bits)), "numeric_precision": item.bits,
-                "start_value": str(item.start), "minimum_value": str(item.minimum), "maximum_value": str(item.maximum),
-                "increment": str(item.increment), "cycle_option": yes(item.is_cyclic)}
+                "data_type": str(Type(Kind.INT, item.bits)),
+                "numeric_precision": item.bits,
+                "start_value": str(item.start),
+                "minimum_value": str(item.minimum),
+                "maximum_value": str(item.maximum),
+                "increment": str(item.increment),
+                "cycle_option": yes(item.is_cyclic),
+            }
 
 
 # -------------------------------------------------------------------- types
 
-@table("information_schema.domains", f"""{_DOMAIN}, {_TYPE}, domain_default text, udt_catalog name, udt_schema name,
-    udt_name name""")
+
+@table(
+    "information_schema.domains",
+    f"""{_DOMAIN}, {_TYPE}, domain_default text, udt_catalog name, udt_schema name,
+    udt_name name""",
+)
 def _domains(context: VirtualContext) -> Iterator[Row]:
     for _, item in context.directory.all(Domain):
-        yield named(context, "domain", item) | _typed(context, item.type) | {
-            "domain_default": item.default and partial(expression_text, context.catalog, item, item.default)}
+        yield (
+            named(context, "domain", item)
+            | _typed(context, item.type)
+            | {"domain_default": item.default and partial(expression_text, context.catalog, item, item.default)}
+        )
 
 
 @table("information_schema.column_domain_usage", f"{_DOMAIN}, {_TABLE}, column_name name")
 def _domain_columns(context: VirtualContext) -> Iterator[Row]:
-    return (named(context, "domain", context.catalog.domain(column.domain)) | named(context, "table", of)
-            | {"column_name": column.name}
-            for _, of in context.directory.all(Table) for column in of.columns if column.domain is not None)
+    return (
+        named(context, "domain", context.catalog.domain(column.domain))
+        | named(context, "table", of)
+        | {"column_name": column.name}
+        for _, of in context.directory.all(Table)
+        for column in of.columns
+        if column.domain is not None
+    )
 
 
-@table("information_schema.user_defined_types", """user_defined_type_catalog name, user_defined_type_schema name,
-    user_defined_type_name name, user_defined_type_category text=STRUCTURED, is_instantiable text=YES""")
+@table(
+    "information_schema.user_defined_types",
+    """user_defined_type_catalog name, user_defined_type_schema name,
+    user_defined_type_name name, user_defined_type_category text=STRUCTURED, is_instantiable text=YES""",
+)
 def _composites(context: VirtualContext) -> Iterator[Row]:
     return (named(context, "user_defined_type", item) for _, item in context.directory.all(Composite))
 
 
-@table("information_schema.attributes", f"""udt_catalog name, udt_schema name, udt_name name, attribute_name name,
+@table(
+    "information_schema.attributes",
+    f"""udt_catalog name, udt_schema name, udt_name name, attribute_name name,
     ordinal_position int, attribute_default text, is_nullable text=YES, {_TYPE}, attribute_udt_catalog name,
-    attribute_udt_schema name, attribute_udt_name name""")
+    attribute_udt_schema name, attribute_udt_name name""",
+)
 def _attributes(context: VirtualContext) -> Iterator[Row]:
     for _, item in context.directory.all(Composite):
         for position, (name, type_) in enumerate(zip(item.names, item.types, strict=True), 1):
-            yield named(context, "udt", item) | _typed(context, type_, "attribute_udt") | {
-                "attribute_name": name, "ordinal_position": position}
+            yield (
+                named(context, "udt", item)
+                | _typed(context, type_, "attribute_udt")
+                | {"attribute_name": name, "ordinal_position": position}
+            )
 
 
-@table("information_schema.element_types", f"""object_catalog name, object_schema name, object_name name, object_type
-    text=TABLE, collection_type_identifier text, {_TYPE}, udt_catalog name, udt_schema name, udt_name name""")
+@table(
+    "information_schema.element_types",
+    f"""object_catalog name, object_schema name, object_name name, object_type
+    text=TABLE, collection_type_identifier text, {_TYPE}, udt_catalog name, udt_schema name, udt_name name""",
+)
 def _element_types(context: VirtualContext) -> Iterator[Row]:
     """Of the columns that are arrays."""
     for _, of in context.directory.all(Table):
         for column in of.columns:
             if column.type.element is not None:
-                yield named(context, "object", of) | type_names(context, type_oid(column.type.element)) | {
-                    "collection_type_identifier": str(column.id)}
+                yield (
+                    named(context, "object", of)
+                    | type_names(context, type_oid(column.type.element))
+                    | {"collection_type_identifier": str(column.id)}
+                )
 
 
-@table("information_schema.character_sets", """character_set_catalog name, character_set_schema name,
+@table(
+    "information_schema.character_sets",
+    """character_set_catalog name, character_set_schema name,
     character_set_name name=UTF8, character_repertoire name=UCS, form_of_use name=UTF8, default_collate_catalog name,
-    default_collate_schema name=pg_catalog, default_collate_name name=C""")
+    default_collate_schema name=pg_catalog, default_collate_name name=C""",
+)
 def _character_sets(context: VirtualContext) -> Iterator[Row]:
     yield {"default_collate_catalog": context.database}
 
 
-@table("information_schema.collations", """collation_catalog name, collation_schema name=pg_catalog, collation_name
-    name, pad_attribute text=NO PAD""")
+@table(
+    "information_schema.collations",
+    """collation_catalog name, collation_schema name=pg_catalog, collation_name
+    name, pad_attribute text=NO PAD""",
+)
 def _collations(context: VirtualContext) -> Iterator[Row]:
     return ({"collation_catalog": context.database, "collation_name": name} for name in oids.COLLATIONS)

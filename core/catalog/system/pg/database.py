@@ -1,4 +1,5 @@
 """pg_catalog: databases, schemas, extensions, and what all databases have alike. Columns as in PostgreSQL 15."""
+
 from __future__ import annotations
 
 import re
@@ -22,10 +23,13 @@ def _namespaces(context: VirtualContext) -> Iterator[Row]:
         yield {"oid": oid(schema.id), "nspname": schema.name} | owned(context.catalog, schema, "nsp")
 
 
-@table("pg_catalog.pg_database", """oid oid, datname name, datdba oid=10, encoding int=6, datlocprovider char=c,
+@table(
+    "pg_catalog.pg_database",
+    """oid oid, datname name, datdba oid=10, encoding int=6, datlocprovider char=c,
     datistemplate bool=f, datallowconn bool=t, datconnlimit int=-1, datfrozenxid bigint=0, datminmxid bigint=1,
     dattablespace oid=1663, datcollate text=C, datctype text=C, daticulocale text, datcollversion text, datacl
-    text[]""")
+    text[]""",
+)
 def _databases(context: VirtualContext) -> Iterator[Row]:
     for database in context.catalog.databases():
         yield {"oid": oid(database.id), "datname": database.name, "datacl": acl_of(context.catalog, database)}
@@ -39,9 +43,12 @@ def _access_methods(_context: VirtualContext) -> Iterator[Row]:
         yield {"oid": number, "amname": name, "amhandler": {"btree": "bt", "spgist": "spg"}.get(name, name) + "handler"}
 
 
-@table("pg_catalog.pg_collation", """oid oid, collname name, collnamespace oid=11, collowner oid=10,
+@table(
+    "pg_catalog.pg_collation",
+    """oid oid, collname name, collnamespace oid=11, collowner oid=10,
     collprovider char=c, collisdeterministic bool=t, collencoding int=-1, collcollate text=C, collctype text=C,
-    colliculocale text, collicurules text, collversion text""")
+    colliculocale text, collicurules text, collversion text""",
+)
 def _collations(_context: VirtualContext) -> Iterator[Row]:
     for name, number in oids.COLLATIONS.items():
         yield {"oid": number, "collname": name, "collprovider": "d" if name == "default" else "c"}
@@ -52,15 +59,24 @@ def _tablespaces(_context: VirtualContext) -> Iterator[Row]:
     yield {"oid": oids.DEFAULT_TABLESPACE, "spcname": "pg_default"}
 
 
-@table("pg_catalog.pg_language", """oid oid, lanname name, lanowner oid=10, lanispl bool, lanpltrusted bool,
-    lanplcallfoid oid, laninline oid=0, lanvalidator oid=0, lanacl text[]""")
+@table(
+    "pg_catalog.pg_language",
+    """oid oid, lanname name, lanowner oid=10, lanispl bool, lanpltrusted bool,
+    lanplcallfoid oid, laninline oid=0, lanvalidator oid=0, lanacl text[]""",
+)
 def _languages(_context: VirtualContext) -> Iterator[Row]:
     for name, number in oids.LANGUAGES.items():
-        yield {"oid": number, "lanname": name, "lanispl": name == "plpgsql", "lanpltrusted": name != "internal",
-               "lanplcallfoid": oids.hashed_oid("plpgsql_call_handler") * (name == "plpgsql")}
+        yield {
+            "oid": number,
+            "lanname": name,
+            "lanispl": name == "plpgsql",
+            "lanpltrusted": name != "internal",
+            "lanplcallfoid": oids.hashed_oid("plpgsql_call_handler") * (name == "plpgsql"),
+        }
 
 
 # -------------------------------------------------------------------- extensions
+
 
 def installed(directory: Directory) -> dict[str, int]:
     """The oids of the extensions that were created, or whose functions a definition calls: a dump must create these."""
@@ -73,24 +89,36 @@ def installed(directory: Directory) -> dict[str, int]:
             texts.append(item.text)
         elif isinstance(item, Domain) and item.default is not None:
             texts.append(item.default.text)
-    called = set(re.findall(r"(\w+)\s*\(", "\n".join(texts).lower())) - {item.name
-                                                                         for _, item in directory.all(Function)}
+    called = set(re.findall(r"(\w+)\s*\(", "\n".join(texts).lower())) - {
+        item.name for _, item in directory.all(Function)
+    }
     names = {*(directory.database.extensions if directory.database else ()), *map(EXTENSION_OF.get, called)}
     return {"plpgsql": oids.PLPGSQL_EXTENSION} | {name: oids.hashed_oid(name) for name in EXTENSIONS if name in names}
 
 
-@table("pg_catalog.pg_extension", """oid oid, extname name, extowner oid=10, extnamespace oid, extrelocatable bool=f,
-    extversion text, extconfig oid[], extcondition text[]""")
+@table(
+    "pg_catalog.pg_extension",
+    """oid oid, extname name, extowner oid=10, extnamespace oid, extrelocatable bool=f,
+    extversion text, extconfig oid[], extcondition text[]""",
+)
 def _extensions(context: VirtualContext) -> Iterator[Row]:
     public = next((oid(schema.id) for schema in context.directory.schemas if schema.name == "public"), oids.PG_CATALOG)
     for name, number in installed(context.directory).items():
-        yield {"oid": number, "extname": name, "extnamespace": oids.PG_CATALOG if name == "plpgsql" else public,
-               "extversion": EXTENSIONS[name].version}
+        yield {
+            "oid": number,
+            "extname": name,
+            "extnamespace": oids.PG_CATALOG if name == "plpgsql" else public,
+            "extversion": EXTENSIONS[name].version,
+        }
 
 
 @table("pg_catalog.pg_available_extensions", "name name, default_version text, installed_version text, comment text")
 def _available_extensions(context: VirtualContext) -> Iterator[Row]:
     there = installed(context.directory)
     for name, extension in EXTENSIONS.items():
-        yield {"name": name, "default_version": extension.version, "comment": extension.summary,
-               "installed_version": extension.version if name in there else None}
+        yield {
+            "name": name,
+            "default_version": extension.version,
+            "comment": extension.summary,
+            "installed_version": extension.version if name in there else None,
+        }

@@ -1,4 +1,5 @@
 """pg_catalog: what depends on what, by which pg_dump orders its statements, and comments."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -18,8 +19,8 @@ from phantomdb.core.catalog.system.types import UserType
 from phantomdb.core.plans import plan
 from phantomdb.core.values import Composite, Enumeration
 
-Address = tuple[int, int, int]           # system table, oid, column
-Dependency = tuple[Address, Address, str]                    # what depends, on what, and pg_depend.deptype
+Address = tuple[int, int, int]  # system table, oid, column
+Dependency = tuple[Address, Address, str]  # what depends, on what, and pg_depend.deptype
 
 
 def address(system_table: str, number: int, column: int = 0) -> Address:
@@ -40,8 +41,11 @@ def used_by(directory: Directory, value: object) -> set[Address]:
             used.add(address("type", oid(part.id, TYPE)))
         elif isinstance(part, plan.Scan):
             used.add(_relation(part.table))
-        elif isinstance(part, plan.Call) and part.name in ("nextval", "currval", "regclass") and isinstance(
-                name := part.arguments[0], plan.Literal):
+        elif (
+            isinstance(part, plan.Call)
+            and part.name in ("nextval", "currval", "regclass")
+            and isinstance(name := part.arguments[0], plan.Literal)
+        ):
             path = ("public", *(schema.name for schema in directory.schemas))
             named = directory.database and relation_named(catalog, directory.database.id, path, str(name.value))
             used |= {_relation(named.id)} if named else set()
@@ -56,8 +60,13 @@ def _of_objects(directory: Directory) -> Iterator[Dependency]:
     catalog = directory.catalog
     for schema, item in directory.members:
         is_relation = isinstance(item, Table | View | Sequence)
-        own = _relation(item.id) if is_relation else address("proc", oid(item.id)) if isinstance(
-            item, Function) else address("type", oid(item.id, TYPE))
+        own = (
+            _relation(item.id)
+            if is_relation
+            else address("proc", oid(item.id))
+            if isinstance(item, Function)
+            else address("type", oid(item.id, TYPE))
+        )
         yield own, address("namespace", oid(schema.id)), "n"
         if isinstance(item, UserType):
             yield address("type", oid(item.id, ARRAY)), address("type", oid(item.id, TYPE)), "i"
@@ -70,8 +79,9 @@ def _of_objects(directory: Directory) -> Iterator[Dependency]:
             if (partition := directory.partition(item)) is not None:
                 yield own, _relation(partition.parent), "a"
         elif isinstance(item, Sequence) and item.owner is not None:
-            is_identity = any(column.sequence == item.id and column.identity
-                              for column in catalog.table(item.owner[0]).columns)
+            is_identity = any(
+                column.sequence == item.id and column.identity for column in catalog.table(item.owner[0]).columns
+            )
             yield own, _relation(*item.owner), "i" if is_identity else "a"
         elif isinstance(item, Function):
             yield from _on_types(own, [*(part.type for part in routines.parameters(item)), routines.result_oid(item)])
@@ -90,23 +100,36 @@ def _of_view(directory: Directory, view: View) -> Iterator[Dependency]:
     yield rule, _relation(view.id), "i"
     used = used_by(directory, view.query) | set(map(_relation, view.depends_on))
     for of in map(catalog.get, view.depends_on):
-        if isinstance(of,
-                      Table) and (columns := [column for column in of.columns if uses_column(view, of.id, column.id)]):
+        if isinstance(of, Table) and (
+            columns := [column for column in of.columns if uses_column(view, of.id, column.id)]
+        ):
             used = used - {_relation(of.id)} | {_relation(of.id, column.id) for column in columns}
     if grouped := _grouped_by_key(catalog, view):
-        used |= {address("constraint", item.oid) for item in directory.constraints.values()
-                 if item.kind == "p" and item.owner.id in grouped}
+        used |= {
+            address("constraint", item.oid)
+            for item in directory.constraints.values()
+            if item.kind == "p" and item.owner.id in grouped
+        }
     yield from ((rule, other, "n") for other in used)
 
 
 def _grouped_by_key(catalog: Catalog, view: View) -> set[int]:
     """The tables whose primary key, and more of whose columns, the view groups by: it may rely on that key."""
     nodes = list(parts(view.query))
-    keys = {key.expression.id for node in nodes if isinstance(node, plan.Aggregate) for key in node.keys
-            if isinstance(key.expression, plan.Column)}
-    return {node.table for node in nodes if isinstance(node, plan.Scan)
-            and {item.source
-                 for item in node.columns if item.column.id in keys} > set(catalog.table(node.table).primary_key)}
+    keys = {
+        key.expression.id
+        for node in nodes
+        if isinstance(node, plan.Aggregate)
+        for key in node.keys
+        if isinstance(key.expression, plan.Column)
+    }
+    return {
+        node.table
+        for node in nodes
+        if isinstance(node, plan.Scan)
+        and {item.source for item in node.columns if item.column.id in keys}
+        > set(catalog.table(node.table).primary_key)
+    }
 
 
 def _of_parts(directory: Directory) -> Iterator[Dependency]:
@@ -119,8 +142,9 @@ def _of_parts(directory: Directory) -> Iterator[Dependency]:
     for entry in directory.indexes.values():
         own = address("class", entry.oid)
         if not entry.index.is_constraint:
-            yield from ((own, _relation(entry.table.id, number), "a")
-                        for number in index_columns_of(entry.index) or (0,))
+            yield from (
+                (own, _relation(entry.table.id, number), "a") for number in index_columns_of(entry.index) or (0,)
+            )
         yield from ((own, used, "n") for used in used_by(directory, entry.index))
         if entry.parent:
             yield own, address("class", entry.parent), "P"
@@ -149,37 +173,61 @@ def _of_parts(directory: Directory) -> Iterator[Dependency]:
 def _dependencies_in(directory: Directory) -> list[Row]:
     language = address("language", oids.LANGUAGES["plpgsql"]), address("extension", oids.PLPGSQL_EXTENSION), "e"
     names = ("classid", "objid", "objsubid", "refclassid", "refobjid", "refobjsubid", "deptype")
-    return [dict(zip(names, (*own, *other, kind), strict=True))
-            for own, other, kind in (language, *_of_objects(directory), *_of_parts(directory))]
+    return [
+        dict(zip(names, (*own, *other, kind), strict=True))
+        for own, other, kind in (language, *_of_objects(directory), *_of_parts(directory))
+    ]
 
 
-@table("pg_catalog.pg_depend", """classid oid, objid oid, objsubid int, refclassid oid, refobjid oid, refobjsubid int,
-    deptype char""")
+@table(
+    "pg_catalog.pg_depend",
+    """classid oid, objid oid, objsubid int, refclassid oid, refobjid oid, refobjsubid int,
+    deptype char""",
+)
 def _dependencies(context: VirtualContext) -> list[Row]:
     return _dependencies_in(context.directory)
 
 
 # -------------------------------------------------------------------- comments
 
+
 @lru_cache(maxsize=1)
 def comments(directory: Directory) -> dict[Address, str]:
-    found = {address("namespace", oid(schema.id)): schema.comment
-             or "standard public schema" * (schema.name == "public")
-             for schema in directory.schemas}
+    found = {
+        address("namespace", oid(schema.id)): schema.comment or "standard public schema" * (schema.name == "public")
+        for schema in directory.schemas
+    }
     for _, item in directory.members:
         assert not isinstance(item, RoleDefinition)
-        own = _relation(item.id) if isinstance(item, Table | View | Sequence) else address("proc", oid(
-            item.id)) if isinstance(item, Function) else address("type", oid(item.id, TYPE))
+        own = (
+            _relation(item.id)
+            if isinstance(item, Table | View | Sequence)
+            else address("proc", oid(item.id))
+            if isinstance(item, Function)
+            else address("type", oid(item.id, TYPE))
+        )
         found[own] = item.comment
-        columns = [(column.id, column.comment) for column in item.columns] if isinstance(item, Table) else (
-            item.column_comments if isinstance(item, View) else ())
+        columns = (
+            [(column.id, column.comment) for column in item.columns]
+            if isinstance(item, Table)
+            else (item.column_comments if isinstance(item, View) else ())
+        )
         found |= {_relation(item.id, number): text for number, text in columns if text}
-    found |= {address("class", entry.oid): entry.index.comment for entry in directory.indexes.values()
-              if not entry.index.is_constraint and not entry.parent}
-    found |= {address("constraint", item.oid): item.definition.comment for item in directory.constraints.values()
-              if not item.parent}
-    found |= {address("trigger", entry.oid): entry.trigger.comment for entry in directory.triggers.values()
-              if not entry.parent}
+    found |= {
+        address("class", entry.oid): entry.index.comment
+        for entry in directory.indexes.values()
+        if not entry.index.is_constraint and not entry.parent
+    }
+    found |= {
+        address("constraint", item.oid): item.definition.comment
+        for item in directory.constraints.values()
+        if not item.parent
+    }
+    found |= {
+        address("trigger", entry.oid): entry.trigger.comment
+        for entry in directory.triggers.values()
+        if not entry.parent
+    }
     found |= {address("extension", number): EXTENSIONS[name].summary for name, number in installed(directory).items()}
     found[address("language", oids.LANGUAGES["plpgsql"])] = EXTENSIONS["plpgsql"].summary
     return {key: text for key, text in found.items() if text}
@@ -193,5 +241,6 @@ def _descriptions(context: VirtualContext) -> Iterator[Row]:
 
 @table("pg_catalog.pg_shdescription", "objoid oid, classoid oid=1262, description text")
 def _shared_descriptions(context: VirtualContext) -> Iterator[Row]:
-    return ({"objoid": oid(item.id), "description": item.comment}
-            for item in context.catalog.databases() if item.comment)
+    return (
+        {"objoid": oid(item.id), "description": item.comment} for item in context.catalog.databases() if item.comment
+    )

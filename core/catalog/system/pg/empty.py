@@ -1,4 +1,5 @@
 """pg_catalog: tables that are always empty, since nobody can create such objects here. Clients join them."""
+
 from __future__ import annotations
 
 from phantomdb.core.catalog.system.table import empty

@@ -1,4 +1,5 @@
 """pg_catalog: relations, and their columns, indexes, constraints and partitions. Columns as in PostgreSQL 15."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -33,31 +34,49 @@ from phantomdb.core.catalog.system.types import ANY_OID, TYPES, TypeRow, type_mo
 from phantomdb.core.plans import plan
 from phantomdb.core.values import ANY, BIGINT, BOOL, TEXT, Composite, Type
 
-_ACTIONS = {Action.NO_ACTION: "a", Action.RESTRICT: "r", Action.CASCADE: "c", Action.SET_NULL: "n",
-            Action.SET_DEFAULT: "d"}
-_DESCENDING, _NULLS_FIRST = 1, 2         # bits of indoption
+_ACTIONS = {
+    Action.NO_ACTION: "a",
+    Action.RESTRICT: "r",
+    Action.CASCADE: "c",
+    Action.SET_NULL: "n",
+    Action.SET_DEFAULT: "d",
+}
+_DESCENDING, _NULLS_FIRST = 1, 2  # bits of indoption
 _OF_SEQUENCES = (("last_value", BIGINT), ("log_cnt", BIGINT), ("is_called", BOOL))
 INTEGER_OIDS = {16: 21, 32: 23, 64: 20}  # by bits
 
 
-@table("pg_catalog.pg_class", """oid oid, relname name, relnamespace oid, reltype oid=0, reloftype oid=0, relowner
+@table(
+    "pg_catalog.pg_class",
+    """oid oid, relname name, relnamespace oid, reltype oid=0, reloftype oid=0, relowner
     oid=10, relam oid=0, relfilenode oid=0, reltablespace oid=0, relpages int=0, reltuples real=-1, relallvisible
     int=0, reltoastrelid oid=0, relhasindex bool=f, relisshared bool=f, relpersistence char=p, relkind char, relnatts
     smallint=0, relchecks smallint=0, relhasrules bool=f, relhastriggers bool=f, relhassubclass bool=f, relrowsecurity
     bool=f, relforcerowsecurity bool=f, relispopulated bool=t, relreplident char=n, relispartition bool=f, relrewrite
-    oid=0, relfrozenxid bigint=0, relminmxid bigint=0, relacl text[], reloptions text[], relpartbound text""")
+    oid=0, relfrozenxid bigint=0, relminmxid bigint=0, relacl text[], reloptions text[], relpartbound text""",
+)
 def _classes(context: VirtualContext) -> Iterator[Row]:
     for schema, item in context.directory.members:
         if not isinstance(item, Table | View | Sequence | Composite):
             continue
-        shared = {"relnamespace": oid(schema.id), "relpersistence": "t" if schema.name == TEMPORARY_SCHEMA else "p",
-                  **owned(context.catalog, item, "rel")}
+        shared = {
+            "relnamespace": oid(schema.id),
+            "relpersistence": "t" if schema.name == TEMPORARY_SCHEMA else "p",
+            **owned(context.catalog, item, "rel"),
+        }
         row = {"oid": oid(item.id), "relname": item.name, "reltype": oid(item.id, TYPE), **shared}
         if isinstance(item, View):
-            options = ["security_barrier=true"] * item.is_barrier + ["security_invoker=true"] * item.is_invoker + [
-                f"check_option={item.check_option}"] * bool(item.check_option)
-            yield row | {"relkind": "v", "relnatts": len(item.column_names), "relhasrules": True,
-                         "reloptions": options or None}
+            options = (
+                ["security_barrier=true"] * item.is_barrier
+                + ["security_invoker=true"] * item.is_invoker
+                + [f"check_option={item.check_option}"] * bool(item.check_option)
+            )
+            yield row | {
+                "relkind": "v",
+                "relnatts": len(item.column_names),
+                "relhasrules": True,
+                "reloptions": options or None,
+            }
         elif isinstance(item, Sequence):
             yield row | {"relkind": "S", "relnatts": len(_OF_SEQUENCES), "reltype": 0, "relfilenode": oid(item.id)}
         elif isinstance(item, Composite):
@@ -71,31 +90,48 @@ def _classes(context: VirtualContext) -> Iterator[Row]:
 def has_triggers(context: VirtualContext, item: Table) -> bool:
     """Foreign keys count, since they are triggers in PostgreSQL."""
     partition = context.directory.partition(item)
-    return bool(item.triggers or item.foreign_keys
-                or context.catalog.referencing(partition.root if partition else item.id))
+    return bool(
+        item.triggers or item.foreign_keys or context.catalog.referencing(partition.root if partition else item.id)
+    )
 
 
 def _table(context: VirtualContext, item: Table) -> dict[str, object]:
     partition, is_divided = context.directory.partition(item), item.partitioning is not None
-    return {"relkind": "p" if is_divided else "r" if item.materialized is None else "m",
-            "relnatts": lambda: len(_columns(context, item)), "relam": 0 if is_divided else oids.HEAP,
-            "relfilenode": 0 if is_divided else oid(item.id), "relchecks": len(item.own_checks), "relreplident": "d",
-            "relhasindex": bool(item.indexes) or not item.has_hidden_key, "relispopulated": item.is_populated,
-            "relhastriggers": partial(has_triggers, context, item), "relhasrules": item.materialized is not None,
-            "relhassubclass": is_divided and bool(tree.children(context.catalog, item.id)),
-            "relispartition": partition is not None, "relrowsecurity": item.has_row_security,
-            "relforcerowsecurity": item.forces_row_security,
-            "relpartbound": partition and partial(definitions.partition_bound, partition.bound)}
+    return {
+        "relkind": "p" if is_divided else "r" if item.materialized is None else "m",
+        "relnatts": lambda: len(_columns(context, item)),
+        "relam": 0 if is_divided else oids.HEAP,
+        "relfilenode": 0 if is_divided else oid(item.id),
+        "relchecks": len(item.own_checks),
+        "relreplident": "d",
+        "relhasindex": bool(item.indexes) or not item.has_hidden_key,
+        "relispopulated": item.is_populated,
+        "relhastriggers": partial(has_triggers, context, item),
+        "relhasrules": item.materialized is not None,
+        "relhassubclass": is_divided and bool(tree.children(context.catalog, item.id)),
+        "relispartition": partition is not None,
+        "relrowsecurity": item.has_row_security,
+        "relforcerowsecurity": item.forces_row_security,
+        "relpartbound": partition and partial(definitions.partition_bound, partition.bound),
+    }
 
 
 def _index(entry: IndexEntry) -> dict[str, object]:
     index = entry.index
-    return {"oid": entry.oid, "relname": index.name, "relkind": "i" if entry.table.partitioning is None else "I",
-            "relfilenode": entry.oid, "relam": oids.METHODS[index.method], "relispartition": bool(entry.parent),
-            "relnatts": len(index.columns) + len(index.included), "relacl": None}
+    return {
+        "oid": entry.oid,
+        "relname": index.name,
+        "relkind": "i" if entry.table.partitioning is None else "I",
+        "relfilenode": entry.oid,
+        "relam": oids.METHODS[index.method],
+        "relispartition": bool(entry.parent),
+        "relnatts": len(index.columns) + len(index.included),
+        "relacl": None,
+    }
 
 
 # -------------------------------------------------------------------- columns
+
 
 def _columns(context: VirtualContext, item: Table) -> list[Column | None]:
     """By their numbers; None: dropped."""
@@ -105,18 +141,26 @@ def _columns(context: VirtualContext, item: Table) -> list[Column | None]:
     return [by_id.get(number) for number in range(1, item.next_column_id)]
 
 
-@table("pg_catalog.pg_attribute", """attrelid oid, attname name, atttypid oid=0, attstattarget int=-1, attlen
+@table(
+    "pg_catalog.pg_attribute",
+    """attrelid oid, attname name, atttypid oid=0, attstattarget int=-1, attlen
     smallint=-1, attnum smallint, attndims int=0, attcacheoff int=-1, atttypmod int=-1, attbyval bool=f, attalign
     char=i, attstorage char=p, attcompression char=, attnotnull bool=f, atthasdef bool=f, atthasmissing bool=f,
     attidentity char=, attgenerated char=, attisdropped bool=f, attislocal bool=t, attinhcount int=0, attcollation
-    oid=0, attacl text[], attoptions text[], attfdwoptions text[], attmissingval text""")
+    oid=0, attacl text[], attoptions text[], attfdwoptions text[], attmissingval text""",
+)
 def _attributes(context: VirtualContext) -> Iterator[Row]:
     for _, item in context.directory.members:
         if isinstance(item, Table):
             inherited = {"attislocal": False, "attinhcount": 1} if context.directory.partition(item) else {}
             for number, column in enumerate(_columns(context, item), 1):
-                yield {"attrelid": oid(item.id), "attnum": number, **inherited, **_column(context, number, column),
-                       "attacl": partial(acl_of, context.catalog, item, number)}
+                yield {
+                    "attrelid": oid(item.id),
+                    "attnum": number,
+                    **inherited,
+                    **_column(context, number, column),
+                    "attacl": partial(acl_of, context.catalog, item, number),
+                }
             for entry in context.directory.indexes_by_table[item.id]:
                 yield from _fields(entry.oid, _index_fields(context.catalog, item, entry.index))
         elif isinstance(item, View):
@@ -135,30 +179,46 @@ def _fields(relation: int, fields: Iterator[tuple[str, Type]]) -> Iterator[dict[
 
 @lru_cache(maxsize=256)
 def _typed(row: TypeRow, modifier: int) -> dict[str, object]:
-    if row.oid == ANY_OID:                                   # no column of PostgreSQL has it; clients get texts
+    if row.oid == ANY_OID:  # no column of PostgreSQL has it; clients get texts
         row = type_row(TEXT)
-    return {"atttypid": row.oid, "attlen": row.length, "atttypmod": modifier, "attndims": int(bool(row.element)),
-            "attbyval": row.length in (1, 2, 4, 8), "attstorage": storage_of(row), "attalign": alignment_of(row),
-            "attcollation": collation_of(row)}
+    return {
+        "atttypid": row.oid,
+        "attlen": row.length,
+        "atttypmod": modifier,
+        "attndims": int(bool(row.element)),
+        "attbyval": row.length in (1, 2, 4, 8),
+        "attstorage": storage_of(row),
+        "attalign": alignment_of(row),
+        "attcollation": collation_of(row),
+    }
 
 
 def _column(context: VirtualContext, number: int, column: Column | None) -> dict[str, object]:
     if column is None:
         return {"attname": f"........pg.dropped.{number}........", "attisdropped": True, "attstattarget": 0}
-    row = {"attname": column.name, **_typed(type_row(column.type), type_modifier(column.type)),
-           "attnotnull": not column.is_nullable, "atthasdef": has_default(context.catalog, column),
-           "attidentity": column.identity[:1].replace("b", "d"), "attgenerated": "s" if column.generated else ""}
+    row = {
+        "attname": column.name,
+        **_typed(type_row(column.type), type_modifier(column.type)),
+        "attnotnull": not column.is_nullable,
+        "atthasdef": has_default(context.catalog, column),
+        "attidentity": column.identity[:1].replace("b", "d"),
+        "attgenerated": "s" if column.generated else "",
+    }
     if column.collation and row["attcollation"]:
         row["attcollation"] = oids.COLLATIONS[column.collation]
     if column.domain is not None:
-        row |= {"atttypid": oid(column.domain, TYPE), "atttypmod": -1,
-                "attnotnull": not column.is_nullable and context.catalog.domain(column.domain).is_nullable}
+        row |= {
+            "atttypid": oid(column.domain, TYPE),
+            "atttypmod": -1,
+            "attnotnull": not column.is_nullable and context.catalog.domain(column.domain).is_nullable,
+        }
     return row
 
 
 def _part_type(of: Table, part: IndexColumn) -> Type:
-    return part.expression.bound.type if part.expression else ANY if part.path else of.column_by_id(part.column
-                                                                                                    or 0).type
+    return (
+        part.expression.bound.type if part.expression else ANY if part.path else of.column_by_id(part.column or 0).type
+    )
 
 
 def _index_fields(catalog: Catalog, of: Table, index: Index) -> Iterator[tuple[str, Type]]:
@@ -170,38 +230,64 @@ def _index_fields(catalog: Catalog, of: Table, index: Index) -> Iterator[tuple[s
 @table("pg_catalog.pg_attrdef", "oid oid, adrelid oid, adnum smallint, adbin text")
 def _defaults(context: VirtualContext) -> Iterator[Row]:
     for number, (item, column) in context.directory.defaults.items():
-        yield {"oid": number, "adrelid": oid(item.id), "adnum": column.id,
-               "adbin": partial(definitions.default_text, context.catalog, item, column)}
+        yield {
+            "oid": number,
+            "adrelid": oid(item.id),
+            "adnum": column.id,
+            "adbin": partial(definitions.default_text, context.catalog, item, column),
+        }
 
 
 # -------------------------------------------------------------------- indexes and constraints
 
+
 def _operator_class(of: Table, index: Index, part: IndexColumn) -> tuple[int, str]:
     """(oid, name): the declared class, or the default one of the type."""
     row = type_row(_part_type(of, part))
-    name = part.operator_class or ("array" if row.element else "enum" if row.oid not in TYPES else
-                                   "text" if row.name == "varchar" else row.name) + "_ops"
+    name = (
+        part.operator_class
+        or (
+            "array"
+            if row.element
+            else "enum"
+            if row.oid not in TYPES
+            else "text"
+            if row.name == "varchar"
+            else row.name
+        )
+        + "_ops"
+    )
     return oids.hashed_oid(index.method, name), name
 
 
-@table("pg_catalog.pg_opclass", """oid oid, opcmethod oid, opcname name, opcnamespace oid=11, opcowner oid=10,
-    opcfamily oid=0, opcintype oid, opcdefault bool, opckeytype oid=0""")
+@table(
+    "pg_catalog.pg_opclass",
+    """oid oid, opcmethod oid, opcname name, opcnamespace oid=11, opcowner oid=10,
+    opcfamily oid=0, opcintype oid, opcdefault bool, opckeytype oid=0""",
+)
 def _operator_classes(context: VirtualContext) -> Iterator[Row]:
     """Those that indexes name or imply. They have no effect."""
     rows = {}
     for entry in context.directory.indexes.values():
         for part in entry.index.columns:
             number, name = _operator_class(entry.table, entry.index, part)
-            rows[number] = {"oid": number, "opcmethod": oids.METHODS[entry.index.method], "opcname": name,
-                            "opcdefault": not part.operator_class,
-                            "opcintype": type_row(_part_type(entry.table, part)).oid}
+            rows[number] = {
+                "oid": number,
+                "opcmethod": oids.METHODS[entry.index.method],
+                "opcname": name,
+                "opcdefault": not part.operator_class,
+                "opcintype": type_row(_part_type(entry.table, part)).oid,
+            }
     yield from rows.values()
 
 
-@table("pg_catalog.pg_index", """indexrelid oid, indrelid oid, indnatts smallint, indnkeyatts smallint, indisunique
+@table(
+    "pg_catalog.pg_index",
+    """indexrelid oid, indrelid oid, indnatts smallint, indnkeyatts smallint, indisunique
     bool, indnullsnotdistinct bool, indisprimary bool, indisexclusion bool=f, indimmediate bool, indisclustered bool=f,
     indisvalid bool, indcheckxmin bool=f, indisready bool=t, indislive bool=t, indisreplident bool=f, indkey
-    int2vector, indcollation oidvector, indclass oidvector, indoption int2vector, indexprs text, indpred text""")
+    int2vector, indcollation oidvector, indclass oidvector, indoption int2vector, indexprs text, indpred text""",
+)
 def _indexes(context: VirtualContext) -> Iterator[Row]:
     return (_index_row(context, entry) for entry in context.directory.indexes.values())
 
@@ -209,56 +295,101 @@ def _indexes(context: VirtualContext) -> Iterator[Row]:
 def _index_row(context: VirtualContext, entry: IndexEntry) -> Row:
     of, index, parts = entry.table, entry.index, entry.index.columns
     keys, predicate = [0 if part.path else part.column or 0 for part in parts], definitions.predicate_of(index)
-    return {"indexrelid": entry.oid, "indrelid": oid(of.id), "indnatts": len(parts) + len(index.included),
-            "indnkeyatts": len(parts), "indisunique": index.is_unique, "indisprimary": index.is_primary,
-            "indnullsnotdistinct": not index.nulls_distinct, "indimmediate": not index.is_deferrable,
-            "indisvalid": index.state is IndexState.PUBLIC, "indkey": [*keys, *index.included],
-            "indoption": [_DESCENDING * part.is_descending + _NULLS_FIRST * part.nulls_first for part in parts],
-            "indcollation": lambda: [collation_of(type_row(_part_type(of, part))) for part in parts],
-            "indclass": lambda: [_operator_class(of, index, part)[0] for part in parts],
-            "indexprs": lambda: ", ".join(
-                expression_text(context.catalog, of, part.expression) if part.expression else
-                definitions.index_part(context.catalog, of, part)
-                for part, key in zip(parts, keys, strict=True) if not key) or None,
-            "indpred": predicate and partial(expression_text, context.catalog, of, predicate)}
+    return {
+        "indexrelid": entry.oid,
+        "indrelid": oid(of.id),
+        "indnatts": len(parts) + len(index.included),
+        "indnkeyatts": len(parts),
+        "indisunique": index.is_unique,
+        "indisprimary": index.is_primary,
+        "indnullsnotdistinct": not index.nulls_distinct,
+        "indimmediate": not index.is_deferrable,
+        "indisvalid": index.state is IndexState.PUBLIC,
+        "indkey": [*keys, *index.included],
+        "indoption": [_DESCENDING * part.is_descending + _NULLS_FIRST * part.nulls_first for part in parts],
+        "indcollation": lambda: [collation_of(type_row(_part_type(of, part))) for part in parts],
+        "indclass": lambda: [_operator_class(of, index, part)[0] for part in parts],
+        "indexprs": lambda: (
+            ", ".join(
+                expression_text(context.catalog, of, part.expression)
+                if part.expression
+                else definitions.index_part(context.catalog, of, part)
+                for part, key in zip(parts, keys, strict=True)
+                if not key
+            )
+            or None
+        ),
+        "indpred": predicate and partial(expression_text, context.catalog, of, predicate),
+    }
 
 
-@table("pg_catalog.pg_constraint", """oid oid, conname name, connamespace oid, contype char, condeferrable bool,
+@table(
+    "pg_catalog.pg_constraint",
+    """oid oid, conname name, connamespace oid, contype char, condeferrable bool,
     condeferred bool, convalidated bool=t, conrelid oid=0, contypid oid=0, conindid oid, conparentid oid=0, confrelid
     oid=0, confupdtype char, confdeltype char, confmatchtype char, conislocal bool, coninhcount int, connoinherit bool,
     conkey smallint[], confkey smallint[], conpfeqop oid[], conppeqop oid[], conffeqop oid[], confdelsetcols
-    smallint[], conexclop oid[], conbin text""")
+    smallint[], conexclop oid[], conbin text""",
+)
 def _constraints(context: VirtualContext) -> Iterator[Row]:
     for constraint in context.directory.constraints.values():
         owner, item = constraint.owner, constraint.definition
         row: dict[str, object] = {
-            "oid": constraint.oid, "conname": item.name, "connamespace": oid(owner.schema), "contype": constraint.kind,
-            "condeferrable": constraint.timing[0], "condeferred": constraint.timing[1], "conindid": constraint.index,
-            "conkey": list(constraint.columns) or None, "conislocal": not constraint.parent,
-            "coninhcount": int(bool(constraint.parent)), "confupdtype": " ", "confdeltype": " ", "confmatchtype": " ",
-            "connoinherit": not isinstance(item, Check) and not constraint.parent}
+            "oid": constraint.oid,
+            "conname": item.name,
+            "connamespace": oid(owner.schema),
+            "contype": constraint.kind,
+            "condeferrable": constraint.timing[0],
+            "condeferred": constraint.timing[1],
+            "conindid": constraint.index,
+            "conkey": list(constraint.columns) or None,
+            "conislocal": not constraint.parent,
+            "coninhcount": int(bool(constraint.parent)),
+            "confupdtype": " ",
+            "confdeltype": " ",
+            "confmatchtype": " ",
+            "connoinherit": not isinstance(item, Check) and not constraint.parent,
+        }
         row |= {"contypid": oid(owner.id, TYPE)} if isinstance(owner, Domain) else {"conrelid": oid(owner.id)}
         if isinstance(item, Check):
-            row |= {"conbin": partial(expression_text, context.catalog, owner, item.condition),
-                    "convalidated": item.is_valid}
+            row |= {
+                "conbin": partial(expression_text, context.catalog, owner, item.condition),
+                "convalidated": item.is_valid,
+            }
         else:
             row["conparentid"] = constraint.parent
         if isinstance(item, ForeignKey):
-            row |= {"confrelid": oid(item.target), "confkey": list(item.target_columns), "confmatchtype": "s",
-                    "confupdtype": _ACTIONS[item.on_update], "confdeltype": _ACTIONS[item.on_delete],
-                    "convalidated": item.is_valid}
+            row |= {
+                "confrelid": oid(item.target),
+                "confkey": list(item.target_columns),
+                "confmatchtype": "s",
+                "confupdtype": _ACTIONS[item.on_update],
+                "confdeltype": _ACTIONS[item.on_delete],
+                "convalidated": item.is_valid,
+            }
         yield row
 
 
 # -------------------------------------------------------------------- sequences, views, partitions
 
-@table("pg_catalog.pg_sequence", """seqrelid oid, seqtypid oid, seqstart bigint, seqincrement bigint, seqmax bigint,
-    seqmin bigint, seqcache bigint, seqcycle bool""")
+
+@table(
+    "pg_catalog.pg_sequence",
+    """seqrelid oid, seqtypid oid, seqstart bigint, seqincrement bigint, seqmax bigint,
+    seqmin bigint, seqcache bigint, seqcycle bool""",
+)
 def _sequences(context: VirtualContext) -> Iterator[Row]:
     for _, item in context.directory.all(Sequence):
-        yield {"seqrelid": oid(item.id), "seqtypid": INTEGER_OIDS[item.bits], "seqstart": item.start,
-               "seqincrement": item.increment, "seqmax": item.maximum, "seqmin": item.minimum, "seqcache": item.cache,
-               "seqcycle": item.is_cyclic}
+        yield {
+            "seqrelid": oid(item.id),
+            "seqtypid": INTEGER_OIDS[item.bits],
+            "seqstart": item.start,
+            "seqincrement": item.increment,
+            "seqmax": item.maximum,
+            "seqmin": item.minimum,
+            "seqcache": item.cache,
+            "seqcycle": item.is_cyclic,
+        }
 
 
 def views(context: VirtualContext) -> Iterator[View]:
@@ -267,8 +398,11 @@ def views(context: VirtualContext) -> Iterator[View]:
     return (item for item in found if isinstance(item, View))
 
 
-@table("pg_catalog.pg_rewrite", """oid oid, rulename name=_RETURN, ev_class oid, ev_type char=1, ev_enabled char=O,
-    is_instead bool=t, ev_qual text=<>, ev_action text""")
+@table(
+    "pg_catalog.pg_rewrite",
+    """oid oid, rulename name=_RETURN, ev_class oid, ev_type char=1, ev_enabled char=O,
+    is_instead bool=t, ev_qual text=<>, ev_action text""",
+)
 def _rules(context: VirtualContext) -> Iterator[Row]:
     """The query of a view is a rule in PostgreSQL. Here the rule has the oid of its view."""
     for view in views(context):
@@ -280,23 +414,43 @@ def _inheritance(context: VirtualContext) -> Iterator[Row]:
     for _, item in context.directory.all(Table):
         if (partition := context.directory.partition(item)) is not None:
             yield {"inhrelid": oid(item.id), "inhparent": oid(partition.parent)}
-            yield from ({"inhrelid": entry.oid, "inhparent": entry.parent}
-                        for entry in context.directory.indexes_by_table[item.id] if entry.parent)
+            yield from (
+                {"inhrelid": entry.oid, "inhparent": entry.parent}
+                for entry in context.directory.indexes_by_table[item.id]
+                if entry.parent
+            )
 
 
-@table("pg_catalog.pg_partitioned_table", """partrelid oid, partstrat char, partnatts smallint, partdefid oid,
-    partattrs int2vector, partclass oidvector, partcollation oidvector, partexprs text""")
+@table(
+    "pg_catalog.pg_partitioned_table",
+    """partrelid oid, partstrat char, partnatts smallint, partdefid oid,
+    partattrs int2vector, partclass oidvector, partcollation oidvector, partexprs text""",
+)
 def _partitioned_tables(context: VirtualContext) -> Iterator[Row]:
     for _, item in context.directory.all(Table):
         if item.partitioning is None:
             continue
-        key, index = item.partitioning.key, Index(0, "", (), method="hash" if item.partitioning.strategy == "hash" else
-                                                  "btree")
-        yield {"partrelid": oid(item.id), "partstrat": item.partitioning.strategy[0], "partnatts": len(key),
-               "partdefid": next((oid(view.id) for view, partition in tree.children(context.catalog, item.id)
-                                  if partition.bound == Bound()), 0),
-               "partattrs": [part.bound.id if isinstance(part.bound, plan.Column) else 0 for part in key],
-               "partclass": [_operator_class(item, index, IndexColumn(expression=part))[0] for part in key],
-               "partcollation": [collation_of(type_row(part.bound.type)) for part in key],
-               "partexprs": ", ".join(expression_text(context.catalog, item, part) for part in key
-                                      if not isinstance(part.bound, plan.Column)) or None}
+        key, index = (
+            item.partitioning.key,
+            Index(0, "", (), method="hash" if item.partitioning.strategy == "hash" else "btree"),
+        )
+        yield {
+            "partrelid": oid(item.id),
+            "partstrat": item.partitioning.strategy[0],
+            "partnatts": len(key),
+            "partdefid": next(
+                (
+                    oid(view.id)
+                    for view, partition in tree.children(context.catalog, item.id)
+                    if partition.bound == Bound()
+                ),
+                0,
+            ),
+            "partattrs": [part.bound.id if isinstance(part.bound, plan.Column) else 0 for part in key],
+            "partclass": [_operator_class(item, index, IndexColumn(expression=part))[0] for part in key],
+            "partcollation": [collation_of(type_row(part.bound.type)) for part in key],
+            "partexprs": ", ".join(
+                expression_text(context.catalog, item, part) for part in key if not isinstance(part.bound, plan.Column)
+            )
+            or None,
+        }

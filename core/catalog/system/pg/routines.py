@@ -1,4 +1,5 @@
 """pg_catalog: functions and triggers."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -15,12 +16,15 @@ from phantomdb.core.catalog.system.types import type_oid
 from phantomdb.core.functions.registry import FunctionKind
 
 
-@table("pg_catalog.pg_proc", """oid oid, proname name, pronamespace oid=11, proowner oid=10, prolang oid=12,
+@table(
+    "pg_catalog.pg_proc",
+    """oid oid, proname name, pronamespace oid=11, proowner oid=10, prolang oid=12,
     procost real=1, prorows real=0, provariadic oid=0, prosupport regproc=-, prokind char, prosecdef bool=f,
     proleakproof bool=f, proisstrict bool, proretset bool, provolatile char, proparallel char=s, pronargs smallint,
     pronargdefaults smallint, prorettype oid, proargtypes oidvector, proallargtypes oid[], proargmodes char[],
     proargnames text[], proargdefaults text, protrftypes oid[], prosrc text, probin text, prosqlbody text, proconfig
-    text[], proacl text[]""")
+    text[], proacl text[]""",
+)
 def _functions(context: VirtualContext) -> Iterator[Row]:
     for _, function in context.directory.all(Function):
         yield _function(context.catalog, function) | owned(context.catalog, function, "pro")
@@ -33,44 +37,83 @@ def _function(catalog: Catalog, function: Function) -> dict[str, object]:
     are_inputs, defaults = set(modes) <= {"i"}, [item for item in parameters if item.default is not None]
     variadic = function.parameters[-1].type.element if function.is_variadic else None
     return {
-        "oid": oid(function.id), "proname": function.name, "pronamespace": oid(function.schema),
-        "prolang": oids.LANGUAGES[routines.language_of(function)], "prosrc": function.block or function.text,
-        "prokind": "p" if function.is_procedure else "f", "proisstrict": function.is_strict, "proparallel": "u",
-        "proretset": function.is_set, "provolatile": function.volatility[0], "procost": 100.0,
+        "oid": oid(function.id),
+        "proname": function.name,
+        "pronamespace": oid(function.schema),
+        "prolang": oids.LANGUAGES[routines.language_of(function)],
+        "prosrc": function.block or function.text,
+        "prokind": "p" if function.is_procedure else "f",
+        "proisstrict": function.is_strict,
+        "proparallel": "u",
+        "proretset": function.is_set,
+        "provolatile": function.volatility[0],
+        "procost": 100.0,
         "prosecdef": function.is_definer,
-        "prorows": 1000.0 * function.is_set, "prorettype": routines.result_oid(function),
-        "pronargs": len(function.parameters), "proargtypes": routines.argument_oids(function),
+        "prorows": 1000.0 * function.is_set,
+        "prorettype": routines.result_oid(function),
+        "pronargs": len(function.parameters),
+        "proargtypes": routines.argument_oids(function),
         "proallargtypes": None if are_inputs else [item.type for item in parameters],
-        "proargmodes": None if are_inputs else modes, "proargnames": names if any(names) else None,
-        "provariadic": 0 if variadic is None else type_oid(variadic), "pronargdefaults": len(defaults),
-        "proargdefaults": lambda: ", ".join(routines.default_text(catalog, function, item) or ""
-                                            for item in defaults) or None,
-        "proconfig": [f"{name}={value}" for name, value in function.settings] or None}
+        "proargmodes": None if are_inputs else modes,
+        "proargnames": names if any(names) else None,
+        "provariadic": 0 if variadic is None else type_oid(variadic),
+        "pronargdefaults": len(defaults),
+        "proargdefaults": lambda: (
+            ", ".join(routines.default_text(catalog, function, item) or "" for item in defaults) or None
+        ),
+        "proconfig": [f"{name}={value}" for name, value in function.settings] or None,
+    }
 
 
 @cache
 def _built_in() -> list[Row]:
-    return [{"oid": number, "proname": overload.name, "prosrc": overload.name,
-             "prokind": {FunctionKind.AGGREGATE: "a", FunctionKind.WINDOW: "w"}.get(overload.kind, "f"),
-             "proisstrict": overload.is_strict, "proretset": overload.kind is FunctionKind.TABLE,
-             "provolatile": overload.volatility.value[0], "pronargs": len(arguments),
-             "pronargdefaults": overload.optional, "prorettype": result, "proargtypes": arguments,
-             "provariadic": arguments[-1] if overload.is_variadic else 0}
-            for number, (overload, arguments, result) in routines.built_in().items()]
+    return [
+        {
+            "oid": number,
+            "proname": overload.name,
+            "prosrc": overload.name,
+            "prokind": {FunctionKind.AGGREGATE: "a", FunctionKind.WINDOW: "w"}.get(overload.kind, "f"),
+            "proisstrict": overload.is_strict,
+            "proretset": overload.kind is FunctionKind.TABLE,
+            "provolatile": overload.volatility.value[0],
+            "pronargs": len(arguments),
+            "pronargdefaults": overload.optional,
+            "prorettype": result,
+            "proargtypes": arguments,
+            "provariadic": arguments[-1] if overload.is_variadic else 0,
+        }
+        for number, (overload, arguments, result) in routines.built_in().items()
+    ]
 
 
-@table("pg_catalog.pg_trigger", """oid oid, tgrelid oid, tgparentid oid, tgname name, tgfoid oid, tgtype smallint,
+@table(
+    "pg_catalog.pg_trigger",
+    """oid oid, tgrelid oid, tgparentid oid, tgname name, tgfoid oid, tgtype smallint,
     tgenabled char, tgisinternal bool=f, tgconstrrelid oid=0, tgconstrindid oid=0, tgconstraint oid=0, tgdeferrable
     bool=f, tginitdeferred bool=f, tgnargs smallint, tgattr int2vector, tgargs bytea, tgqual text, tgoldtable name,
-    tgnewtable name""")
+    tgnewtable name""",
+)
 def _triggers(context: VirtualContext) -> Iterator[Row]:
     for entry in context.directory.triggers.values():
         trigger = entry.trigger
-        bits = (not trigger.for_statement, not trigger.is_after, trigger.on_insert, trigger.on_delete,
-                trigger.on_update, trigger.on_truncate)
-        yield {"oid": entry.oid, "tgrelid": oid(entry.table.id), "tgparentid": entry.parent, "tgname": trigger.name,
-               "tgfoid": oid(trigger.function), "tgtype": sum(bit << place for place, bit in enumerate(bits)),
-               "tgenabled": "O" if trigger.is_enabled else "D", "tgattr": list(trigger.columns),
-               "tgnargs": len(trigger.arguments),
-               "tgargs": b"".join(text.encode() + b"\0" for text in trigger.arguments),
-               "tgqual": partial(trigger_condition, context.catalog, entry.table, trigger)}
+        bits = (
+            not trigger.for_statement,
+            not trigger.is_after,
+            trigger.on_insert,
+            trigger.on_delete,
+            trigger.on_update,
+            trigger.on_truncate,
+        )
+        yield {
+            "oid": entry.oid,
+            "tgrelid": oid(entry.table.id),
+            "tgparentid": entry.parent,
+            "tgname": trigger.name,
+            "tgfoid": oid(trigger.function),
+            "tgtype": sum(bit << place for place, bit in enumerate(bits)),
+            "tgenabled": "O" if trigger.is_enabled else "D",
+            "tgattr": list(trigger.columns),
+            "tgnargs": len(trigger.arguments),
+            "tgargs": b"".join(text.encode() + b"\0" for text in trigger.arguments),
+            "tgqual": partial(trigger_condition, context.catalog, entry.table, trigger),
+        }

@@ -1,4 +1,5 @@
 """pg_catalog: types."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -38,35 +39,59 @@ def collation_of(row: TypeRow) -> int:
 
 
 def _type(row: TypeRow) -> dict[str, object]:
-    return {"oid": row.oid, "typname": row.name, "typlen": row.length, "typcategory": row.category, "typdelim": ",",
-            "typelem": row.element, "typarray": row.array, "typbyval": row.length in (1, 2, 4, 8),
-            "typstorage": storage_of(row), "typalign": alignment_of(row), "typcollation": collation_of(row),
-            "typsubscript": "array_subscript_handler" if row.element else "-",
-            **{f"typ{column}": conversion_function(row, direction) for column, direction in (
-                ("input", "in"), ("output", "out"), ("receive", "recv"), ("send", "send"))}}
+    return {
+        "oid": row.oid,
+        "typname": row.name,
+        "typlen": row.length,
+        "typcategory": row.category,
+        "typdelim": ",",
+        "typelem": row.element,
+        "typarray": row.array,
+        "typbyval": row.length in (1, 2, 4, 8),
+        "typstorage": storage_of(row),
+        "typalign": alignment_of(row),
+        "typcollation": collation_of(row),
+        "typsubscript": "array_subscript_handler" if row.element else "-",
+        **{
+            f"typ{column}": conversion_function(row, direction)
+            for column, direction in (("input", "in"), ("output", "out"), ("receive", "recv"), ("send", "send"))
+        },
+    }
 
 
 @cache
 def _built_in() -> list[Row]:
     vectors = {"int2vector": {"typelem": 21}, "oidvector": {"typelem": 26}}
-    return [_type(row) | {"typtype": "p" if row.category in "PX" else "b", "typispreferred": row.name in _PREFERRED}
-            | vectors.get(row.name, {}) for row in TYPES.values()]
+    return [
+        _type(row)
+        | {"typtype": "p" if row.category in "PX" else "b", "typispreferred": row.name in _PREFERRED}
+        | vectors.get(row.name, {})
+        for row in TYPES.values()
+    ]
 
 
-@table("pg_catalog.pg_type", """oid oid, typname name, typnamespace oid=11, typowner oid=10, typlen smallint,
+@table(
+    "pg_catalog.pg_type",
+    """oid oid, typname name, typnamespace oid=11, typowner oid=10, typlen smallint,
     typbyval bool, typtype char=b, typcategory char, typispreferred bool=f, typisdefined bool=t, typdelim char,
     typrelid oid=0, typsubscript regproc, typelem oid, typarray oid, typinput regproc, typoutput regproc, typreceive
     regproc, typsend regproc, typmodin regproc=-, typmodout regproc=-, typanalyze regproc=-, typalign char, typstorage
     char, typnotnull bool=f, typbasetype oid=0, typtypmod int=-1, typndims int=0, typcollation oid, typdefaultbin text,
-    typdefault text, typacl text[]""")
+    typdefault text, typacl text[]""",
+)
 def _types(context: VirtualContext) -> Iterator[Row]:
     yield from _built_in()
     for schema, item in context.directory.members:
         if isinstance(item, UserType):
             row = user_type_row(item)
             shared = owned(context.catalog, item, "typ") | {"typnamespace": oid(schema.id), "typacl": None}
-            own = {"typtype": "e"} if isinstance(item, Enumeration) else _domain(context, item) if isinstance(
-                item, Domain) else {"typtype": "c", "typrelid": oid(item.id)}
+            own = (
+                {"typtype": "e"}
+                if isinstance(item, Enumeration)
+                else _domain(context, item)
+                if isinstance(item, Domain)
+                else {"typtype": "c", "typrelid": oid(item.id)}
+            )
             yield _type(row) | shared | own
             yield _type(array_row(row)) | shared
 
@@ -74,10 +99,20 @@ def _types(context: VirtualContext) -> Iterator[Row]:
 def _domain(context: VirtualContext, domain: Domain) -> dict[str, object]:
     base = type_row(domain.type)
     default = domain.default and partial(expression_text, context.catalog, domain, domain.default)
-    return {"typtype": "d", "typbasetype": base.oid, "typtypmod": type_modifier(domain.type),
-            "typnotnull": not domain.is_nullable, "typndims": int(bool(base.element)), "typstorage": storage_of(base),
-            "typdefault": default, "typdefaultbin": default, "typinput": "domain_in", "typreceive": "domain_recv",
-            "typoutput": conversion_function(base, "out"), "typsend": conversion_function(base, "send")}
+    return {
+        "typtype": "d",
+        "typbasetype": base.oid,
+        "typtypmod": type_modifier(domain.type),
+        "typnotnull": not domain.is_nullable,
+        "typndims": int(bool(base.element)),
+        "typstorage": storage_of(base),
+        "typdefault": default,
+        "typdefaultbin": default,
+        "typinput": "domain_in",
+        "typreceive": "domain_recv",
+        "typoutput": conversion_function(base, "out"),
+        "typsend": conversion_function(base, "send"),
+    }
 
 
 @table("pg_catalog.pg_enum", "oid oid, enumtypid oid, enumsortorder real, enumlabel name")
@@ -85,6 +120,9 @@ def _labels(context: VirtualContext) -> Iterator[Row]:
     hashed = oids.HashedOids()
     for _, item in context.directory.all(Enumeration):
         for position, label in enumerate(item.labels, 1):
-            yield {"oid": hashed(item.id, label), "enumtypid": oid(item.id, oids.TYPE),
-                   "enumsortorder": float(position),
-                   "enumlabel": label}
+            yield {
+                "oid": hashed(item.id, label),
+                "enumtypid": oid(item.id, oids.TYPE),
+                "enumsortorder": float(position),
+                "enumlabel": label,
+            }

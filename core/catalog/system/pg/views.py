@@ -1,4 +1,5 @@
 """pg_catalog: the views that show definitions as text, settings, and activity."""
+
 from __future__ import annotations
 
 import datetime
@@ -16,39 +17,63 @@ from phantomdb.core.context import current
 from phantomdb.core.values import Interval, Kind, Type, time_zones
 
 
-@table("pg_catalog.pg_tables", """schemaname name, tablename name, tableowner name, tablespace name, hasindexes bool,
-    hasrules bool=f, hastriggers bool, rowsecurity bool""")
+@table(
+    "pg_catalog.pg_tables",
+    """schemaname name, tablename name, tableowner name, tablespace name, hasindexes bool,
+    hasrules bool=f, hastriggers bool, rowsecurity bool""",
+)
 def _tables(context: VirtualContext) -> Iterator[Row]:
     for schema, item in context.directory.all(Table):
         if item.materialized is None:
-            yield {"schemaname": schema.name, "tablename": item.name, "tableowner": owner_name(context, item),
-                   "hasindexes": bool(item.indexes) or not item.has_hidden_key, "rowsecurity": item.has_row_security,
-                   "hastriggers": partial(has_triggers, context, item)}
+            yield {
+                "schemaname": schema.name,
+                "tablename": item.name,
+                "tableowner": owner_name(context, item),
+                "hasindexes": bool(item.indexes) or not item.has_hidden_key,
+                "rowsecurity": item.has_row_security,
+                "hastriggers": partial(has_triggers, context, item),
+            }
 
 
-@table("pg_catalog.pg_matviews", """schemaname name, matviewname name, matviewowner name, tablespace name, hasindexes
-    bool, ispopulated bool, definition text""")
+@table(
+    "pg_catalog.pg_matviews",
+    """schemaname name, matviewname name, matviewowner name, tablespace name, hasindexes
+    bool, ispopulated bool, definition text""",
+)
 def _materialized(context: VirtualContext) -> Iterator[Row]:
     for schema, item in context.directory.all(Table):
         if item.materialized is not None:
-            yield {"schemaname": schema.name, "matviewname": item.name, "matviewowner": owner_name(context, item),
-                   "hasindexes": bool(item.indexes), "ispopulated": item.is_populated,
-                   "definition": partial(definitions.view_definition, item.materialized)}
+            yield {
+                "schemaname": schema.name,
+                "matviewname": item.name,
+                "matviewowner": owner_name(context, item),
+                "hasindexes": bool(item.indexes),
+                "ispopulated": item.is_populated,
+                "definition": partial(definitions.view_definition, item.materialized),
+            }
 
 
 @table("pg_catalog.pg_views", "schemaname name, viewname name, viewowner name, definition text")
 def _views(context: VirtualContext) -> Iterator[Row]:
     for schema, item in context.directory.all(View):
-        yield {"schemaname": schema.name, "viewname": item.name, "viewowner": owner_name(context, item),
-               "definition": partial(definitions.view_definition, item)}
+        yield {
+            "schemaname": schema.name,
+            "viewname": item.name,
+            "viewowner": owner_name(context, item),
+            "definition": partial(definitions.view_definition, item),
+        }
 
 
 @table("pg_catalog.pg_indexes", "schemaname name, tablename name, indexname name, tablespace name, indexdef text")
 def _indexes(context: VirtualContext) -> Iterator[Row]:
     for schema, item in context.directory.all(Table):
         for entry in context.directory.indexes_by_table[item.id]:
-            yield {"schemaname": schema.name, "tablename": item.name, "indexname": entry.index.name,
-                   "indexdef": partial(definitions.index_definition, context.catalog, item, entry.index)}
+            yield {
+                "schemaname": schema.name,
+                "tablename": item.name,
+                "indexname": entry.index.name,
+                "indexdef": partial(definitions.index_definition, context.catalog, item, entry.index),
+            }
 
 
 def _last_value(catalog: Catalog, sequence: Sequence) -> int | None:
@@ -58,15 +83,27 @@ def _last_value(catalog: Catalog, sequence: Sequence) -> int | None:
     return value if is_called else None
 
 
-@table("pg_catalog.pg_sequences", """schemaname name, sequencename name, sequenceowner name, data_type regtype,
+@table(
+    "pg_catalog.pg_sequences",
+    """schemaname name, sequencename name, sequenceowner name, data_type regtype,
     start_value bigint, min_value bigint, max_value bigint, increment_by bigint, cycle bool, cache_size bigint,
-    last_value bigint""")
+    last_value bigint""",
+)
 def _sequences(context: VirtualContext) -> Iterator[Row]:
     for schema, item in context.directory.all(Sequence):
-        yield {"schemaname": schema.name, "sequencename": item.name, "sequenceowner": owner_name(context, item),
-               "data_type": str(Type(Kind.INT, item.bits)), "start_value": item.start, "min_value": item.minimum,
-               "max_value": item.maximum, "increment_by": item.increment, "cycle": item.is_cyclic,
-               "cache_size": item.cache, "last_value": partial(_last_value, context.catalog, item)}
+        yield {
+            "schemaname": schema.name,
+            "sequencename": item.name,
+            "sequenceowner": owner_name(context, item),
+            "data_type": str(Type(Kind.INT, item.bits)),
+            "start_value": item.start,
+            "min_value": item.minimum,
+            "max_value": item.maximum,
+            "increment_by": item.increment,
+            "cycle": item.is_cyclic,
+            "cache_size": item.cache,
+            "last_value": partial(_last_value, context.catalog, item),
+        }
 
 
 def _of_session(name: str, _context: VirtualContext) -> Iterable[Row]:
@@ -74,11 +111,16 @@ def _of_session(name: str, _context: VirtualContext) -> Iterable[Row]:
     return () if configuration is None else configuration.listed(name)
 
 
-table("pg_catalog.pg_cursors", """name text, statement text, is_holdable bool, is_binary bool, is_scrollable bool,
-    creation_time timestamptz""")(partial(_of_session, "pg_cursors"))
-table("pg_catalog.pg_prepared_statements", """name text, statement text, prepare_time timestamptz, parameter_types
-    regtype[], from_sql bool, generic_plans bigint, custom_plans bigint""")(
-        partial(_of_session, "pg_prepared_statements"))
+table(
+    "pg_catalog.pg_cursors",
+    """name text, statement text, is_holdable bool, is_binary bool, is_scrollable bool,
+    creation_time timestamptz""",
+)(partial(_of_session, "pg_cursors"))
+table(
+    "pg_catalog.pg_prepared_statements",
+    """name text, statement text, prepare_time timestamptz, parameter_types
+    regtype[], from_sql bool, generic_plans bigint, custom_plans bigint""",
+)(partial(_of_session, "pg_prepared_statements"))
 
 
 def _of_activity(name: str, context: VirtualContext) -> Iterable[Row]:
@@ -86,28 +128,39 @@ def _of_activity(name: str, context: VirtualContext) -> Iterable[Row]:
     return () if caller is None else caller[0].activity(name, context.catalog)
 
 
-table("pg_catalog.pg_stat_activity", """datid oid, datname name, pid int, leader_pid int, usesysid oid, usename name,
+table(
+    "pg_catalog.pg_stat_activity",
+    """datid oid, datname name, pid int, leader_pid int, usesysid oid, usename name,
     application_name text, client_addr text, client_hostname text, client_port int, backend_start timestamptz,
     xact_start timestamptz, query_start timestamptz, state_change timestamptz, wait_event_type text, wait_event text,
     state text, backend_xid bigint, backend_xmin bigint, query_id bigint, query text, backend_type text=client backend,
-    role name, protocol text, language text, node bigint""")(partial(_of_activity, "sessions"))
-table("pg_catalog.pg_locks", """locktype text, database oid, relation oid, page int, tuple int, virtualxid text,
+    role name, protocol text, language text, node bigint""",
+)(partial(_of_activity, "sessions"))
+table(
+    "pg_catalog.pg_locks",
+    """locktype text, database oid, relation oid, page int, tuple int, virtualxid text,
     transactionid bigint, classid oid, objid oid, objsubid int, virtualtransaction text, pid int, mode text, granted
-    bool, fastpath bool=f, waitstart timestamptz""")(partial(_of_activity, "locks"))
-table("pg_catalog.pg_stat_statements", """userid oid, dbid oid, toplevel bool=t, queryid bigint, query text, calls
+    bool, fastpath bool=f, waitstart timestamptz""",
+)(partial(_of_activity, "locks"))
+table(
+    "pg_catalog.pg_stat_statements",
+    """userid oid, dbid oid, toplevel bool=t, queryid bigint, query text, calls
     bigint, total_exec_time double, min_exec_time double, max_exec_time double, mean_exec_time double, stddev_exec_time
     double, rows bigint, errors bigint, usename name, language text, node bigint, plans bigint, total_plan_time
     double, min_plan_time double, max_plan_time double, mean_plan_time double, stddev_plan_time double,
     shared_blks_hit bigint, shared_blks_read bigint, shared_blks_dirtied bigint, shared_blks_written bigint,
     local_blks_hit bigint, local_blks_read bigint, local_blks_dirtied bigint, local_blks_written bigint, temp_blks_read
     bigint, temp_blks_written bigint, blk_read_time double, blk_write_time double, temp_blk_read_time double,
-    temp_blk_write_time double, wal_records bigint, wal_fpi bigint, wal_bytes bigint""")(
-        partial(_of_activity, "statements"))
+    temp_blk_write_time double, wal_records bigint, wal_fpi bigint, wal_bytes bigint""",
+)(partial(_of_activity, "statements"))
 
 
-@table("pg_catalog.pg_settings", """name text, setting text, unit text, category text=Session, short_desc text=,
+@table(
+    "pg_catalog.pg_settings",
+    """name text, setting text, unit text, category text=Session, short_desc text=,
     extra_desc text, context text=user, vartype text=string, source text=session, min_val text, max_val text, enumvals
-    text[], boot_val text, reset_val text, sourcefile text, sourceline int, pending_restart bool=f""")
+    text[], boot_val text, reset_val text, sourcefile text, sourceline int, pending_restart bool=f""",
+)
 def _settings(_context: VirtualContext) -> Iterator[Row]:
     configuration = current().configuration
     for name, value, meaning in sorted(() if configuration is None else configuration.all()):
@@ -119,8 +172,12 @@ def _time_zones(_context: VirtualContext) -> Iterator[Row]:
     now = datetime.datetime.now(datetime.UTC)
     for name in time_zones.names():
         local = now.astimezone(time_zones.zone_named(name))
-        yield {"name": name, "abbrev": local.tzname(), "utc_offset": _interval(local.utcoffset()),
-               "is_dst": bool(local.dst())}
+        yield {
+            "name": name,
+            "abbrev": local.tzname(),
+            "utc_offset": _interval(local.utcoffset()),
+            "is_dst": bool(local.dst()),
+        }
 
 
 @table("pg_catalog.pg_timezone_abbrevs", "abbrev text, utc_offset interval, is_dst bool")
@@ -133,21 +190,32 @@ def _interval(ahead: datetime.timedelta | None) -> Interval:
     return Interval(0, 0, (ahead or datetime.timedelta()) // datetime.timedelta(microseconds=1))
 
 
-@table("pg_catalog.pg_stat_user_tables", """relid oid, schemaname name, relname name, seq_scan bigint, seq_tup_read
+@table(
+    "pg_catalog.pg_stat_user_tables",
+    """relid oid, schemaname name, relname name, seq_scan bigint, seq_tup_read
     bigint, idx_scan bigint, idx_tup_fetch bigint, n_tup_ins bigint, n_tup_upd bigint, n_tup_del bigint, n_tup_hot_upd
     bigint, n_live_tup bigint, n_dead_tup bigint, n_mod_since_analyze bigint, n_ins_since_vacuum bigint, last_vacuum
     timestamptz, last_autovacuum timestamptz, last_analyze timestamptz, last_autoanalyze timestamptz, vacuum_count
-    bigint, autovacuum_count bigint, analyze_count bigint, autoanalyze_count bigint""")
+    bigint, autovacuum_count bigint, analyze_count bigint, autoanalyze_count bigint""",
+)
 def _table_statistics(context: VirtualContext) -> Iterator[Row]:
     """One row for each table; NULL for figures that are not collected here."""
     for schema, item in context.directory.all(Table):
         yield {"relid": oid(item.id), "schemaname": schema.name, "relname": item.name}
 
 
-@table("pg_catalog.pg_stat_user_indexes", """relid oid, indexrelid oid, schemaname name, relname name, indexrelname
-    name, idx_scan bigint, idx_tup_read bigint, idx_tup_fetch bigint""")
+@table(
+    "pg_catalog.pg_stat_user_indexes",
+    """relid oid, indexrelid oid, schemaname name, relname name, indexrelname
+    name, idx_scan bigint, idx_tup_read bigint, idx_tup_fetch bigint""",
+)
 def _index_statistics(context: VirtualContext) -> Iterator[Row]:
     for schema, item in context.directory.all(Table):
         for entry in context.directory.indexes_by_table[item.id]:
-            yield {"relid": oid(item.id), "indexrelid": entry.oid, "schemaname": schema.name, "relname": item.name,
-                   "indexrelname": entry.index.name}
+            yield {
+                "relid": oid(item.id),
+                "indexrelid": entry.oid,
+                "schemaname": schema.name,
+                "relname": item.name,
+                "indexrelname": entry.index.name,
+            }

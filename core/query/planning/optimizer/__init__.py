@@ -2,6 +2,7 @@
 
 The executors choose the order of joins and the indexes, since they know the sizes of the inputs.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -20,12 +21,12 @@ ALWAYS = 0
 
 # In their order, each with the traits without which a query is spared it.
 RULES: tuple[tuple[Rule, int], ...] = (
-    (fold_nulls, NULL),                      # f(x, NULL) becomes NULL
-    (make_lists, OR),                        # x = 1 OR x = 2 becomes x IN (1, 2)
-    (optimize_subqueries, SUBQUERY),         # the next two rules, in each subquery
-    (push_filters, ALWAYS),                  # conditions move down, at best to a scan
-    (prune_columns, ALWAYS),                 # columns that nobody reads go
-    (read_fields, FIELD),                    # fields of documents become columns of their scan
+    (fold_nulls, NULL),  # f(x, NULL) becomes NULL
+    (make_lists, OR),  # x = 1 OR x = 2 becomes x IN (1, 2)
+    (optimize_subqueries, SUBQUERY),  # the next two rules, in each subquery
+    (push_filters, ALWAYS),  # conditions move down, at best to a scan
+    (prune_columns, ALWAYS),  # columns that nobody reads go
+    (read_fields, FIELD),  # fields of documents become columns of their scan
     # More conditions can reach such columns, and the documents themselves may now be unread.
     (optimize_subqueries, FIELD | SUBQUERY),
     (push_filters, FIELD),

@@ -1,4 +1,5 @@
 """Fields of a stored document become columns of its scan, which reads them without the rest of the document."""
+
 from __future__ import annotations
 
 from typing import Any
@@ -13,15 +14,20 @@ from phantomdb.core.query.planning.optimizer.walks import with_plan
 def read_fields(query: plan.Query) -> plan.Query:
     """Adds one column for each path and type."""
     parts = list(walk(query.plan))
-    stored = {item.column.id: item.source for node in parts if isinstance(node, plan.Scan)
-              for item in node.columns if isinstance(item.source, int)}
+    stored = {
+        item.column.id: item.source
+        for node in parts
+        if isinstance(node, plan.Scan)
+        for item in node.columns
+        if isinstance(item.source, int)
+    }
     wanted: dict[int, dict[plan.Field, plan.Column]] = {}
     for part in parts:
         if isinstance(part, plan.Field) and isinstance(part.document, plan.Column) and part.document.id in stored:
             of_document = wanted.setdefault(part.document.id, {})
             if part not in of_document:
                 of_document[part] = plan.extra_column(part.type, ".".join(part.path) or part.document.name)
-    for node in parts:                                       # beyond these nodes the document is used as a whole
+    for node in parts:  # beyond these nodes the document is used as a whole
         if isinstance(node, (plan.Distinct, plan.SetOperation, plan.Project, plan.Aggregate)):
             for column in outputs(node):
                 wanted.pop(column.id, None)
@@ -37,8 +43,12 @@ def read_fields(query: plan.Query) -> plan.Query:
         if isinstance(part, plan.Field):
             return columns.get(part, part)
         if isinstance(part, plan.Scan):
-            more = [plan.ScanColumn(column, plan.FieldSource(item.stored, field.path, field.type, field.reading))
-                    for item in part.columns for field, column in wanted.get(item.column.id, {}).items()]
+            more = [
+                plan.ScanColumn(column, plan.FieldSource(item.stored, field.path, field.type, field.reading))
+                for item in part.columns
+                for field, column in wanted.get(item.column.id, {}).items()
+            ]
             return replace(part, columns=(*part.columns, *more)) if more else part
         return part
+
     return with_plan(query, transform(query.plan, changed))

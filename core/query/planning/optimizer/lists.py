@@ -1,8 +1,9 @@
 """An OR between values of one column becomes a list, which indexes serve.
 
-    x = 1 OR x = 2               x IN (1, 2)
-    (x = 1 AND y) OR x = 2       x IN (1, 2) AND ((x = 1 AND y) OR x = 2)
+x = 1 OR x = 2               x IN (1, 2)
+(x = 1 AND y) OR x = 2       x IN (1, 2) AND ((x = 1 AND y) OR x = 2)
 """
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -39,9 +40,14 @@ def _with_lists(parts: Conditions) -> Conditions:
             rewritten.append(part)
             continue
         equalities = [list(_equalities(branch)) for branch in branches(part)]
-        common = {side for side, _, _ in equalities[0]}.intersection(
-            *({side for side, _, _ in branch} for branch in equalities[1:])) if all(equalities) else set()
-        is_replaced = False                                  # the list alone says it all
+        common = (
+            {side for side, _, _ in equalities[0]}.intersection(
+                *({side for side, _, _ in branch} for branch in equalities[1:])
+            )
+            if all(equalities)
+            else set()
+        )
+        is_replaced = False  # the list alone says it all
         for side in sorted(common, key=repr):
             chosen = [next(item for item in branch if item[0] == side) for branch in equalities]
             membership = plan.Call(BOOL, "in", (side, *(value for _, values, _ in chosen for value in values)))
@@ -64,7 +70,8 @@ def _equalities(condition: plan.Expression) -> Iterator[tuple[plan.Expression, t
             if part.name == "=" and _is_fixed(side):
                 side, items = items[0], [side]
             if isinstance(side, plan.Column | plan.Field) and all(
-                    item.type == side.type and _is_fixed(item) for item in items):
+                item.type == side.type and _is_fixed(item) for item in items
+            ):
                 yield side, tuple(items), len(parts) == 1
 
 

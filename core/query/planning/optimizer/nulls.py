@@ -1,4 +1,5 @@
 """NULL replaces a strict function of NULL. Its other arguments are not computed and cannot raise, as in PostgreSQL."""
+
 from __future__ import annotations
 
 from typing import Any

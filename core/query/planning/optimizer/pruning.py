@@ -2,6 +2,7 @@
 
 For each kind of node, a function takes the node and the ids of the columns that the nodes above it read.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
@@ -91,7 +92,7 @@ def _window(node: plan.Window, read: Read) -> plan.Node:
 
 def _distinct(node: plan.Distinct, read: Read) -> plan.Node:
     columns, deciding = node.columns, _NONE
-    if node.on is not None:                                  # otherwise all columns decide which rows are equal
+    if node.on is not None:  # otherwise all columns decide which rows are equal
         columns = tuple([column for column in columns if column.id in read])
         deciding = _reading(_NONE, node.order_by).union(*[facts(part).columns for part in node.on])
     source = _pruned(node.input, _ids(columns) | deciding)
@@ -115,6 +116,16 @@ def _common_table(table: plan.CommonTable) -> plan.CommonTable:
 
 
 _OF_NODE: dict[type, Callable[[Any, Read], plan.Node]] = {
-    plan.Scan: _scan, plan.VirtualTable: _scan, plan.Filter: _filter, plan.Sort: _sort, plan.Limit: _limit,
-    plan.Project: _project, plan.Join: _join, plan.Aggregate: _aggregate, plan.Window: _window,
-    plan.Distinct: _distinct, plan.SetOperation: _set_operation, plan.With: _with}
+    plan.Scan: _scan,
+    plan.VirtualTable: _scan,
+    plan.Filter: _filter,
+    plan.Sort: _sort,
+    plan.Limit: _limit,
+    plan.Project: _project,
+    plan.Join: _join,
+    plan.Aggregate: _aggregate,
+    plan.Window: _window,
+    plan.Distinct: _distinct,
+    plan.SetOperation: _set_operation,
+    plan.With: _with,
+}

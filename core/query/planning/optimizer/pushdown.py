@@ -8,6 +8,7 @@
 For each kind of node that conditions can pass, a function takes the node and the conditions above it, and hands on to
 `down` those that go to an input.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -49,7 +50,8 @@ def _in_input(part: Any) -> Any:
     if isinstance(part, plan.Node):
         return _push_all(part, [])
     has_inputs = part.__class__ is plan.CommonTable or (
-        part.__class__ is tuple and part and part[0].__class__ is plan.CommonTable)
+        part.__class__ is tuple and part and part[0].__class__ is plan.CommonTable
+    )
     return with_parts(part, _in_input) if has_inputs else part
 
 
@@ -69,6 +71,7 @@ def _limit(node: plan.Limit, parts: Conditions, down: Down) -> plan.Node:
     below: Conditions = []
     if node.is_barrier:
         from phantomdb.core.query.planning.barriers import passing
+
         passes = passing(node)
         below, parts = list(filter(passes, parts)), [part for part in parts if not passes(part)]
     source = down(node.input, below)
@@ -95,10 +98,13 @@ def _may_move_through(part: plan.Expression, meanings: dict[int, plan.Expression
     part_facts = facts(part)
     if part_facts.traits & SUBQUERY:
         return False
-    return all(isinstance(meaning, (plan.Column, plan.Literal, plan.Parameter))
-               or (isinstance(meaning, plan.Cast) and isinstance(meaning.argument, plan.Column))
-               or (isinstance(meaning, plan.Field) and isinstance(meaning.document, plan.Column))
-               for number in part_facts.columns if (meaning := meanings.get(number)) is not None)
+    return all(
+        isinstance(meaning, (plan.Column, plan.Literal, plan.Parameter))
+        or (isinstance(meaning, plan.Cast) and isinstance(meaning.argument, plan.Column))
+        or (isinstance(meaning, plan.Field) and isinstance(meaning.document, plan.Column))
+        for number in part_facts.columns
+        if (meaning := meanings.get(number)) is not None
+    )
 
 
 def _join(node: plan.Join, parts: Conditions, down: Down) -> plan.Node:
@@ -115,7 +121,7 @@ def _join(node: plan.Join, parts: Conditions, down: Down) -> plan.Node:
     for part in parts:
         part_facts = facts(part)
         is_left, is_right = not left.isdisjoint(part_facts.columns), not right.isdisjoint(part_facts.columns)
-        if part_facts.traits & ROWS:         # EXISTS and its like are expensive, so fewer rows should reach them
+        if part_facts.traits & ROWS:  # EXISTS and its like are expensive, so fewer rows should reach them
             above.append(part)
         elif is_left and not is_right and (inner or kind is plan.JoinKind.LEFT):
             to_left.append(part)
@@ -160,4 +166,9 @@ def _lateral(node: plan.Join, parts: Conditions, down: Down) -> plan.Node:
 
 
 _THROUGH: dict[type, Callable[[Any, Conditions, Down], plan.Node]] = {
-    plan.Filter: _filter, plan.Sort: _sort, plan.Limit: _limit, plan.Project: _project, plan.Join: _join}
+    plan.Filter: _filter,
+    plan.Sort: _sort,
+    plan.Limit: _limit,
+    plan.Project: _project,
+    plan.Join: _join,
+}

@@ -1,4 +1,5 @@
 """Each subquery of an expression is a query of its own to the rules that follow the nodes of a plan."""
+
 from __future__ import annotations
 
 from typing import Any
@@ -23,7 +24,7 @@ def _optimized(part: Any) -> Any:
     tree, used = part.plan, part.outputs
     if part.kind is plan.SubqueryKind.EXISTS:
         used = ()
-        if isinstance(tree, plan.Project) and tree.items:    # as in PostgreSQL, not even computed for their effects
+        if isinstance(tree, plan.Project) and tree.items:  # as in PostgreSQL, not even computed for their effects
             tree = plan.Project(tree.input, ())
     tree = prune_columns(push_filters(plan.Query(tree, (), used))).plan
     return part if tree is part.plan and used is part.outputs else replace(part, plan=tree, outputs=used)

@@ -1,4 +1,5 @@
 """The ways in which rules go through a plan. Parts that do not change are kept, and their facts with them."""
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -17,6 +18,7 @@ def with_plan(query: plan.Query, tree: plan.Node) -> plan.Query:
 
 def transform_where(trait: int, tree: plan.Node, function: Callable[[Any], Any]) -> plan.Node:
     """As rewrite.transform, but it skips the parts that do not have the trait."""
+
     def changed(part: Any) -> Any:
         if part.__class__ is plan.Item and not facts(part.expression).traits & trait:
             return part

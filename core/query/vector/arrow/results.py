@@ -1,8 +1,9 @@
 """Results that consist of Arrow batches. Users get them as rows of Python values, or as Arrow with JSON as text.
 
-    ArrowRows       converts the batches of a statement
-    ReceivedRows    batches that another process has sent, as streams in Arrow's IPC format
+ArrowRows       converts the batches of a statement
+ReceivedRows    batches that another process has sent, as streams in Arrow's IPC format
 """
+
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -16,7 +17,7 @@ if TYPE_CHECKING:
     import pyarrow as pa
 
 Row = tuple[Any, ...]
-_OPEN_SCALES = b"open scales"            # in the schema that is sent
+_OPEN_SCALES = b"open scales"  # in the schema that is sent
 
 
 class ArrowRows:
@@ -29,27 +30,44 @@ class ArrowRows:
 
     def _for_users(self, batch: pa.RecordBatch) -> pa.RecordBatch:
         import pyarrow as pa
-        return pa.RecordBatch.from_arrays([values.for_users(column, type_) for column, type_ in
-                                           zip(batch.columns, self.types, strict=bool(self.types))],
-                                          schema=self._user_schema())
+
+        return pa.RecordBatch.from_arrays(
+            [
+                values.for_users(column, type_)
+                for column, type_ in zip(batch.columns, self.types, strict=bool(self.types))
+            ],
+            schema=self._user_schema(),
+        )
 
     def _user_schema(self) -> pa.Schema:
         import pyarrow as pa
+
         assert self._schema is not None
-        return pa.schema([field if values.is_open(type_) else field.with_type(values.user_type(type_))
-                          for field, type_ in zip(self._schema, self.types, strict=True)])
+        return pa.schema(
+            [
+                field if values.is_open(type_) else field.with_type(values.user_type(type_))
+                for field, type_ in zip(self._schema, self.types, strict=True)
+            ]
+        )
 
     def _rows_of(self, batch: pa.RecordBatch) -> list[Row]:
         if not self.types:
             return [()] * batch.num_rows
-        columns = [values.with_few_digits(column) if position in self.open_scales else column
-                   for position, column in enumerate(batch.columns)]
-        return list(zip(*[values.to_python(column, type_)
-                          for column, type_ in zip(columns, self.types, strict=True)], strict=True))
+        columns = [
+            values.with_few_digits(column) if position in self.open_scales else column
+            for position, column in enumerate(batch.columns)
+        ]
+        return list(
+            zip(
+                *[values.to_python(column, type_) for column, type_ in zip(columns, self.types, strict=True)],
+                strict=True,
+            )
+        )
 
     def _streams(self, batches: Iterable[pa.RecordBatch], size: int) -> Iterator[bytes]:
         """For ReceivedRows: self-contained streams of about `size` bytes each."""
         import pyarrow as pa
+
         assert self._schema is not None
         schema = self._schema.with_metadata({_OPEN_SCALES: ",".join(map(str, self.open_scales))})
         for batch in batches:
@@ -73,6 +91,7 @@ class ReceivedRows(ArrowRows):
 
     def __init__(self, names: Sequence[str], types: Sequence[Type], streams: Sequence[bytes]) -> None:
         import pyarrow as pa
+
         super().__init__(names, types)
         self._batches: list[pa.RecordBatch] = []
         try:
@@ -98,4 +117,5 @@ class ReceivedRows(ArrowRows):
 
     def arrow(self) -> pa.Table:
         import pyarrow as pa
+
         return pa.Table.from_batches(map(self._for_users, self._batches), self._user_schema())

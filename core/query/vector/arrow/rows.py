@@ -1,4 +1,5 @@
 """Rows of Python values as an Arrow table, for results and scans that were made row by row."""
+
 from __future__ import annotations
 
 from collections.abc import Sequence
@@ -10,12 +11,14 @@ if TYPE_CHECKING:
     import pyarrow as pa
 
 
-def table_of(names: Sequence[str], types: Sequence[Type], rows: Sequence[Sequence[Any]], *,
-             is_for_users: bool = False) -> pa.Table:
+def table_of(
+    names: Sequence[str], types: Sequence[Type], rows: Sequence[Sequence[Any]], *, is_for_users: bool = False
+) -> pa.Table:
     """One column for each name. `is_for_users`: with documents as JSON text."""
     import pyarrow as pa
 
     from phantomdb.core.query.vector.values import for_users, to_arrow
+
     columns: Sequence[Sequence[Any]] = list(zip(*rows, strict=True)) if rows else [() for _ in names]
     arrays = [to_arrow(column, type_, is_for_users=is_for_users) for column, type_ in zip(columns, types, strict=True)]
     if is_for_users:

@@ -3,6 +3,7 @@
 In Arrow a uuid is text, a document is encoded by _ext/values/document, an interval is months, days and nanoseconds, and
 a timestamp is microseconds of UTC. pyarrow is imported on first use.
 """
+
 from __future__ import annotations
 
 import datetime
@@ -24,6 +25,7 @@ _NANOSECONDS_MAX = 2**63 - 1
 def arrow_type(type_: Type) -> Any:
     """The pyarrow type of a column."""
     import pyarrow as pa
+
     match type_.kind:
         case Kind.INT:
             return {16: pa.int16(), 32: pa.int32(), 64: pa.int64()}[type_.bits]
@@ -89,7 +91,7 @@ def item_decoder(type_: Type, numerics_are_texts: bool) -> Convert | None:
         inner = item_decoder(type_.element, numerics_are_texts)
         return None if inner is None else lambda items: [None if item is None else inner(item) for item in items]
     if type_.kind is Kind.DECIMAL and type_.precision is None and numerics_are_texts:
-        return read_plain                                    # drops the trailing zeros of DuckDB's fixed scale
+        return read_plain  # drops the trailing zeros of DuckDB's fixed scale
     return _DECODERS.get(type_.kind)
 
 
@@ -111,11 +113,21 @@ def write_object_id(value: Any) -> bytes:
     return document.encode(value)[1:]
 
 
-_DECODERS: dict[Kind, Convert] = {Kind.UUID: UUID, Kind.JSON: read_document, Kind.ANY: read_document,
-                                  Kind.INTERVAL: _to_interval, Kind.TIMESTAMPTZ: _to_utc,
-                                  Kind.OBJECT_ID: read_object_id}
-_ENCODERS: dict[Kind, Convert] = {Kind.UUID: str, Kind.JSON: write_document, Kind.ANY: write_document,
-                                  Kind.INTERVAL: _from_interval, Kind.OBJECT_ID: write_object_id}
+_DECODERS: dict[Kind, Convert] = {
+    Kind.UUID: UUID,
+    Kind.JSON: read_document,
+    Kind.ANY: read_document,
+    Kind.INTERVAL: _to_interval,
+    Kind.TIMESTAMPTZ: _to_utc,
+    Kind.OBJECT_ID: read_object_id,
+}
+_ENCODERS: dict[Kind, Convert] = {
+    Kind.UUID: str,
+    Kind.JSON: write_document,
+    Kind.ANY: write_document,
+    Kind.INTERVAL: _from_interval,
+    Kind.OBJECT_ID: write_object_id,
+}
 
 
 def decoder(type_: Type, *, numerics_are_texts: bool = False) -> Callable[[Any], list[Any]]:
@@ -125,9 +137,10 @@ def decoder(type_: Type, *, numerics_are_texts: bool = False) -> Callable[[Any],
     def decode(column: Any) -> list[Any]:
         try:
             values: list[Any] = column.to_pylist()
-        except (ValueError, OverflowError):                  # a year that Python's datetime does not have
+        except (ValueError, OverflowError):  # a year that Python's datetime does not have
             raise DatetimeOutOfRange("timestamp out of range") from None
         return values if convert is None else [None if value is None else convert(value) for value in values]
+
     return decode
 
 
@@ -151,6 +164,7 @@ def _rescaled(type_: Type) -> Convert:
         if not value.is_finite():
             raise NumericTooWide("NaN is not supported by this query; numeric values must be finite")
         return round_half_away(value, scale)
+
     return rescale
 
 
@@ -162,7 +176,10 @@ def exact_decimal(scale: int) -> Convert:
     def exact(value: Decimal) -> Decimal:
         rounded = round_half_away(value, scale)
         if rounded != value or abs(rounded) >= limit:
-            raise NumericTooWide(f"a numeric has more than the {scale} digits after the point, or than the {whole} "
-                                 "before it, that this query has room for")
+            raise NumericTooWide(
+                f"a numeric has more than the {scale} digits after the point, or than the {whole} "
+                "before it, that this query has room for"
+            )
         return rounded
+
     return exact

@@ -4,6 +4,7 @@ core/query/vector/functions.py prints functions and casts. An expression that de
 by the row evaluator, and printed as a literal: so now() is the same throughout the statement. If that raises an error,
 the expression is printed as it is, and raises only if execution reaches it.
 """
+
 from __future__ import annotations
 
 import re
@@ -48,16 +49,32 @@ from phantomdb.core.query.vector.lowering.scales import narrowed, native_product
 from phantomdb.core.values import ANY, DOUBLE, JSON, NUMERIC, TEXT, Kind, Type, Value, decimal
 from phantomdb.core.values.order_bytes import order_bytes
 
-MAX_NESTING = 200                    # levels of an expression
-MANY_ITEMS = 50                      # an array this long becomes a table, in which DuckDB looks values up
-_CHAINED = ("and", "or")             # with all their terms at once
-_SYMBOLS = {**{symbol: symbol for symbol in ("=", "<>", "<", "<=", ">", ">=")},
-            "is distinct from": "IS DISTINCT FROM", "is not distinct from": "IS NOT DISTINCT FROM"}
+MAX_NESTING = 200  # levels of an expression
+MANY_ITEMS = 50  # an array this long becomes a table, in which DuckDB looks values up
+_CHAINED = ("and", "or")  # with all their terms at once
+_SYMBOLS = {
+    **{symbol: symbol for symbol in ("=", "<>", "<", "<=", ">", ">=")},
+    "is distinct from": "IS DISTINCT FROM",
+    "is not distinct from": "IS NOT DISTINCT FROM",
+}
 _MEMBERSHIP = {"= any": "IN", "<> all": "NOT IN"}
 _SHARING = frozenset({"&&", "<@", "@>"})
-_UNITING = frozenset({"coalesce", "greatest", "least", "array"})                    # their arguments get one type
-_LOOKED_UP = frozenset({Kind.INT, Kind.FLOAT, Kind.TEXT, Kind.BYTES, Kind.DATE, Kind.TIME, Kind.TIMESTAMP,
-                        Kind.TIMESTAMPTZ, Kind.UUID, Kind.JSON, Kind.ANY})
+_UNITING = frozenset({"coalesce", "greatest", "least", "array"})  # their arguments get one type
+_LOOKED_UP = frozenset(
+    {
+        Kind.INT,
+        Kind.FLOAT,
+        Kind.TEXT,
+        Kind.BYTES,
+        Kind.DATE,
+        Kind.TIME,
+        Kind.TIMESTAMP,
+        Kind.TIMESTAMPTZ,
+        Kind.UUID,
+        Kind.JSON,
+        Kind.ANY,
+    }
+)
 _INVERSE = {"=": "<>", "<>": "=", "<": ">=", "<=": ">", ">": "<=", ">=": "<"}
 
 Items = list[Any]
@@ -66,14 +83,22 @@ Items = list[Any]
 class Functions(Protocol):
     """The functions of one statement: core/query/vector/functions.py, StatementFunctions."""
 
-    asks_context: bool                   # true if a printed function needs it
+    asks_context: bool  # true if a printed function needs it
 
     def cast(self, sql: str, source: Type, target: Type, is_explicit: bool = False) -> str: ...
     def sort_key(self, sql: str, type_: Type) -> str: ...
     def call(self, resolved: Resolved, arguments: Sequence[str], lists: Mapping[int, list[Any]] = ...) -> str: ...
     def float_arithmetic(self, steps: str, operands: Sequence[str]) -> str: ...
-    def aggregate(self, resolved: Resolved, arguments: Sequence[str], *, is_distinct: bool = False, order_by: str = "",
-                  tail: str = "", ignore_nulls: bool = False) -> str: ...
+    def aggregate(
+        self,
+        resolved: Resolved,
+        arguments: Sequence[str],
+        *,
+        is_distinct: bool = False,
+        order_by: str = "",
+        tail: str = "",
+        ignore_nulls: bool = False,
+    ) -> str: ...
 
 
 class Environment(Struct):
@@ -81,7 +106,7 @@ class Environment(Struct):
 
     functions: Functions
     parameters: Sequence[Value]
-    is_statement_bound: bool = False     # a folded value is valid for this statement only
+    is_statement_bound: bool = False  # a folded value is valid for this statement only
 
     @property
     def asks_context(self) -> bool:
@@ -103,10 +128,10 @@ def _asks_context(part: Any) -> bool:
     return False
 
 
-Texts = list[str]                                                     # ExpressionPrinter has a method `list`
-SelectPrinter = Callable[[Node, Sequence[tuple[int, str]]], str]      # (plan, (column id, alias) ...) -> SELECT ...
-RowPrinter = Callable[[Node, Sequence[int]], str]                     # (plan, column ids) -> SELECT one struct of them
-ItemPrinter = Callable[[Type, Sequence[Value]], str]                  # (type, values) -> SELECT them as a column
+Texts = list[str]  # ExpressionPrinter has a method `list`
+SelectPrinter = Callable[[Node, Sequence[tuple[int, str]]], str]  # (plan, (column id, alias) ...) -> SELECT ...
+RowPrinter = Callable[[Node, Sequence[int]], str]  # (plan, column ids) -> SELECT one struct of them
+ItemPrinter = Callable[[Type, Sequence[Value]], str]  # (type, values) -> SELECT them as a column
 
 
 @lru_cache(maxsize=4096)
@@ -125,11 +150,11 @@ class ExpressionPrinter(Struct):
     select_row: RowPrinter
     select_items: ItemPrinter
     new_name: Callable[[], str]
-    used_parameters: dict[int, int] = field(default_factory=dict)     # index in the plan -> number in the text
-    values: list[Any] = field(default_factory=list)                   # of those numbers, for DuckDB
+    used_parameters: dict[int, int] = field(default_factory=dict)  # index in the plan -> number in the text
+    values: list[Any] = field(default_factory=list)  # of those numbers, for DuckDB
     definitions: dict[int, Expression] = field(default_factory=dict)  # of computed columns, by id
     _depth: int = 0
-    _texts: dict[int, str] = field(default_factory=dict)              # of first operands, by id: see print()
+    _texts: dict[int, str] = field(default_factory=dict)  # of first operands, by id: see print()
 
     def print(self, expression: Expression) -> str:
         """SQL text, in parentheses where it would need them as an operand."""
@@ -138,8 +163,12 @@ class ExpressionPrinter(Struct):
             return text
         # a + b + c + ... counts as one level: first operands are printed ahead, without recursion
         chain = [expression]
-        while isinstance(last := chain[-1], Call) and last.arguments and not _is_printed_whole(last) and (
-                isinstance(last.arguments[0], Call) and not self.is_constant(last.arguments[0])):
+        while (
+            isinstance(last := chain[-1], Call)
+            and last.arguments
+            and not _is_printed_whole(last)
+            and (isinstance(last.arguments[0], Call) and not self.is_constant(last.arguments[0]))
+        ):
             chain.append(last.arguments[0])
         if len(chain) > MAX_CHAIN:
             raise StatementTooComplex(f"an expression has more than {MAX_CHAIN} operators in a row")
@@ -166,21 +195,24 @@ class ExpressionPrinter(Struct):
             try:
                 return self.literal(self.environment.evaluate(expression), expression.type)
             except (QueryError, MemoryError):
-                pass                 # the text below raises it, if it is reached
+                pass  # the text below raises it, if it is reached
         match expression:
             case Call():
                 return self.call(expression)
             case Cast():
                 digits = rounded_digits(expression.argument, self.definitions)
                 source = expression.argument.type if digits is None else decimal(DECIMAL_DIGITS_MAX, digits)
-                return self.environment.functions.cast(self.print(expression.argument), source, expression.type,
-                                                       expression.is_explicit)
+                return self.environment.functions.cast(
+                    self.print(expression.argument), source, expression.type, expression.is_explicit
+                )
             case Case():
                 *values, default = self.united([*(value for _, value in expression.branches), expression.default])
-                branches = " ".join(f"WHEN {self.print(condition)} THEN {value}"
-                                    for (condition, _), value in zip(expression.branches, values, strict=True))
+                branches = " ".join(
+                    f"WHEN {self.print(condition)} THEN {value}"
+                    for (condition, _), value in zip(expression.branches, values, strict=True)
+                )
                 return f"(CASE {branches} ELSE {default} END)"
-            case Field():                # a field that no scan reads; see planning/optimizer/fields.py
+            case Field():  # a field that no scan reads; see planning/optimizer/fields.py
                 return self.print(_steps(expression))
             case Subquery():
                 return self.subquery(expression)
@@ -242,8 +274,11 @@ class ExpressionPrinter(Struct):
     def rounded(self, value: Expression, text: str) -> str:
         """Gives round(x, 2) and its sums that scale, and as many digits before the point as other numerics have."""
         digits = rounded_digits(value, self.definitions)
-        return text if digits is None else (
-            f"CAST({text} AS DECIMAL({DECIMAL_DIGITS_MAX - FREE_SCALE + digits},{digits}))")
+        return (
+            text
+            if digits is None
+            else (f"CAST({text} AS DECIMAL({DECIMAL_DIGITS_MAX - FREE_SCALE + digits},{digits}))")
+        )
 
     def declared(self, value: Expression) -> Expression:
         """round(x, 2) as a numeric of that scale, whose text keeps the zeros at its end; any other value as it is."""
@@ -263,8 +298,10 @@ class ExpressionPrinter(Struct):
         texts = [self.print(part) for part in parts]
         if not any(part.type == NUMERIC for part in parts):
             return texts
-        return [text if type_ is None else f"CAST({text} AS {type_})"
-                for text, type_ in zip(texts, self.narrowed(parts), strict=True)]
+        return [
+            text if type_ is None else f"CAST({text} AS {type_})"
+            for text, type_ in zip(texts, self.narrowed(parts), strict=True)
+        ]
 
     def narrowed(self, parts: Sequence[Expression]) -> Sequence[str | None]:
         """As scales.narrowed(). May raise NumericTooWide."""
@@ -281,7 +318,7 @@ class ExpressionPrinter(Struct):
                 if self.is_constant(part):
                     constants.append(self.environment.evaluate(part))
                     continue
-            except QueryError:           # raises when it is reached
+            except QueryError:  # raises when it is reached
                 pass
             others.append(part.type)
         require_exact(constants, others)
@@ -300,20 +337,32 @@ class ExpressionPrinter(Struct):
         if call.name == "@>" or (call.name == "&&" and self.is_constant(value)):
             value, items = items, value
         element = value.type.element
-        if element is None or items.type.element is None or element.kind is not items.type.element.kind or (
-                element.is_padded or self.is_constant(value)) or (keys := self.many_keys(items)) is None:
+        if (
+            element is None
+            or items.type.element is None
+            or element.kind is not items.type.element.kind
+            or (element.is_padded or self.is_constant(value))
+            or (keys := self.many_keys(items)) is None
+        ):
             return None
         is_member = f"{self.environment.functions.sort_key('x', element)} IN ({keys})"
         text = self.print(value)
-        test = f"EXISTS (SELECT 1 FROM unnest({text}) u(x) WHERE {is_member})" if call.name == "&&" else (
-            f"NOT EXISTS (SELECT 1 FROM unnest({text}) u(x) WHERE ({is_member}) IS NOT TRUE)")
+        test = (
+            f"EXISTS (SELECT 1 FROM unnest({text}) u(x) WHERE {is_member})"
+            if call.name == "&&"
+            else (f"NOT EXISTS (SELECT 1 FROM unnest({text}) u(x) WHERE ({is_member}) IS NOT TRUE)")
+        )
         return f"(CASE WHEN {text} IS NOT NULL THEN {test} END)"
 
     def many_keys(self, items: Expression) -> str | None:
         """A SELECT of the sort keys of a long constant array's elements; None for any other array."""
         element = items.type.element
-        if element is None or element.kind not in _LOOKED_UP or element.is_padded or (
-                values := self.many_items(items)) is None:
+        if (
+            element is None
+            or element.kind not in _LOOKED_UP
+            or element.is_padded
+            or (values := self.many_items(items)) is None
+        ):
             return None
         item = self.environment.functions.sort_key("x", element)
         return f"SELECT {item} FROM ({self.select_items(element, values)}) t(x)"
@@ -324,7 +373,7 @@ class ExpressionPrinter(Struct):
             return None
         try:
             values: Any = self.environment.evaluate(items)
-        except QueryError:               # raises when it is reached
+        except QueryError:  # raises when it is reached
             return None
         return None if values is None or len(values) < MANY_ITEMS else values
 
@@ -332,7 +381,7 @@ class ExpressionPrinter(Struct):
         """Sums, differences and products of several floats, checked once at the end, since an intermediate infinity
         leaves the result non-finite. The Python definitions then decide whether that is an error."""
         operands: list[str] = []
-        steps: list[str] = []            # operand numbers and operators, in postfix order
+        steps: list[str] = []  # operand numbers and operators, in postfix order
         tests: list[str] = []
 
         def operand(expression: Expression) -> str:
@@ -346,15 +395,17 @@ class ExpressionPrinter(Struct):
             left = operand(part.arguments[0]) if first is None else first
             right = operand(part.arguments[1])
             steps.append(part.name)
-            if part.name == "*":         # underflow is an error, too
+            if part.name == "*":  # underflow is an error, too
                 tests.append(f"({left} * {right} <> 0 OR {left} = 0 OR {right} = 0)")
             return f"({left} {part.name} {right})"
 
         value = operand(call)
 
         def body(names: Sequence[str]) -> str:
-            text, test = (re.sub("\0(\\d+)\0", lambda mark: names[int(mark[1])], part)
-                          for part in (value, " AND ".join([f"isfinite({value})", *tests])))
+            text, test = (
+                re.sub("\0(\\d+)\0", lambda mark: names[int(mark[1])], part)
+                for part in (value, " AND ".join([f"isfinite({value})", *tests]))
+            )
             defined = self.environment.functions.float_arithmetic(" ".join(steps), names)
             return f"CASE WHEN ({test}) IS NOT FALSE THEN {text} ELSE {defined} END"
 
@@ -391,9 +442,10 @@ class ExpressionPrinter(Struct):
         for pair in pairs:
             if NUMERIC in (pair[0].type, pair[1].type):
                 self.require_exact(*pair)
-        equality = name if is_any else _INVERSE[name]        # x <> ALL (...) is NOT x = ANY (...)
+        equality = name if is_any else _INVERSE[name]  # x <> ALL (...) is NOT x = ANY (...)
         if all(self._compares_plainly(name, left.type, right.type) for left, right in pairs) and (
-                len(pairs) == 1 or equality == "="):
+            len(pairs) == 1 or equality == "="
+        ):
             left = self.list(subquery.left)
             plan = self.select(subquery.plan, outputs)
             if len(pairs) > 1:
@@ -404,8 +456,10 @@ class ExpressionPrinter(Struct):
         test = self.compare_rows(name, pairs)
         decisive, other = ("TRUE", "FALSE") if is_any else ("FALSE", "TRUE")
         decided = "bool_or(x)" if is_any else "NOT bool_and(x)"
-        return (f"(SELECT CASE WHEN {decided} THEN {decisive} WHEN count(*) > count(x) THEN NULL ELSE {other} END "
-                f"FROM (SELECT {test} AS x FROM ({self.select(subquery.plan, outputs)})))")
+        return (
+            f"(SELECT CASE WHEN {decided} THEN {decisive} WHEN count(*) > count(x) THEN NULL ELSE {other} END "
+            f"FROM (SELECT {test} AS x FROM ({self.select(subquery.plan, outputs)})))"
+        )
 
     def _compares_plainly(self, name: str, left: Type, right: Type) -> bool:
         if left.is_padded or right.is_padded:
@@ -416,8 +470,9 @@ class ExpressionPrinter(Struct):
     def compare(self, name: str, left: Expression, right: Expression) -> str:
         if _has_sort_key(left.type):
             return self.compare_keys(name, left, right)
-        return self.environment.functions.call(_resolved(name, (left.type, right.type)),
-                                               [self.print(left), self.print(right)])
+        return self.environment.functions.call(
+            _resolved(name, (left.type, right.type)), [self.print(left), self.print(right)]
+        )
 
     def compare_rows(self, name: str, pairs: Sequence[tuple[Expression, Expression]]) -> str:
         """Rows are equal when all values are; one is less by the first value that is not equal."""
@@ -428,22 +483,27 @@ class ExpressionPrinter(Struct):
         branches = []
         for left, right in others:
             equal = self.compare("=", left, right)
-            branches.append(f"WHEN {equal} IS NULL THEN NULL "
-                            f"WHEN NOT {equal} THEN {self.compare(name[0], left, right)}")
+            branches.append(
+                f"WHEN {equal} IS NULL THEN NULL WHEN NOT {equal} THEN {self.compare(name[0], left, right)}"
+            )
         test = self.compare(name, *last)
         return f"(CASE {' '.join(branches)} ELSE {test} END)" if branches else test
 
     # ---- order, aggregates, windows
 
     def order(self, keys: Sequence[SortKey]) -> str:
-        return ", ".join(f"{self.sort_key(key.expression)} {'DESC' if key.is_descending else 'ASC'} "
-                         f"NULLS {'FIRST' if key.nulls_first else 'LAST'}" for key in keys)
+        return ", ".join(
+            f"{self.sort_key(key.expression)} {'DESC' if key.is_descending else 'ASC'} "
+            f"NULLS {'FIRST' if key.nulls_first else 'LAST'}"
+            for key in keys
+        )
 
     def aggregate(self, call: AggregateCall, volatile: Texts, over: str = "", ignore_nulls: bool = False) -> str:
         """`volatile` gets items that the caller adds to the input, since a form may name an argument several times.
         `over`: the text of OVER (...), where there is one."""
+
         def once(expression: Expression) -> str:
-            if not self.is_volatile(expression) or (call.is_distinct and call.order_by):    # both need the same text
+            if not self.is_volatile(expression) or (call.is_distinct and call.order_by):  # both need the same text
                 return self.print(expression)
             name = self.new_name()
             volatile.append(f"{self.print(expression)} AS {name}")
@@ -456,13 +516,24 @@ class ExpressionPrinter(Struct):
                 raise FeatureNotSupported(f"{call.name}(DISTINCT ...) of documents")
             arguments = [self.sort_key(argument) for argument in call.arguments]
         keys = call.order_by
-        if call.name == "percentile_cont":                   # DuckDB computes with what it orders
-            keys = tuple([SortKey(value, key.is_descending, key.nulls_first)
-                          for key, value in zip(keys, call.arguments[1:], strict=True)])
-        return self.rounded(call, self.environment.functions.aggregate(
-            overload_of(call), arguments, is_distinct=call.is_distinct,
-            order_by=f"ORDER BY {self.order(keys)}" if keys else "",
-            tail=" ".join([*tail, over] if over else tail), ignore_nulls=ignore_nulls))
+        if call.name == "percentile_cont":  # DuckDB computes with what it orders
+            keys = tuple(
+                [
+                    SortKey(value, key.is_descending, key.nulls_first)
+                    for key, value in zip(keys, call.arguments[1:], strict=True)
+                ]
+            )
+        return self.rounded(
+            call,
+            self.environment.functions.aggregate(
+                overload_of(call),
+                arguments,
+                is_distinct=call.is_distinct,
+                order_by=f"ORDER BY {self.order(keys)}" if keys else "",
+                tail=" ".join([*tail, over] if over else tail),
+                ignore_nulls=ignore_nulls,
+            ),
+        )
 
     def window(self, call: WindowCall, volatile: Texts) -> str:
         parts = []
@@ -502,7 +573,8 @@ def _is_float_arithmetic(expression: Expression) -> bool:
         return False
     arguments = expression.arguments
     return all(argument.type == DOUBLE for argument in arguments) and (
-        expression.name != "*" or not any(isinstance(argument, Call) for argument in arguments))
+        expression.name != "*" or not any(isinstance(argument, Call) for argument in arguments)
+    )
 
 
 def _steps(field: Field) -> Expression:

@@ -5,6 +5,7 @@
 Text is quoted, so no value can end the literal it stands in. Parameters travel beside the text instead
 (`parameter_value`): plain ones as they are, all others as text that DuckDB reads back exactly.
 """
+
 from __future__ import annotations
 
 import datetime
@@ -103,7 +104,7 @@ def _digits(value: Any) -> str:
 
 def _text(value: Any, type_: Type) -> str:
     if type_.kind is Kind.FLOAT:
-        return repr(float(value))        # also inf and nan, as DuckDB spells them
+        return repr(float(value))  # also inf and nan, as DuckDB spells them
     if isinstance(value, datetime.date) and is_infinite(value):
         raise NumericTooWide(f"{value} is not supported by this query: moments must be finite")
     if isinstance(value, datetime.datetime):

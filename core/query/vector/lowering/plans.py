@@ -9,6 +9,7 @@ scan_<n>, common tables w<id>, and a node's private names x<n>.
 
 The plan decides all names, types and conversions, so DuckDB has nothing to infer.
 """
+
 from __future__ import annotations
 
 import re
@@ -67,11 +68,11 @@ from phantomdb.core.query.vector.lowering.scales import scale_of
 from phantomdb.core.values import NUMERIC, Kind, Type, Value, array
 from phantomdb.core.values.order_bytes import order_bytes
 
-MAX_NESTING = 200                    # levels of nodes
-CHECKED_ROWS = 1000                  # rows of a table function between two checks for cancellation
-LONGEST_LIST = 1000                  # the longest series that is built as a list for each row
-MAX_COMPUTED_ROWS = 10_000_000       # of a table function that is computed before the query runs
-FIRST_ITEMS = 1 << 60                # the first id of columns created here, above those of plans
+MAX_NESTING = 200  # levels of nodes
+CHECKED_ROWS = 1000  # rows of a table function between two checks for cancellation
+LONGEST_LIST = 1000  # the longest series that is built as a list for each row
+MAX_COMPUTED_ROWS = 10_000_000  # of a table function that is computed before the query runs
+FIRST_ITEMS = 1 << 60  # the first id of columns created here, above those of plans
 
 
 class InputTable(Struct, frozen=True):
@@ -81,16 +82,16 @@ class InputTable(Struct, frozen=True):
     node: Scan | VirtualTable | None
     columns: tuple[Column, ...]
     rows: tuple[tuple[Value, ...], ...] = ()
-    conditions: tuple[Expression, ...] = ()                  # of a scan: the text applies them in any case
+    conditions: tuple[Expression, ...] = ()  # of a scan: the text applies them in any case
 
 
 class Lowered(Struct, frozen=True):
-    sql: str                             # its columns are r0, r1, ...
+    sql: str  # its columns are r0, r1, ...
     tables: tuple[InputTable, ...]
-    parameters: tuple[Any, ...]          # for $1, $2, ...
-    open_scales: frozenset[int]          # numeric columns whose scale is known only from their values
-    is_linear: bool                      # one scan and only cheap functions: the time follows from the row count
-    takes_top_rows: bool                 # somewhere it has ORDER BY with LIMIT or OFFSET, over rows that are no groups
+    parameters: tuple[Any, ...]  # for $1, $2, ...
+    open_scales: frozenset[int]  # numeric columns whose scale is known only from their values
+    is_linear: bool  # one scan and only cheap functions: the time follows from the row count
+    takes_top_rows: bool  # somewhere it has ORDER BY with LIMIT or OFFSET, over rows that are no groups
 
 
 def lower(query: Query, environment: Environment) -> Lowered:
@@ -100,8 +101,11 @@ def lower(query: Query, environment: Environment) -> Lowered:
         printer.expressions.definitions = definitions = column_definitions(query.plan)
         outputs = [(column.id, f"r{position}") for position, column in enumerate(query.columns)]
         sql, values = _numbered(printer.select(query.plan, outputs), printer.expressions.values)
-        scales = frozenset(position for position, column in enumerate(query.columns) if is_free(column.type)
-                           and scale_of(column, definitions, environment.parameters) is None)
+        scales = frozenset(
+            position
+            for position, column in enumerate(query.columns)
+            if is_free(column.type) and scale_of(column, definitions, environment.parameters) is None
+        )
         is_linear = len(printer.tables) == 1 and not (printer.makes_rows or environment.asks_context)
         return Lowered(sql, tuple(printer.tables), values, scales, is_linear, printer.takes_top_rows)
     except RecursionError:
@@ -127,14 +131,15 @@ def _numbered(sql: str, values: Sequence[Any]) -> tuple[str, tuple[Any, ...]]:
 class _Printer(Struct, dict=True):
     environment: Environment
     tables: list[InputTable] = field(default_factory=list)
-    names: int = 0                       # how many of x1, x2, ... are in use
+    names: int = 0  # how many of x1, x2, ... are in use
     depth: int = 0
-    makes_rows: bool = False             # the query produces rows beyond those it scans
+    makes_rows: bool = False  # the query produces rows beyond those it scans
     takes_top_rows: bool = False
 
     def __post_init__(self) -> None:
-        self.expressions = ExpressionPrinter(self.environment, self.select, self.select_row, self.select_items,
-                                             self.new_name)
+        self.expressions = ExpressionPrinter(
+            self.environment, self.select, self.select_row, self.select_items, self.new_name
+        )
 
     def print(self, expression: Expression) -> str:
         return self.expressions.print(expression)
@@ -221,8 +226,13 @@ class _Printer(Struct, dict=True):
         properties = facts(condition)
         return properties.columns <= columns and not properties.traits & (SUBQUERY | VOLATILE)
 
-    def table(self, node: Scan | VirtualTable | None, columns: Sequence[Column],
-              rows: Sequence[tuple[Value, ...]] = (), conditions: Sequence[Expression] = ()) -> str:
+    def table(
+        self,
+        node: Scan | VirtualTable | None,
+        columns: Sequence[Column],
+        rows: Sequence[tuple[Value, ...]] = (),
+        conditions: Sequence[Expression] = (),
+    ) -> str:
         name = f"scan_{len(self.tables)}"
         self.tables.append(InputTable(name, node, tuple(columns), tuple(rows), tuple(conditions)))
         return name
@@ -234,8 +244,10 @@ class _Printer(Struct, dict=True):
             items = [f"{self.expressions.literal(None, column.type)} AS c{column.id}" for column in node.columns]
             return f"SELECT {', '.join(items)} WHERE FALSE"
         if len(node.rows) == 1:
-            return "SELECT " + ", ".join(f"{self.print(expression)} AS c{column.id}"
-                                         for column, expression in zip(node.columns, node.rows[0], strict=True))
+            return "SELECT " + ", ".join(
+                f"{self.print(expression)} AS c{column.id}"
+                for column, expression in zip(node.columns, node.rows[0], strict=True)
+            )
         rows = ", ".join(f"({self.expressions.list(row)})" for row in node.rows)
         names = ", ".join(f"c{column.id}" for column in node.columns)
         return f"SELECT * FROM (VALUES {rows}) {self.new_name()}({names})"
@@ -262,8 +274,10 @@ class _Printer(Struct, dict=True):
             return text
         left = self.relation(node.left)
         right = ("LATERAL " if node.is_lateral and not isinstance(node.right, Join | Scan) else "") + (
-            f"(SELECT * FROM {self.relation(node.right)})" if node.is_lateral and isinstance(node.right, Join)
-            else self.relation(node.right))
+            f"(SELECT * FROM {self.relation(node.right)})"
+            if node.is_lateral and isinstance(node.right, Join)
+            else self.relation(node.right)
+        )
         if node.kind is JoinKind.CROSS or (node.condition is None and node.kind is JoinKind.INNER):
             return f"({left} CROSS JOIN {right})"
         condition = "TRUE" if node.condition is None else self.print(node.condition)
@@ -276,29 +290,36 @@ class _Printer(Struct, dict=True):
     def aggregate(self, node: Aggregate) -> str:
         source = self.whole(node.input)
         computed = [item for item in node.keys if not isinstance(item.expression, Column)]
-        if node.sets is not None:        # a key must be distinct from an input column that an aggregate reads
+        if node.sets is not None:  # a key must be distinct from an input column that an aggregate reads
             computed = list(node.keys)
         if computed:
             source = f" FROM ({self.with_items(node.input, computed)})"
         names = [f"c{item.column.id}" if item in computed else self.print(item.expression) for item in node.keys]
-        keys = [self.environment.functions.sort_key(name, item.column.type)
-                for name, item in zip(names, node.keys, strict=True)]
+        keys = [
+            self.environment.functions.sort_key(name, item.column.type)
+            for name, item in zip(names, node.keys, strict=True)
+        ]
         used = {position for positions in node.sets or () for position in positions}
         items = []
         for position, (name, key, item) in enumerate(zip(names, keys, node.keys, strict=True)):
             if node.sets is not None and position not in used:
                 name = self.expressions.literal(None, item.column.type)
-            elif key != name:            # one of the equal documents
-                name = f"any_value({name})" if node.sets is None else \
-                    f"CASE WHEN GROUPING({key}) = 0 THEN any_value({name}) END"
+            elif key != name:  # one of the equal documents
+                name = (
+                    f"any_value({name})"
+                    if node.sets is None
+                    else f"CASE WHEN GROUPING({key}) = 0 THEN any_value({name}) END"
+                )
             items.append(f"{name} AS c{item.column.id}")
         volatile: list[str] = []
         for item in node.aggregates:
             assert isinstance(item.expression, AggregateCall)
             items.append(f"{self.expressions.aggregate(item.expression, volatile)} AS c{item.column.id}")
         for column, positions in node.grouping:
-            bits = [f"{2 ** power} * {f'GROUPING({keys[position]})' if position in used else 1}"
-                    for power, position in enumerate(reversed(positions))]
+            bits = [
+                f"{2**power} * {f'GROUPING({keys[position]})' if position in used else 1}"
+                for power, position in enumerate(reversed(positions))
+            ]
             text = " + ".join(bits) if node.sets is not None else "0"
             items.append(f"CAST({text} AS {duckdb_type(column.type)}) AS c{column.id}")
         if not node.aggregates and (node.sets is not None or not items):
@@ -354,7 +375,7 @@ class _Printer(Struct, dict=True):
 
     def limit(self, node: Limit) -> str:
         if node.is_barrier:
-            return " OFFSET 0"                               # DuckDB moves no filter through it
+            return " OFFSET 0"  # DuckDB moves no filter through it
         count, offset = self.count(node.count, "LIMIT"), self.count(node.offset, "OFFSET")
         return ("" if count is None else f" LIMIT {count}") + ("" if offset in (None, 0) else f" OFFSET {offset}")
 
@@ -365,21 +386,26 @@ class _Printer(Struct, dict=True):
             raise FeatureNotSupported("WITH TIES without ORDER BY or with no number of rows")
         row_number, rank = self.new_name(), self.new_name()
         over = f"OVER (ORDER BY {self.expressions.order(node.input.keys)})"
-        return (f"SELECT * FROM (SELECT *, row_number() {over} AS {row_number}, rank() {over} AS {rank} "
-                f"FROM {self.relation(node.input.input)}) WHERE {row_number} > {offset} AND {count} > 0 "
-                f"AND {rank} <= {count} + {offset} ORDER BY {row_number}")
+        return (
+            f"SELECT * FROM (SELECT *, row_number() {over} AS {row_number}, rank() {over} AS {rank} "
+            f"FROM {self.relation(node.input.input)}) WHERE {row_number} > {offset} AND {count} > 0 "
+            f"AND {rank} <= {count} + {offset} ORDER BY {row_number}"
+        )
 
     # ---- several inputs
 
     def set_operation(self, node: SetOperation) -> str:
         names = [f"c{column.id}" for column in node.columns]
-        sides = [self.select(side, [(column.id, name) for column, name in zip(columns, names, strict=True)])
-                 for side, columns in ((node.left, node.left_columns), (node.right, node.right_columns))]
+        sides = [
+            self.select(side, [(column.id, name) for column, name in zip(columns, names, strict=True)])
+            for side, columns in ((node.left, node.left_columns), (node.right, node.right_columns))
+        ]
         for name, column, *parts in zip(names, node.columns, node.left_columns, node.right_columns, strict=True):
             if column.type == NUMERIC:
-                sides = [side if type_ is None else
-                         f"SELECT * REPLACE (CAST({name} AS {type_}) AS {name}) FROM ({side})"
-                         for side, type_ in zip(sides, self.expressions.narrowed(parts), strict=True)]
+                sides = [
+                    side if type_ is None else f"SELECT * REPLACE (CAST({name} AS {type_}) AS {name}) FROM ({side})"
+                    for side, type_ in zip(sides, self.expressions.narrowed(parts), strict=True)
+                ]
         if has_documents(node.columns) and not (node.is_all and node.kind is SetKind.UNION):
             return self.set_of_documents(node, *sides)
         return f"({sides[0]}) {node.kind.upper()}{' ALL' if node.is_all else ''} ({sides[1]})"
@@ -393,8 +419,11 @@ class _Printer(Struct, dict=True):
             raise FeatureNotSupported(f"{node.kind.upper()} ALL of documents")
         inner, outer = self.new_name(), self.new_name()
         key = self.environment.functions.sort_key
-        same = " AND ".join(f"{key(f'{outer}.c{column.id}', column.type)} IS NOT DISTINCT FROM "
-                            f"{key(f'{inner}.c{column.id}', column.type)}" for column in node.columns)
+        same = " AND ".join(
+            f"{key(f'{outer}.c{column.id}', column.type)} IS NOT DISTINCT FROM "
+            f"{key(f'{inner}.c{column.id}', column.type)}"
+            for column in node.columns
+        )
         test = "EXISTS" if node.kind is SetKind.INTERSECT else "NOT EXISTS"
         return f"SELECT {distinct}* FROM ({left}) {outer} WHERE {test} (SELECT 1 FROM ({right}) {inner} WHERE {same})"
 
@@ -410,11 +439,15 @@ class _Printer(Struct, dict=True):
         if table.recursive is not None:
             if not table.is_union_all and has_documents(table.outputs):
                 raise FeatureNotSupported("WITH RECURSIVE ... UNION of documents; use UNION ALL")
-            step = self.select(table.recursive, [(column.id, name) for column, (_, name)
-                                                 in zip(table.recursive_outputs, outputs, strict=True)])
+            step = self.select(
+                table.recursive,
+                [(column.id, name) for column, (_, name) in zip(table.recursive_outputs, outputs, strict=True)],
+            )
             # DuckDB takes the types of the first query; a numeric without declared digits needs room for all the others
-            wide = [f"CAST({name} AS {duckdb_type(column.type)}) AS {name}" if column.type == NUMERIC else name
-                    for column, (_, name) in zip(table.outputs, outputs, strict=True)]
+            wide = [
+                f"CAST({name} AS {duckdb_type(column.type)}) AS {name}" if column.type == NUMERIC else name
+                for column, (_, name) in zip(table.outputs, outputs, strict=True)
+            ]
             text = f"SELECT {', '.join(wide)} FROM ({text}) UNION{' ALL' if table.is_union_all else ''} ({step})"
         how = {None: "", True: "MATERIALIZED ", False: "NOT MATERIALIZED "}[table.is_materialized]
         names = f"({', '.join(name for _, name in outputs)})" if outputs else ""
@@ -435,8 +468,12 @@ class _Printer(Struct, dict=True):
         self.makes_rows = True
         resolved = self.table_overload(node)
         arguments = [self.print(argument) for argument in node.arguments]
-        if node.name == "generate_series" and node.columns[0].type.kind is Kind.INT and node.ordinality is None and (
-                self.is_constant(node)):
+        if (
+            node.name == "generate_series"
+            and node.columns[0].type.kind is Kind.INT
+            and node.ordinality is None
+            and (self.is_constant(node))
+        ):
             # DuckDB's own table function builds no list; a step of zero must be an error
             for argument in node.arguments[2:]:
                 if self.constant(argument) == 0:
@@ -463,13 +500,15 @@ class _Printer(Struct, dict=True):
         """The values of each output as a list; None: they are better computed here."""
         form = resolved.overload.duckdb
         if callable(form) and form(arguments, resolved.arguments, resolved.result) is None:
-            form = None                  # not for these arguments
+            form = None  # not for these arguments
         if form is not None and len(node.columns) == 1:
             return [self.environment.functions.call(resolved, arguments)]
         if resolved.overload.volatility is not Volatility.VOLATILE and self.is_constant(node):
             return None
-        return [self.environment.functions.call(_list_of(resolved, position, column), arguments)
-                for position, column in enumerate(node.columns)]
+        return [
+            self.environment.functions.call(_list_of(resolved, position, column), arguments)
+            for position, column in enumerate(node.columns)
+        ]
 
     def unnested(self, node: TableFunction, lists: Sequence[str], source: str) -> str:
         """Unnests lists into rows. With a `source`, does so for each of its rows, keeping their order."""
@@ -486,8 +525,11 @@ class _Printer(Struct, dict=True):
         """A lateral table function, unnested for each row of the left side; None for any other join. DuckDB's own
         lateral join would go through a table of distinct rows and lose the order."""
         right = node.right
-        if not isinstance(right, TableFunction) or node.kind not in (JoinKind.CROSS, JoinKind.INNER) or (
-                node.condition not in (None, TRUE)):
+        if (
+            not isinstance(right, TableFunction)
+            or node.kind not in (JoinKind.CROSS, JoinKind.INNER)
+            or (node.condition not in (None, TRUE))
+        ):
             return None
         resolved = self.table_overload(right)
         if self.is_constant(right) and (resolved.overload.duckdb is None or self.is_long(right)):
@@ -501,8 +543,12 @@ class _Printer(Struct, dict=True):
             return False
         start, stop, *steps = [self.constant(argument) for argument in series.arguments]
         step = steps[0] if steps else 1
-        return isinstance(start, int) and isinstance(stop, int) and isinstance(step, int) and (
-            step == 0 or (stop - start) // step > LONGEST_LIST)
+        return (
+            isinstance(start, int)
+            and isinstance(stop, int)
+            and isinstance(step, int)
+            and (step == 0 or (stop - start) // step > LONGEST_LIST)
+        )
 
     def computed_rows(self, node: TableFunction, overload: Overload) -> str:
         self.environment.is_statement_bound |= overload.volatility is not Volatility.IMMUTABLE
@@ -518,10 +564,18 @@ class _Printer(Struct, dict=True):
 
 
 _NODES: dict[type[Node], Callable[[_Printer, Any], str]] = {
-    Values: _Printer.values, Filter: _Printer.above_source, Sort: _Printer.above_source,
-    Limit: _Printer.above_source, Project: _Printer.project, Aggregate: _Printer.aggregate, Window: _Printer.window,
-    Distinct: _Printer.distinct, SetOperation: _Printer.set_operation, With: _Printer.with_tables,
-    CommonScan: _Printer.common_scan, TableFunction: _Printer.table_function,
+    Values: _Printer.values,
+    Filter: _Printer.above_source,
+    Sort: _Printer.above_source,
+    Limit: _Printer.above_source,
+    Project: _Printer.project,
+    Aggregate: _Printer.aggregate,
+    Window: _Printer.window,
+    Distinct: _Printer.distinct,
+    SetOperation: _Printer.set_operation,
+    With: _Printer.with_tables,
+    CommonScan: _Printer.common_scan,
+    TableFunction: _Printer.table_function,
 }
 
 
@@ -551,9 +605,21 @@ def _list_of(resolved: Resolved, position: int, column: Column) -> Resolved:
 
     def values(*arguments: Any) -> list[Value]:
         return [_row(overload, row)[position] for row in _counted(overload.python(*arguments))]
+
     result = array(column.type)
-    return Resolved(replace(overload, name=f"{overload.name}__column_{position}", kind=FunctionKind.SCALAR,
-                            result=result, python=values, duckdb=None, columns=()), resolved.arguments, result)
+    return Resolved(
+        replace(
+            overload,
+            name=f"{overload.name}__column_{position}",
+            kind=FunctionKind.SCALAR,
+            result=result,
+            python=values,
+            duckdb=None,
+            columns=(),
+        ),
+        resolved.arguments,
+        result,
+    )
 
 
 def _sorts_rows(node: Node) -> bool:

@@ -4,6 +4,7 @@
 
 DuckDB multiplies natively, and exactly, where the scales are known and their sum is within its limit.
 """
+
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -26,13 +27,15 @@ from phantomdb.core.query.planning.digits import rounded_digits
 from phantomdb.core.query.vector.lowering.literals import digits_of
 from phantomdb.core.values import NUMERIC, Kind, Type, Value
 
-NATIVE_SCALE_MAX = 32                # of a product that DuckDB computes: six digits before the point at least
+NATIVE_SCALE_MAX = 32  # of a product that DuckDB computes: six digits before the point at least
 
 
 def scale_of(expression: Expression, definitions: Mapping[int, Expression], parameters: Sequence[Any]) -> int | None:
     """The scale of a numeric expression; None if it is unknown."""
+
     def of(part: Expression) -> int | None:
         return scale_of(part, definitions, parameters)
+
     if expression.type.kind is Kind.INT:
         return 0
     if expression.type.kind is not Kind.DECIMAL:
@@ -80,14 +83,19 @@ def native_product(call: Call, definitions: Mapping[int, Expression], parameters
     return total if total <= NATIVE_SCALE_MAX else None
 
 
-def narrowed(parts: Sequence[Expression], definitions: Mapping[int, Expression], parameters: Sequence[Any]
-             ) -> list[str | None]:
+def narrowed(
+    parts: Sequence[Expression], definitions: Mapping[int, Expression], parameters: Sequence[Any]
+) -> list[str | None]:
     """For numerics that get one type: the type to which each must be cast first, if any. Where their digits do not fit
     into one type, DuckDB would keep those before the point and round off the others."""
     scales = [scale_of(part, definitions, parameters) for part in parts]
     whole = max(1, DECIMAL_DIGITS_MAX - max(FREE_SCALE if scale is None else scale for scale in scales))
-    return [None if scale is None or scale + whole >= DECIMAL_DIGITS_MAX or _is_narrow(part, whole, definitions)
-            else f"DECIMAL({whole + scale},{scale})" for part, scale in zip(parts, scales, strict=True)]
+    return [
+        None
+        if scale is None or scale + whole >= DECIMAL_DIGITS_MAX or _is_narrow(part, whole, definitions)
+        else f"DECIMAL({whole + scale},{scale})"
+        for part, scale in zip(parts, scales, strict=True)
+    ]
 
 
 def _is_narrow(part: Expression, whole: int, definitions: Mapping[int, Expression]) -> bool:
@@ -104,8 +112,12 @@ def _is_narrow(part: Expression, whole: int, definitions: Mapping[int, Expressio
 
 def require_exact(constants: Sequence[Value], others: Iterable[Type]) -> None:
     """NumericTooWide: DuckDB would round the constants when it converts them and `others` to a common type."""
-    sizes = [digits_of(number) for value in constants for number in (value if isinstance(value, list) else (value,))
-             if isinstance(number, Decimal)]
+    sizes = [
+        digits_of(number)
+        for value in constants
+        for number in (value if isinstance(value, list) else (value,))
+        if isinstance(number, Decimal)
+    ]
     scale = max((scale for _, scale in sizes), default=0)
     if scale <= FREE_SCALE:
         return
@@ -115,8 +127,10 @@ def require_exact(constants: Sequence[Value], others: Iterable[Type]) -> None:
             free = DECIMAL_DIGITS_MAX - FREE_SCALE
             whole = max(whole, free if type_.precision is None else type_.precision - (type_.scale or 0))
     if whole + scale > DECIMAL_DIGITS_MAX:
-        raise NumericTooWide(f"a numeric with {scale} digits after the point beside others with up to {whole} before "
-                             "it, which this query does not support")
+        raise NumericTooWide(
+            f"a numeric with {scale} digits after the point beside others with up to {whole} before "
+            "it, which this query does not support"
+        )
 
 
 def _digits(value: Any) -> int | None:

@@ -1,8 +1,9 @@
 """The replicas of each group compare their data, as those of the root do (../comparison.py).
 
-    a group's leader    a slice as of one moment --> its digest on every replica --> the next slice, or group ...
-    a replica           that a majority outvotes twice on one slice --> is given up, and the map names a successor
+a group's leader    a slice as of one moment --> its digest on every replica --> the next slice, or group ...
+a replica           that a majority outvotes twice on one slice --> is given up, and the map names a successor
 """
+
 from __future__ import annotations
 
 import logging
@@ -30,8 +31,8 @@ if TYPE_CHECKING:
     from phantomdb.cluster.transactions.service import Transactions
     from phantomdb.core.storage.store import LocalStore
 
-PASS_PAUSE_S = 20.0                      # after the last slice of a group
-VERIFY_WAIT_MS = 10_000                  # for a replica to have the entries of a moment
+PASS_PAUSE_S = 20.0  # after the last slice of a group
+VERIFY_WAIT_MS = 10_000  # for a replica to have the entries of a moment
 log = logging.getLogger("phantomdb.server")
 
 
@@ -46,7 +47,7 @@ class Slice(Struct, frozen=True, array_like=True):
     start: bytes
 
 
-COMPARE = Method("groups.compare", Slice, tuple[bytes, bytes], is_repeatable=True)   # the answer is a Result
+COMPARE = Method("groups.compare", Slice, tuple[bytes, bytes], is_repeatable=True)  # the answer is a Result
 GIVE_UP = Method("groups.give_up", Which, bool, is_repeatable=True)
 MOMENT = Method("groups.moment", int, Moment, is_repeatable=True)
 
@@ -57,10 +58,10 @@ class GroupComparison:
     def __init__(self, groups: Groups, transactions: Transactions) -> None:
         self._groups, self._transactions = groups, transactions
         self.pause_s = PASS_PAUSE_S
-        self._group = -1                                     # that is being compared
+        self._group = -1  # that is being compared
         self._position = b""
-        self._suspects: set[int] = set()                     # the replicas that were outvoted on this slice once
-        self._is_undecided = False                           # a slice of this pass had no majority
+        self._suspects: set[int] = set()  # the replicas that were outvoted on this slice once
+        self._is_undecided = False  # a slice of this pass had no majority
         transactions.serve_blocking(COMPARE, self._answer)
         transactions.serve_blocking(GIVE_UP, self._give_up)
         transactions.serve_blocking(MOMENT, self._moment)
@@ -82,12 +83,13 @@ class GroupComparison:
         results = {own: self._answer(0, Slice(Which(group, own), moment, self._position))}
         pause_s = max(PAUSE_S, (time.thread_time() - began) / SHARE)
         for replica in {*leader.call(lambda raft, _now: steering.current(raft))} - {own}:
-            with suppress(PhantomError):                     # it misses this slice
-                results[replica] = self._transactions.ask(node_of(replica), COMPARE,
-                                                          Slice(Which(group, replica), moment, self._position))
+            with suppress(PhantomError):  # it misses this slice
+                results[replica] = self._transactions.ask(
+                    node_of(replica), COMPARE, Slice(Which(group, replica), moment, self._position)
+                )
         usual, _ = next(iter(Counter(one for one in results.values() if one != DAMAGED).most_common()), (None, 0))
         odd = {replica for replica, result in results.items() if result != usual}
-        if odd and odd != self._suspects:                    # once more, at a later moment
+        if odd and odd != self._suspects:  # once more, at a later moment
             self._suspects, self.pause_s = odd, PAUSE_S
             return
         self._suspects = set()
@@ -104,8 +106,16 @@ class GroupComparison:
 
     def _note_undecided(self, group: int, nodes: list[int]) -> None:
         if group not in self._groups.undecided:
-            log.error("cluster", extra={"facts": {"group": group, "nodes": nodes, "is": (
-                "of different data, and none has a majority; see phantomdb cluster verify")}})
+            log.error(
+                "cluster",
+                extra={
+                    "facts": {
+                        "group": group,
+                        "nodes": nodes,
+                        "is": ("of different data, and none has a majority; see phantomdb cluster verify"),
+                    }
+                },
+            )
         self._is_undecided, self._groups.undecided = True, self._groups.undecided | {group}
 
     # ---------------------------------------------------------------- requests, in any thread
@@ -127,7 +137,7 @@ class GroupComparison:
         store = replica.store
         if not replica.log.replica.wait(asked.moment.entry, WAIT_MS):
             raise NotLeader("this replica has not caught up with its group yet")
-        if not asked.moment.timestamp:                       # nothing was ever written
+        if not asked.moment.timestamp:  # nothing was ever written
             return b"empty", b""
         try:
             trees = trees_at(store, replica.group, asked.moment.timestamp)
@@ -140,8 +150,16 @@ class GroupComparison:
         return result
 
     def _give_up(self, _node: int, which: Which) -> bool:
-        log.error("cluster", extra={"facts": {"node": self._groups.node.number, "group": which.group,
-                                              "is": "different from the others; it is rebuilt"}})
+        log.error(
+            "cluster",
+            extra={
+                "facts": {
+                    "node": self._groups.node.number,
+                    "group": which.group,
+                    "is": "different from the others; it is rebuilt",
+                }
+            },
+        )
         self._groups.give_up(self._held(which))
         return True
 
@@ -149,22 +167,32 @@ class GroupComparison:
 
     def moments(self) -> list[tuple[int, int, int]]:
         """(group, index, timestamp) for digests(). Raises GroupUnavailable."""
-        return [(group.number, *self._transactions.ask_leader(group.number, MOMENT, group.number))
-                for group in self._groups.refresh().groups]
+        return [
+            (group.number, *self._transactions.ask_leader(group.number, MOMENT, group.number))
+            for group in self._groups.refresh().groups
+        ]
 
     def digests(self, moments: list[tuple[int, int, int]]) -> list[tuple[int, str | None]]:
         """(group, the digest of all its data) for this node's replicas; None for one that lags, or has been split
         since."""
-        held = [(group, replica, Moment(index, timestamp)) for group, index, timestamp in moments
-                if (replica := self._groups.replica(group))]
+        held = [
+            (group, replica, Moment(index, timestamp))
+            for group, index, timestamp in moments
+            if (replica := self._groups.replica(group))
+        ]
         with ExitStack() as snapshots:
-            stores = {group: replica.store for group, replica, moment in held
-                      if replica.log.replica.wait(moment.entry, VERIFY_WAIT_MS)}
-            for group, _, moment in held:                    # first: reading all may outlast the retention
+            stores = {
+                group: replica.store
+                for group, replica, moment in held
+                if replica.log.replica.wait(moment.entry, VERIFY_WAIT_MS)
+            }
+            for group, _, moment in held:  # first: reading all may outlast the retention
                 if group in stores:
                     snapshots.enter_context(KeySpace(stores[group].engine, 0).snapshot_at(moment.timestamp))
-            return [(group, _digest(stores[group], group, moment.timestamp) if group in stores else None)
-                    for group, _, moment in held]
+            return [
+                (group, _digest(stores[group], group, moment.timestamp) if group in stores else None)
+                for group, _, moment in held
+            ]
 
 
 def _digest(store: LocalStore, group: int, timestamp: int) -> str | None:

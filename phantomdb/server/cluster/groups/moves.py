@@ -1,4 +1,5 @@
 """What moves between nodes, how far it is, and what holds it up; and the commands that move something."""
+
 from __future__ import annotations
 
 import time
@@ -17,9 +18,13 @@ if TYPE_CHECKING:
     from phantomdb.cluster.groups.view import View
 
 ORDERS: dict[str, Callable[..., GroupMap]] = {
-    "drain": orders.drain, "cancel_drain": orders.cancel_drain, "move": orders.move, "lead": orders.lead,
-    "balance": orders.balance}
-REPORT_S, PAUSE_S = 2.5, 0.05            # within the first, every node that is up has reported
+    "drain": orders.drain,
+    "cancel_drain": orders.cancel_drain,
+    "move": orders.move,
+    "lead": orders.lead,
+    "balance": orders.balance,
+}
+REPORT_S, PAUSE_S = 2.5, 0.05  # within the first, every node that is up has reported
 
 
 class Move(Struct):
@@ -65,14 +70,16 @@ def order(groups: Groups, name: str, *arguments: object) -> None:
             if (changed := ORDERS[name](known, view, *arguments)) != known:
                 groups.change(changed)
             return
-        except RetryableConflict:                            # with a step of the balancer
+        except RetryableConflict:  # with a step of the balancer
             if time.monotonic() > deadline:
                 raise
         except InvalidArgument:
             # A node that has just joined, or a group that is just changing its leader, is no reason to refuse.
             is_known = len(view.led) == len(known.groups) and all(
-                view.answers(node) for node in view.silent_s
-                if node in groups.node.there or node not in groups.reports.last())
+                view.answers(node)
+                for node in view.silent_s
+                if node in groups.node.there or node not in groups.reports.last()
+            )
             if is_known or not known.groups or time.monotonic() > deadline:
                 raise
         time.sleep(PAUSE_S)
@@ -83,19 +90,41 @@ def seen(groups: Groups, known: GroupMap) -> Balance:
     moves = [move for group in known.groups for move in _moves(groups, group, view)]
     handing_over = sum(
         groups.leader(group.number) != group.leader and group.leader in map(node_of, view.sound(group))
-        for group in known.groups if view.is_stable(group))
-    splits = [Split(group.parent, group.number, "electing") if group.is_new else
-              Split(group.number, group.number + group.trees // 2, "waiting")
-              for group in known.groups if group.is_new or group.is_splitting]
+        for group in known.groups
+        if view.is_stable(group)
+    )
+    splits = [
+        Split(group.parent, group.number, "electing")
+        if group.is_new
+        else Split(group.number, group.number + group.trees // 2, "waiting")
+        for group in known.groups
+        if group.is_new or group.is_splitting
+    ]
     steps = len(moves) + len(splits) + handing_over + sum(1 for _ in balancer.steps_ahead(known, view))
-    waits = [*_waits(known, view, moves), *(f"node {node} cannot hold a group: {report.problem}"
-                                            for node, report in groups.reports.recent().items() if report.problem),
-             *(f"the {'split' if report.is_split_held_up else 'change of leader'} of group {group} waits for open "
-               "transactions that have written or locked its rows"
-               for group, report in groups.reports.of_leaders().items()
-               if report.is_split_held_up or report.is_hand_over_held_up)]
-    return Balance(known.is_paused, known.replace_after_s, [*known.draining], moves, splits, steps, waits,
-                   not steps and (known.is_paused or balancer.is_calm(known, view)))
+    waits = [
+        *_waits(known, view, moves),
+        *(
+            f"node {node} cannot hold a group: {report.problem}"
+            for node, report in groups.reports.recent().items()
+            if report.problem
+        ),
+        *(
+            f"the {'split' if report.is_split_held_up else 'change of leader'} of group {group} waits for open "
+            "transactions that have written or locked its rows"
+            for group, report in groups.reports.of_leaders().items()
+            if report.is_split_held_up or report.is_hand_over_held_up
+        ),
+    ]
+    return Balance(
+        known.is_paused,
+        known.replace_after_s,
+        [*known.draining],
+        moves,
+        splits,
+        steps,
+        waits,
+        not steps and (known.is_paused or balancer.is_calm(known, view)),
+    )
 
 
 def _moves(groups: Groups, group: Group, view: View) -> Iterator[Move]:
@@ -115,18 +144,31 @@ def _waits(known: GroupMap, view: View, moves: list[Move]) -> Iterator[str]:
     holders = {node_of(replica) for group in known.groups for replica in group.replicas}
     for node, silent_s in sorted(view.silent_s.items()):
         if silent_s and any(move.target == node for move in moves):
-            yield (f"node {node} does not answer; the move to it is given up after "
-                   f"{min(balancer.GIVE_UP_S, known.replace_after_s):g} s")
+            yield (
+                f"node {node} does not answer; the move to it is given up after "
+                f"{min(balancer.GIVE_UP_S, known.replace_after_s):g} s"
+            )
         elif silent_s and not view.is_dead(known, node):
-            yield (f"node {node} does not answer; after {known.replace_after_s:g} s "
-                   + ("its replicas are replaced" if node in holders else "the others even out without it"))
-    if stopped := [group.number for group in known.groups if group.number not in view.led
-                   and not (group.is_new and all(map(view.answers, group.nodes)))]:
+            yield (
+                f"node {node} does not answer; after {known.replace_after_s:g} s "
+                + ("its replicas are replaced" if node in holders else "the others even out without it")
+            )
+    if stopped := [
+        group.number
+        for group in known.groups
+        if group.number not in view.led and not (group.is_new and all(map(view.answers, group.nodes)))
+    ]:
         yield f"nothing can move without a leader in {_groups(stopped)}"
-    if homeless := [group.number for group in known.groups if not balancer.places(known, view, group) and (
-            len(group.replicas) < known.copies or any(node in known.draining or view.is_dead(known, node)
-                                                      for node in map(node_of, group.replicas)))
-                    and not group.leaving]:
+    if homeless := [
+        group.number
+        for group in known.groups
+        if not balancer.places(known, view, group)
+        and (
+            len(group.replicas) < known.copies
+            or any(node in known.draining or view.is_dead(known, node) for node in map(node_of, group.replicas))
+        )
+        and not group.leaving
+    ]:
         yield f"no node is free for a replica of {_groups(homeless)}; let another one join"
 
 

@@ -6,6 +6,7 @@
 
 After an interruption the note allows the same command again, which removes what the last one has left.
 """
+
 from __future__ import annotations
 
 import os
@@ -26,10 +27,10 @@ from phantomdb.core.storage.spread import rules
 from phantomdb.core.storage.transactions import KeyTransaction, run
 from phantomdb.core.tables.spread_rules import has_groups, rules_of, write_rules
 
-NOTE = b"restoring"                      # its value: the restore's own random number, and the catalog's version
+NOTE = b"restoring"  # its value: the restore's own random number, and the catalog's version
 TOKEN_BYTES = 16
 PART_BYTES = 2 << 20
-ROW_BYTES = 100                          # what a row counts in a part besides its key and value
+ROW_BYTES = 100  # what a row counts in a part besides its key and value
 TIMEOUT_S = 60.0
 Pair = tuple[bytes, bytes]
 
@@ -49,8 +50,9 @@ class Restoring:
             if backup.store.engine.has_rules:
                 raise InvalidArgument(f"{path} is a node's folder, and has only a share of the spread tables")
             self.done, self.total = 0, sum(table.raw_bytes for table in backup.store.tree.tables())
-            commit = partial(run, partial(KeyTransaction, database.store, CATALOG_PREFIX, "serializable"),
-                             timeout_s=TIMEOUT_S)
+            commit = partial(
+                run, partial(KeyTransaction, database.store, CATALOG_PREFIX, "serializable"), timeout_s=TIMEOUT_S
+            )
             note = commit(partial(_begin, backup))
             for prefix in (ROWS_PREFIX, KV_PREFIX):
                 for part in _parts(KeySpace(backup.store.engine, prefix).scan()):
@@ -68,7 +70,8 @@ def _begin(backup: Database, transaction: KeyTransaction) -> bytes:
         space(ROWS_PREFIX).delete_range()
         space(KV_PREFIX).delete_range()
     elif any(True for _ in catalog.scan(COUNTERS, after(COUNTERS), limit=1)) or any(
-            True for _ in space(KV_PREFIX).scan(limit=1)):
+        True for _ in space(KV_PREFIX).scan(limit=1)
+    ):
         raise InvalidArgument("this cluster has been used; a backup can only be restored into a new one")
     # The counters come first, so that a table that is made meanwhile cannot get the id of one in the backup.
     catalog.write(KeySpace(backup.store.engine, CATALOG_PREFIX).scan(COUNTERS, after(COUNTERS)))
@@ -84,8 +87,10 @@ def _begin(backup: Database, transaction: KeyTransaction) -> bytes:
 
 
 def _require_undisturbed(note: bytes, transaction: KeyTransaction) -> None:
-    if (TransactionKeySpace(transaction.core, NOTE_PREFIX).get(NOTE) != note
-            or (transaction.kv.get(VERSION_KEY) or b"") != note[TOKEN_BYTES:]):
+    if (
+        TransactionKeySpace(transaction.core, NOTE_PREFIX).get(NOTE) != note
+        or (transaction.kv.get(VERSION_KEY) or b"") != note[TOKEN_BYTES:]
+    ):
         raise InvalidArgument("somebody else has used the cluster during the restore; restore into a new one")
 
 

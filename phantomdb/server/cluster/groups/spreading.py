@@ -1,9 +1,10 @@
 """`cluster spread`. The command only commits the first map. Whoever leads the root does the rest, by the map's phase.
 
-    founding      the nodes make their replicas, and these elect the leaders that the map names
-    rewriting     the tables that were declared with PARTITION BY HASH before move into the groups
-    spread        all is done
+founding      the nodes make their replicas, and these elect the leaders that the map names
+rewriting     the tables that were declared with PARTITION BY HASH before move into the groups
+spread        all is done
 """
+
 from __future__ import annotations
 
 import logging
@@ -54,7 +55,7 @@ class Spreading:
         """For the root's leader: begin, unless that has happened; say how far it has come. Raises InvalidArgument."""
         known = self._groups.refresh()
         if not known.groups:
-            with suppress(RetryableConflict):                # the same command, from somebody else
+            with suppress(RetryableConflict):  # the same command, from somebody else
                 self._groups.change(self._first_map(placement.COPIES[0] if copies is None else copies))
             known = self._groups.refresh()
         if copies not in (None, known.copies):
@@ -72,24 +73,29 @@ class Spreading:
         if type(copies) is not int or copies not in placement.COPIES:
             raise InvalidArgument(f"a group has 3 or 5 replicas, not {copies!r}")
         if members.format < FORMAT_OF_GROUPS:
-            raise InvalidArgument("the cluster still uses the format of an older version: upgrade all nodes, then run "
-                                  "phantomdb cluster finalize")
+            raise InvalidArgument(
+                "the cluster still uses the format of an older version: upgrade all nodes, then run "
+                "phantomdb cluster finalize"
+            )
         if len(members.all) < copies:
-            raise InvalidArgument(f"{copies} replicas take {copies} nodes, and this cluster has {len(members.all)}: "
-                                  "let more join first")
+            raise InvalidArgument(
+                f"{copies} replicas take {copies} nodes, and this cluster has {len(members.all)}: let more join first"
+            )
         others = [other for other in members.all if other != node.number]
         if silent := [str(other) for other in others if other not in node.there]:
             raise InvalidArgument(f"these nodes do not answer: {', '.join(silent)}. Start them first, or remove them")
-        first = placement.first_map([*others, node.number], copies)          # the root's leader has other work
+        first = placement.first_map([*others, node.number], copies)  # the root's leader has other work
         zones = self._groups.view().zones
         return balancer.kept_apart(first, {other: zones.get(other, "") for other in members.all})
 
     def _founded(self, known: GroupMap) -> int:
         """How many groups have the leader that they should have; any leader counts if that node is down."""
         leaders, alive = self._groups.reports.of_leaders(), {*self._groups.node.there, self._groups.node.number}
-        return sum(group.number in leaders
-                   and (node_of(leaders[group.number].replica) == group.leader or group.leader not in alive)
-                   for group in known.groups)
+        return sum(
+            group.number in leaders
+            and (node_of(leaders[group.number].replica) == group.leader or group.leader not in alive)
+            for group in known.groups
+        )
 
     def tick(self) -> None:
         """For the root's leader, several times a second. Raises the errors of a commit."""

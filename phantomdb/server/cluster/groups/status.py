@@ -1,4 +1,5 @@
 """The groups of spread tables, as their nodes have reported them."""
+
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Literal
@@ -65,12 +66,18 @@ def seen(groups: Groups) -> Spread | None:
     voters = groups.node.raft.members.voters
     counts = [group.survives for group in shown if group.survives is not None]
     of_root = len(alive.intersection(voters)) - (len(voters) // 2 + 1)
-    return Spread(known.phase, known.copies, min(of_root, *counts) if len(counts) == len(shown) else None, shown,
-                  moves.seen(groups, known))
+    return Spread(
+        known.phase,
+        known.copies,
+        min(of_root, *counts) if len(counts) == len(shown) else None,
+        shown,
+        moves.seen(groups, known),
+    )
 
 
-def _group(group: Group, leader: ReplicaReport | None, reports: dict[tuple[int, int], ReplicaReport], alive: set[int]
-           ) -> GroupStatus:
+def _group(
+    group: Group, leader: ReplicaReport | None, reports: dict[tuple[int, int], ReplicaReport], alive: set[int]
+) -> GroupStatus:
     voters = leader.members.voters if leader and leader.members else group.replicas
     shown, sound = [], 0
     for replica in sorted(group.replicas + group.leaving, key=node_of):
@@ -91,8 +98,14 @@ def _group(group: Group, leader: ReplicaReport | None, reports: dict[tuple[int, 
             status.problem = "catching_up" if report is not None or replica in group.replicas else "lost"
         sound += replica in voters and status.problem is None
         shown.append(status)
-    return GroupStatus(group.number, group.trees, node_of(leader.replica) if leader else None, group.leader,
-                       sound - (len(voters) // 2 + 1) if leader else None, shown)
+    return GroupStatus(
+        group.number,
+        group.trees,
+        node_of(leader.replica) if leader else None,
+        group.leader,
+        sound - (len(voters) // 2 + 1) if leader else None,
+        shown,
+    )
 
 
 def require_dispensable(groups: Groups, node: int) -> None:
@@ -101,14 +114,20 @@ def require_dispensable(groups: Groups, node: int) -> None:
     known, members = groups.refresh(), groups.node.raft.members.all
     for group in known.groups:
         leader = leaders.get(group.number)
-        if node in group.nodes and not (leader and leader.members and leader.members.has_majority(
-                {replica for replica in leader.current if node_of(replica) in alive})):
+        if node in group.nodes and not (
+            leader
+            and leader.members
+            and leader.members.has_majority({replica for replica in leader.current if node_of(replica) in alive})
+        ):
             others = ", ".join(str(other) for other in group.nodes if other != node) or "no other"
             raise InvalidArgument(
                 f"without it group {group.number} of the spread tables would have no majority (its other nodes: "
                 f"{others}). Start those that are down, let another node join, or wait until the group has its copies; "
-                "if its majority is lost for good, see phantomdb cluster recover")
+                "if its majority is lost for good, see phantomdb cluster recover"
+            )
     is_running = node == groups.node.number or node in groups.node.there
     if known.groups and is_running and node in members and len(members) <= known.copies:
-        raise InvalidArgument(f"its groups have no place to go: {known.copies} replicas take as many nodes, and "
-                              f"{len(members) - 1} would be left. Let another node join first")
+        raise InvalidArgument(
+            f"its groups have no place to go: {known.copies} replicas take as many nodes, and "
+            f"{len(members) - 1} would be left. Let another node join first"
+        )

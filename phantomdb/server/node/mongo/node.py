@@ -1,5 +1,6 @@
 """The server as a connection of MongoDB's protocol needs it (frontends/document/wire/node.py): admission, leader and
 receipts."""
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -46,10 +47,15 @@ class WireNode:
         if (member := self._member) is None:
             return None
         raft = member.node.raft
-        term, replica = raft.term, raft.leader               # in this order, a deposed leader cannot claim a new term
+        term, replica = raft.term, raft.leader  # in this order, a deposed leader cannot claim a new term
         leader = member.identity.locations.get(replica)
-        return Topology([address for address, _ in member.clients()], None if leader is None else leader.client,
-                        replica == member.replica, term, len(raft.members.voters) // 2 + 1)
+        return Topology(
+            [address for address, _ in member.clients()],
+            None if leader is None else leader.client,
+            replica == member.replica,
+            term,
+            len(raft.members.voters) // 2 + 1,
+        )
 
     def require(self, *, reads_anywhere: bool) -> None:
         if self._server.host is not None:
@@ -74,14 +80,15 @@ class WireNode:
         return session
 
     def admit(self, name: str, work: Callable[[], bytes], running: Cancellation, *, is_statement: bool) -> bytes:
-        if self._client.is_closed:                           # interrupt() may have met the earlier cancellation
+        if self._client.is_closed:  # interrupt() may have met the earlier cancellation
             running.cancel()
         return self._client.run(name, work, running, Kind.STATEMENT if is_statement else Kind.CONTROL)
 
     def admit_at_once(self, work: Callable[[], bytes | None]) -> bytes | None:
         client, replica = self._client, self._server.database.store.replica
         is_known = client.caller is not None and (
-            client.origin.is_trusted or self._server.admission.keys.knows(client.caller))
+            client.origin.is_trusted or self._server.admission.keys.knows(client.caller)
+        )
         answer = work() if is_known and (replica is None or replica.strict_ts()) else None
         if answer is not None:
             client.note_fast_calls(1)
@@ -98,14 +105,21 @@ class WireNode:
     # ---------------------------------------------------------------- receipts
 
     def _receipts(self, session: Session, name: bytes) -> DriverReceipts:
-        return DriverReceipts(self._server.database, session, blake2b(name, digest_size=SESSION_BYTES).digest(),
-                              MESSAGE_BYTES_MAX)
+        return DriverReceipts(
+            self._server.database, session, blake2b(name, digest_size=SESSION_BYTES).digest(), MESSAGE_BYTES_MAX
+        )
 
     def newest_receipt(self, session: Session, name: bytes) -> int:
         return self._receipts(session, name).newest
 
-    def run_once(self, session: Session, name: bytes, number: int, work: Callable[[], Document],
-                 failed: Callable[[BaseException], Document]) -> Document | None:
+    def run_once(
+        self,
+        session: Session,
+        name: bytes,
+        number: int,
+        work: Callable[[], Document],
+        failed: Callable[[BaseException], Document],
+    ) -> Document | None:
         def kept(answer: Document) -> tuple[str, bytes]:
             return "done", bson.encode(answer, codec_options=OPTIONS)
 
@@ -113,7 +127,8 @@ class WireNode:
             self._server.submit(self._server.sessions.sweep)
         try:
             _, answer = self._receipts(session, name).run(
-                number, lambda: kept(work()), lambda error: kept(failed(error)))
+                number, lambda: kept(work()), lambda error: kept(failed(error))
+            )
         except AnswerLost:
             return None
-        return bson.decode(answer, OPTIONS) if isinstance(answer, bytes) else dict(answer)   # format 2 kept a map
+        return bson.decode(answer, OPTIONS) if isinstance(answer, bytes) else dict(answer)  # format 2 kept a map

@@ -1,4 +1,5 @@
 """One client of MongoDB's protocol or of a plug-in's: bytes go to the protocol's object, and its answers come back."""
+
 from __future__ import annotations
 
 import logging
@@ -19,16 +20,16 @@ if TYPE_CHECKING:
     from phantomdb.server.admission.client import Origin
     from phantomdb.server.node.server_state import ServerState
 
-WAITING_BYTES = 1 << 20                  # buffered from a client while its request runs
-STREAMED_BYTES = 1 << 20                 # of a long answer that may be unread before its next part is made
-LOOK_S = 0.1                             # between two looks whether a request that waits so has been cancelled
+WAITING_BYTES = 1 << 20  # buffered from a client while its request runs
+STREAMED_BYTES = 1 << 20  # of a long answer that may be unread before its next part is made
+LOOK_S = 0.1  # between two looks whether a request that waits so has been cancelled
 log = logging.getLogger("phantomdb.server")
 
 
 class Conversation(Protocol):
     """A protocol's side of one connection. It passes each request through its Client."""
 
-    is_open: bool                        # False: the connection ends when the answers have been sent
+    is_open: bool  # False: the connection ends when the answers have been sent
 
     @property
     def has_more(self) -> bool:
@@ -56,22 +57,27 @@ class Conversation(Protocol):
 class WirePeer(Sender):
     """`plugin` None: it speaks MongoDB's protocol. Methods are for the loop's thread unless they say otherwise."""
 
-    def __init__(self, server: ServerState, connection: socket.socket, origin: Origin,
-                 plugin: WireFrontend | HostedFrontend | None = None) -> None:
+    def __init__(
+        self,
+        server: ServerState,
+        connection: socket.socket,
+        origin: Origin,
+        plugin: WireFrontend | HostedFrontend | None = None,
+    ) -> None:
         super().__init__(server, connection)
         admission, self._plugin = server.admission, plugin
         self._is_hosted = hasattr(plugin, "converse")
         limits = admission.programs if plugin is None or self._is_hosted else admission.plugins
         self.client = Client(admission, limits, "mongodb" if plugin is None else plugin.name, origin, self.hang_up)
-        self._fast_count = self._counted = 0                 # answers without a thread, and how many the counters have
-        self._conversation: Conversation | None = None       # created with the first bytes
+        self._fast_count = self._counted = 0  # answers without a thread, and how many the counters have
+        self._conversation: Conversation | None = None  # created with the first bytes
         self._is_admitted = False
         # The mutex guards what is below, too.
         self._received = bytearray()
         self._was_read = threading.Condition(self._mutex)
         self._is_busy = False
-        self._is_stalled = False                             # waiting for the client to read its answers
-        self._is_ending = False                              # the last answer is on its way, and input is dropped
+        self._is_stalled = False  # waiting for the client to read its answers
+        self._is_ending = False  # the last answer is on its way, and input is dropped
 
     @property
     def _is_running(self) -> bool:
@@ -88,8 +94,12 @@ class WirePeer(Sender):
             if not data:
                 # A plug-in's client may close its output and then read, as netcat does. If it is gone altogether, the
                 # loop calls again in spite of the pause. A session of a hosted one ends at once, and its statement too.
-                awaits_answer = self._plugin is not None and not (self._is_hosted and self._is_admitted) and (
-                    not self.is_paused) and (self.is_answering or self.has_unsent)
+                awaits_answer = (
+                    self._plugin is not None
+                    and not (self._is_hosted and self._is_admitted)
+                    and (not self.is_paused)
+                    and (self.is_answering or self.has_unsent)
+                )
                 if awaits_answer:
                     self._set_paused(True)
                 return awaits_answer
@@ -176,8 +186,11 @@ class WirePeer(Sender):
         except BaseException as error:
             if not isinstance(error, PhantomError):
                 log.exception("connection", extra={"facts": {"protocol": self.client.protocol}})
-            self._finish(self._conversation.refusal(error) if self._conversation is not None and isinstance(
-                error, LimitExceeded) else b"")
+            self._finish(
+                self._conversation.refusal(error)
+                if self._conversation is not None and isinstance(error, LimitExceeded)
+                else b""
+            )
 
     def send_when_read(self, data: bytes, running: Cancellation | None) -> None:
         """Sends a part of an answer, and waits until the client has read most of it. Raises StatementCancelled."""
@@ -196,9 +209,11 @@ class WirePeer(Sender):
         """Not in the loop's thread: PyMongo takes long to load, and a plug-in may log in at once."""
         if self._plugin is not None:
             from phantomdb.server.node.plugins import PluginConversation
+
             return PluginConversation(self._server, self.client, cast("WireFrontend", self._plugin))
         from phantomdb.frontends.document.wire.connection import DocumentConnection
         from phantomdb.server.node.mongo.node import WireNode
+
         node = WireNode(self._server, self.client, is_encrypted=hasattr(self.connection, "cipher"))
         return DocumentConnection(node.log_in, node)
 
@@ -246,8 +261,8 @@ class WirePeer(Sender):
                 self._resume()
                 if not self._unsent:
                     self.end_output()
-        self._server.expect_hello(self.connection)           # which limits how long that takes
-        self._close()                                        # it stays busy, so leave() does not close it again
+        self._server.expect_hello(self.connection)  # which limits how long that takes
+        self._close()  # it stays busy, so leave() does not close it again
 
     def _close(self) -> None:
         if self._conversation is not None:

@@ -3,6 +3,7 @@
 Only until `cluster finalize` lets followers run commands themselves, and only between nodes of one machine, whose
 traffic is not encrypted.
 """
+
 from __future__ import annotations
 
 import socket
@@ -16,10 +17,10 @@ if TYPE_CHECKING:
     from phantomdb.core.support.cancellation import Cancellation
     from phantomdb.frontends.document.wire.messages import Request
 
-LOOK_S = 0.05                            # between two looks whether the leader still leads
+LOOK_S = 0.05  # between two looks whether the leader still leads
 CONNECT_S = 1.0
-GRACE_S = 0.5                            # for a leader that has handed over to answer
-SUCCESSOR_S = 2.0                        # for the election after a leader's death
+GRACE_S = 0.5  # for a leader that has handed over to answer
+SUCCESSOR_S = 2.0  # for the election after a leader's death
 _LENGTH_BYTES = 4
 
 
@@ -30,8 +31,9 @@ class WireRelay:
         self._socket: socket.socket | None = None
         self._opened_for: tuple[str, Request | None] | None = None
 
-    def ask(self, leader: str, request: Request, login: Request | None, leads: Callable[[], bool],
-            running: Cancellation) -> bytes:
+    def ask(
+        self, leader: str, request: Request, login: Request | None, leads: Callable[[], bool], running: Cancellation
+    ) -> bytes:
         """The answer of `leader`, a host:port. Raises CommitUnknown if it dies, or is silent and no longer `leads`."""
         deposed_s: float | None = None
 
@@ -48,7 +50,7 @@ class WireRelay:
             return self._exchange(request, check)
         except OSError:
             self.close()
-            deadline = time.monotonic() + SUCCESSOR_S        # the driver tries once more, at once
+            deadline = time.monotonic() + SUCCESSOR_S  # the driver tries once more, at once
             while leads() and time.monotonic() < deadline:
                 time.sleep(LOOK_S)
             raise CommitUnknown(f"the leader {leader} was lost before it answered") from None
@@ -63,7 +65,7 @@ class WireRelay:
         self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self._socket.settimeout(LOOK_S)
         if login is not None:
-            self._exchange(login, check)                     # if it is refused, so is the command
+            self._exchange(login, check)  # if it is refused, so is the command
         self._opened_for = leader, login
 
     def _is_closed(self) -> bool:

@@ -1,4 +1,5 @@
 """Arrow batches against the rows they were made from: types, NULLs, defaults, transactions, memory."""
+
 from __future__ import annotations
 
 import datetime
@@ -58,12 +59,15 @@ def fill(db: phantomdb.Database, codec: RecordCodec, rows: list[tuple[Any, ...]]
 
 
 def columns_of(kinds: list[Kind], **parameters: Any) -> list[ArrowColumn]:
-    return [ArrowColumn(f"c{position}", FROM_RECORD, position, kind, **(PARAMETERS.get(kind, {}) | parameters))
-            for position, kind in enumerate(kinds)]
+    return [
+        ArrowColumn(f"c{position}", FROM_RECORD, position, kind, **(PARAMETERS.get(kind, {}) | parameters))
+        for position, kind in enumerate(kinds)
+    ]
 
 
-def read(source: Any, codec: RecordCodec | None, columns: list[ArrowColumn], key: KeyCodec | None = KEY,
-         **options: Any) -> pa.Table:
+def read(
+    source: Any, codec: RecordCodec | None, columns: list[ArrowColumn], key: KeyCodec | None = KEY, **options: Any
+) -> pa.Table:
     reader = ArrowReader(source.scan(PREFIX, PREFIX + b"\xff"), len(PREFIX), key, codec, columns, **options)
     schema = pa.schema(reader)
     table = pa.Table.from_batches([pa.record_batch(batch) for batch in reader], schema)
@@ -88,10 +92,10 @@ def shown(kind: Kind, value: Any) -> Any:
 
 
 ARROW_KINDS: dict[Kind, st.SearchStrategy[Any]] = SCALARS | {
-    Kind.DECIMAL: st.decimals(-10**12, 10**12, places=6) | st.integers(-10**20, 10**20).map(Decimal),
+    Kind.DECIMAL: st.decimals(-(10**12), 10**12, places=6) | st.integers(-(10**20), 10**20).map(Decimal),
     Kind.JSON: st.dictionaries(TEXTS, st.integers(-9, 9) | TEXTS, max_size=3) | st.floats(allow_nan=False),
 }
-del ARROW_KINDS[Kind.INTERVAL]                                 # to_pylist shows it in pyarrow's own class
+del ARROW_KINDS[Kind.INTERVAL]  # to_pylist shows it in pyarrow's own class
 
 
 @st.composite
@@ -102,32 +106,52 @@ def tables(draw: st.DrawFn) -> tuple[list[Kind], list[tuple[Any, ...]]]:
 
 @settings(max_examples=25)
 @given(tables(), st.integers(1, 8))
-def test_batches_equal_rows(store: phantomdb.Database, made: tuple[list[Kind], list[tuple[Any, ...]]],
-                            batch_rows: int) -> None:
+def test_batches_equal_rows(
+    store: phantomdb.Database, made: tuple[list[Kind], list[tuple[Any, ...]]], batch_rows: int
+) -> None:
     kinds, rows = made
     codec = RecordCodec(kinds)
     fill(store, codec, rows)
-    columns = [ArrowColumn("id", FROM_KEY, 0, Kind.INT), *columns_of(kinds),
-               ArrowColumn("key", FROM_ROW_KEY, 0, Kind.BYTES)]
+    columns = [
+        ArrowColumn("id", FROM_KEY, 0, Kind.INT),
+        *columns_of(kinds),
+        ArrowColumn("key", FROM_ROW_KEY, 0, Kind.BYTES),
+    ]
     table = read(store.kv, codec, columns, batch_rows=batch_rows)
     expected = [(number, *map(shown, kinds, row), KEY.encode((number,))) for number, row in enumerate(rows)]
-    got = [tuple("NaN" if isinstance(value, float) and math.isnan(value) else value for value in row.values())
-           for row in table.to_pylist()]
+    got = [
+        tuple("NaN" if isinstance(value, float) and math.isnan(value) else value for value in row.values())
+        for row in table.to_pylist()
+    ]
     assert got == expected
     assert all(batch.num_rows <= batch_rows for batch in table.to_batches())
 
 
-@pytest.mark.parametrize(("kind", "parameters", "type_"), [
-    (Kind.BOOL, {}, pa.bool_()), (Kind.INT, {"bits": 16}, pa.int16()), (Kind.INT, {"bits": 32}, pa.int32()),
-    (Kind.INT, {}, pa.int64()), (Kind.FLOAT, {"bits": 32}, pa.float32()), (Kind.FLOAT, {}, pa.float64()),
-    (Kind.DECIMAL, {"precision": 15, "scale": 2}, pa.decimal128(15, 2)), (Kind.TEXT, {}, pa.utf8()),
-    (Kind.BYTES, {}, pa.binary()), (Kind.DATE, {}, pa.date32()), (Kind.TIME, {}, pa.time64("us")),
-    (Kind.TIMESTAMP, {}, pa.timestamp("us")), (Kind.TIMESTAMPTZ, {}, pa.timestamp("us", "UTC")),
-    (Kind.INTERVAL, {}, pa.month_day_nano_interval()), (Kind.UUID, {}, pa.utf8()), (Kind.JSON, {}, pa.binary()),
-    (Kind.ANY, {}, pa.binary()),
-])
-def test_each_kind_has_its_arrow_type(store: phantomdb.Database, kind: Kind, parameters: dict[str, Any],
-                                      type_: pa.DataType) -> None:
+@pytest.mark.parametrize(
+    ("kind", "parameters", "type_"),
+    [
+        (Kind.BOOL, {}, pa.bool_()),
+        (Kind.INT, {"bits": 16}, pa.int16()),
+        (Kind.INT, {"bits": 32}, pa.int32()),
+        (Kind.INT, {}, pa.int64()),
+        (Kind.FLOAT, {"bits": 32}, pa.float32()),
+        (Kind.FLOAT, {}, pa.float64()),
+        (Kind.DECIMAL, {"precision": 15, "scale": 2}, pa.decimal128(15, 2)),
+        (Kind.TEXT, {}, pa.utf8()),
+        (Kind.BYTES, {}, pa.binary()),
+        (Kind.DATE, {}, pa.date32()),
+        (Kind.TIME, {}, pa.time64("us")),
+        (Kind.TIMESTAMP, {}, pa.timestamp("us")),
+        (Kind.TIMESTAMPTZ, {}, pa.timestamp("us", "UTC")),
+        (Kind.INTERVAL, {}, pa.month_day_nano_interval()),
+        (Kind.UUID, {}, pa.utf8()),
+        (Kind.JSON, {}, pa.binary()),
+        (Kind.ANY, {}, pa.binary()),
+    ],
+)
+def test_each_kind_has_its_arrow_type(
+    store: phantomdb.Database, kind: Kind, parameters: dict[str, Any], type_: pa.DataType
+) -> None:
     codec = RecordCodec([kind])
     fill(store, codec, [(None,)])
     table = read(store.kv, codec, [ArrowColumn("c", FROM_RECORD, 0, kind, **parameters)])
@@ -144,14 +168,22 @@ def test_each_kind_has_its_arrow_type(store: phantomdb.Database, kind: Kind, par
 def test_small_numbers_and_intervals_keep_their_values(store: phantomdb.Database) -> None:
     kinds = [Kind.INT, Kind.INT, Kind.FLOAT, Kind.INTERVAL]
     codec = RecordCodec(kinds)
-    rows = [(-32768, -2**31, 1.5, Interval(14, -3, 5)), (32767, 2**31 - 1, -0.25, Interval(0, 0, -7))]
+    rows = [(-32768, -(2**31), 1.5, Interval(14, -3, 5)), (32767, 2**31 - 1, -0.25, Interval(0, 0, -7))]
     fill(store, codec, rows)
-    table = read(store.kv, codec, [ArrowColumn("a", FROM_RECORD, 0, Kind.INT, bits=16),
-                                   ArrowColumn("b", FROM_RECORD, 1, Kind.INT, bits=32),
-                                   ArrowColumn("c", FROM_RECORD, 2, Kind.FLOAT, bits=32),
-                                   ArrowColumn("d", FROM_RECORD, 3, Kind.INTERVAL)])
+    table = read(
+        store.kv,
+        codec,
+        [
+            ArrowColumn("a", FROM_RECORD, 0, Kind.INT, bits=16),
+            ArrowColumn("b", FROM_RECORD, 1, Kind.INT, bits=32),
+            ArrowColumn("c", FROM_RECORD, 2, Kind.FLOAT, bits=32),
+            ArrowColumn("d", FROM_RECORD, 3, Kind.INTERVAL),
+        ],
+    )
     assert [tuple(row.values()) for row in table.to_pylist()] == [
-        (*rows[0][:3], pa.MonthDayNano([14, -3, 5000])), (*rows[1][:3], pa.MonthDayNano([0, 0, -7000]))]
+        (*rows[0][:3], pa.MonthDayNano([14, -3, 5000])),
+        (*rows[1][:3], pa.MonthDayNano([0, 0, -7000])),
+    ]
 
 
 def test_nested_lists_keep_their_values(store: phantomdb.Database) -> None:
@@ -166,12 +198,16 @@ def test_nested_lists_keep_their_values(store: phantomdb.Database) -> None:
 def test_old_rows_show_the_defaults_of_later_columns(store: phantomdb.Database) -> None:
     fill(store, RecordCodec([Kind.INT]), [(1,), (None,)])
     codec = RecordCodec([Kind.INT, Kind.TEXT, Kind.TEXT, Kind.INT, Kind.DECIMAL])
-    columns = [ArrowColumn("a", FROM_RECORD, 1, Kind.TEXT, default="new"), ArrowColumn("b", FROM_RECORD, 2, Kind.TEXT),
-               ArrowColumn("c", FROM_RECORD, 3, Kind.INT, default=0),
-               ArrowColumn("d", FROM_RECORD, 4, Kind.DECIMAL, precision=9, scale=3, default=Decimal("1.5")),
-               ArrowColumn("e", FROM_RECORD, 1, Kind.TEXT, default="")]
+    columns = [
+        ArrowColumn("a", FROM_RECORD, 1, Kind.TEXT, default="new"),
+        ArrowColumn("b", FROM_RECORD, 2, Kind.TEXT),
+        ArrowColumn("c", FROM_RECORD, 3, Kind.INT, default=0),
+        ArrowColumn("d", FROM_RECORD, 4, Kind.DECIMAL, precision=9, scale=3, default=Decimal("1.5")),
+        ArrowColumn("e", FROM_RECORD, 1, Kind.TEXT, default=""),
+    ]
     assert [tuple(row.values()) for row in read(store.kv, codec, columns).to_pylist()] == [
-        ("new", None, 0, Decimal("1.500"), "")] * 2
+        ("new", None, 0, Decimal("1.500"), "")
+    ] * 2
 
 
 def test_composite_descending_keys_are_decoded(store: phantomdb.Database) -> None:
@@ -179,11 +215,14 @@ def test_composite_descending_keys_are_decoded(store: phantomdb.Database) -> Non
     rows = [("b\0", Decimal("1.5"), UUID(int=1)), ("a", None, UUID(int=2)), (None, Decimal(-7), UUID(int=3))]
     store.kv.delete_range()
     store.kv.write([(PREFIX + key.encode(row), RecordCodec([]).encode(())) for row in rows])
-    columns = [ArrowColumn(str(position), FROM_KEY, position, kind, scale=2 * (kind == Kind.DECIMAL))
-               for position, (kind, _, _) in enumerate(key.columns)]
+    columns = [
+        ArrowColumn(str(position), FROM_KEY, position, kind, scale=2 * (kind == Kind.DECIMAL))
+        for position, (kind, _, _) in enumerate(key.columns)
+    ]
     table = read(store.kv, None, columns, key)
     assert [tuple(row.values()) for row in table.to_pylist()] == [
-        (text, number, str(uuid)) for text, number, uuid in [rows[2], rows[0], rows[1]]]
+        (text, number, str(uuid)) for text, number, uuid in [rows[2], rows[0], rows[1]]
+    ]
     assert read(store.kv, None, columns[:1], key).column(0).to_pylist() == [None, "b\0", "a"]
 
 
@@ -203,12 +242,24 @@ def test_a_batch_ends_when_its_texts_are_long(store: phantomdb.Database) -> None
     assert [len(batch) for batch in reader] == [4, 4, 1]
 
 
-@pytest.mark.parametrize(("text", "scale", "needed"), [
-    ("1.5", 0, 1), ("0.00001", 2, 5), ("1E-30", 2, 30), ("1.000", 0, None), ("1E+5", 2, None), ("0E-90", 2, None),
-    ("1" * 30 + ".5", 2, None), ("-" + "1" * 36 + ".50", 1, None), ("0.0", 38, None), ("123456789012.10", 2, None),
-])
-def test_a_decimal_that_does_not_fit_reports_the_scale_it_needs(store: phantomdb.Database, text: str, scale: int,
-                                                                needed: int | None) -> None:
+@pytest.mark.parametrize(
+    ("text", "scale", "needed"),
+    [
+        ("1.5", 0, 1),
+        ("0.00001", 2, 5),
+        ("1E-30", 2, 30),
+        ("1.000", 0, None),
+        ("1E+5", 2, None),
+        ("0E-90", 2, None),
+        ("1" * 30 + ".5", 2, None),
+        ("-" + "1" * 36 + ".50", 1, None),
+        ("0.0", 38, None),
+        ("123456789012.10", 2, None),
+    ],
+)
+def test_a_decimal_that_does_not_fit_reports_the_scale_it_needs(
+    store: phantomdb.Database, text: str, scale: int, needed: int | None
+) -> None:
     codec = RecordCodec([Kind.DECIMAL])
     fill(store, codec, [(Decimal(text),)])
     column = ArrowColumn("c", FROM_RECORD, 0, Kind.DECIMAL, scale=scale)
@@ -220,22 +271,32 @@ def test_a_decimal_that_does_not_fit_reports_the_scale_it_needs(store: phantomdb
         assert column.needed_scale == needed
         array = RecordCodec([Kind.ARRAY])
         fill(store, array, [([Decimal(text)],)])
-        column = ArrowColumn("c", FROM_RECORD, 0, Kind.ARRAY,
-                             element=ArrowColumn("", FROM_RECORD, 0, Kind.DECIMAL, scale=scale))
+        column = ArrowColumn(
+            "c", FROM_RECORD, 0, Kind.ARRAY, element=ArrowColumn("", FROM_RECORD, 0, Kind.DECIMAL, scale=scale)
+        )
         with pytest.raises(InvalidArgument, match=f"needs scale {needed}"):
             read(store.kv, array, [column])
         assert column.needed_scale == needed
 
 
-@pytest.mark.parametrize(("kind", "value", "parameters"), [
-    (Kind.INT, 2**15, {"bits": 16}), (Kind.INT, -2**31 - 1, {"bits": 32}), (Kind.DECIMAL, Decimal("NaN"), {}),
-    (Kind.DECIMAL, Decimal(1000), {"precision": 3}), (Kind.DECIMAL, Decimal(10) ** 38, {}),
-    (Kind.DECIMAL, Decimal(10) ** 37, {"scale": 1}), (Kind.DECIMAL, Decimal("1E-50"), {"scale": 38}),
-    (Kind.DECIMAL, Decimal("1E+40"), {}), (Kind.DECIMAL, Decimal("1.0") / 3, {"precision": 38, "scale": 2}),
-    (Kind.INTERVAL, Interval(0, 0, 2**62), {}),
-])
-def test_a_value_that_does_not_fit_its_column_is_refused(store: phantomdb.Database, kind: Kind, value: Any,
-                                                         parameters: dict[str, Any]) -> None:
+@pytest.mark.parametrize(
+    ("kind", "value", "parameters"),
+    [
+        (Kind.INT, 2**15, {"bits": 16}),
+        (Kind.INT, -(2**31) - 1, {"bits": 32}),
+        (Kind.DECIMAL, Decimal("NaN"), {}),
+        (Kind.DECIMAL, Decimal(1000), {"precision": 3}),
+        (Kind.DECIMAL, Decimal(10) ** 38, {}),
+        (Kind.DECIMAL, Decimal(10) ** 37, {"scale": 1}),
+        (Kind.DECIMAL, Decimal("1E-50"), {"scale": 38}),
+        (Kind.DECIMAL, Decimal("1E+40"), {}),
+        (Kind.DECIMAL, Decimal("1.0") / 3, {"precision": 38, "scale": 2}),
+        (Kind.INTERVAL, Interval(0, 0, 2**62), {}),
+    ],
+)
+def test_a_value_that_does_not_fit_its_column_is_refused(
+    store: phantomdb.Database, kind: Kind, value: Any, parameters: dict[str, Any]
+) -> None:
     codec = RecordCodec([kind])
     fill(store, codec, [(None,), (value,)])
     column = ArrowColumn("c", FROM_RECORD, 0, kind, **parameters)
@@ -266,7 +327,7 @@ def test_a_transaction_sees_its_own_writes_and_is_validated(store: phantomdb.Dat
     def run(other: Callable[[], None]) -> None:
         with store.transaction() as txn:
             reader = ArrowReader(txn.kv.scan(PREFIX, PREFIX + b"\xff"), len(PREFIX), KEY, codec, columns, 2)
-            assert len(next(reader)) == 2                   # the rest counts as read all the same
+            assert len(next(reader)) == 2  # the rest counts as read all the same
             other()
             txn.kv.put(b"elsewhere", b"")
 
@@ -290,12 +351,21 @@ def test_a_reader_sees_its_snapshot_until_that_is_closed(store: phantomdb.Databa
 def test_damaged_rows_raise_corruption(store: phantomdb.Database) -> None:
     codec = RecordCodec([Kind.TEXT])
     good = codec.encode(("ä",))
-    for key, record in [(PREFIX + KEY.encode((1,)), good[:-1]), (PREFIX + KEY.encode((1,)), b""), (PREFIX, good),
-                        (PREFIX[:3], good)]:
+    for key, record in [
+        (PREFIX + KEY.encode((1,)), good[:-1]),
+        (PREFIX + KEY.encode((1,)), b""),
+        (PREFIX, good),
+        (PREFIX[:3], good),
+    ]:
         store.kv.delete_range()
         store.kv.put(key, record)
-        reader = ArrowReader(store.kv.scan(), len(PREFIX), KEY, codec,
-                             [ArrowColumn("id", FROM_KEY, 0, Kind.INT), *columns_of([Kind.TEXT])])
+        reader = ArrowReader(
+            store.kv.scan(),
+            len(PREFIX),
+            KEY,
+            codec,
+            [ArrowColumn("id", FROM_KEY, 0, Kind.INT), *columns_of([Kind.TEXT])],
+        )
         with pytest.raises(CorruptionError):
             next(reader)
 
@@ -305,12 +375,17 @@ def test_batches_outlive_everything_and_may_be_taken_twice(store: phantomdb.Data
     fill(store, codec, [("a", [1]), (None, None)])
     before = live_batch_count()
     element = ArrowColumn("", FROM_RECORD, 0, Kind.INT)
-    reader = ArrowReader(store.kv.scan(), len(PREFIX), None, codec,
-                         [*columns_of([Kind.TEXT]), ArrowColumn("list", FROM_RECORD, 1, Kind.ARRAY, element=element)])
+    reader = ArrowReader(
+        store.kv.scan(),
+        len(PREFIX),
+        None,
+        codec,
+        [*columns_of([Kind.TEXT]), ArrowColumn("list", FROM_RECORD, 1, Kind.ARRAY, element=element)],
+    )
     batch = next(reader)
     reader.close()
     first, second = pa.record_batch(batch), pa.record_batch(batch)
-    unused = batch.__arrow_c_array__()                      # never imported: the capsules release it
+    unused = batch.__arrow_c_array__()  # never imported: the capsules release it
     del batch, reader
     assert live_batch_count() == before + 1
     column = first.column(1)
@@ -339,10 +414,18 @@ def test_a_json_column_decodes_to_the_stored_document(store: phantomdb.Database)
     assert decode(read(store.kv, codec, columns_of([Kind.JSON])).column(0).to_pylist()[0]) == value
 
 
-@pytest.mark.parametrize(("kind", "parameters"), [
-    (Kind.INT, {"bits": 8}), (Kind.FLOAT, {"bits": 16}), (Kind.DECIMAL, {"precision": 39}), (Kind.ARRAY, {}),
-    (Kind.DECIMAL, {"precision": 2, "scale": 3}), (Kind.NULL, {}), (99, {}),
-])
+@pytest.mark.parametrize(
+    ("kind", "parameters"),
+    [
+        (Kind.INT, {"bits": 8}),
+        (Kind.FLOAT, {"bits": 16}),
+        (Kind.DECIMAL, {"precision": 39}),
+        (Kind.ARRAY, {}),
+        (Kind.DECIMAL, {"precision": 2, "scale": 3}),
+        (Kind.NULL, {}),
+        (99, {}),
+    ],
+)
 def test_an_impossible_column_is_refused(kind: int, parameters: dict[str, Any]) -> None:
     with pytest.raises(InvalidArgument, match="no such column"):
         ArrowColumn("c", FROM_RECORD, 0, kind, **parameters)
@@ -350,13 +433,17 @@ def test_an_impossible_column_is_refused(kind: int, parameters: dict[str, Any]) 
 
 def test_wrong_arguments_are_refused(store: phantomdb.Database) -> None:
     codec = RecordCodec([Kind.TEXT])
-    for columns in ([ArrowColumn("c", FROM_RECORD, 1, Kind.TEXT)], [ArrowColumn("c", FROM_RECORD, 0, Kind.INT)],
-                    [ArrowColumn("c", FROM_KEY, 1, Kind.INT)], [ArrowColumn("c", FROM_KEY, 0, Kind.TEXT)]):
+    for columns in (
+        [ArrowColumn("c", FROM_RECORD, 1, Kind.TEXT)],
+        [ArrowColumn("c", FROM_RECORD, 0, Kind.INT)],
+        [ArrowColumn("c", FROM_KEY, 1, Kind.INT)],
+        [ArrowColumn("c", FROM_KEY, 0, Kind.TEXT)],
+    ):
         with pytest.raises(ValueError, match="column c"):
             ArrowReader(store.kv.scan(), 5, KEY, codec, columns)
     with pytest.raises(ValueError, match="rows"):
         ArrowReader(store.kv.scan(), 5, KEY, codec, [], 0)
     with pytest.raises(TypeError):
-        ArrowReader(None, 5, KEY, codec, [])                # type: ignore[arg-type]
+        ArrowReader(None, 5, KEY, codec, [])  # type: ignore[arg-type]
     with pytest.raises(ValueError, match="row key"):
         ArrowColumn("c", FROM_ROW_KEY, 0, Kind.TEXT)

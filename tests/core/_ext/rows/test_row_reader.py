@@ -1,4 +1,5 @@
 """The row reader reads the rows that RowTransaction reads, and has them validated as that does."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -51,19 +52,22 @@ def items(house: House) -> int:
 
 
 def test_copied_constants_equal_those_of_their_modules() -> None:
-    assert bytes((CATALOG_PREFIX,)) + VERSION_KEY == b"cv"   # in row_reader.pyx
+    assert bytes((CATALOG_PREFIX,)) + VERSION_KEY == b"cv"  # in row_reader.pyx
     assert ROWS_PREFIX == 0x74
     assert (row_reader.FROM_KEY, row_reader.FROM_RECORD, row_reader.FROM_ROW_KEY) == (0, 1, 2)
 
 
 # -------------------------------------------------------------------- the same as the Python way
 
+
 @settings(max_examples=25, deadline=None)
 @given(st.data())
 def test_rows_of_any_types_are_read_as_the_general_path_reads_them(data: Any) -> None:
     kinds = data.draw(st.lists(st.sampled_from(sorted(VALUES.keys() - {Kind.ANY})), min_size=1, max_size=6))
-    types = [Type(Kind(kind), 64 if kind in (Kind.INT, Kind.FLOAT) else 0,
-                  element=BIGINT if kind == Kind.ARRAY else None) for kind in kinds]
+    types = [
+        Type(Kind(kind), 64 if kind in (Kind.INT, Kind.FLOAT) else 0, element=BIGINT if kind == Kind.ARRAY else None)
+        for kind in kinds
+    ]
     with phantomdb.open("/db", file_system=MemoryFileSystem(), durability="none") as db:
         house = House(db)
         table = house.table("t", {"id": INT, **{f"c{place}": type_ for place, type_ in enumerate(types)}}, key=["id"])
@@ -87,7 +91,7 @@ def test_outputs_come_in_the_order_asked_for(house: House) -> None:
     key = layout.keys.encode((Decimal("1.50"), 7))
     found = reader.get(None, [Decimal("1.5"), 7])
     assert found == [(None, 7, Decimal("1.50"), "x", 7, key)]
-    assert str(found[0][2]) == "1.50"                        # declared digits, which the key does not have
+    assert str(found[0][2]) == "1.50"  # declared digits, which the key does not have
     assert layout.reader(house.database.store.engine, []).get(None, (Decimal("1.5"), 7)) == [()]
 
 
@@ -97,9 +101,13 @@ def test_a_column_added_later_has_its_default(house: House) -> None:
     with house.transaction() as rows:
         before = rows.layout(table)
     import dataclasses
+
     column = dataclasses.replace(before.table.columns[1], id=3, name="b", missing="later")
-    after = TableLayout(dataclasses.replace(before.table, columns=(*before.table.columns, column),
-                                            record_columns=(*before.table.record_columns, 3)))
+    after = TableLayout(
+        dataclasses.replace(
+            before.table, columns=(*before.table.columns, column), record_columns=(*before.table.record_columns, 3)
+        )
+    )
     assert whole(house, after).get(None, (1,)) == [(1, "x", "later")]
 
 
@@ -116,7 +124,7 @@ def test_reads_in_a_transaction_see_its_uncommitted_writes(house: House) -> None
                 writer.update(row_key, row, (4, 2, row[2]))
         assert reader.get(core, (100,)) == [(100, 1, "new")]
         assert reader.get(core, (1,)) == []
-        assert reader.get(None, (1,)) == [(1, 1, "n1")]      # others see it until the commit
+        assert reader.get(None, (1,)) == [(1, 1, "n1")]  # others see it until the commit
         assert reader.range(core, *layout.range()) == [row for _, row in made.rows.scan(layout)]
         index = layout.indexes[0]
         for number in (1, 2):
@@ -193,11 +201,12 @@ def test_a_pair_joins_a_row_with_its_parent(house: House) -> None:
         item = rows.layout(table).reader(engine, [3, 2])
         for core in (None, rows.transaction.core):
             assert line.pair(item, (1,), (0, 2, 3, 0), core, (1,)) == [(10, "n4", 1, 10)]
-            for missing in (2, 3, 4):                        # NULL, no such item, no such line
+            for missing in (2, 3, 4):  # NULL, no such item, no such line
                 assert line.pair(item, (1,), (0, 2), core, (missing,)) == []
 
 
 # -------------------------------------------------------------------- which catalog
+
 
 def test_reads_with_an_outdated_catalog_version_return_stale(house: House) -> None:
     table = items(house)
@@ -206,9 +215,12 @@ def test_reads_with_an_outdated_catalog_version_return_stale(house: House) -> No
     reader, index, known = whole(house, layout), layout.indexes[0], version_of(house)
 
     def answers(version: bytes) -> list[Any]:
-        return [reader.get(None, (1,), version), reader.pair(reader, (0,), (0,), None, (1,), version),
-                reader.range(None, *layout.range(), version=version),
-                reader.through(None, index.keys.codec, *index.keys.range((1,)), version=version)]
+        return [
+            reader.get(None, (1,), version),
+            reader.pair(reader, (0,), (0,), None, (1,), version),
+            reader.range(None, *layout.range(), version=version),
+            reader.through(None, index.keys.codec, *index.keys.range((1,)), version=version),
+        ]
 
     assert [len(found) for found in answers(known)] == [1, 1, 10, 3]
     house.table("other", {"id": INT})
@@ -221,18 +233,24 @@ def test_reads_with_an_outdated_catalog_version_return_stale(house: House) -> No
 
 # -------------------------------------------------------------------- what is validated
 
+
 def reads_then_other_writes(house: House, table: int, read: Any, other: Any, isolation: str = "serializable") -> None:
     """`read(reader, core, layout)` in a transaction that writes, and is committed after `other`."""
     with house.database.transaction(isolation=isolation) as transaction:
-        rows = RowTransaction(transaction, house.tables.catalogs.at(transaction), house.tables.layouts,
-                              house.tables.sequences, house.tables.clock)
+        rows = RowTransaction(
+            transaction,
+            house.tables.catalogs.at(transaction),
+            house.tables.layouts,
+            house.tables.sequences,
+            house.tables.clock,
+        )
         layout = rows.layout(table)
         read(whole(house, layout), transaction.core, layout)
         rows.space.put(b"mark", b"")
         other()
 
 
-@pytest.mark.parametrize("number", [3, 77])                  # one that is there, and one that is not
+@pytest.mark.parametrize("number", [3, 77])  # one that is there, and one that is not
 def test_a_point_read_is_validated(house: House, number: int) -> None:
     table = items(house)
 
@@ -248,14 +266,20 @@ def test_a_point_read_is_validated(house: House, number: int) -> None:
 
 def test_snapshot_isolation_does_not_validate(house: House) -> None:
     table = items(house)
-    reads_then_other_writes(house, table, lambda reader, core, _: reader.get(core, (3,)),
-                            lambda: house.delete(table, lambda row: row[0] == 3), "snapshot")
+    reads_then_other_writes(
+        house,
+        table,
+        lambda reader, core, _: reader.get(core, (3,)),
+        lambda: house.delete(table, lambda row: row[0] == 3),
+        "snapshot",
+    )
 
 
 @pytest.mark.parametrize("is_reverse", [False, True])
 @pytest.mark.parametrize("number, conflicts", [(100, True), (250, True), (301, False), (50, False)])
-def test_a_range_is_validated_as_far_as_it_was_read(house: House, number: int, conflicts: bool, is_reverse: bool
-                                                    ) -> None:
+def test_a_range_is_validated_as_far_as_it_was_read(
+    house: House, number: int, conflicts: bool, is_reverse: bool
+) -> None:
     table = house.table("t", {"id": INT, "grp": INT, "name": TEXT}, key=["id"])
     house.insert(table, *((n * 2, 0, "") for n in range(200)))
 
@@ -270,7 +294,7 @@ def test_a_range_is_validated_as_far_as_it_was_read(house: House, number: int, c
             assert (found[0][0], found[-1][0]) == (100, 300)
 
     def other() -> None:
-        odd = number | 1                                     # new rows
+        odd = number | 1  # new rows
         if number == 100:
             house.update(table, lambda row: (100, 1, "x") if row[0] == 100 else None)
         else:
@@ -313,13 +337,21 @@ def test_an_index_lookup_validates_entries_and_rows(house: House, change: str) -
 
 # -------------------------------------------------------------------- refusals
 
+
 def test_wrong_arguments_are_refused(house: House) -> None:
     table = items(house)
     with house.transaction() as rows:
         layout = rows.layout(table)
     reader = whole(house, layout)
-    for values, error in [((), ValueError), ((1, 2), ValueError), (("1",), TypeError), ((True,), TypeError),
-                          ((1 << 70,), OverflowError), ({1: 2}, TypeError), ("1", TypeError)]:
+    for values, error in [
+        ((), ValueError),
+        ((1, 2), ValueError),
+        (("1",), TypeError),
+        ((True,), TypeError),
+        ((1 << 70,), OverflowError),
+        ({1: 2}, TypeError),
+        ("1", TypeError),
+    ]:
         with pytest.raises(error):
             reader.get(None, values)
     with pytest.raises(ValueError, match="invalid source or position"):

@@ -1,4 +1,5 @@
 """What the row writer reads and writes for each row. tests/core/tables has what statements do with it."""
+
 from __future__ import annotations
 
 import datetime
@@ -60,8 +61,9 @@ def inserter(house: House, table: int) -> Callable[[Any, list[Any]], Any]:
     others."""
     with house.transaction() as rows:
         rules = rules_of(rows.layouts, rows.catalog, table)
-        change = RowInsert(rules.inserting(tuple(range(len(rules.table.columns)))), rows.sequences,
-                           conflict=OnConflict(None))
+        change = RowInsert(
+            rules.inserting(tuple(range(len(rules.table.columns)))), rows.sequences, conflict=OnConflict(None)
+        )
     return lambda core, source: change.attempt(core, None, source, (), True, None)
 
 
@@ -72,12 +74,15 @@ def version_of(house: House) -> bytes:
 
 # -------------------------------------------------------------------- values
 
+
 @settings(max_examples=25, deadline=None)
 @given(st.data())
 def test_values_of_all_kinds_are_stored_as_the_layout_encodes_them(data: Any) -> None:
     kinds = data.draw(st.lists(st.sampled_from(sorted(VALUES.keys() - {Kind.ANY})), min_size=1, max_size=5))
-    types = [Type(Kind(kind), 64 if kind in (Kind.INT, Kind.FLOAT) else 0,
-                  element=BIGINT if kind == Kind.ARRAY else None) for kind in kinds]
+    types = [
+        Type(Kind(kind), 64 if kind in (Kind.INT, Kind.FLOAT) else 0, element=BIGINT if kind == Kind.ARRAY else None)
+        for kind in kinds
+    ]
     rows = [tuple(data.draw(st.none() | VALUES[kind]) for kind in kinds) for _ in range(4)]
     with phantomdb.open("/db", file_system=MemoryFileSystem(), durability="none") as db:
         house = House(db)
@@ -92,15 +97,16 @@ def test_values_of_all_kinds_are_stored_as_the_layout_encodes_them(data: Any) ->
         with house.transaction() as stored:
             layout = stored.layout(table)
             assert list(stored.space.scan(*layout.range())) == [
-                layout.encode((number, *rows[at])) for number, at in ((0, 0), (1, 3), (3, 3))]
+                layout.encode((number, *rows[at])) for number, at in ((0, 0), (1, 3), (3, 3))
+            ]
 
 
 UTC = datetime.UTC
 TAKEN: list[tuple[Type, list[Any], list[Any]]] = [
     (BOOL, [True, None], [1, "t"]),
-    (SMALLINT, [-2**15, 2**15 - 1, 0], [2**15, -2**15 - 1, True, 1.0, "1"]),
-    (INT, [-2**31, 2**31 - 1], [2**31, -2**31 - 1, 2**70, -2**70]),
-    (BIGINT, [-2**63, 2**63 - 1], [1.0, Decimal(1)]),
+    (SMALLINT, [-(2**15), 2**15 - 1, 0], [2**15, -(2**15) - 1, True, 1.0, "1"]),
+    (INT, [-(2**31), 2**31 - 1], [2**31, -(2**31) - 1, 2**70, -(2**70)]),
+    (BIGINT, [-(2**63), 2**63 - 1], [1.0, Decimal(1)]),
     (DOUBLE, [1.5, float("nan"), float("inf")], [1, Decimal("1.5"), "1.5"]),
     (REAL, [None], [1.5]),
     (NUMERIC, [Decimal("1.50"), Decimal("NaN")], [1, 1.5]),
@@ -120,8 +126,9 @@ TAKEN: list[tuple[Type, list[Any], list[Any]]] = [
 
 
 @pytest.mark.parametrize("type_, taken, refused", TAKEN, ids=[str(type_) for type_, _, _ in TAKEN])
-def test_a_column_takes_its_own_class_and_refuses_others(house: House, type_: Type, taken: list[Any],
-                                                         refused: list[Any]) -> None:
+def test_a_column_takes_its_own_class_and_refuses_others(
+    house: House, type_: Type, taken: list[Any], refused: list[Any]
+) -> None:
     table = house.table("t", {"id": INT, "a": type_}, key=["id"])
     insert = inserter(house, table)
     for value in taken:
@@ -138,6 +145,7 @@ def test_a_column_takes_its_own_class_and_refuses_others(house: House, type_: Ty
 
 # -------------------------------------------------------------------- many rows
 
+
 def numbers(house: House, **options: Any) -> int:
     table = house.table("t", {"id": INT, "a": INT}, key=["id"])
     house.index(table, 2, **options)
@@ -148,12 +156,14 @@ def test_many_rows_find_the_keys_that_are_taken(house: House) -> None:
     table = numbers(house, is_unique=True)
     house.insert(table, (5, 50))
     insert = inserter(house, table)
-    for rows_given, count in [([(1, 1), (2, 2), (5, 3), (6, 6)], 3),          # key of a row that is there
-                              ([(1, 1), (2, 50), (6, 6)], 2),                 # its unique entry
-                              ([(1, 1), (2, 2), (1, 3)], 2),                  # a key of this very call
-                              ([(1, 1), (2, 2), (3, 1)], 2),                  # an entry of it
-                              ([(n, n) for n in range(100, 2000)], 1900),
-                              ([(1, None), (2, None)], 2)]:
+    for rows_given, count in [
+        ([(1, 1), (2, 2), (5, 3), (6, 6)], 3),  # key of a row that is there
+        ([(1, 1), (2, 50), (6, 6)], 2),  # its unique entry
+        ([(1, 1), (2, 2), (1, 3)], 2),  # a key of this very call
+        ([(1, 1), (2, 2), (3, 1)], 2),  # an entry of it
+        ([(n, n) for n in range(100, 2000)], 1900),
+        ([(1, None), (2, None)], 2),
+    ]:
         with house.database.transaction() as transaction:
             assert insert(transaction.core, rows_given) == count
             assert transaction.core.write_count == 2 * count
@@ -186,6 +196,7 @@ def test_wrong_rows_are_refused_and_write_nothing(house: House) -> None:
 
 # -------------------------------------------------------------------- updates
 
+
 def test_an_update_writes_only_the_index_entries_that_change(house: House) -> None:
     table = house.table("t", {"id": INT, "a": INT, "b": INT, "c": TEXT}, key=["id"])
     house.index(table, 2, is_unique=True)
@@ -202,6 +213,7 @@ def test_an_update_writes_only_the_index_entries_that_change(house: House) -> No
 
 
 # -------------------------------------------------------------------- the store
+
 
 def test_large_values_go_to_the_value_log(house: House) -> None:
     table = house.table("t", {"id": INT, "a": TEXT}, key=["id"])
@@ -248,7 +260,7 @@ def test_begin_and_commit_are_refused_after_the_catalog_has_changed(house: House
     assert house.rows(table) == [(1, 1)]
     core = start()
     inserter(house, table)(core, [(2, 2)])
-    house.index(table, 1)                                    # the definition changes before the commit
+    house.index(table, 1)  # the definition changes before the commit
     with pytest.raises(RetryableConflict):
         core.commit()
     assert start() is None
@@ -262,12 +274,13 @@ def test_duplicate_primary_and_unique_keys_raise_unique_violation(house: House) 
     for row in ((1, 2), (2, 1)):
         with pytest.raises(UniqueViolation):
             house.insert(table, row)
-    house.update(table, lambda row: (2, 2))                  # moves the row
+    house.update(table, lambda row: (2, 2))  # moves the row
     assert house.rows(table) == [(2, 2)]
     house.check(table)
 
 
 # -------------------------------------------------------------------- keys in order
+
 
 @pytest.mark.parametrize("seed", range(6))
 def test_rows_in_any_order_equal_a_dictionary(house: House, seed: int) -> None:
@@ -317,13 +330,15 @@ def test_an_ordered_insert_conflicts_only_on_the_keys_that_it_writes(house: Hous
 
 def test_numbers_are_updated_whether_they_keep_their_size_or_not(house: House) -> None:
     sql, draw = house.database.sql, random.Random(1)
-    numbers = [None, 0, 1, -1, 127, 128, 70_000, -2**40]
-    rows = [(key, draw.choice(numbers), "x" * draw.choice([0, 5, 300, 3000]), draw.choice([None, 0.5, 0.1]), 7)
-            for key in range(200)]
+    numbers = [None, 0, 1, -1, 127, 128, 70_000, -(2**40)]
+    rows = [
+        (key, draw.choice(numbers), "x" * draw.choice([0, 5, 300, 3000]), draw.choice([None, 0.5, 0.1]), 7)
+        for key in range(200)
+    ]
     sql("CREATE TABLE t (id integer PRIMARY KEY, a bigint, note text, b double precision)")
     for row in rows:
         sql("INSERT INTO t VALUES (?, ?, ?, ?)", row[:4])
-    sql("ALTER TABLE t ADD c smallint DEFAULT 7")            # the stored records lack it
+    sql("ALTER TABLE t ADD c smallint DEFAULT 7")  # the stored records lack it
     for step in range(3):
         sql("UPDATE t SET b = coalesce(b, 0) + 1, c = c + 1, a = coalesce(a, 3) + ?", [step])
         rows = [(key, (3 if a is None else a) + step, note, (b or 0) + 1, c + 1) for key, a, note, b, c in rows]

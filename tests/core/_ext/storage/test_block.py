@@ -1,4 +1,5 @@
 """Blocks against sorted lists of (key, ts, kind, value)."""
+
 from __future__ import annotations
 
 import bisect
@@ -17,8 +18,9 @@ HEADER_BYTES = 32
 LONG_KEY_BYTES = 8192
 
 _short_keys = st.binary(max_size=12)
-_shared_keys = st.builds(lambda head, tail: head + tail,
-                         st.sampled_from([b"", b"user/", b"user/profile/0000", b"\xff" * 300]), _short_keys)
+_shared_keys = st.builds(
+    lambda head, tail: head + tail, st.sampled_from([b"", b"user/", b"user/profile/0000", b"\xff" * 300]), _short_keys
+)
 _values = st.one_of(st.binary(max_size=40), st.integers(0, 6000).map(lambda size: b"v" * size))
 _versions = st.tuples(_shared_keys, st.integers(0, 2**64 - 1), st.integers(0, 2), _values)
 
@@ -117,22 +119,25 @@ def test_a_block_with_a_flipped_bit_raises_corruption_or_decodes_in_bounds() -> 
             assert sum(len(entry[3]) for entry in decoded) <= len(data)
 
 
-@pytest.mark.parametrize("offset, width, value", [
-    (0, 4, 2**32 - 1),        # entry_count
-    (4, 4, 0),                # payload_offset
-    (4, 4, 2**31),
-    (8, 4, 2**32 - 1),        # payload_size
-    (12, 2, 0xFFFF),          # prefix_size
-    (14, 1, 9),               # ts_width
-    (15, 1, 2),               # flags
-    (24, 8, 1),               # reserved
-    (36, 2, 0xFFFF),          # length of the first entry
-    (38, 2, 0xFFFF),          # kind and suffix size of the first entry
-])
+@pytest.mark.parametrize(
+    "offset, width, value",
+    [
+        (0, 4, 2**32 - 1),  # entry_count
+        (4, 4, 0),  # payload_offset
+        (4, 4, 2**31),
+        (8, 4, 2**32 - 1),  # payload_size
+        (12, 2, 0xFFFF),  # prefix_size
+        (14, 1, 9),  # ts_width
+        (15, 1, 2),  # flags
+        (24, 8, 1),  # reserved
+        (36, 2, 0xFFFF),  # length of the first entry
+        (38, 2, 0xFFFF),  # kind and suffix size of the first entry
+    ],
+)
 def test_fields_out_of_bounds_are_corruption(offset: int, width: int, value: int) -> None:
     (data,) = block.encode_blocks([(b"keya", 1, 0, b"v"), (b"keyb", 1, 0, b"v")])
     damaged = bytearray(data)
-    damaged[offset:offset + width] = value.to_bytes(width, "little")
+    damaged[offset : offset + width] = value.to_bytes(width, "little")
     with pytest.raises(errors.CorruptionError):
         block.decode_block(bytes(damaged))
 

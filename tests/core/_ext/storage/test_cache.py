@@ -1,4 +1,5 @@
 """The block cache: budget, second chance, and no frame freed under a reader."""
+
 from __future__ import annotations
 
 import resource
@@ -70,7 +71,7 @@ def test_the_oldest_unread_frame_is_evicted_first() -> None:
     for number in range(3):
         cache.insert(number, block(number))
     cache.get(0)
-    cache.insert(3, block(3))        # spares 0, takes 1
+    cache.insert(3, block(3))  # spares 0, takes 1
     assert [cache.contains(number) for number in range(4)] == [True, False, True, True]
     cache.insert(4, block(4))
     assert [cache.contains(number) for number in range(5)] == [True, False, False, True, True]
@@ -103,7 +104,7 @@ def test_an_outside_charge_evicts_frames_and_can_be_released() -> None:
     assert cache.used == 10 * CHARGE
     cache.charge(-4 * CHARGE)
     assert cache.used == 6 * CHARGE
-    cache.charge(100 * CHARGE)       # more than there is: the cache is empty, nothing else happens
+    cache.charge(100 * CHARGE)  # more than there is: the cache is empty, nothing else happens
     assert cache.frame_count == 0
     cache.insert(0, block(0))
     assert cache.contains(0)
@@ -165,7 +166,7 @@ def test_no_frame_is_freed_under_a_reader() -> None:
     cache.synchronize()
 
 
-POOLED = 64 << 20                    # a budget from which frames of about a block's size are pooled
+POOLED = 64 << 20  # a budget from which frames of about a block's size are pooled
 
 
 def resident_bytes() -> int:
@@ -188,8 +189,8 @@ def test_pooled_frames_hold_their_bytes_and_the_budget() -> None:
     cache.drop(0, 40_000)
     cache.synchronize()
     assert cache.used == 0
-    if pooled:                                   # there is no pool under AddressSanitizer
-        assert cache.pool_bytes == 2 << 20       # one chunk stays
+    if pooled:  # there is no pool under AddressSanitizer
+        assert cache.pool_bytes == 2 << 20  # one chunk stays
         assert before - resident_bytes() > POOLED // 2
 
 
@@ -204,8 +205,9 @@ def test_frames_of_unusual_size_are_not_pooled() -> None:
 def test_no_pooled_frame_is_freed_under_a_reader() -> None:
     cache = CacheProbe(POOLED, 50_000, 4096)
     results: list[tuple[int, int, int]] = []
-    threads = [threading.Thread(target=lambda seed=seed: results.append(cache.hammer(seed, 60_000, 512)))
-               for seed in range(4)]
+    threads = [
+        threading.Thread(target=lambda seed=seed: results.append(cache.hammer(seed, 60_000, 512))) for seed in range(4)
+    ]
     for thread in threads:
         thread.start()
     for thread in threads:

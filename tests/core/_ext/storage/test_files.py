@@ -1,4 +1,5 @@
 """The file seam: POSIX and bridged file systems do the same and fail alike."""
+
 from __future__ import annotations
 
 import errno
@@ -32,7 +33,7 @@ from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.support.system import IS_PORTABLE
 from tests.support.paths import environment
 
-Place = tuple[FileSystem, str]       # a file system and an empty folder in it
+Place = tuple[FileSystem, str]  # a file system and an empty folder in it
 
 
 @pytest.fixture(params=["posix", "bridged"])
@@ -84,8 +85,14 @@ def test_a_closed_file_refuses_calls(place: Place) -> None:
     file.close()
     file.close()
     calls: list[Callable[[], object]] = [
-        file.size, file.sync, lambda: file.pread(1, 0), lambda: file.pwrite(b"", 0),
-        lambda: file.truncate(0), lambda: file.allocate(1), lambda: file.map(1)]
+        file.size,
+        file.sync,
+        lambda: file.pread(1, 0),
+        lambda: file.pwrite(b"", 0),
+        lambda: file.truncate(0),
+        lambda: file.allocate(1),
+        lambda: file.map(1),
+    ]
     for call in calls:
         with pytest.raises(errors.DatabaseClosed):
             call()
@@ -117,10 +124,15 @@ def test_a_missing_file_is_named_in_the_error(place: Place) -> None:
     fs, folder = place
     missing = f"{folder}/missing"
     calls: list[Callable[[], object]] = [
-        lambda: fs.rename(missing, f"{folder}/x"), lambda: fs.link(missing, f"{folder}/x"),
-        lambda: fs.unlink(missing), lambda: fs.sync_dir(missing), lambda: fs.list_dir(missing),
-        lambda: fs.make_dir(f"{missing}/x"), lambda: fs.open(f"{missing}/x", CREATE),
-        lambda: fs.read_file(missing)]
+        lambda: fs.rename(missing, f"{folder}/x"),
+        lambda: fs.link(missing, f"{folder}/x"),
+        lambda: fs.unlink(missing),
+        lambda: fs.sync_dir(missing),
+        lambda: fs.list_dir(missing),
+        lambda: fs.make_dir(f"{missing}/x"),
+        lambda: fs.open(f"{missing}/x", CREATE),
+        lambda: fs.read_file(missing),
+    ]
     for call in calls:
         with pytest.raises(errors.FileMissing) as caught:
             call()
@@ -177,13 +189,13 @@ def test_mapped_file_is_written_through_the_mapping(place: Place) -> None:
         file.map(8192)
         file.pwrite(b"start", 0)
         file.pwrite(b"end", 8189)
-        file.pwrite(b"across", 8189)             # leaves the mapping
+        file.pwrite(b"across", 8189)  # leaves the mapping
         file.pwrite(b"beyond", 9000)
         file.sync()
         assert file.pread(5, 0) == b"start"
         assert file.pread(6, 8189) == b"across"
         assert file.size() == 9006
-        file.truncate(10)                        # must not leave a mapping beyond the end
+        file.truncate(10)  # must not leave a mapping beyond the end
         file.pwrite(b"x", 5000)
         file.map(4096)
         file.map(0)
@@ -193,13 +205,24 @@ def test_mapped_file_is_written_through_the_mapping(place: Place) -> None:
 @given(data=st.data())
 def test_posix_and_memory_file_systems_act_alike(data: st.DataObject, tmp_path_factory: pytest.TempPathFactory) -> None:
     """One random program runs on both; what it can see must be the same all along."""
-    places: list[Place] = [(PosixFileSystem(), str(tmp_path_factory.mktemp("agree"))),
-                           (BridgedFileSystem(MemoryFileSystem()), "/base")]
+    places: list[Place] = [
+        (PosixFileSystem(), str(tmp_path_factory.mktemp("agree"))),
+        (BridgedFileSystem(MemoryFileSystem()), "/base"),
+    ]
     places[1][0].make_dir("/base")
     names = st.sampled_from(["a", "b", "folder", "folder/a", "folder/inner"])
-    steps = data.draw(st.lists(st.tuples(
-        st.sampled_from(["write", "create", "truncate", "allocate", "rename", "link", "unlink", "make_dir"]),
-        names, names, st.integers(0, 1500), st.binary(max_size=20)), max_size=25))
+    steps = data.draw(
+        st.lists(
+            st.tuples(
+                st.sampled_from(["write", "create", "truncate", "allocate", "rename", "link", "unlink", "make_dir"]),
+                names,
+                names,
+                st.integers(0, 1500),
+                st.binary(max_size=20),
+            ),
+            max_size=25,
+        )
+    )
     for action, name, other, number, content in steps:
         seen = [_run_step(fs, folder, action, name, other, number, content) for fs, folder in places]
         assert seen[0] == seen[1], (action, name, other)
@@ -219,7 +242,7 @@ def _run_step(fs: FileSystem, folder: str, action: str, name: str, other: str, n
                 elif action != "create":
                     getattr(file, action)(number)
     except errors.StorageError:
-        outcome = "failed"           # which errno may differ; whether, may not
+        outcome = "failed"  # which errno may differ; whether, may not
     return outcome, _tree(fs, folder)
 
 
@@ -235,6 +258,7 @@ def _tree(fs: FileSystem, folder: str) -> dict[str, Any]:
 
 # ---- locks
 
+
 def test_lock_refuses_a_second_holder(place: Place) -> None:
     fs, folder = place
     lock = fs.lock(f"{folder}/LOCK")
@@ -248,11 +272,17 @@ def test_lock_refuses_a_second_holder(place: Place) -> None:
 
 
 def test_lock_of_another_process_is_named_and_dies_with_it(tmp_path: Path) -> None:
-    program = ("import sys\nfrom phantomdb.core._ext.storage.disk.files import PosixFileSystem\n"
-               "lock = PosixFileSystem().lock(sys.argv[1])\nprint('held', flush=True)\nsys.stdin.read()\n")
+    program = (
+        "import sys\nfrom phantomdb.core._ext.storage.disk.files import PosixFileSystem\n"
+        "lock = PosixFileSystem().lock(sys.argv[1])\nprint('held', flush=True)\nsys.stdin.read()\n"
+    )
     fs = PosixFileSystem()
-    with subprocess.Popen([sys.executable, "-c", program, str(tmp_path / "LOCK")], stdin=subprocess.PIPE,
-                          stdout=subprocess.PIPE, env=environment()) as process:
+    with subprocess.Popen(
+        [sys.executable, "-c", program, str(tmp_path / "LOCK")],
+        stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE,
+        env=environment(),
+    ) as process:
         assert process.stdout is not None
         assert process.stdout.readline() == b"held\n"
         with pytest.raises(errors.DatabaseLocked, match=f"another process .pid {process.pid}"):
@@ -263,12 +293,18 @@ def test_lock_of_another_process_is_named_and_dies_with_it(tmp_path: Path) -> No
 
 def test_forked_child_does_not_keep_the_lock(tmp_path: Path) -> None:
     """The holder forks and is killed; its child lives on without the lock."""
-    program = ("import os, sys, signal\nfrom phantomdb.core._ext.storage.disk.files import PosixFileSystem\n"
-               "lock = PosixFileSystem().lock(sys.argv[1])\n"
-               "if os.fork() == 0:\n    os.write(1, b'child\\n')\n    sys.stdin.read()\n    os._exit(0)\n"
-               "sys.stdin.read()\n")
-    with subprocess.Popen([sys.executable, "-c", program, str(tmp_path / "LOCK")], stdin=subprocess.PIPE,
-                          stdout=subprocess.PIPE, env=environment()) as process:
+    program = (
+        "import os, sys, signal\nfrom phantomdb.core._ext.storage.disk.files import PosixFileSystem\n"
+        "lock = PosixFileSystem().lock(sys.argv[1])\n"
+        "if os.fork() == 0:\n    os.write(1, b'child\\n')\n    sys.stdin.read()\n    os._exit(0)\n"
+        "sys.stdin.read()\n"
+    )
+    with subprocess.Popen(
+        [sys.executable, "-c", program, str(tmp_path / "LOCK")],
+        stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE,
+        env=environment(),
+    ) as process:
         assert process.stdout is not None
         assert process.stdout.readline() == b"child\n"
         process.send_signal(signal.SIGKILL)
@@ -286,6 +322,7 @@ def test_lost_lock_object_frees_the_lock(tmp_path: Path) -> None:
 
 # ---- the bridge
 
+
 class Broken:
     """A file system all of whose calls raise one thing."""
 
@@ -295,35 +332,46 @@ class Broken:
     def __getattr__(self, name: str) -> Any:
         def call(*arguments: object) -> None:
             raise self.error
+
         return call
 
 
-@pytest.mark.parametrize(("raised", "expected"), [
-    (OSError(errno.EIO, "bad"), errors.StorageError),
-    (OSError(errno.ENOSPC, "full"), errors.DiskFull),
-    (OSError(errno.EDQUOT, "full"), errors.DiskFull),
-    (OSError(errno.ENOENT, "gone"), errors.FileMissing),
-    (OSError(errno.EEXIST, "there"), errors.FileAlreadyExists),
-    (OSError("no number"), errors.StorageError),
-    (errors.CorruptionError("damaged"), errors.CorruptionError),
-    (errors.DiskFull("full"), errors.DiskFull),
-    (errors.DatabaseLocked("held"), errors.DatabaseLocked),
-    (errors.StorageError("odd", errno=errno.EIO), errors.StorageError),
-    (errors.RetryableConflict("misplaced"), errors.StorageError),
-    (ValueError("a bug: \udcff"), errors.StorageError),
-    (MemoryError(), errors.OutOfMemory),
-])
+@pytest.mark.parametrize(
+    ("raised", "expected"),
+    [
+        (OSError(errno.EIO, "bad"), errors.StorageError),
+        (OSError(errno.ENOSPC, "full"), errors.DiskFull),
+        (OSError(errno.EDQUOT, "full"), errors.DiskFull),
+        (OSError(errno.ENOENT, "gone"), errors.FileMissing),
+        (OSError(errno.EEXIST, "there"), errors.FileAlreadyExists),
+        (OSError("no number"), errors.StorageError),
+        (errors.CorruptionError("damaged"), errors.CorruptionError),
+        (errors.DiskFull("full"), errors.DiskFull),
+        (errors.DatabaseLocked("held"), errors.DatabaseLocked),
+        (errors.StorageError("odd", errno=errno.EIO), errors.StorageError),
+        (errors.RetryableConflict("misplaced"), errors.StorageError),
+        (ValueError("a bug: \udcff"), errors.StorageError),
+        (MemoryError(), errors.OutOfMemory),
+    ],
+)
 def test_exceptions_cross_the_bridge_as_statuses(raised: BaseException, expected: type[Exception]) -> None:
     fs = BridgedFileSystem(Broken(raised))
     calls: list[Callable[[], object]] = [
-        lambda: fs.open("p", READ), lambda: fs.rename("p", "q"), lambda: fs.link("p", "q"), lambda: fs.unlink("p"),
-        lambda: fs.sync_dir("p"), lambda: fs.list_dir("p"), lambda: fs.make_dir("p"), lambda: fs.exists("p"),
-        lambda: fs.lock("p")]
+        lambda: fs.open("p", READ),
+        lambda: fs.rename("p", "q"),
+        lambda: fs.link("p", "q"),
+        lambda: fs.unlink("p"),
+        lambda: fs.sync_dir("p"),
+        lambda: fs.list_dir("p"),
+        lambda: fs.make_dir("p"),
+        lambda: fs.exists("p"),
+        lambda: fs.lock("p"),
+    ]
     for call in calls:
         with pytest.raises(expected) as caught:
             call()
         assert type(caught.value) is expected
-        assert caught.value.path == "p"              # type: ignore[attr-defined]
+        assert caught.value.path == "p"  # type: ignore[attr-defined]
 
 
 def test_an_exception_of_a_bridged_file_keeps_errno_and_path() -> None:
@@ -333,13 +381,18 @@ def test_an_exception_of_a_bridged_file_keeps_errno_and_path() -> None:
 
     file = BridgedFileSystem(Opens(ValueError())).open("p", WRITE)
     calls: list[Callable[[], object]] = [
-        lambda: file.pread(1, 0), lambda: file.pwrite(b"x", 0), file.sync, lambda: file.allocate(1),
-        lambda: file.truncate(1), file.size]
+        lambda: file.pread(1, 0),
+        lambda: file.pwrite(b"x", 0),
+        file.sync,
+        lambda: file.allocate(1),
+        lambda: file.truncate(1),
+        file.size,
+    ]
     for call in calls:
         with pytest.raises(errors.StorageError) as caught:
             call()
         assert (caught.value.errno, caught.value.path) == (errno.EIO, "p")
-    file.close()                                     # what close() raises is dropped
+    file.close()  # what close() raises is dropped
 
 
 @pytest.mark.parametrize("answer", [b"longer than asked for", "text", None])
@@ -365,7 +418,7 @@ def test_bridged_objects_are_released() -> None:
     file = fs.open("/a", CREATE)
     gone = weakref.ref(disk)
     del disk, fs
-    file.pwrite(b"x", 0)             # the file keeps what it needs
+    file.pwrite(b"x", 0)  # the file keeps what it needs
     file.close()
     del file
     gc.collect()
@@ -382,6 +435,7 @@ def test_long_paths_and_messages_are_cut_not_overrun() -> None:
 def test_parallel_writers_keep_to_their_ranges(place: Place) -> None:
     fs, folder = place
     with fs.open(f"{folder}/a", CREATE) as file:
+
         def work(number: int) -> None:
             for turn in range(50):
                 file.pwrite(bytes([number]) * 100, (turn * 4 + number) * 100)
@@ -396,5 +450,4 @@ def test_parallel_writers_keep_to_their_ranges(place: Place) -> None:
 
 def test_the_log_is_not_mapped_where_a_full_disk_would_mean_sigbus() -> None:
     btrfs, zfs, ext4, xfs, tmpfs = 0x9123683E, 0x2FC12FC1, 0xEF53, 0x58465342, 0x01021994
-    assert [maps_files_on(each) for each in (btrfs, zfs, ext4, xfs, tmpfs)] == [
-        False, False, True, True, True]
+    assert [maps_files_on(each) for each in (btrfs, zfs, ext4, xfs, tmpfs)] == [False, False, True, True, True]

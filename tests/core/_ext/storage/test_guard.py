@@ -1,4 +1,5 @@
 """The read guard: nothing is freed under a reader, everything is freed in the end."""
+
 from __future__ import annotations
 
 import threading
@@ -54,15 +55,15 @@ def test_an_item_waits_for_earlier_readers_across_a_parity_flip() -> None:
     guard = GuardProbe()
     first = guard.enter()
     guard.defer()
-    guard.poll()                     # side 1 is empty: flip
+    guard.poll()  # side 1 is empty: flip
     assert guard.parity == 1
-    second = guard.enter()           # on side 1, came after the unlinking
+    second = guard.enter()  # on side 1, came after the unlinking
     guard.poll()
     assert guard.freed == 0
     guard.leave(first)
-    guard.poll()                     # side 0 seen empty, side 1 was seen before: no need to wait for `second`
+    guard.poll()  # side 0 seen empty, side 1 was seen before: no need to wait for `second`
     assert guard.freed == 1
-    guard.defer()                    # but what is unlinked from now on waits for it
+    guard.defer()  # but what is unlinked from now on waits for it
     guard.poll()
     assert guard.freed == 1
     guard.leave(second)
@@ -92,8 +93,8 @@ def test_dropped_guard_frees_the_rest() -> None:
 def test_an_item_is_freed_only_after_its_readers_have_left(steps: list[str]) -> None:
     """An item goes only when all who were inside at its unlinking have left."""
     guard = GuardProbe()
-    inside: dict[int, int] = {}      # reader -> token
-    items: list[set[int]] = []       # for each item, who might still see it
+    inside: dict[int, int] = {}  # reader -> token
+    items: list[set[int]] = []  # for each item, who might still see it
     for number, step in enumerate(steps):
         if step == "enter":
             inside[number] = guard.enter()
@@ -124,10 +125,10 @@ def test_synchronize_waits_for_readers_inside_even_with_nothing_deferred() -> No
 
     thread, side = threading.Thread(target=wait), guard.parity
     thread.start()
-    while guard.parity == side and thread.is_alive():        # until the call has begun
+    while guard.parity == side and thread.is_alive():  # until the call has begun
         time.sleep(0.001)
     assert not done.wait(0.05)
-    later = guard.enter()            # came after the call: not waited for
+    later = guard.enter()  # came after the call: not waited for
     guard.leave(token)
     assert done.wait(120)
     thread.join()

@@ -1,4 +1,5 @@
 """The write-ahead log: round trips, segments, damage, group commit, failing disks. Crashes: test_log_crash.py."""
+
 from __future__ import annotations
 
 import errno
@@ -31,8 +32,8 @@ from phantomdb.core.errors import (
 from phantomdb.core.filesystems import FaultyFileSystem, FileLike, MemoryFileSystem
 
 SEGMENT = 4096
-RECORD = 224             # bytes that a payload of 200 takes
-FIT = 18                 # so many of them in a segment
+RECORD = 224  # bytes that a payload of 200 takes
+FIT = 18  # so many of them in a segment
 
 
 def segment_path(directory: Path | str, number: int) -> str:
@@ -47,8 +48,13 @@ def records(directory: Path | str, number: int, fs: FileSystem | None = None) ->
     return list(LogSegment(fs or PosixFileSystem(), segment_path(directory, number)))
 
 
-def open_log(directory: Path | str, first_segment: int = 1, segment_bytes: int = SEGMENT,
-             fs: FileSystem | None = None, missing: tuple[int, ...] = ()) -> LogProbe:
+def open_log(
+    directory: Path | str,
+    first_segment: int = 1,
+    segment_bytes: int = SEGMENT,
+    fs: FileSystem | None = None,
+    missing: tuple[int, ...] = (),
+) -> LogProbe:
     return LogProbe(fs or PosixFileSystem(), directory, segment_bytes, False, first_segment, missing)
 
 
@@ -83,6 +89,7 @@ def folder(tmp_path: Path) -> Path:
 
 # ---- round trips ---------------------------------------------------------------------------------
 
+
 def test_records_come_back_in_order(folder: Path) -> None:
     log = open_log(folder)
     assert log.recovered == [] and log.end_lsn == log.durable_lsn == 0
@@ -102,12 +109,23 @@ def test_records_come_back_in_order(folder: Path) -> None:
 
 
 @settings(max_examples=40, deadline=None)
-@given(sessions=st.lists(st.lists(st.one_of(st.integers(0, 200), st.integers(3900, 4200), st.integers(0, 20_000)),
-                                  max_size=12), min_size=1, max_size=4),
-       bridged=st.booleans(), syncs_commits=st.booleans(), prepare=st.booleans())
-def test_records_of_any_size_are_recovered_over_several_sessions(tmp_path_factory: pytest.TempPathFactory,
-                                                                 sessions: list[list[int]], bridged: bool,
-                                                                 syncs_commits: bool, prepare: bool) -> None:
+@given(
+    sessions=st.lists(
+        st.lists(st.one_of(st.integers(0, 200), st.integers(3900, 4200), st.integers(0, 20_000)), max_size=12),
+        min_size=1,
+        max_size=4,
+    ),
+    bridged=st.booleans(),
+    syncs_commits=st.booleans(),
+    prepare=st.booleans(),
+)
+def test_records_of_any_size_are_recovered_over_several_sessions(
+    tmp_path_factory: pytest.TempPathFactory,
+    sessions: list[list[int]],
+    bridged: bool,
+    syncs_commits: bool,
+    prepare: bool,
+) -> None:
     directory: Path | str = "/" if bridged else tmp_path_factory.mktemp("log")
     fs: FileSystem = BridgedFileSystem(MemoryFileSystem()) if bridged else PosixFileSystem()
     expected: list[tuple[int, bytes]] = []
@@ -135,14 +153,14 @@ def test_a_segment_has_the_documented_bytes(folder: Path) -> None:
     offset = 64
     for payload, ts, durable in ((b"first", 11, 0), (b"second..9", 12, 32)):
         body = struct.pack("<IQQ", len(payload), ts, durable) + payload
-        assert data[offset:offset + 4 + len(body)] == struct.pack("<I", crc32c_of(body, seed)) + body
+        assert data[offset : offset + 4 + len(body)] == struct.pack("<I", crc32c_of(body, seed)) + body
         offset += (4 + len(body) + 7) // 8 * 8
 
 
 def test_a_record_larger_than_a_segment_gets_one_of_its_own(folder: Path) -> None:
     log = open_log(folder)
     log.append(b"small", 1)
-    log.prepare()                               # too small for what comes
+    log.prepare()  # too small for what comes
     log.append(b"L" * 50_000, 2)
     log.append(b"small", 3)
     assert log.current_segment in (2, 3)
@@ -179,6 +197,7 @@ def test_reopening_without_writing_leaves_no_trail_of_segments(folder: Path) -> 
 
 
 # ---- segments ------------------------------------------------------------------------------------
+
 
 def test_full_segments_are_followed_by_new_ones(folder: Path) -> None:
     log = open_log(folder)
@@ -264,6 +283,7 @@ def test_close_can_remove_everything(folder: Path) -> None:
 
 # ---- damage --------------------------------------------------------------------------------------
 
+
 def test_a_last_record_torn_anywhere_is_cut() -> None:
     source = BridgedFileSystem(MemoryFileSystem())
     log = open_log("/", fs=source)
@@ -273,7 +293,7 @@ def test_a_last_record_torn_anywhere_is_cut() -> None:
     data = source.read_file(segment_path("/", 1))
     last = records("/", 1, source)[-1][0]
     for kept in range(24 + 50):
-        for torn in (data[:last + kept].ljust(SEGMENT, b"\0"), data[:last + kept]):
+        for torn in (data[: last + kept].ljust(SEGMENT, b"\0"), data[: last + kept]):
             fs = BridgedFileSystem(MemoryFileSystem())
             with fs.open(segment_path("/", 1), CREATE) as file:
                 file.pwrite(torn, 0)
@@ -424,11 +444,11 @@ def test_missing_outside_data_is_torn_or_corrupt_by_its_position(folder: Path) -
 def test_a_damaged_first_header_is_an_error_only_without_its_predecessor(folder: Path) -> None:
     log = open_log(folder)
     for ts in range(30):
-        log.append(b"p" * 200, ts)              # nothing is synced; segment 2 has 12 records
+        log.append(b"p" * 200, ts)  # nothing is synced; segment 2 has 12 records
     before = copy_directory(folder, folder.parent / "before")
     log.release(2)
     after = copy_directory(folder, folder.parent / "after")
-    os.unlink(segment_path(after, 1))           # as if it had been reused
+    os.unlink(segment_path(after, 1))  # as if it had been reused
     for directory in (before, after):
         flip(segment_path(directory, 2), 20)
     # The manifest says 2 but nothing of 2 was synced when the machine died: torn.
@@ -443,13 +463,18 @@ def test_a_damaged_first_header_is_an_error_only_without_its_predecessor(folder:
 
 # ---- reading -------------------------------------------------------------------------------------
 
+
 def test_inspection_tells_header_records_and_why_they_end(folder: Path) -> None:
     synced_log(folder)
     fs = PosixFileSystem()
     segment = LogSegment(fs, segment_path(folder, 2))
     assert segment.header_valid
     assert (segment.number, segment.start_lsn, segment.durable_lsn, segment.size) == (
-        2, FIT * RECORD, FIT * RECORD, SEGMENT)
+        2,
+        FIT * RECORD,
+        FIT * RECORD,
+        SEGMENT,
+    )
     found = list(segment)
     assert [ts for _, _, ts, _, _ in found] == list(range(FIT, 2 * FIT))
     assert found[3] == (64 + 3 * RECORD, 21 * RECORD, 21, 21 * RECORD, b"p" * 200)
@@ -475,7 +500,7 @@ def test_a_feed_follows_the_log_across_segments(folder: Path) -> None:
     for ts in range(200):
         ends.append(log.append(b"p" * (ts * 7 % 600), ts))
         if ts % 3 == 0:
-            log.prepare()                       # a file without a valid header ahead of the feed
+            log.prepare()  # a file without a valid header ahead of the feed
         if ts % 5 == 0:
             middle = ends[len(ends) // 2 + len(seen) // 2]
             seen += [record[3] for record in feed.read(middle)]
@@ -506,6 +531,7 @@ def test_a_feed_does_not_go_past_a_cut_or_over_damage(folder: Path) -> None:
 
 
 # ---- durability ----------------------------------------------------------------------------------
+
 
 class SlowSyncs:
     """Counts syncs of a disk's files; each takes a while, without keeping others from writing."""
@@ -544,7 +570,7 @@ def test_threads_share_syncs() -> None:
     def commit(thread: int) -> None:
         for i in range(waits):
             end = log.append(b"c" * 30, thread * 1000 + i)
-            appended.wait(120)                               # however late a thread starts, all have something to sync
+            appended.wait(120)  # however late a thread starts, all have something to sync
             log.wait_durable(end)
             assert log.durable_lsn >= end
 
@@ -596,7 +622,7 @@ def test_opening_reuses_older_segments_only_when_the_first_header_is_on_disk() -
     disk = MemoryFileSystem()
     log = open_log("/", fs=BridgedFileSystem(disk))
     for ts in range(2 * FIT):
-        log.append(b"p" * 200, ts)              # nothing is synced
+        log.append(b"p" * 200, ts)  # nothing is synced
     killed = disk.crash_image("kept")
     log = open_log("/", 2, fs=BridgedFileSystem(killed))
     assert killed.list_dir("/") == ["000000000002.log", "000000000003.log"], "segment 1 was reused"
@@ -619,7 +645,7 @@ def test_a_full_disk_at_a_switch_loses_no_record() -> None:
         if operation != "pwrite":
             with pytest.raises(DiskFull):
                 log.prepare()
-            log.append(b"", len(written))       # there is room for a small one
+            log.append(b"", len(written))  # there is room for a small one
             written.append(len(written))
             end += 24
         assert log.end_lsn == end
@@ -670,7 +696,7 @@ def test_a_failed_sync_stops_writing_for_ever() -> None:
     assert caught.value.errno == errno.EIO
     with pytest.raises(WritesStopped):
         log.wait_durable(second)
-    log.wait_durable(first)                     # had been synced before; others may have seen it already
+    log.wait_durable(first)  # had been synced before; others may have seen it already
     with pytest.raises(WritesStopped):
         log.append(b"z", 3)
     assert log.durable_lsn == first
@@ -682,7 +708,7 @@ def test_a_failed_sync_stops_writing_for_ever() -> None:
 def test_a_failed_sync_reaches_every_waiter() -> None:
     faulty = FaultyFileSystem(MemoryFileSystem())
     log = open_log("/", fs=BridgedFileSystem(SlowSyncs(faulty)))
-    faulty.fail("sync", errno=errno.EIO)        # a second sync would report success
+    faulty.fail("sync", errno=errno.EIO)  # a second sync would report success
     outcomes: list[str] = []
 
     def commit(ts: int) -> None:

@@ -1,4 +1,5 @@
 """The write-ahead log on a disk that crashes, life after life: nothing acknowledged is lost, nothing is reordered."""
+
 from __future__ import annotations
 
 import random
@@ -34,11 +35,12 @@ def test_a_replayed_log_is_synced_before_new_records_count() -> None:
 class Life:
     """One run on a disk that may crash at any operation, and what must be true of the log afterwards."""
 
-    def __init__(self, disk: MemoryFileSystem, first: int, expected: list[tuple[int, int]],
-                 choose: random.Random) -> None:
+    def __init__(
+        self, disk: MemoryFileSystem, first: int, expected: list[tuple[int, int]], choose: random.Random
+    ) -> None:
         self.disk, self.first, self.choose = disk, first, choose
-        self.written = expected                 # (segment, ts), as recovered, then as appended
-        self.acknowledged = 0                   # so many of them are durable
+        self.written = expected  # (segment, ts), as recovered, then as appended
+        self.acknowledged = 0  # so many of them are durable
         self.crash_at = disk.operations + choose.randint(0, choose.choice([10, 60]))
         self.image: MemoryFileSystem | None = None
 
@@ -69,7 +71,7 @@ class Life:
             if choose.random() < 0.1:
                 log.prepare()
             if choose.random() < 0.1:
-                self.first = choose.randint(self.first, log.current_segment)        # the manifest says so
+                self.first = choose.randint(self.first, log.current_segment)  # the manifest says so
                 if choose.random() < 0.7:
                     log.release(self.first)
         if self.image is None:
@@ -81,8 +83,8 @@ class Life:
         """What the log gave back is a prefix of what was written, and no acknowledged record is missing."""
         recovered = [(segment, ts) for segment, ts, _ in log.recovered]
         expected = [(segment, ts) for segment, ts in self.written if segment >= self.first]
-        needed = sum(segment >= self.first for segment, _ in self.written[:self.acknowledged])
-        assert recovered == expected[:len(recovered)]
+        needed = sum(segment >= self.first for segment, _ in self.written[: self.acknowledged])
+        assert recovered == expected[: len(recovered)]
         assert len(recovered) >= needed
         self.written, self.acknowledged = recovered, needed
 
@@ -95,6 +97,6 @@ def test_no_crash_loses_or_reorders_acknowledged_records(seed: int) -> None:
     for _ in range(6):
         next_ts = life.run(next_ts)
         assert life.image is not None
-        following = Life(life.image, life.first_then, life.written_then[:life.count_then], choose)
+        following = Life(life.image, life.first_then, life.written_then[: life.count_then], choose)
         following.acknowledged = life.acknowledged_then
         life = following

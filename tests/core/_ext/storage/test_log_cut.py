@@ -1,4 +1,5 @@
 """Taking back the end of the log: what was cut never counts again, and a crash at any moment leaves one history."""
+
 from __future__ import annotations
 
 import os
@@ -56,7 +57,7 @@ def test_the_log_goes_on_where_it_was_cut(tmp_path: Path, kept: int, syncs_commi
 
 def test_repeated_cuts_leave_the_expected_records(tmp_path: Path) -> None:
     log = open_log(tmp_path)
-    expected: list[tuple[int, int]] = []         # (start, ts)
+    expected: list[tuple[int, int]] = []  # (start, ts)
     choose = random.Random(3)
     for step in range(80):
         for ts in range(step * 100, step * 100 + choose.randrange(25)):
@@ -130,7 +131,7 @@ class Life:
         self.disk, self.choose = disk, choose
         # What may be found: the history of now, and during a cut the one before it.
         self.histories = histories
-        self.needed = needed                     # so many records of any of them are on disk
+        self.needed = needed  # so many records of any of them are on disk
         self.crash_at = disk.operations + choose.randint(0, choose.choice([10, 60, 200]))
         self.image: MemoryFileSystem | None = None
 
@@ -147,13 +148,13 @@ class Life:
         self.disk.before_operation = self.crash
         log = open_log("/", BridgedFileSystem(self.disk))
         there = [ts for _, ts, _ in log.recovered]
-        assert any(there == history[:len(there)] for history in self.histories), "not a history that was"
+        assert any(there == history[: len(there)] for history in self.histories), "not a history that was"
         assert len(there) >= self.needed, "a synced record is gone"
         starts = list(log.positions)
-        self.histories.append(there)             # a killed process may have left a cut that is not on disk
+        self.histories.append(there)  # a killed process may have left a cut that is not on disk
         for _ in range(choose.randint(0, 120)):
             starts.append(log.end_lsn)
-            self.histories[-1].append(next_ts)               # before: it may be on disk before append() returns
+            self.histories[-1].append(next_ts)  # before: it may be on disk before append() returns
             log.append(choose.randbytes(choose.choice([0, 5, 100, 300, 300, 2000, 5000])), next_ts)
             next_ts += 1
             if choose.random() < 0.1:

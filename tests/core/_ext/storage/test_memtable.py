@@ -1,4 +1,5 @@
 """Memtable against a dict of versions: order, snapshots, repeated versions, limits, readers beside a writer."""
+
 from __future__ import annotations
 
 import threading
@@ -17,9 +18,11 @@ MIB = 1 << 20
 Entry = tuple[bytes, int, int, bytes]
 
 # Lengths around the eight bytes compared at once, so that keys and their prefixes often collide.
-keys = st.one_of(st.sampled_from([b"", b"\0", b"a", b"a\0", b"prefix00", b"prefix00\0", b"prefix00prefix01"]),
-                 st.text("ab\xff", max_size=3).map(lambda text: text.encode("latin-1")),
-                 st.text("ab\0", max_size=9).map(lambda text: b"prefix00" + text.encode()))
+keys = st.one_of(
+    st.sampled_from([b"", b"\0", b"a", b"a\0", b"prefix00", b"prefix00\0", b"prefix00prefix01"]),
+    st.text("ab\xff", max_size=3).map(lambda text: text.encode("latin-1")),
+    st.text("ab\0", max_size=9).map(lambda text: b"prefix00" + text.encode()),
+)
 entries = st.tuples(keys, st.integers(1, 6), st.sampled_from([PUT, DELETE]), st.binary(max_size=5))
 commits = st.lists(entries, max_size=60).map(lambda found: sorted(found, key=lambda entry: entry[1]))
 
@@ -34,8 +37,10 @@ class Model:
         self.versions[key, ts] = kind, value
 
     def rows(self) -> list[Entry]:
-        return [(key, ts, *self.versions[key, ts])
-                for key, ts in sorted(self.versions, key=lambda version: (version[0], -version[1]))]
+        return [
+            (key, ts, *self.versions[key, ts])
+            for key, ts in sorted(self.versions, key=lambda version: (version[0], -version[1]))
+        ]
 
     def get(self, key: bytes, snapshot: int) -> tuple[int, int, bytes] | None:
         seen = [ts for k, ts in self.versions if k == key and ts <= snapshot]
@@ -83,9 +88,16 @@ def test_deferred_order_gives_the_same_memtable(inserted: list[Entry], start: in
     check_equal(memtable, model, [entry[0] for entry in inserted])
 
 
-@given(commits,
-       st.lists(st.one_of(st.sampled_from(["first", "last", "next", "next_key", "previous"]),
-                          st.tuples(st.sampled_from(["seek", "seek_before"]), keys)), max_size=30))
+@given(
+    commits,
+    st.lists(
+        st.one_of(
+            st.sampled_from(["first", "last", "next", "next_key", "previous"]),
+            st.tuples(st.sampled_from(["seek", "seek_before"]), keys),
+        ),
+        max_size=30,
+    ),
+)
 def test_a_cursor_moves_as_in_a_sorted_list(inserted: list[Entry], moves: list[str | tuple[str, bytes]]) -> None:
     memtable, model = build(inserted)
     rows = model.rows()
@@ -105,7 +117,7 @@ def test_a_cursor_moves_as_in_a_sorted_list(inserted: list[Entry], moves: list[s
             elif at is not None:
                 at += 1 if move == "next" else -1
         if at is None or not 0 <= at < len(rows):
-            at = None                        # past an end; next and previous stay there
+            at = None  # past an end; next and previous stay there
             assert entry is None
         else:
             assert entry == rows[at]
@@ -132,10 +144,17 @@ def test_an_older_version_than_there_is_is_refused() -> None:
 
 def test_an_empty_memtable_scans_as_empty() -> None:
     memtable = MemtableHandle(1)
-    assert memtable.capacity == 4096         # raised to the least that makes sense
+    assert memtable.capacity == 4096  # raised to the least that makes sense
     cursor = MemtableCursor(memtable)
-    assert [cursor.first(), cursor.last(), cursor.seek(b""), cursor.seek_before(b"z"), cursor.next(),
-            cursor.previous(), memtable.get(b"", NEWEST)] == [None] * 7
+    assert [
+        cursor.first(),
+        cursor.last(),
+        cursor.seek(b""),
+        cursor.seek_before(b"z"),
+        cursor.next(),
+        cursor.previous(),
+        memtable.get(b"", NEWEST),
+    ] == [None] * 7
     assert memtable.scan() == memtable.scan(reverse=True) == []
     assert memtable.timestamps is None
     memtable.defer_order()
@@ -146,8 +165,15 @@ def test_an_empty_memtable_scans_as_empty() -> None:
 
 def test_keys_of_64_kib_are_stored_and_ordered() -> None:
     long = b"k" * 65535
-    memtable, model = build([(long + b"\xff", 1, PUT, b"last"), (long + b"\0", 2, PUT, b"middle"),
-                             (long, 3, PUT, b"first"), (long, 4, DELETE, b"")], MIB)
+    memtable, model = build(
+        [
+            (long + b"\xff", 1, PUT, b"last"),
+            (long + b"\0", 2, PUT, b"middle"),
+            (long, 3, PUT, b"first"),
+            (long, 4, DELETE, b""),
+        ],
+        MIB,
+    )
     check_equal(memtable, model, [long, long + b"\0", long + b"\xff", long[:-1], long + b"\xff\xff"])
 
 
@@ -160,7 +186,7 @@ def test_an_insert_into_a_full_arena_is_refused_and_changes_nothing(capacity: in
             promised = memtable.capacity - memtable.used >= entry_bytes(len(entry[0]), len(entry[3]))
             memtable.insert(*entry)
             model.insert(*entry)
-    assert not promised                      # what entry_bytes says fits does fit
+    assert not promised  # what entry_bytes says fits does fit
     assert capacity - 200 < memtable.used <= capacity
     assert memtable.scan() == model.rows()
     with pytest.raises(LimitExceeded):
@@ -201,7 +227,7 @@ def test_each_of_a_thousand_versions_is_found() -> None:
 def test_tombstones_are_kept_in_order() -> None:
     memtable = MemtableHandle(4096)
     expected = []
-    for i in range(1, 40):                   # the array is replaced several times on the way
+    for i in range(1, 40):  # the array is replaced several times on the way
         tombstone = (b"s%d" % i, b"t" * (i % 3), i)
         memtable.add_tombstone(*tombstone)
         expected.append(tombstone)
@@ -295,7 +321,7 @@ def test_a_cursor_stays_valid_after_its_memtable_is_deleted() -> None:
 
 
 def test_a_memtable_in_the_arena_of_a_freed_one_is_empty() -> None:
-    other = MemtableHandle(4 * MIB)                          # without it no arena is kept
+    other = MemtableHandle(4 * MIB)  # without it no arena is kept
     for turn, capacity in enumerate([4 * MIB, 4 * MIB, 8 * MIB, 4 * MIB, 4 * MIB]):
         memtable = MemtableHandle(capacity)
         assert memtable.scan() == [] and memtable.get(b"00007", NEWEST) is None

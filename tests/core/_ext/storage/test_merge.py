@@ -1,4 +1,5 @@
 """Merging cursors and read cursors against sorted lists."""
+
 from __future__ import annotations
 
 import random
@@ -15,9 +16,11 @@ Row = tuple[bytes, int, int, bytes]
 Tombstone = tuple[bytes, bytes, int]
 
 # Few letters and lengths around the eight cached bytes, so that keys and prefixes often collide.
-keys = st.one_of(st.sampled_from([b"", b"\0", b"a", b"a\0", b"prefix00", b"prefix000", b"prefix00\0", b"prefix01"]),
-                 st.text("ab\xff", max_size=3).map(lambda text: text.encode("latin-1")),
-                 st.text("ab", max_size=2).map(lambda text: b"prefix00" + text.encode()))
+keys = st.one_of(
+    st.sampled_from([b"", b"\0", b"a", b"a\0", b"prefix00", b"prefix000", b"prefix00\0", b"prefix01"]),
+    st.text("ab\xff", max_size=3).map(lambda text: text.encode("latin-1")),
+    st.text("ab", max_size=2).map(lambda text: b"prefix00" + text.encode()),
+)
 timestamps = st.integers(1, 12)
 
 
@@ -35,8 +38,9 @@ def source_lists(draw: st.DrawFn, unique: bool = False) -> list[list[Row]]:
         if unique:
             places -= taken
             taken |= places
-        rows = [(key, ts, draw(st.sampled_from([PUT, PUT, DELETE, POINTER])), b"%d:%d" % (index, ts))
-                for key, ts in places]
+        rows = [
+            (key, ts, draw(st.sampled_from([PUT, PUT, DELETE, POINTER])), b"%d:%d" % (index, ts)) for key, ts in places
+        ]
         sources.append(sorted(rows, key=place))
     return sources
 
@@ -54,8 +58,12 @@ def visible(rows: list[Row], snapshot: int, tombstones: list[Tombstone]) -> list
     for row in rows:
         if row[1] <= snapshot:
             newest.setdefault(row[0], row)
-    return [row for row in newest.values() if row[2] != DELETE and not any(
-        start <= row[0] < stop and row[1] < ts <= snapshot for start, stop, ts in tombstones)]
+    return [
+        row
+        for row in newest.values()
+        if row[2] != DELETE
+        and not any(start <= row[0] < stop and row[1] < ts <= snapshot for start, stop, ts in tombstones)
+    ]
 
 
 class Model:
@@ -74,11 +82,18 @@ class Model:
 
 
 @settings(max_examples=200, deadline=None)
-@given(source_lists(), st.lists(st.tuples(st.sampled_from(["first", "last", "seek", "seek_before", "next", "next",
-                                                          "previous", "previous"]), keys), max_size=40))
+@given(
+    source_lists(),
+    st.lists(
+        st.tuples(
+            st.sampled_from(["first", "last", "seek", "seek_before", "next", "next", "previous", "previous"]), keys
+        ),
+        max_size=40,
+    ),
+)
 def test_any_moves_equal_the_model(sources: list[list[Row]], moves: list[tuple[str, bytes]]) -> None:
     if len(sources) == 1:
-        sources.append([])           # one source is returned as it is; make it a merge
+        sources.append([])  # one source is returned as it is; make it a merge
     probe, model = CursorProbe(sources), Model(merged(sources))
     for move, key in moves:
         if move == "first":
@@ -137,7 +152,7 @@ def test_each_direction_visits_everything_once() -> None:
         forward.append(row)
         row = probe.next()
     assert forward == expected
-    assert probe.moves == 6 + 1000          # no source is moved twice for a row
+    assert probe.moves == 6 + 1000  # no source is moved twice for a row
     row, backward = probe.last(), []
     while row:
         backward.append(row)
@@ -163,12 +178,12 @@ def test_failures_end_the_merge_and_a_seek_revives_it(sources: list[list[Row]], 
     reference = merged(sources)
     if back:
         reference.reverse()
-    with pytest.raises(StorageError):       # comes at the right place: all before it was right
+    with pytest.raises(StorageError):  # comes at the right place: all before it was right
         row = probe.last() if back else probe.first()
         for expected in reference:
             assert row == expected
             row = probe.previous() if back else probe.next()
-        while True:                         # too few moves to fail so far
+        while True:  # too few moves to fail so far
             probe.first()
     if len(sources) > 1:
         with pytest.raises(StorageError):
@@ -178,12 +193,21 @@ def test_failures_end_the_merge_and_a_seek_revives_it(sources: list[list[Row]], 
 
 
 @settings(max_examples=250, deadline=None)
-@given(source_lists(), st.integers(0, 13), st.lists(st.tuples(keys, keys, timestamps), max_size=4),
-       st.none() | keys, st.none() | keys)
-def test_a_reader_returns_exactly_the_visible_rows(sources: list[list[Row]], snapshot: int, tombstones: list[Tombstone],
-                                                   start: bytes | None, stop: bytes | None) -> None:
-    expected = [row for row in visible(merged(sources), snapshot, tombstones)
-                if (start is None or row[0] >= start) and (stop is None or row[0] < stop)]
+@given(
+    source_lists(),
+    st.integers(0, 13),
+    st.lists(st.tuples(keys, keys, timestamps), max_size=4),
+    st.none() | keys,
+    st.none() | keys,
+)
+def test_a_reader_returns_exactly_the_visible_rows(
+    sources: list[list[Row]], snapshot: int, tombstones: list[Tombstone], start: bytes | None, stop: bytes | None
+) -> None:
+    expected = [
+        row
+        for row in visible(merged(sources), snapshot, tombstones)
+        if (start is None or row[0] >= start) and (stop is None or row[0] < stop)
+    ]
     rows, _ = read_rows(sources, snapshot, tombstones=tombstones, start=start, stop=stop)
     assert rows == expected
     rows, _ = read_rows(sources, snapshot, tombstones=tombstones, start=start, stop=stop, reverse=True)
@@ -192,10 +216,10 @@ def test_a_reader_returns_exactly_the_visible_rows(sources: list[list[Row]], sna
 
 @settings(max_examples=60, deadline=None)
 @given(st.integers(0, 200), st.integers(0, 200), st.booleans(), st.booleans(), st.integers(1, 3))
-def test_keys_with_many_versions_are_read_right(newer: int, older: int, reverse: bool, dead: bool,
-                                                source_count: int) -> None:
-    versions = [(b"hot", ts, DELETE if dead and ts == older else PUT, b"%d" % ts)
-                for ts in range(newer + older, 0, -1)]
+def test_keys_with_many_versions_are_read_right(
+    newer: int, older: int, reverse: bool, dead: bool, source_count: int
+) -> None:
+    versions = [(b"hot", ts, DELETE if dead and ts == older else PUT, b"%d" % ts) for ts in range(newer + older, 0, -1)]
     rows = [(b"cold", 1, PUT, b"x"), *versions, (b"next", 1, PUT, b"y")]
     sources = [rows[i::source_count] for i in range(source_count)]
     expected = visible(rows, older, [])

@@ -1,4 +1,5 @@
 """The read set against a plain model: keys once and in order, ranges never smaller than what was read."""
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -58,7 +59,7 @@ def test_keys_beyond_the_limit_become_a_range() -> None:
     read_set = ReadSetProbe(limit_keys=3)
     for key in (b"table a", b"table b", b"table c", b"table a"):
         read_set.add_key(key)
-    read_set.add_key(b"table d")            # the others become a range
+    read_set.add_key(b"table d")  # the others become a range
     assert [key for key, _, _ in read_set.keys_read()] == [b"table d"]
     assert read_set.ranges_read() == [(b"table a", b"table c\0")]
 
@@ -68,10 +69,13 @@ def test_many_keys_become_a_range_for_each_table() -> None:
     index = read_set.begin_range(b"other", b"other\0")
     for number in range(1001):
         read_set.add_key(b"t\0\0\0%c%04d" % (1 + number % 2, number))
-    assert read_set.ranges_read() == [(b"other", b"other\0"), (b"t\0\0\0\x010000", b"t\0\0\0\x010998\0"),
-                                      (b"t\0\0\0\x020001", b"t\0\0\0\x020999\0")]
+    assert read_set.ranges_read() == [
+        (b"other", b"other\0"),
+        (b"t\0\0\0\x010000", b"t\0\0\0\x010998\0"),
+        (b"t\0\0\0\x020001", b"t\0\0\0\x020999\0"),
+    ]
     assert len(read_set.keys_read()) == 1
-    read_set.extend_range(index, b"other things")            # which keeps its number
+    read_set.extend_range(index, b"other things")  # which keeps its number
     assert read_set.ranges_read()[0] == (b"other", b"other things")
 
 
@@ -118,7 +122,7 @@ def test_a_forward_scan_widens_one_range() -> None:
     for row in (b"c", b"d", b"much longer than before" * 5, b"z"):
         read_set.extend_range(index, row + b"\0")
         assert read_set.ranges_read() == [(b"b", row + b"\0")]
-    read_set.extend_range(index, b"c")      # never back
+    read_set.extend_range(index, b"c")  # never back
     assert read_set.ranges_read() == [(b"b", b"z\0")]
     read_set.extend_range(index)
     size = read_set.arena_bytes()
@@ -153,9 +157,9 @@ def test_pages_and_repeated_scans_stay_one_range() -> None:
     assert read_set.ranges_read() == [(b"000", b"100")]
     for _ in range(100):
         assert read_set.begin_range(b"017", b"018") == 0
-    assert read_set.begin_range(b"100\0", b"101") == 1          # a gap of one key
+    assert read_set.begin_range(b"100\0", b"101") == 1  # a gap of one key
     assert read_set.ranges_read() == [(b"000", b"100"), (b"100\0", b"101")]
-    assert read_set.begin_range(b"000", b"001") == 2            # only the last range is looked at
+    assert read_set.begin_range(b"000", b"001") == 2  # only the last range is looked at
 
 
 def test_an_inverted_range_is_empty() -> None:
@@ -191,10 +195,19 @@ def _words(size: int) -> list[list[int]]:
 
 
 @settings(deadline=None)
-@given(st.lists(st.tuples(keys_of_few_letters, st.none() | keys_of_few_letters,
-                          st.lists(st.tuples(st.booleans(), st.none() | keys_of_few_letters), max_size=4)), max_size=8))
+@given(
+    st.lists(
+        st.tuples(
+            keys_of_few_letters,
+            st.none() | keys_of_few_letters,
+            st.lists(st.tuples(st.booleans(), st.none() | keys_of_few_letters), max_size=4),
+        ),
+        max_size=8,
+    )
+)
 def test_ranges_cover_what_was_read_and_nothing_else(
-        scans: list[tuple[bytes, bytes | None, list[tuple[bool, bytes | None]]]]) -> None:
+    scans: list[tuple[bytes, bytes | None, list[tuple[bool, bytes | None]]]],
+) -> None:
     read_set = ReadSetProbe()
     expected: set[bytes] = set()
     for start, stop, moves in scans:

@@ -1,4 +1,5 @@
 """Sorted tables against sorted lists of versions: writing, point reads, cursors, damage, tiny caches."""
+
 from __future__ import annotations
 
 import bisect
@@ -30,9 +31,12 @@ Entry = tuple[bytes, int, int, bytes]
 files = PosixFileSystem()
 
 _heads = st.sampled_from([b"", b"user/", b"user/profile/00000000", b"\xff" * 40])
-_keys = st.one_of(st.builds(lambda head, tail: head + tail, _heads, st.binary(max_size=3)),
-                  st.builds(lambda size, tail: b"L" * size + tail, st.sampled_from([1023, 1024, 8192, 8193, 65534]),
-                            st.binary(max_size=3)))
+_keys = st.one_of(
+    st.builds(lambda head, tail: head + tail, _heads, st.binary(max_size=3)),
+    st.builds(
+        lambda size, tail: b"L" * size + tail, st.sampled_from([1023, 1024, 8192, 8193, 65534]), st.binary(max_size=3)
+    ),
+)
 _values = st.one_of(st.binary(max_size=30), st.sampled_from([100, 4000, 70_000]).map(lambda size: b"v" * size))
 _versions = st.tuples(_keys, st.integers(0, 12), st.integers(0, 1), _values)
 
@@ -52,8 +56,9 @@ def expected_get(entries: list[Entry], key: bytes, snapshot: int) -> tuple[int, 
     return None
 
 
-def make(path: Path, entries: list[Entry], cache_bytes: int = 1 << 24, open_tables: int = 8,
-         **options: Any) -> tuple[TableCacheHandle, TableHandle]:
+def make(
+    path: Path, entries: list[Entry], cache_bytes: int = 1 << 24, open_tables: int = 8, **options: Any
+) -> tuple[TableCacheHandle, TableHandle]:
     summary = write_table(files, str(path), entries, **options)
     tables = TableCacheHandle.create(files, cache_bytes, open_tables)
     return tables, TableHandle.create(tables, str(path), summary)
@@ -67,11 +72,18 @@ def counted(count: int, value_size: int = 100, seed: int = 0) -> list[Entry]:
 
 # ---- round trips
 
-@given(st.lists(_versions, max_size=80), st.lists(_keys, max_size=8), st.sampled_from([512, 4096, 32768]),
-       st.booleans(), st.sampled_from([0, 20_000, 1 << 24]))
+
+@given(
+    st.lists(_versions, max_size=80),
+    st.lists(_keys, max_size=8),
+    st.sampled_from([512, 4096, 32768]),
+    st.booleans(),
+    st.sampled_from([0, 20_000, 1 << 24]),
+)
 @settings(max_examples=120, deadline=None)
-def test_a_table_answers_as_a_sorted_list(versions: list[Entry], absent: list[bytes], block_bytes: int,
-                                          compress: bool, cache_bytes: int) -> None:
+def test_a_table_answers_as_a_sorted_list(
+    versions: list[Entry], absent: list[bytes], block_bytes: int, compress: bool, cache_bytes: int
+) -> None:
     entries = in_order(versions)
     with tempfile.TemporaryDirectory() as folder:
         tables, table = make(Path(folder) / "t", entries, cache_bytes, block_bytes=block_bytes, compress=compress)
@@ -115,8 +127,15 @@ def test_a_cursor_over_tables_walks_like_an_index(versions: list[Entry], seed: i
             below = bisect.bisect_left(entries, key, key=lambda entry: entry[0])
             if move == "next_key":
                 at = bisect.bisect_right(entries, entries[at][0], key=lambda entry: entry[0]) - 1
-            at = {"first": 0, "last": len(entries) - 1, "seek": below, "seek_before": below - 1, "next": at + 1,
-                  "next_key": at + 1, "previous": at - 1}[move]
+            at = {
+                "first": 0,
+                "last": len(entries) - 1,
+                "seek": below,
+                "seek_before": below - 1,
+                "next": at + 1,
+                "next_key": at + 1,
+                "previous": at - 1,
+            }[move]
             found = getattr(scan, move)(key) if move.startswith("seek") else getattr(scan, move)()
             assert found == (entries[at] if 0 <= at < len(entries) else None), move
 
@@ -186,7 +205,9 @@ def test_keys_with_long_common_parts_are_found_through_cut_index_keys(tmp_path: 
 def test_a_top_index_too_large_for_a_block_is_cut(tmp_path: Path) -> None:
     source = random.Random(3)
     heads = sorted(source.randbytes(1100) for _ in range(500))
-    entries = [(head[:1100 - 80 * tail] + b"\xff%d" % tail, 1, PUT, b"v" * 3000) for head in heads for tail in range(6)]
+    entries = [
+        (head[: 1100 - 80 * tail] + b"\xff%d" % tail, 1, PUT, b"v" * 3000) for head in heads for tail in range(6)
+    ]
     entries.sort()
     tables, table = make(tmp_path / "t", entries, compress=False)
     footer = (tmp_path / "t").read_bytes()[-96:]
@@ -198,10 +219,14 @@ def test_a_top_index_too_large_for_a_block_is_cut(tmp_path: Path) -> None:
 
 # ---- the writer
 
+
 def test_entries_out_of_order_are_refused(tmp_path: Path) -> None:
     path = str(tmp_path / "t")
-    for wrong in ([(b"b", 1, PUT, b""), (b"a", 1, PUT, b"")], [(b"a", 1, PUT, b""), (b"a", 1, PUT, b"")],
-                  [(b"a", 1, PUT, b""), (b"a", 2, PUT, b"")]):
+    for wrong in (
+        [(b"b", 1, PUT, b""), (b"a", 1, PUT, b"")],
+        [(b"a", 1, PUT, b""), (b"a", 1, PUT, b"")],
+        [(b"a", 1, PUT, b""), (b"a", 2, PUT, b"")],
+    ):
         with pytest.raises(errors.PhantomError):
             write_table(files, path, wrong)
     with pytest.raises(errors.PhantomError):
@@ -214,13 +239,27 @@ def test_the_summary_counts_what_was_written(tmp_path: Path) -> None:
     def pointer(number: int, key: bytes, size: int) -> bytes:
         return struct.pack("<QQQII", number, 4096, size, len(key), 77)
 
-    entries = [(b"a", 9, DELETE, b""), (b"a", 4, PUT, b"12345"), (b"bb", 6, POINTER, pointer(7, b"bb", 5000)),
-               (b"bb", 5, POINTER, pointer(3, b"bb", 6000)), (b"c", 5, POINTER, pointer(7, b"c", 7000))]
+    entries = [
+        (b"a", 9, DELETE, b""),
+        (b"a", 4, PUT, b"12345"),
+        (b"bb", 6, POINTER, pointer(7, b"bb", 5000)),
+        (b"bb", 5, POINTER, pointer(3, b"bb", 6000)),
+        (b"c", 5, POINTER, pointer(7, b"c", 7000)),
+    ]
     summary = write_table(files, str(tmp_path / "t"), entries, [(b"b", b"q", 11)])
     assert summary == {
-        "file_size": (tmp_path / "t").stat().st_size, "entry_count": 5, "key_count": 3, "delete_count": 1,
-        "tombstone_count": 1, "raw_bytes": 1 + 6 + 34 + 34 + 33, "min_ts": 4, "max_ts": 11, "smallest": b"a",
-        "largest": b"q", "value_log_bytes": 5018 + 6018 + 7017, "value_files": {7: 5018 + 7017, 3: 6018},
+        "file_size": (tmp_path / "t").stat().st_size,
+        "entry_count": 5,
+        "key_count": 3,
+        "delete_count": 1,
+        "tombstone_count": 1,
+        "raw_bytes": 1 + 6 + 34 + 34 + 33,
+        "min_ts": 4,
+        "max_ts": 11,
+        "smallest": b"a",
+        "largest": b"q",
+        "value_log_bytes": 5018 + 6018 + 7017,
+        "value_files": {7: 5018 + 7017, 3: 6018},
     }
     table = TableFile(files, str(tmp_path / "t"))
     assert table.properties == summary
@@ -239,6 +278,7 @@ def test_compression_is_kept_only_where_it_saves(tmp_path: Path) -> None:
 
 
 # ---- fingerprints
+
 
 def test_absent_keys_cost_almost_no_reads(tmp_path: Path) -> None:
     tables, table = make(tmp_path / "t", counted(50_000), cache_bytes=0)
@@ -270,13 +310,15 @@ def test_keys_of_one_partition_spread_over_the_buckets(tmp_path: Path) -> None:
     data = (tmp_path / "t").read_bytes()
     footer = struct.unpack("<7Q4IHBBIII8s", data[-96:])
     buckets, start = footer[9], footer[1]
-    used = [sum(word != 0 for word in struct.unpack_from("<16I", data, start + bucket * 64))
-            for bucket in range(buckets)]
+    used = [
+        sum(word != 0 for word in struct.unpack_from("<16I", data, start + bucket * 64)) for bucket in range(buckets)
+    ]
     assert sum(used) == 2000 and min(used) >= 2
     assert all(table.get(key) is not None for key in keys)
 
 
 # ---- caches
+
 
 def test_a_cached_only_lookup_refuses_to_read_the_disk(tmp_path: Path) -> None:
     entries = counted(100)
@@ -381,6 +423,7 @@ def test_a_table_out_of_use_removes_its_file(tmp_path: Path) -> None:
 
 # ---- damage
 
+
 def small_table() -> tuple[list[Entry], list[tuple[bytes, bytes, int]]]:
     entries = in_order([(b"key%02d" % (i % 30), i, PUT, b"value %d" % i) for i in range(45)])
     return entries, [(b"key05", b"key07", 50)]
@@ -465,11 +508,12 @@ def test_another_table_under_the_name_is_noticed(tmp_path: Path) -> None:
 
 # ---- parts that do not fit each other, behind correct checksums
 
+
 def resealed(data: bytes, start: int, stop: int, change: dict[int, bytes]) -> bytes:
     """`data` with bytes of the plain stored piece [start, stop) replaced and its checksum made right."""
     piece = bytearray(data[start:stop])
     for at, replacement in change.items():
-        piece[at:at + len(replacement)] = replacement
+        piece[at : at + len(replacement)] = replacement
     piece[-4:] = struct.pack("<I", hashing.crc32c_of(piece[:-4]))
     return data[:start] + bytes(piece) + data[stop:]
 
@@ -478,9 +522,9 @@ def contradictions(data: bytes, blocks: list[dict[str, Any]]) -> Iterator[tuple[
     footer = struct.unpack("<7Q4IHBBIII8s", data[-96:])
     top, fingerprints, tombstones = footer[0], footer[1], footer[2]
     first, second = blocks[0], blocks[1]
-    slot = next(at for at in range(0, tombstones - fingerprints - 9, 4) if any(data[fingerprints + at:][:4]))
+    slot = next(at for at in range(0, tombstones - fingerprints - 9, 4) if any(data[fingerprints + at :][:4]))
     yield "a slot that leads nowhere", resealed(data, fingerprints, tombstones, {slot: b"\0\0\0\0"})
-    free = next(at for at in range(0, tombstones - fingerprints - 9, 4) if not any(data[fingerprints + at:][:4]))
+    free = next(at for at in range(0, tombstones - fingerprints - 9, 4) if not any(data[fingerprints + at :][:4]))
     yield "a slot of no key", resealed(data, fingerprints, tombstones, {free: b"\1\1\1\1"})
     index = blocks[-1]["offset"] + blocks[-1]["stored_bytes"]
     value = data.rindex(struct.pack("<I", len(blocks) - 1), index, top - 9) - index
@@ -488,10 +532,14 @@ def contradictions(data: bytes, blocks: list[dict[str, Any]]) -> Iterator[tuple[
     at = top + data[top:fingerprints].rindex(struct.pack("<I", 0), 0, fingerprints - top - 9) - top
     yield "a partition under a wrong number", resealed(data, top, fingerprints, {at: struct.pack("<I", 1)})
     key = data.index(second["first_key"][-1:], second["offset"] + 32) - second["offset"]
-    yield "a first key before the block", resealed(data, second["offset"], second["offset"] + second["stored_bytes"],
-                                                   {key: b"\0"})
-    yield "an other timestamp base", resealed(data, first["offset"], first["offset"] + first["stored_bytes"],
-                                              {16: struct.pack("<Q", 10**6)})
+    yield (
+        "a first key before the block",
+        resealed(data, second["offset"], second["offset"] + second["stored_bytes"], {key: b"\0"}),
+    )
+    yield (
+        "an other timestamp base",
+        resealed(data, first["offset"], first["offset"] + first["stored_bytes"], {16: struct.pack("<Q", 10**6)}),
+    )
 
 
 def test_parts_that_contradict_each_other_are_noticed(tmp_path: Path) -> None:

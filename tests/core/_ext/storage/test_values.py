@@ -1,4 +1,5 @@
 """Value log: round trips, files, sync, full and failing disks, damage found and named, concurrent appends."""
+
 from __future__ import annotations
 
 import errno
@@ -49,6 +50,7 @@ def record_of(key: bytes, value: bytes) -> bytes:
 
 # ---- round trips
 
+
 @given(st.lists(st.tuples(st.binary(max_size=20), st.binary(max_size=300)), max_size=30), st.integers(100, 2000))
 def test_values_are_read_back_from_several_files(pairs: list[tuple[bytes, bytes]], file_bytes: int) -> None:
     system = BridgedFileSystem(memory_disk())
@@ -71,7 +73,8 @@ def test_values_are_read_back_from_several_files(pairs: list[tuple[bytes, bytes]
         assert list(file.records()) == records
         assert file.verify() == len(records) and file.torn_offset is None
         assert file.size <= max(file_bytes, HEADER + RECORD_HEADER + 20 + 300) and (
-            file.size <= file_bytes or len(records) == 1)
+            file.size <= file_bytes or len(records) == 1
+        )
 
 
 def test_a_value_file_has_the_documented_bytes(tmp_path: Path) -> None:
@@ -81,8 +84,9 @@ def test_a_value_file_has_the_documented_bytes(tmp_path: Path) -> None:
     values.close()
     start = b"PHANTVAL" + (1).to_bytes(4, "little") + bytes(4) + (7).to_bytes(8, "little")
     header = start + crc32c_of(start).to_bytes(4, "little") + bytes(4)
-    assert (tmp_path / "000000000007.values").read_bytes() == \
-        header + record_of(b"key", b"value" * 2000) + record_of(b"", b"")
+    assert (tmp_path / "000000000007.values").read_bytes() == header + record_of(b"key", b"value" * 2000) + record_of(
+        b"", b""
+    )
 
 
 def test_values_around_the_copied_size_are_read_back(tmp_path: Path) -> None:
@@ -93,7 +97,7 @@ def test_values_around_the_copied_size_are_read_back(tmp_path: Path) -> None:
     for pointer, content in zip(pointers, contents, strict=True):
         assert values.read(pointer) == content
     numbers = [unpack_pointer(pointer)[0] for pointer in pointers]
-    assert numbers == [1] * 5 + [2, 3]       # the big one has a file of its own
+    assert numbers == [1] * 5 + [2, 3]  # the big one has a file of its own
     values.close()
     assert ValueFile(PosixFileSystem(), str(tmp_path / "000000000002.values")).verify() == 1
 
@@ -110,7 +114,7 @@ def test_a_removed_value_file_cannot_be_read() -> None:
     with pytest.raises(FileMissing, match="000000000001.values"):
         values.read(first)
     assert values.read(second) == b"two"
-    values.remove(2)                         # the current one
+    values.remove(2)  # the current one
     values.remove(2)
     assert unpack_pointer(values.append(b"k", b"three"))[0] == 3
     values.close()
@@ -135,7 +139,7 @@ def test_open_files_stay_within_their_limit(tmp_path: Path) -> None:
     pointers = [values.append(b"k%d" % i, b"v%d" % i * 20) for i in range(200)]
     descriptors = len(os.listdir("/proc/self/fd")) if os.path.isdir("/proc/self/fd") else None
     assert values.open_count == 64
-    values.sync()                            # of files that fell out of the table unsynced, too
+    values.sync()  # of files that fell out of the table unsynced, too
     if descriptors is not None:
         assert len(os.listdir("/proc/self/fd")) <= descriptors - 200 + 64
     for _ in range(2):
@@ -145,6 +149,7 @@ def test_open_files_stay_within_their_limit(tmp_path: Path) -> None:
 
 
 # ---- sync
+
 
 @pytest.mark.parametrize("seed", range(8))
 def test_what_was_synced_survives_a_crash(seed: int) -> None:
@@ -208,6 +213,7 @@ def test_sync_does_not_repeat_itself() -> None:
 
 # ---- full and failing disks
 
+
 def test_a_full_disk_leaves_nothing_and_recovers() -> None:
     disk = memory_disk(capacity_bytes=10_000)
     system = BridgedFileSystem(disk)
@@ -217,7 +223,7 @@ def test_a_full_disk_leaves_nothing_and_recovers() -> None:
         with pytest.raises(DiskFull):
             values.append(b"k", b"x" * 5000)
         with pytest.raises(DiskFull):
-            values.append(b"k", b"x" * 200_000)      # in two writes, the second of which fails
+            values.append(b"k", b"x" * 200_000)  # in two writes, the second of which fails
     kept.append((values.append(b"k", b"y" * 500), b"y" * 500))
     assert {unpack_pointer(pointer)[0] for pointer, _ in kept} == {1}
     values.close()
@@ -236,7 +242,7 @@ def test_a_failed_write_gives_its_place_back_or_ends_the_file(also: str | None) 
     faulty.fail("pwrite", errno=errno.ENOSPC, short_write=True)
     if also:
         faulty.fail(also, errno=errno.EIO)
-    with pytest.raises(DiskFull, match="000000000001.values"):       # not the second failure
+    with pytest.raises(DiskFull, match="000000000001.values"):  # not the second failure
         values.append(b"k", b"x" * 3000)
     faulty.heal()
     second = values.append(b"k", b"second")
@@ -262,6 +268,7 @@ def test_a_file_that_cannot_be_started_leaves_nothing(operation: str, after: int
 
 # ---- damage
 
+
 def test_every_flipped_bit_is_found_and_named() -> None:
     disk = memory_disk()
     system = BridgedFileSystem(disk)
@@ -285,13 +292,14 @@ def test_every_flipped_bit_is_found_and_named() -> None:
             assert intact == [start for i, start in enumerate(starts) if i != damaged]
         again = ValueLogProbe(system, ROOT, MIB, 9)
         for i, pointer in enumerate(pointers):
-            in_pointer = starts[i] + 4 <= offset < starts[i] + RECORD_HEADER or \
-                starts[i] + RECORD_HEADER + 4 <= offset < starts[i] + RECORD_HEADER + 4 + len(contents[i])
+            in_pointer = starts[i] + 4 <= offset < starts[i] + RECORD_HEADER or starts[
+                i
+            ] + RECORD_HEADER + 4 <= offset < starts[i] + RECORD_HEADER + 4 + len(contents[i])
             if in_pointer:
                 with pytest.raises(CorruptionError, match="000000000001.values") as caught:
                     again.read(pointer)
                 assert caught.value.offset == starts[i]
-            else:                            # the key and the record's own checksum do not matter to readers
+            else:  # the key and the record's own checksum do not matter to readers
                 assert again.read(pointer) == contents[i]
         disk.flip_bit(path_of(1), offset, offset % 8)
 
@@ -360,8 +368,10 @@ def test_a_damaged_value_keeps_its_key_and_sizes() -> None:
     starts = [unpack_pointer(values.append(b"key", content))[1] for content in (b"damaged", b"whole")]
     values.close()
     disk.flip_bit(path_of(1), HEADER + RECORD_HEADER + 3)
-    assert list(ValueFile(system, path_of(1)).records()) == [(starts[0], b"key", 7, False),
-                                                             (starts[1], b"key", 5, True)]
+    assert list(ValueFile(system, path_of(1)).records()) == [
+        (starts[0], b"key", 7, False),
+        (starts[1], b"key", 5, True),
+    ]
 
 
 @pytest.mark.parametrize("second", [HEADER + 1 + MIB - i for i in range(RECORD_HEADER + 2)] + [2_500_003])
@@ -399,6 +409,7 @@ def test_malformed_pointers_are_refused(tmp_path: Path, in_memory: bool) -> None
 
 
 # ---- threads
+
 
 def test_concurrent_appends_reads_and_syncs_lose_nothing(tmp_path: Path) -> None:
     values = ValueLogProbe(PosixFileSystem(), str(tmp_path), 2 * MIB)

@@ -1,4 +1,5 @@
 """The write set against a plain list of operations: commit order, key order, savepoints, limits."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -12,8 +13,8 @@ from phantomdb.core._ext.storage.transactions.write_set import WriteSetProbe
 from phantomdb.core.errors import InvalidArgument, LimitExceeded
 
 PUT, DELETE, POINTER, RANGE_DELETE = range(4)
-WALKED = 8              # up to so many operations no index is made for get
-OPERATION_BYTES = 64    # charged for each operation besides its encoding
+WALKED = 8  # up to so many operations no index is made for get
+OPERATION_BYTES = 64  # charged for each operation besides its encoding
 
 
 def varint(number: int) -> bytes:
@@ -26,7 +27,7 @@ def varint(number: int) -> bytes:
 
 
 def encoded(kind: int, key: bytes, value: bytes) -> bytes:
-    return (bytes([kind]) + slot_of(key).to_bytes(2, "little") + varint(len(key)) + key + varint(len(value)) + value)
+    return bytes([kind]) + slot_of(key).to_bytes(2, "little") + varint(len(key)) + key + varint(len(value)) + value
 
 
 class Model:
@@ -58,13 +59,11 @@ class Model:
         return found
 
     def scan(self) -> list[tuple[bytes, int, int, bytes]]:
-        rows = [(key, sequence, kind, value) for sequence, (kind, key, value) in self.rows()
-                if kind != RANGE_DELETE]
+        rows = [(key, sequence, kind, value) for sequence, (kind, key, value) in self.rows() if kind != RANGE_DELETE]
         return sorted(rows, key=lambda row: (row[0], -row[1]))
 
     def tombstones(self) -> list[tuple[bytes, bytes, int]]:
-        return [(start, stop, sequence) for sequence, (kind, start, stop) in self.rows()
-                if kind == RANGE_DELETE]
+        return [(start, stop, sequence) for sequence, (kind, start, stop) in self.rows() if kind == RANGE_DELETE]
 
     def payload(self) -> bytes:
         return b"".join(encoded(*operation) for operation in self.operations)
@@ -95,12 +94,16 @@ def test_payload_is_what_the_log_takes() -> None:
     write_set.delete(b"k")
     write_set.put(b"p", b"x" * 32, pointer=True)
     write_set.delete_range(b"a", b"c")
-    assert write_set.payload() == (encoded(PUT, b"k", b"v" * 300) + encoded(DELETE, b"k", b"")
-                                   + encoded(POINTER, b"p", b"x" * 32) + encoded(RANGE_DELETE, b"a", b"c"))
+    assert write_set.payload() == (
+        encoded(PUT, b"k", b"v" * 300)
+        + encoded(DELETE, b"k", b"")
+        + encoded(POINTER, b"p", b"x" * 32)
+        + encoded(RANGE_DELETE, b"a", b"c")
+    )
     assert len(write_set) == 4
 
 
-@pytest.mark.parametrize("others", [0, 50])     # by a walk, by the index
+@pytest.mark.parametrize("others", [0, 50])  # by a walk, by the index
 def test_get_returns_the_latest_write_of_a_key(others: int) -> None:
     write_set = WriteSetProbe()
     for i in range(others):
@@ -113,7 +116,7 @@ def test_get_returns_the_latest_write_of_a_key(others: int) -> None:
     assert write_set.get(b"k") == (DELETE, others + 3, b"")
     write_set.put(b"k", b"pointer", pointer=True)
     assert write_set.get(b"k") == (POINTER, others + 4, b"pointer")
-    write_set.delete_range(b"j", b"k")          # stop is exclusive
+    write_set.delete_range(b"j", b"k")  # stop is exclusive
     assert write_set.get(b"k") == (POINTER, others + 4, b"pointer")
     assert write_set.get(b"j") == (DELETE, others + 5, b"")
     write_set.delete_range(b"k", b"l")
@@ -182,7 +185,7 @@ def test_an_open_scan_sees_the_writes_that_were_there_when_it_began() -> None:
     expected = list(write_set.scan())
     scan = write_set.scan()
     assert next(scan) == expected[0]
-    for i in range(5, 2000):                    # makes newer versions, new keys and larger indexes
+    for i in range(5, 2000):  # makes newer versions, new keys and larger indexes
         write_set.put(b"%02d" % i, b"new" * 50)
         write_set.get(b"00")
     assert [next(scan) for _ in range(9)] == expected[1:10]
@@ -218,7 +221,7 @@ def test_a_rollback_to_a_mark_undoes_later_writes() -> None:
     assert write_set.tombstones() == []
     assert write_set.payload() == encoded(PUT, b"a", b"1")
     with pytest.raises(InvalidArgument):
-        write_set.rollback(second)              # gone with the rollback to `first`
+        write_set.rollback(second)  # gone with the rollback to `first`
     with pytest.raises(InvalidArgument):
         write_set.rollback(first + 100)
     write_set.rollback(0)
@@ -237,7 +240,7 @@ def test_a_rollback_keeps_an_index_that_holds_nothing_of_it() -> None:
     write_set.put(b"01", b"after")
     assert write_set.get(b"00") == (PUT, 1, b"kept")
     assert write_set.get(b"01") == (PUT, 101, b"after")
-    write_set.rollback(mark)                    # now the index has the write of "01"
+    write_set.rollback(mark)  # now the index has the write of "01"
     assert write_set.index_bytes() > 0
     assert write_set.get(b"01") == (PUT, 2, b"kept")
     assert [row[2:] for row in write_set.scan()] == [(PUT, b"kept")] * 100
@@ -281,7 +284,7 @@ def test_a_write_over_the_byte_limit_is_refused_and_changes_nothing() -> None:
         write_set.delete(b"k")
     assert write_set.payload() == before
     assert write_set.get(b"key") == (PUT, 3, b"value")
-    write_set.rollback(1)                       # a rollback gives room
+    write_set.rollback(1)  # a rollback gives room
     write_set.put(b"key", b"VALUE")
     assert len(write_set) == 2
     with pytest.raises(LimitExceeded):

@@ -1,4 +1,5 @@
 """Key tuples: the order of the bytes is the order of the values, and the values come back."""
+
 from __future__ import annotations
 
 import datetime
@@ -58,8 +59,9 @@ def test_decode_gives_equal_values(made: tuple[list[Column], list[tuple[Any, ...
 
 
 @given(rows(2), st.integers(0, 4))
-def test_a_key_starts_with_a_prefix_only_if_those_columns_are_equal(made: tuple[list[Column], list[tuple[Any, ...]]],
-                                                                    count: int) -> None:
+def test_a_key_starts_with_a_prefix_only_if_those_columns_are_equal(
+    made: tuple[list[Column], list[tuple[Any, ...]]], count: int
+) -> None:
     columns, (a, b) = made
     count = min(count, len(columns))
     codec = KeyCodec(columns)
@@ -75,32 +77,90 @@ def test_any_sorts_as_the_model(values: list[Any]) -> None:
 
 
 def test_values_of_any_sort_by_their_class() -> None:
-    values = [None, float("-inf"), -5, Decimal("-1.5"), -0.5, 0, Decimal("1E-30"), 0.1, 1, 1.5, 2**62, 1e300,
-              float("inf"), float("nan"), "", "a", "a\0", "b", {}, {"a": 1}, {"a": 1, "b": 0}, {"a": 2}, [], [None],
-              [None, 1], [1], b"", b"\xff", UUID(int=0), UUID(int=2**128 - 1), False, True, datetime.date(2024, 1, 1),
-              datetime.datetime(2024, 1, 1), datetime.datetime(2024, 1, 1, tzinfo=datetime.UTC), datetime.time(1),
-              Interval(0, 0, 0)]
+    values = [
+        None,
+        float("-inf"),
+        -5,
+        Decimal("-1.5"),
+        -0.5,
+        0,
+        Decimal("1E-30"),
+        0.1,
+        1,
+        1.5,
+        2**62,
+        1e300,
+        float("inf"),
+        float("nan"),
+        "",
+        "a",
+        "a\0",
+        "b",
+        {},
+        {"a": 1},
+        {"a": 1, "b": 0},
+        {"a": 2},
+        [],
+        [None],
+        [None, 1],
+        [1],
+        b"",
+        b"\xff",
+        UUID(int=0),
+        UUID(int=2**128 - 1),
+        False,
+        True,
+        datetime.date(2024, 1, 1),
+        datetime.datetime(2024, 1, 1),
+        datetime.datetime(2024, 1, 1, tzinfo=datetime.UTC),
+        datetime.time(1),
+        Interval(0, 0, 0),
+    ]
     keys = [KeyCodec([(Kind.ARRAY, False, False)]).encode(([value],)) for value in values]
     assert keys == sorted(keys)
     assert len(set(keys)) == len(keys)
 
 
-@pytest.mark.parametrize(("value", "decoded"), [
-    (1, 1), (1.0, 1), (Decimal("1.00"), 1), (-(2**63), -(2**63)), (0.1, 0.1), (Decimal("0.1"), 0.1), (-0.0, 0),
-    (Decimal("0.1000000000000000055"), Decimal("0.1000000000000000055")), (1e300, 1e300), (5e-324, 5e-324),
-    (Decimal(10**25 + 1), Decimal(10**25 + 1)), (2.0**63, 9.223372036854776e18),
-])
+@pytest.mark.parametrize(
+    ("value", "decoded"),
+    [
+        (1, 1),
+        (1.0, 1),
+        (Decimal("1.00"), 1),
+        (-(2**63), -(2**63)),
+        (0.1, 0.1),
+        (Decimal("0.1"), 0.1),
+        (-0.0, 0),
+        (Decimal("0.1000000000000000055"), Decimal("0.1000000000000000055")),
+        (1e300, 1e300),
+        (5e-324, 5e-324),
+        (Decimal(10**25 + 1), Decimal(10**25 + 1)),
+        (2.0**63, 9.223372036854776e18),
+    ],
+)
 def test_equal_numbers_of_any_have_one_key(value: Any, decoded: Any) -> None:
     codec = KeyCodec([(Kind.ANY, False, False)])
     assert same(codec.decode(codec.encode((value,)))[0], decoded)
     assert codec.encode((decoded,)) == codec.encode((value,))
 
 
-@pytest.mark.parametrize(("kind", "value", "size"), [
-    (Kind.INT, 0, 1), (Kind.INT, -16, 1), (Kind.INT, 221, 1), (Kind.INT, 222, 2), (Kind.INT, -17, 2),
-    (Kind.INT, 2**63 - 1, 9), (Kind.INT, -(2**63), 9), (Kind.FLOAT, 1.5, 8), (Kind.TEXT, "abc", 4), (Kind.TEXT, "", 2),
-    (Kind.UUID, UUID(int=5 << 120), 16), (Kind.BOOL, True, 1),
-])
+@pytest.mark.parametrize(
+    ("kind", "value", "size"),
+    [
+        (Kind.INT, 0, 1),
+        (Kind.INT, -16, 1),
+        (Kind.INT, 221, 1),
+        (Kind.INT, 222, 2),
+        (Kind.INT, -17, 2),
+        (Kind.INT, 2**63 - 1, 9),
+        (Kind.INT, -(2**63), 9),
+        (Kind.FLOAT, 1.5, 8),
+        (Kind.TEXT, "abc", 4),
+        (Kind.TEXT, "", 2),
+        (Kind.UUID, UUID(int=5 << 120), 16),
+        (Kind.BOOL, True, 1),
+    ],
+)
 def test_keys_have_their_documented_sizes(kind: Kind, value: Any, size: int) -> None:
     assert len(key(kind, value)) == size
     assert len(key(kind, value, is_descending=True)) == size
@@ -125,8 +185,16 @@ def test_equal_intervals_keep_their_parts() -> None:
     assert codec.encode((days,)) < codec.encode((month,)) < codec.encode((Interval(0, 30, 1),))
 
 
-@pytest.mark.parametrize(("kind", "value"), [(Kind.INT, True), (Kind.INT, 1.0), (Kind.DATE, datetime.datetime.now()),
-                                             (Kind.ARRAY, {}), (Kind.TIMESTAMPTZ, datetime.datetime.now())])
+@pytest.mark.parametrize(
+    ("kind", "value"),
+    [
+        (Kind.INT, True),
+        (Kind.INT, 1.0),
+        (Kind.DATE, datetime.datetime.now()),
+        (Kind.ARRAY, {}),
+        (Kind.TIMESTAMPTZ, datetime.datetime.now()),
+    ],
+)
 def test_wrong_types_are_refused(kind: Kind, value: Any) -> None:
     with pytest.raises(TypeError):
         key(kind, value)
@@ -151,14 +219,28 @@ def test_a_damaged_key_decodes_or_raises_an_error() -> None:
     random_ = random.Random(5)
     columns = [(kind, is_descending, False) for kind in KINDS for is_descending in (False, True)]
     codec = KeyCodec(columns)
-    row = (True, 500, 1.5, Decimal("12.5"), "text\0", b"\1", datetime.date(2024, 1, 1), datetime.time(2),
-           datetime.datetime(2024, 1, 1), datetime.datetime(2024, 1, 1, tzinfo=datetime.UTC), Interval(1, 2, 3),
-           UUID(int=7), {"a": [1.5, "b"]}, [1, None], [{"x": b"y"}])
+    row = (
+        True,
+        500,
+        1.5,
+        Decimal("12.5"),
+        "text\0",
+        b"\1",
+        datetime.date(2024, 1, 1),
+        datetime.time(2),
+        datetime.datetime(2024, 1, 1),
+        datetime.datetime(2024, 1, 1, tzinfo=datetime.UTC),
+        Interval(1, 2, 3),
+        UUID(int=7),
+        {"a": [1.5, "b"]},
+        [1, None],
+        [{"x": b"y"}],
+    )
     encoded = codec.encode([value for value in row for _ in range(2)])
     damaged = [encoded[:size] for size in range(len(encoded))]
     for position in range(len(encoded)):
         for byte in {encoded[position] ^ 1 << bit for bit in range(8)} | {0, 1, 254, 255, random_.randrange(256)}:
-            damaged.append(encoded[:position] + bytes([byte]) + encoded[position + 1:])
+            damaged.append(encoded[:position] + bytes([byte]) + encoded[position + 1 :])
     refused = 0
     for data in damaged:
         try:

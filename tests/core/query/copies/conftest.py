@@ -1,4 +1,5 @@
 """A database with a column copy, and settings under which copies are made at once."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -30,6 +31,7 @@ def eager(patient: None, monkeypatch: pytest.MonkeyPatch) -> None:
 def db(eager: None, tmp_path: Path) -> Iterator[phantomdb.Database]:
     """A database whose table `t` has a copy."""
     from tests.support.tables.copied import TOTAL, by_copy, fill
+
     with phantomdb.open(tmp_path / "db", durability="none") as database:
         fill(database)
         assert by_copy(database) == TOTAL

@@ -1,4 +1,5 @@
 """Loads that encode Arrow columns in Cython store the same bytes, and refuse the same rows, as those through Python."""
+
 from __future__ import annotations
 
 import datetime
@@ -24,31 +25,49 @@ UUID = uuid.UUID("0123abcd-ef01-2345-6789-abcdef012345")
 NOON = datetime.datetime(2020, 2, 29, 12, 0, 0, 123456)
 # (type of the column, data, whether Arrow alone converts it)
 CASES = [
-    ("boolean", pa.array([True, False]), True), ("boolean", pa.array(["yes", "f"]), False),
-    ("smallint", pa.array([-32768, 0, 32767]), True), ("smallint", pa.array([32768]), False),
-    ("bigint", pa.array(["-9223372036854775808", "7"]), True), ("int", pa.array(["0x10", " 5"]), False),
-    ("int", pa.array([1.5, 2.5]), False), ("real", pa.array([0.1, -0.0, float("inf")], pa.float32()), True),
-    ("real", pa.array(["0.1", "16777217"]), True), ("real", pa.array(["1e39"]), False),
+    ("boolean", pa.array([True, False]), True),
+    ("boolean", pa.array(["yes", "f"]), False),
+    ("smallint", pa.array([-32768, 0, 32767]), True),
+    ("smallint", pa.array([32768]), False),
+    ("bigint", pa.array(["-9223372036854775808", "7"]), True),
+    ("int", pa.array(["0x10", " 5"]), False),
+    ("int", pa.array([1.5, 2.5]), False),
+    ("real", pa.array([0.1, -0.0, float("inf")], pa.float32()), True),
+    ("real", pa.array(["0.1", "16777217"]), True),
+    ("real", pa.array(["1e39"]), False),
     ("double precision", pa.array([0.1, 0.5, float("nan")]), True),
     ("double precision", pa.array(["0.1", "-0", "1e300", ".5", "5."]), True),
-    ("double precision", pa.array(["1e-400"]), False), ("double precision", pa.array(["nan", "-inf"]), False),
+    ("double precision", pa.array(["1e-400"]), False),
+    ("double precision", pa.array(["nan", "-inf"]), False),
     ("numeric(15,2)", pa.array(["1.5", "-0.01", "0", "9999999999999.99"]), True),
-    ("numeric(15,2)", pa.array(["1.005"]), False), ("numeric(4,2)", pa.array(["100"]), False),
+    ("numeric(15,2)", pa.array(["1.005"]), False),
+    ("numeric(4,2)", pa.array(["100"]), False),
     ("numeric(38,5)", pa.array(["9" * 33 + ".99999", "-10000000000000", "9999999999999.99999"]), True),
-    ("numeric(10,3)", pa.array([Decimal("1.5"), Decimal("-2.0")]), True), ("numeric(10,3)", pa.array([1, -2]), True),
-    ("numeric(10,1)", pa.array([Decimal("1.55")]), False), ("numeric", pa.array(["1.50", "2"]), False),
-    ("text", pa.array(["", "ä", "x" * 5000], pa.large_string()), True), ("text", pa.array([""]), True),
-    ("text", pa.array(["a", "b", "a"]).dictionary_encode(), True), ("varchar(2)", pa.array(["abc"]), False),
-    ("char(3)", pa.array(["a", "b "]), False), ("bytea", pa.array([b"", b"\0\xff"]), True),
-    ("date", pa.array(["0001-01-01", "9999-12-31"]), True), ("date", pa.array(["infinity", "2020-01-01"]), False),
-    ("time", pa.array([NOON.time()]), True), ("timestamp", pa.array([NOON], pa.timestamp("ns")), True),
-    ("timestamp(0)", pa.array([NOON]), False), ("timestamptz", pa.array([NOON], pa.timestamp("us", "+02:00")), True),
+    ("numeric(10,3)", pa.array([Decimal("1.5"), Decimal("-2.0")]), True),
+    ("numeric(10,3)", pa.array([1, -2]), True),
+    ("numeric(10,1)", pa.array([Decimal("1.55")]), False),
+    ("numeric", pa.array(["1.50", "2"]), False),
+    ("text", pa.array(["", "ä", "x" * 5000], pa.large_string()), True),
+    ("text", pa.array([""]), True),
+    ("text", pa.array(["a", "b", "a"]).dictionary_encode(), True),
+    ("varchar(2)", pa.array(["abc"]), False),
+    ("char(3)", pa.array(["a", "b "]), False),
+    ("bytea", pa.array([b"", b"\0\xff"]), True),
+    ("date", pa.array(["0001-01-01", "9999-12-31"]), True),
+    ("date", pa.array(["infinity", "2020-01-01"]), False),
+    ("time", pa.array([NOON.time()]), True),
+    ("timestamp", pa.array([NOON], pa.timestamp("ns")), True),
+    ("timestamp(0)", pa.array([NOON]), False),
+    ("timestamptz", pa.array([NOON], pa.timestamp("us", "+02:00")), True),
     ("timestamptz", pa.array(["2020-01-01 10:00:00+02", "2020-01-01T10:00:00.5Z"]), True),
-    ("timestamptz", pa.array(["2020-01-01 10:00:00+23:00"]), False), ("timestamptz", pa.array(["2020-01-01"]), False),
-    ("uuid", pa.array([str(UUID), str(uuid.UUID(int=2 ** 128 - 1)).upper()]), True),
-    ("uuid", pa.array([UUID.bytes], pa.uuid()), True), ("uuid", pa.array([UUID.hex]), False),
+    ("timestamptz", pa.array(["2020-01-01 10:00:00+23:00"]), False),
+    ("timestamptz", pa.array(["2020-01-01"]), False),
+    ("uuid", pa.array([str(UUID), str(uuid.UUID(int=2**128 - 1)).upper()]), True),
+    ("uuid", pa.array([UUID.bytes], pa.uuid()), True),
+    ("uuid", pa.array([UUID.hex]), False),
     ("uuid", pa.array([UUID.bytes], pa.binary(16)), True),
-    ("interval", pa.array(["1 day"]), False), ("jsonb", pa.array(['{"a": 1}']), False),
+    ("interval", pa.array(["1 day"]), False),
+    ("jsonb", pa.array(['{"a": 1}']), False),
     ("int[]", pa.array([[1, None], []]), False),
 ]
 
@@ -77,12 +96,17 @@ def all_ways(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, definition
 
 
 @pytest.mark.parametrize(("type_", "values", "is_by_arrow"), CASES, ids=[case[0] for case in CASES])
-def test_arrow_columns_store_the_same_values_as_rows(database: phantomdb.Database, monkeypatch: pytest.MonkeyPatch,
-                                                     type_: str, values: pa.Array, is_by_arrow: bool) -> None:
-    column = pa.concat_arrays([values, pa.nulls(1, values.type), values]).slice(1)       # with a NULL and an offset
+def test_arrow_columns_store_the_same_values_as_rows(
+    database: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, type_: str, values: pa.Array, is_by_arrow: bool
+) -> None:
+    column = pa.concat_arrays([values, pa.nulls(1, values.type), values]).slice(1)  # with a NULL and an offset
     index = "" if type_ in ("jsonb", "int[]") else "; CREATE INDEX ON l (v DESC)"
-    all_ways(database, monkeypatch, f"(id int PRIMARY KEY, v {type_}){index}",
-              pa.table({"id": range(len(column), 0, -1), "v": column}))
+    all_ways(
+        database,
+        monkeypatch,
+        f"(id int PRIMARY KEY, v {type_}){index}",
+        pa.table({"id": range(len(column), 0, -1), "v": column}),
+    )
     target = database.session().catalog.table(database.queries.table_ids(["l"])[0]).columns[1].type
     assert (stored_columns.by_arrow(column, target) is not None) is is_by_arrow
 
@@ -92,7 +116,13 @@ def test_nanoseconds_are_cut_on_both_sides_of_1970(database: phantomdb.Database,
     database.sql(f"DROP TABLE IF EXISTS l; CREATE TABLE l (v timestamp{'tz' if zone else ''})")
     database.load("l", pa.table({"v": pa.array([-2000, -1999, -1, 0, 1999, None], pa.timestamp("ns", zone))}))
     assert database.sql("SELECT (extract(epoch FROM v) * 1e6)::int FROM l ORDER BY 1").fetchall() == [
-        (-2,), (-2,), (-1,), (0,), (1,), (None,)]
+        (-2,),
+        (-2,),
+        (-1,),
+        (0,),
+        (1,),
+        (None,),
+    ]
 
 
 def test_one_nul_does_not_make_a_file_utf_16(database: phantomdb.Database, tmp_path: Path) -> None:
@@ -101,23 +131,33 @@ def test_one_nul_does_not_make_a_file_utf_16(database: phantomdb.Database, tmp_p
     assert database.sql("SELECT v FROM l ORDER BY v").fetchall() == [("a",), ("a\0b",)]
 
 
-@pytest.mark.parametrize(("definition", "error"), [
-    ("(a int, b text, c int DEFAULT 7, d serial, e date)", None), ("(a int UNIQUE, b text UNIQUE)", None),
-    ("(a int, b text, x int); ALTER TABLE l DROP COLUMN x", None),
-    ("(a int, b text NOT NULL)", "row 2"), ("(a int, b text, c int NOT NULL)", "row 1"),
-    ("(a int CHECK (a < 3), b text CHECK (b <> 'y'))", "row 1"), ("(a int CHECK (a > 1), b text NOT NULL)", "row 2"),
-    ("(a int CHECK (1 / (a - 1) < 5), b text)", "row 3"), ("(a int, b text, c int DEFAULT 2, CHECK (a <> c))", "row 2"),
-    ("(a int PRIMARY KEY, b text, c serial CHECK (c > 0))", None),
-    ("(a int, b text, c serial); ALTER SEQUENCE l_c_seq MAXVALUE 2", "row 3")])
-def test_both_paths_obey_the_same_table_definitions(database: phantomdb.Database, monkeypatch: pytest.MonkeyPatch,
-                                                    definition: str, error: str | None) -> None:
+@pytest.mark.parametrize(
+    ("definition", "error"),
+    [
+        ("(a int, b text, c int DEFAULT 7, d serial, e date)", None),
+        ("(a int UNIQUE, b text UNIQUE)", None),
+        ("(a int, b text, x int); ALTER TABLE l DROP COLUMN x", None),
+        ("(a int, b text NOT NULL)", "row 2"),
+        ("(a int, b text, c int NOT NULL)", "row 1"),
+        ("(a int CHECK (a < 3), b text CHECK (b <> 'y'))", "row 1"),
+        ("(a int CHECK (a > 1), b text NOT NULL)", "row 2"),
+        ("(a int CHECK (1 / (a - 1) < 5), b text)", "row 3"),
+        ("(a int, b text, c int DEFAULT 2, CHECK (a <> c))", "row 2"),
+        ("(a int PRIMARY KEY, b text, c serial CHECK (c > 0))", None),
+        ("(a int, b text, c serial); ALTER SEQUENCE l_c_seq MAXVALUE 2", "row 3"),
+    ],
+)
+def test_both_paths_obey_the_same_table_definitions(
+    database: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, definition: str, error: str | None
+) -> None:
     outcome = all_ways(database, monkeypatch, definition, pa.table({"a": [3, 2, 1], "b": ["x", None, "z"]}))
     assert isinstance(outcome, list) if error is None else outcome[1].startswith(error)
 
 
 @pytest.mark.parametrize("form", ["csv", "parquet"])
-def test_a_file_is_loaded_without_python_values(database: phantomdb.Database, monkeypatch: pytest.MonkeyPatch,
-                                                tmp_path: Path, form: str) -> None:
+def test_a_file_is_loaded_without_python_values(
+    database: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, tmp_path: Path, form: str
+) -> None:
     count, path = 30_000, tmp_path / f"rows.{form}"
     data = pa.table({"id": [number * 7919 % count for number in range(count)], "x": [0.5] * count, "s": ["s"] * count})
     (pyarrow.csv.write_csv if form == "csv" else pyarrow.parquet.write_table)(data, path)
@@ -125,7 +165,7 @@ def test_a_file_is_loaded_without_python_values(database: phantomdb.Database, mo
     monkeypatch.setattr(load, "SORT_BYTES", 1000)
     database.sql("DROP TABLE IF EXISTS l; CREATE TABLE l (id int PRIMARY KEY, x double precision, s text)")
     database.sql(f"COPY l FROM '{path}' (FORMAT {form}{', HEADER' if form == 'csv' else ''})")
-    database.load("l", pa.table({"id": [count, count + 1], "x": [0.5] * 2, "s": ["s"] * 2}))     # beside other rows
+    database.load("l", pa.table({"id": [count, count + 1], "x": [0.5] * 2, "s": ["s"] * 2}))  # beside other rows
     assert database.sql("SELECT * FROM l ORDER BY id").fetchall() == [(number, 0.5, "s") for number in range(count + 2)]
     with pytest.raises(PhantomError, match=r"^row 2: duplicate key"):
         database.load("l", pa.table({"id": [-1, 5, None]}))

@@ -1,4 +1,5 @@
 """Column copies: which tables get one, and that every reader gets the rows of its snapshot."""
+
 from __future__ import annotations
 
 import datetime
@@ -28,6 +29,7 @@ def tend(db: phantomdb.Database) -> None:
 
 
 # -------------------------------------------------------------------- which tables
+
 
 @pytest.mark.usefixtures("patient")
 def test_the_second_scan_makes_a_copy_and_nothing_else_does(tmp_path: Path) -> None:
@@ -69,8 +71,9 @@ def test_wide_columns_are_copied_when_a_query_reads_them(db: phantomdb.Database)
     assert by_copy(db, "SELECT sum(length(wide)) FROM w") == [(10_000,)] and made(db) == 3
 
 
-def test_copies_that_do_not_pay_off_are_made_ever_more_rarely(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch
-                                                              ) -> None:
+def test_copies_that_do_not_pay_off_are_made_ever_more_rarely(
+    db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(keeper, "MOST_SCANS", 256)
     for number in range(2, 22):
         db.sql("UPDATE t SET a = $1", [number])
@@ -80,11 +83,14 @@ def test_copies_that_do_not_pay_off_are_made_ever_more_rarely(db: phantomdb.Data
 
 # -------------------------------------------------------------------- changes
 
-@pytest.mark.parametrize("key", ["i", "i * 1000000000000", "'key ' || i", "repeat('k', 20) || i", "md5(i::text)::uuid",
-                                 "i / 4.0", None])
+
+@pytest.mark.parametrize(
+    "key", ["i", "i * 1000000000000", "'key ' || i", "repeat('k', 20) || i", "md5(i::text)::uuid", "i / 4.0", None]
+)
 @pytest.mark.parametrize("count", [1, 40])
-def test_a_copy_follows_changes(db: phantomdb.Database, key: str | None, count: int, monkeypatch: pytest.MonkeyPatch
-                                ) -> None:
+def test_a_copy_follows_changes(
+    db: phantomdb.Database, key: str | None, count: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr("phantomdb.core.query.copies.writes.LISTED_KEYS", 20)
     db.sql(f"CREATE TABLE k AS SELECT {key or 'i'} AS id, i, 1 AS a FROM generate_series(1, 100) AS g(i)")
     if key is not None:
@@ -101,11 +107,12 @@ def test_a_copy_follows_changes(db: phantomdb.Database, key: str | None, count: 
 def test_row_identities_are_short_keys_or_their_siphash() -> None:
     """The value for the long key is that of SipHash's reference implementation."""
     import pyarrow as pa
+
     columns = [ArrowColumn(name, FROM_IDENTITY, half, int(Kind.INT)) for half, name in enumerate(("high", "low"))]
     keys = [b"", b"\0", b"\0\0", b"\xff" * 15, bytes(range(16))]
     [batch] = ArrowReader([(key, b"") for key in keys], 0, None, None, columns, secret=bytes(range(16)))
-    *short, long = [(row["high"] % 2 ** 64 << 64) + row["low"] % 2 ** 64 for row in pa.record_batch(batch).to_pylist()]
-    assert short == [1, 256, 65536, 2 ** 121 - 1]
+    *short, long = [(row["high"] % 2**64 << 64) + row["low"] % 2**64 for row in pa.record_batch(batch).to_pylist()]
+    assert short == [1, 256, 65536, 2**121 - 1]
     assert long == int.from_bytes(bytes.fromhex("6ee2a4ca67b054bbfd3315bf85230577"), "little") | 1 << 127
 
 
@@ -146,8 +153,13 @@ def test_own_writes_and_older_snapshots_are_read_beside_the_copy(db: phantomdb.D
     old.execute("BEGIN ISOLATION LEVEL REPEATABLE READ")
     assert by_copy(db, sql=old) == TOTAL
     writer.execute("BEGIN")
-    for change in ("DELETE FROM t WHERE id = 1", "INSERT INTO t VALUES (0, 100, '')", "SAVEPOINT s",
-                   "UPDATE t SET a = 1000 WHERE id = 2", "ROLLBACK TO s"):
+    for change in (
+        "DELETE FROM t WHERE id = 1",
+        "INSERT INTO t VALUES (0, 100, '')",
+        "SAVEPOINT s",
+        "UPDATE t SET a = 1000 WHERE id = 2",
+        "ROLLBACK TO s",
+    ):
         writer.execute(change)
     assert by_copy(db, sql=writer) == [(ROWS, ROWS + 99)] and by_copy(db) == TOTAL
     assert "column copy of t, but 2 of its rows from the store" in ways(db, sql=writer)
@@ -161,8 +173,9 @@ def test_own_writes_and_older_snapshots_are_read_beside_the_copy(db: phantomdb.D
 
 @pytest.mark.parametrize("condition", ["s::int > 0", "10 / a > 0", "a + 2147483646 > 0", "sqrt(a + 1) > 0"])
 @pytest.mark.parametrize("is_committed", [False, True])
-def test_a_condition_does_not_fail_for_a_row_that_is_gone(db: phantomdb.Database, condition: str, is_committed: bool
-                                                          ) -> None:
+def test_a_condition_does_not_fail_for_a_row_that_is_gone(
+    db: phantomdb.Database, condition: str, is_committed: bool
+) -> None:
     db.sql("INSERT INTO t VALUES (0, 0, 'no number'), (-1, 5, '1'), (-2, -5, '1')")
     by_copy(db)
     sql = session_of(db)
@@ -175,11 +188,13 @@ def test_a_running_reader_keeps_its_snapshot_while_the_copy_is_updated(db: phant
     copy = db.queries.copies.all()[0]
     text = "SELECT a FROM t, generate_series(1, 300) AS g(i)"
     for number, moves in enumerate((False, True, True)):
+
         def read(rows: Any, number: int = number, moves: bool = moves) -> int:
             first, version = rows.fetchmany(1), copy.version
             db.sql("UPDATE t SET a = a + 1 WHERE id = $1", [ROWS])
             assert by_copy(db) == [(ROWS, ROWS + number + 1)] and (copy.version > version) is moves
             return sum(a for (a,) in first + rows.fetchall())
+
         assert session_of(db).stream(text, read) == 300 * (ROWS + number)
     assert made(db) == 1 and not copy.readers
 
@@ -204,15 +219,17 @@ def test_earlier_moments_use_key_index_or_copy(db: phantomdb.Database) -> None:
         text = f"SELECT id, a FROM t {then} WHERE {condition}"
         assert ask(db, text, sql) == ask(db, text) == [(7, 1)]
         assert way in ways(db, text, sql)[0] and way in ways(db, text)[0]
-    assert ask(db, f"SELECT id FROM t {then} WHERE a = 5", sql) == []            # by an index that came later
+    assert ask(db, f"SELECT id FROM t {then} WHERE a = 5", sql) == []  # by an index that came later
     assert by_copy(db, f"SELECT sum(t.a - old.a) FROM t JOIN (SELECT id, a FROM t {then}) old USING (id)") == [(4,)]
 
 
 @pytest.mark.parametrize("has_own_writes", [False, True])
 def test_a_scan_of_a_copy_obeys_row_security(db: phantomdb.Database, has_own_writes: bool) -> None:
     """A condition of the user that failed for a hidden row would tell its value."""
-    db.sql("INSERT INTO t VALUES (0, 0, 'secret'); CREATE ROLE member; GRANT ALL ON t TO member;"
-           "ALTER TABLE t ENABLE ROW LEVEL SECURITY; CREATE POLICY own ON t USING (id % 10000 > 0)")
+    db.sql(
+        "INSERT INTO t VALUES (0, 0, 'secret'); CREATE ROLE member; GRANT ALL ON t TO member;"
+        "ALTER TABLE t ENABLE ROW LEVEL SECURITY; CREATE POLICY own ON t USING (id % 10000 > 0)"
+    )
     assert by_copy(db) == [(ROWS + 1, ROWS)]
     sql, served = session_of(db), db.queries.copies.all()[0].served_count
     sql.execute(f"SET ROLE member; BEGIN{'; UPDATE t SET a = 1 WHERE id = 1' * has_own_writes}")
@@ -244,8 +261,9 @@ def test_values_that_a_copied_column_cannot_hold_stay_exact(db: phantomdb.Databa
     assert by_copy(db, "SELECT max(d) FROM n") == [(datetime.date(2020, 1, 2),)]
 
 
-@pytest.mark.parametrize("aggregate", ["sum({}::float8)", "avg({})", "sum({}::float8) OVER ()",
-                                       "sum(id::float8) FILTER (WHERE {} > 0)"])
+@pytest.mark.parametrize(
+    "aggregate", ["sum({}::float8)", "avg({})", "sum({}::float8) OVER ()", "sum(id::float8) FILTER (WHERE {} > 0)"]
+)
 @pytest.mark.parametrize("executor", ["row", "vector"])
 def test_an_aggregate_computes_its_argument_once(db: phantomdb.Database, aggregate: str, executor: str) -> None:
     db.sql("CREATE SEQUENCE n")
@@ -254,21 +272,25 @@ def test_an_aggregate_computes_its_argument_once(db: phantomdb.Database, aggrega
     assert db.sql("SELECT nextval('n')").fetchall() == [(ROWS + 1,)]
 
 
-@pytest.mark.parametrize("value", ["id", "2147483647 - id", "(id * 0.01)::numeric(15,2)", "id::bigint * id", "a",
-                                   "(id / 7.0)::numeric(9,6)"])
+@pytest.mark.parametrize(
+    "value", ["id", "2147483647 - id", "(id * 0.01)::numeric(15,2)", "id::bigint * id", "a", "(id / 7.0)::numeric(9,6)"]
+)
 def test_variance_and_stddev_from_a_copy_equal_the_row_executors(db: phantomdb.Database, value: str) -> None:
     calls = [f"{name}(v)" for name in ("stddev", "stddev_pop", "variance", "var_pop")] + [
-        "stddev(DISTINCT v)", "variance(v) FILTER (WHERE id < 3)", "stddev(v) FILTER (WHERE id < 0)"]
+        "stddev(DISTINCT v)",
+        "variance(v) FILTER (WHERE id < 3)",
+        "stddev(v) FILTER (WHERE id < 0)",
+    ]
     text = f"SELECT {', '.join(f'round({call}, 9)' for call in calls)} FROM (SELECT id, {value} AS v FROM t) AS s"
     assert by_copy(db, text) == ask(db, text, session_of(db, "row"))
 
 
 def test_products_beyond_64_bits_stay_exact(db: phantomdb.Database) -> None:
     db.sql("CREATE TABLE m (id int PRIMARY KEY, p numeric(15,2), r numeric(15,2)); INSERT INTO m VALUES (1, 1.5, 2)")
-    text, sql, large = "SELECT sum(p * r * r), max(p * r + 0.00001), '19/*for 15*/' FROM m", session_of(db), 10 ** 12
+    text, sql, large = "SELECT sum(p * r * r), max(p * r + 0.00001), '19/*for 15*/' FROM m", session_of(db), 10**12
     assert by_copy(db, text, sql) == [(6, Decimal("3.00001"), "19/*for 15*/")] and not db.queries.vector._wide
     db.sql("INSERT INTO m VALUES (2, $1, 1000)", [large])
-    assert ask(db, text, sql) == [(large * 10 ** 6 + 6, large * 1000 + Decimal("0.00001"), "19/*for 15*/")]
+    assert ask(db, text, sql) == [(large * 10**6 + 6, large * 1000 + Decimal("0.00001"), "19/*for 15*/")]
     assert db.queries.vector._wide
 
 
@@ -305,8 +327,11 @@ def test_a_pipeline_reads_fields_from_a_copy_that_follows_updates(db: phantomdb.
     people.insert_many([{"city": f"c{number % 3}", "age": 1} for number in range(30_000)])
 
     def ages() -> list[Any]:
-        return [group["n"] for group in people.aggregate([{"$group": {"_id": "$city", "n": {"$sum": "$age"}}},
-                                                          {"$sort": {"_id": 1}}])]
+        return [
+            group["n"]
+            for group in people.aggregate([{"$group": {"_id": "$city", "n": {"$sum": "$age"}}}, {"$sort": {"_id": 1}}])
+        ]
+
     assert ages() == [10_000] * 3 and made(db) == 2
     people.update_one({"city": "c1"}, {"$set": {"age": 3}})
     assert ages() == [10_000, 10_002, 10_000] and made(db) == 2
@@ -316,6 +341,7 @@ def test_a_pipeline_reads_fields_from_a_copy_that_follows_updates(db: phantomdb.
 
 # -------------------------------------------------------------------- upkeep
 
+
 def test_an_unused_copy_closes_its_feed(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(keeper, "UNUSED_CHANGES", -ROWS // 2)
     db.sql("UPDATE t SET a = 2 WHERE id = 1")
@@ -323,7 +349,7 @@ def test_an_unused_copy_closes_its_feed(db: phantomdb.Database, monkeypatch: pyt
     assert db.queries.copies.changes._feed is None
     db.sql("UPDATE t SET a = 2 WHERE id = 2")
     tend(db)
-    assert by_copy(db) == [(ROWS, ROWS + 2)] and made(db) == 1           # from the log
+    assert by_copy(db) == [(ROWS, ROWS + 2)] and made(db) == 1  # from the log
 
 
 @pytest.mark.usefixtures("eager")
@@ -343,16 +369,18 @@ def test_a_copy_of_an_unchanged_table_survives_compaction(tmp_path: Path, monkey
         assert by_copy(db) == [(ROWS - 1, ROWS - 1)]
 
 
-def test_a_commit_too_large_for_the_feed_renews_the_copy(db: phantomdb.Database,
-                                                         monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_commit_too_large_for_the_feed_renews_the_copy(
+    db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(changes, "COMMIT_BYTES", 10_000)
     db.queries.copies.changes.advance(-1)
     db.sql("UPDATE t SET a = 2 WHERE id <= 100")
     assert by_copy(db) == [(ROWS, ROWS + 100)] and made(db) == 2
 
 
-def test_upkeep_applies_many_changes_and_renews_a_worn_copy(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch
-                                                            ) -> None:
+def test_upkeep_applies_many_changes_and_renews_a_worn_copy(
+    db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(keeper, "PENDING_CHANGES", 100)
     monkeypatch.setattr(changes, "KEPT_CHANGES", 10)
     copy = db.queries.copies.all()[0]
@@ -393,13 +421,14 @@ def test_a_dropped_table_leaves_no_file(db: phantomdb.Database, tmp_path: Path) 
 
 # -------------------------------------------------------------------- spread tables
 
+
 def test_a_copy_stays_right_when_its_table_is_spread(db: phantomdb.Database) -> None:
     db.sql("CREATE TABLE s (id int PRIMARY KEY, a int) PARTITION BY HASH (id)")
     db.sql("INSERT INTO s SELECT i, 1 FROM generate_series(1, 200) AS g(i)")
     text = "SELECT count(*), sum(a) FROM s"
     groups = LocalGroups(db.store, 2)
     try:
-        db.queries.copies.changes.advance(-1)                # a node opens its feed as one that may get groups
+        db.queries.copies.changes.advance(-1)  # a node opens its feed as one that may get groups
         assert by_copy(db, text) == [(200, 200)]
         spread_tables(db.queries.tables)
         for number in (1, 2, 3):

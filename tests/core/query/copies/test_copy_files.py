@@ -1,4 +1,5 @@
 """The files of column copies: kept from one program to the next, and never believed when they are damaged or old."""
+
 from __future__ import annotations
 
 import json
@@ -47,7 +48,7 @@ def test_closing_lets_the_upkeep_finish_its_changes(tmp_path: Path, monkeypatch:
     def slowly(connection: DuckConnection, *arguments: Any) -> int:
         has_begun.set()
         assert copies._stopped.wait(120)
-        connection.execute("SELECT max(hash(i)) FROM range(50000000) AS g(i)")       # long enough to be interrupted
+        connection.execute("SELECT max(hash(i)) FROM range(50000000) AS g(i)")  # long enough to be interrupted
         return update(connection, *arguments)
 
     monkeypatch.setattr(writes, "update", slowly)
@@ -78,11 +79,16 @@ def test_readers_share_the_copy_and_change_nothing(folder: Path) -> None:
 
 
 def test_stats_say_what_copies_take(folder: Path) -> None:
-    run = subprocess.run([sys.executable, "-m", "phantomdb.cli", "stats", str(folder), "--json"],
-                         capture_output=True, text=True, check=True)
+    run = subprocess.run(
+        [sys.executable, "-m", "phantomdb.cli", "stats", str(folder), "--json"],
+        capture_output=True,
+        text=True,
+        check=True,
+    )
     size = files_of(folder, "*.duckdb")[0].stat().st_size
     assert json.loads(run.stdout)["column_copies"] == [
-        {"table": "t", "rows": ROWS, "columns": 3, "place": "file", "bytes": size}]
+        {"table": "t", "rows": ROWS, "columns": 3, "place": "file", "bytes": size}
+    ]
 
 
 def _flipped(start: int, step: int) -> Callable[[Path], object]:
@@ -90,14 +96,23 @@ def _flipped(start: int, step: int) -> Callable[[Path], object]:
         data = bytearray(path.read_bytes())
         data[start::step] = bytes(byte ^ 1 for byte in data[start::step])
         path.write_bytes(data)
+
     return flip
 
 
-@pytest.mark.parametrize(("pattern", "damage"), [
-    ("*.duckdb", Path.unlink), ("*.duckdb", lambda path: path.write_bytes(b"")),
-    ("*.duckdb", lambda path: os.truncate(path, 20_000)), ("*.duckdb", _flipped(0, 50)),
-    ("*.duckdb", _flipped(13_000, 1000)),
-    ("*.about", Path.unlink), ("*.about", lambda path: path.write_bytes(b"")), ("*.about", _flipped(120, 1000))])
+@pytest.mark.parametrize(
+    ("pattern", "damage"),
+    [
+        ("*.duckdb", Path.unlink),
+        ("*.duckdb", lambda path: path.write_bytes(b"")),
+        ("*.duckdb", lambda path: os.truncate(path, 20_000)),
+        ("*.duckdb", _flipped(0, 50)),
+        ("*.duckdb", _flipped(13_000, 1000)),
+        ("*.about", Path.unlink),
+        ("*.about", lambda path: path.write_bytes(b"")),
+        ("*.about", _flipped(120, 1000)),
+    ],
+)
 def test_a_damaged_copy_is_made_anew(folder: Path, pattern: str, damage: Callable[[Path], object]) -> None:
     [path] = files_of(folder, pattern)
     damage(path)
@@ -108,8 +123,9 @@ def test_a_damaged_copy_is_made_anew(folder: Path, pattern: str, damage: Callabl
 
 
 @pytest.mark.parametrize("is_recognized", [True, False])
-def test_damage_found_in_a_scan_removes_the_copy(eager: None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch,
-                                                 is_recognized: bool) -> None:
+def test_damage_found_in_a_scan_removes_the_copy(
+    eager: None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, is_recognized: bool
+) -> None:
     """DuckDB reads the blocks of a column later than those that describe the table."""
     text = "SELECT max(s || '') FROM t"
     with phantomdb.open(tmp_path, durability="none") as db:
@@ -153,8 +169,9 @@ def test_queries_succeed_when_a_file_replaces_the_folder_of_copies(folder: Path)
         assert ask(db) == TOTAL and "FileExistsError" in db.stats()["column_copy_error"]
 
 
-def test_copies_leave_the_last_room_of_a_disk_to_the_rows(db: phantomdb.Database, tmp_path: Path,
-                                                          monkeypatch: pytest.MonkeyPatch) -> None:
+def test_copies_leave_the_last_room_of_a_disk_to_the_rows(
+    db: phantomdb.Database, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     with monkeypatch.context() as patch:
         patch.setattr(files, "RESERVE_BYTES", 1 << 62)
         patch.setattr(files, "RESERVE_SHARE", 2.1)
@@ -186,8 +203,9 @@ with phantomdb.open(sys.argv[1]) as db:
 def test_queries_succeed_when_writing_a_copy_fails(tmp_path: Path) -> None:
     with phantomdb.open(tmp_path / "db", durability="none") as db:
         fill(db, 20_000)
-    run = subprocess.run([sys.executable, "-c", FULL, str(tmp_path / "db")], capture_output=True, text=True,
-                         check=False)
+    run = subprocess.run(
+        [sys.executable, "-c", FULL, str(tmp_path / "db")], capture_output=True, text=True, check=False
+    )
     assert run.returncode == 0, run.stderr
     assert len(files_of(tmp_path / "db")) == 2
 
@@ -197,19 +215,23 @@ def test_a_crash_at_any_step_leaves_right_answers(tmp_path: Path, monkeypatch: p
     """The folder as it is before and after each step is what a killed program leaves."""
     home, images = tmp_path / "db", list[tuple[Path, list[Any]]]()
     expected = [TOTAL]
-    monkeypatch.setattr(files.CopyFolder, "_origin", lambda _: ())       # an image counts as the same folder
+    monkeypatch.setattr(files.CopyFolder, "_origin", lambda _: ())  # an image counts as the same folder
 
     def with_images(step: Callable[..., Any]) -> Callable[..., Any]:
         def run(*arguments: Any) -> Any:
             result = step(*arguments)
             images.append((shutil.copytree(home, tmp_path / str(len(images))), expected[0]))
             return result
+
         return run
 
     with phantomdb.open(home, durability="none", log_segment_bytes=1 << 18) as db, monkeypatch.context() as patch:
         fill(db)
-        for owner, name in ((DuckConnection, "execute"), (files.CopyFolder, "withdraw"),
-                            (files.CopyFolder, "describe")):
+        for owner, name in (
+            (DuckConnection, "execute"),
+            (files.CopyFolder, "withdraw"),
+            (files.CopyFolder, "describe"),
+        ):
             patch.setattr(owner, name, with_images(getattr(owner, name)))
         assert ask(db) == TOTAL
         for number in (1, 2):
@@ -263,7 +285,8 @@ def test_a_large_table_is_copied_in_bounded_memory(tmp_path: Path) -> None:
     with phantomdb.open(tmp_path / "db", durability="none") as db:
         db.sql("CREATE TABLE t (id bigint PRIMARY KEY, a bigint, c text)")
         db.load("t", pa.RecordBatchReader.from_batches(batch(0).schema, map(batch, range(0, 3_000_000, 100_000))))
-    run = subprocess.run([sys.executable, "-c", MEMORY, str(tmp_path / "db")], capture_output=True, text=True,
-                         check=False)
+    run = subprocess.run(
+        [sys.executable, "-c", MEMORY, str(tmp_path / "db")], capture_output=True, text=True, check=False
+    )
     assert run.returncode == 0, run.stderr
     assert int(run.stdout) < 250 << 20

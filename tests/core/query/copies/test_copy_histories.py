@@ -1,4 +1,5 @@
 """Any history of writes and queries: a column copy gives the answers of the row executor."""
+
 from __future__ import annotations
 
 import contextlib
@@ -29,15 +30,31 @@ KEYS = 150
 START = datetime.datetime(2030, 1, 1, tzinfo=datetime.UTC)
 TABLE = "CREATE TABLE h (id int, tag text, a int, x numeric, at timestamptz{})"
 PRIMARY_KEYS = (", PRIMARY KEY (id)", ", PRIMARY KEY (tag, id)", "")
-QUERIES = ("SELECT * FROM h", "SELECT count(*) FROM h", "SELECT a % 3, count(*), sum(x) FROM h GROUP BY 1",
-           "SELECT l.id, r.a FROM h l JOIN h r ON l.a = r.id", "SELECT id, a FROM h WHERE a > 40",
-           "SELECT min(a), max(a), count(a), max(at) FROM h", "SELECT a FROM h ORDER BY a DESC LIMIT 3",
-           "SELECT id FROM h WHERE a IS NULL")
-LOOKUPS = ("SELECT * FROM h WHERE a = {n}", "SELECT id FROM h WHERE a = 1 AND id <> {n}",
-           "SELECT id FROM h WHERE a >= {n}", "SELECT id, a FROM h WHERE tag = repeat('t', {n} % 30) AND a < 100")
-DEFINITIONS = ("TRUNCATE h", "ALTER TABLE h ADD COLUMN more int DEFAULT {n}", "ALTER TABLE h DROP COLUMN more",
-               "ALTER TABLE h ALTER COLUMN a TYPE bigint USING a + 1", "ALTER TABLE h ALTER COLUMN a TYPE int",
-               "CREATE INDEX h_at ON h (at) WITH (expire_after = '1 hour')", "DROP INDEX h_at")
+QUERIES = (
+    "SELECT * FROM h",
+    "SELECT count(*) FROM h",
+    "SELECT a % 3, count(*), sum(x) FROM h GROUP BY 1",
+    "SELECT l.id, r.a FROM h l JOIN h r ON l.a = r.id",
+    "SELECT id, a FROM h WHERE a > 40",
+    "SELECT min(a), max(a), count(a), max(at) FROM h",
+    "SELECT a FROM h ORDER BY a DESC LIMIT 3",
+    "SELECT id FROM h WHERE a IS NULL",
+)
+LOOKUPS = (
+    "SELECT * FROM h WHERE a = {n}",
+    "SELECT id FROM h WHERE a = 1 AND id <> {n}",
+    "SELECT id FROM h WHERE a >= {n}",
+    "SELECT id, a FROM h WHERE tag = repeat('t', {n} % 30) AND a < 100",
+)
+DEFINITIONS = (
+    "TRUNCATE h",
+    "ALTER TABLE h ADD COLUMN more int DEFAULT {n}",
+    "ALTER TABLE h DROP COLUMN more",
+    "ALTER TABLE h ALTER COLUMN a TYPE bigint USING a + 1",
+    "ALTER TABLE h ALTER COLUMN a TYPE int",
+    "CREATE INDEX h_at ON h (at) WITH (expire_after = '1 hour')",
+    "DROP INDEX h_at",
+)
 
 
 class Crash(Exception):
@@ -60,8 +77,9 @@ class History:
         self.load()
 
     def open(self) -> None:
-        self.db = phantomdb.open(self.folder, durability="none", sweep_interval_s=0,
-                                 retention_s=self.random.choice([0.0, 600.0]))
+        self.db = phantomdb.open(
+            self.folder, durability="none", sweep_interval_s=0, retention_s=self.random.choice([0.0, 600.0])
+        )
         self.db.queries.tables.clock = lambda: self.now
         self.sessions = [session_of(self.db, None) for _ in range(3)]
 
@@ -69,7 +87,7 @@ class History:
         """Conflicts and statements that do not fit the moment are part of a history."""
         sql = sql or self.random.choice(self.sessions)
         print(self.sessions.index(sql), text)
-        for other in self.sessions if is_write else ():      # one thread cannot wait for its own locks
+        for other in self.sessions if is_write else ():  # one thread cannot wait for its own locks
             if other is not sql and other.session.in_transaction and other.session.run(takes_locks, writes=False):
                 with contextlib.suppress(RetryableConflict):
                     other.execute("COMMIT")
@@ -80,24 +98,40 @@ class History:
 
     def row(self, key: int) -> tuple[int, str, int, str, datetime.datetime]:
         digits = self.random.choice(["5"] * 50 + ["0" * 18 + "1"])
-        return (key, "t" * (key % 30), self.random.randrange(KEYS), f"{key}.{digits}",
-                self.now - datetime.timedelta(minutes=self.random.randrange(60)))
+        return (
+            key,
+            "t" * (key % 30),
+            self.random.randrange(KEYS),
+            f"{key}.{digits}",
+            self.now - datetime.timedelta(minutes=self.random.randrange(60)),
+        )
 
     def write(self) -> None:
         key, count = self.random.randrange(KEYS), self.random.choice([1, 1, 3, 10, 70])
         where = f"WHERE id BETWEEN {key} AND {key + count - 1}"
         values = ", ".join(f"'{value}'" for value in self.row(key))
-        self.attempt(self.random.choice([
-            f"UPDATE h SET a = {self.random.choice([key, count, 'NULL'])} {where}", f"DELETE FROM h WHERE id = {key}",
-            f"UPDATE h SET id = id + {KEYS} WHERE id = {key}", f"UPDATE h SET at = '{self.now}' {where}",
-            f"UPDATE h SET x = x + 1, a = a + {self.random.randrange(2)} WHERE id = {key}",
-            f"UPDATE h SET tag = tag || 'u' WHERE id = {key}",
-            f"INSERT INTO h (id, tag, a, x, at) VALUES ({values}) ON CONFLICT DO NOTHING"]))
+        self.attempt(
+            self.random.choice(
+                [
+                    f"UPDATE h SET a = {self.random.choice([key, count, 'NULL'])} {where}",
+                    f"DELETE FROM h WHERE id = {key}",
+                    f"UPDATE h SET id = id + {KEYS} WHERE id = {key}",
+                    f"UPDATE h SET at = '{self.now}' {where}",
+                    f"UPDATE h SET x = x + 1, a = a + {self.random.randrange(2)} WHERE id = {key}",
+                    f"UPDATE h SET tag = tag || 'u' WHERE id = {key}",
+                    f"INSERT INTO h (id, tag, a, x, at) VALUES ({values}) ON CONFLICT DO NOTHING",
+                ]
+            )
+        )
 
     def control(self) -> None:
         level = self.random.choice(["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"])
-        self.attempt(self.random.choice([f"BEGIN ISOLATION LEVEL {level}; SAVEPOINT s"] * 2
-                                        + ["COMMIT", "COMMIT", "ROLLBACK", "ROLLBACK TO s"]), is_write=False)
+        self.attempt(
+            self.random.choice(
+                [f"BEGIN ISOLATION LEVEL {level}; SAVEPOINT s"] * 2 + ["COMMIT", "COMMIT", "ROLLBACK", "ROLLBACK TO s"]
+            ),
+            is_write=False,
+        )
 
     def define(self) -> None:
         self.attempt(self.random.choice(DEFINITIONS).format(n=self.random.randrange(9)))
@@ -125,7 +159,7 @@ class History:
     def look_back(self) -> None:
         text = "SELECT id, a FROM h"
         if not self.db.queries.tables.catalogs.as_of(0).table(self.db.queries.table_ids(["h"])[0]).indexes:
-            rows = Counter(ask(self.db, text, session_of(self.db, "row")))       # with expiry they follow the clock
+            rows = Counter(ask(self.db, text, session_of(self.db, "row")))  # with expiry they follow the clock
             with self.db.transaction() as transaction:
                 self.moments.append((transaction.snapshot_timestamp, rows))
         for moment, rows in self.random.sample(self.moments[-4:], min(1, len(self.moments))):
@@ -146,7 +180,7 @@ class History:
         self.db.compact()
 
     def reopen(self) -> None:
-        if self.random.random() < 0.5:                       # as after a kill: nothing is saved, nothing flushed
+        if self.random.random() < 0.5:  # as after a kill: nothing is saved, nothing flushed
             queries = self.db.queries
             queries.copies.stop()
             self.db.store.abandon()
@@ -159,22 +193,43 @@ class History:
         self.steps_to_failure = self.random.randint(1, 4)
 
     def run(self, length: int) -> None:
-        weights = {self.write: 30, self.compare: 30, self.control: 12, self.define: 3, self.load: 1, self.look_back: 4,
-                   self.pass_time: 3, self.tend: 5, self.contend: 1, self.compact: 1, self.reopen: 1,
-                   self.break_a_step: 1, self.look_up: 20}
+        weights = {
+            self.write: 30,
+            self.compare: 30,
+            self.control: 12,
+            self.define: 3,
+            self.load: 1,
+            self.look_back: 4,
+            self.pass_time: 3,
+            self.tend: 5,
+            self.contend: 1,
+            self.compact: 1,
+            self.reopen: 1,
+            self.break_a_step: 1,
+            self.look_up: 20,
+        }
         for step in self.random.choices(list(weights), list(weights.values()), k=length):
-            print(step.__name__, end=': ')                   # shown if it fails
+            print(step.__name__, end=": ")  # shown if it fails
             step()
 
 
 def checked_history(seed: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Counter[str]:
     """Returns how often each way was taken."""
-    for owner, name, value in ((keeper, "FEW_CHANGES", 100), (keeper, "PENDING_CHANGES", 30), (copy, "STEP_KEYS", 25),
-                               (keeper, "UNUSED_CHANGES", -70), (changes, "KEPT_CHANGES", 20), (load, "FEW_ROWS", 0),
-                               (making, "SMALL_BYTES", seed % 2 << 20), (files, "RESERVE_BYTES", 0),
-                               (writes, "LISTED_KEYS", 12), (lookups, "MOST_CHANGED", 20),
-                               (row_lookups, "FEWEST_ROWS", 0), (row_lookups, "START_COST", 0),
-                               (row_lookups, "MATCH_COST", 1)):
+    for owner, name, value in (
+        (keeper, "FEW_CHANGES", 100),
+        (keeper, "PENDING_CHANGES", 30),
+        (copy, "STEP_KEYS", 25),
+        (keeper, "UNUSED_CHANGES", -70),
+        (changes, "KEPT_CHANGES", 20),
+        (load, "FEW_ROWS", 0),
+        (making, "SMALL_BYTES", seed % 2 << 20),
+        (files, "RESERVE_BYTES", 0),
+        (writes, "LISTED_KEYS", 12),
+        (lookups, "MOST_CHANGED", 20),
+        (row_lookups, "FEWEST_ROWS", 0),
+        (row_lookups, "START_COST", 0),
+        (row_lookups, "MATCH_COST", 1),
+    ):
         monkeypatch.setattr(owner, name, value)
     history, ways = History(tmp_path / "db", seed), Counter[str]()
     scan, execute, row_keys = CopyReading.scan, DuckConnection.execute, lookups.row_keys
@@ -207,41 +262,53 @@ def checked_history(seed: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) 
 
 @pytest.mark.usefixtures("eager")
 @pytest.mark.parametrize("seed", [*range(6), *(pytest.param(seed, marks=pytest.mark.long) for seed in range(6, 100))])
-def test_any_history_gives_the_answers_of_the_row_executor(seed: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-                                                           ) -> None:
+def test_any_history_gives_the_answers_of_the_row_executor(
+    seed: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     ways = checked_history(seed, tmp_path, monkeypatch)
     assert ways["copy"] > 30
     assert (ways["UPDATE"] and ways["DELETE"]) or seed >= 6
-    assert ways["lookup"] or seed >= 6                       # a history in which rows expire from the start has none
+    assert ways["lookup"] or seed >= 6  # a history in which rows expire from the start has none
 
 
 @pytest.mark.usefixtures("eager")
 @pytest.mark.parametrize("seed", [1, *(pytest.param(seed, marks=pytest.mark.long) for seed in range(2, 20))])
-def test_any_history_of_a_spread_table_gives_the_answers_of_the_row_executor(seed: int, tmp_path: Path,
-                                                                             monkeypatch: pytest.MonkeyPatch) -> None:
+def test_any_history_of_a_spread_table_gives_the_answers_of_the_row_executor(
+    seed: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     spread_everything(monkeypatch)
     assert checked_history(seed, tmp_path, monkeypatch)["copy"] > 30
 
 
-BY_STATISTICS = ("SELECT {0} FROM g ORDER BY 1 LIMIT 1", "SELECT {0} FROM g ORDER BY 1 DESC NULLS LAST LIMIT 2",
-                 "SELECT {0} FROM g ORDER BY 1 NULLS FIRST LIMIT 2 OFFSET 2047", "SELECT min({0}), max({0}) FROM g",
-                 "SELECT {0} FROM g WHERE id >= 0 ORDER BY 1 DESC LIMIT 1", "SELECT count({0}) FROM g",
-                 "SELECT sum(v) FROM (SELECT {0} AS v FROM g ORDER BY 1 OFFSET 6000) AS rest",
-                 "SELECT (SELECT {0} FROM g ORDER BY 1 LIMIT 1)", "SELECT count(*) FROM g WHERE {0} IS NULL",
-                 "SELECT * FROM (SELECT {0} FROM g ORDER BY 1) AS sorted LIMIT 1",
-                 "SELECT count(*) FROM g WHERE {0} > 0", "SELECT {0}, count(*) FROM g GROUP BY 1 ORDER BY 1 LIMIT 3")
+BY_STATISTICS = (
+    "SELECT {0} FROM g ORDER BY 1 LIMIT 1",
+    "SELECT {0} FROM g ORDER BY 1 DESC NULLS LAST LIMIT 2",
+    "SELECT {0} FROM g ORDER BY 1 NULLS FIRST LIMIT 2 OFFSET 2047",
+    "SELECT min({0}), max({0}) FROM g",
+    "SELECT {0} FROM g WHERE id >= 0 ORDER BY 1 DESC LIMIT 1",
+    "SELECT count({0}) FROM g",
+    "SELECT sum(v) FROM (SELECT {0} AS v FROM g ORDER BY 1 OFFSET 6000) AS rest",
+    "SELECT (SELECT {0} FROM g ORDER BY 1 LIMIT 1)",
+    "SELECT count(*) FROM g WHERE {0} IS NULL",
+    "SELECT * FROM (SELECT {0} FROM g ORDER BY 1) AS sorted LIMIT 1",
+    "SELECT count(*) FROM g WHERE {0} > 0",
+    "SELECT {0}, count(*) FROM g GROUP BY 1 ORDER BY 1 LIMIT 3",
+)
 
 
 @pytest.mark.usefixtures("eager")
 @pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.long) for seed in range(1, 20))])
-def test_statistics_of_row_groups_give_no_stale_answer(seed: int, tmp_path: Path,
-                                                       monkeypatch: pytest.MonkeyPatch) -> None:
+def test_statistics_of_row_groups_give_no_stale_answer(
+    seed: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """A few rows get extreme values and lose them again, in a copy of several row groups."""
     monkeypatch.setattr(copy, "ROW_GROUP", 2048)
     chosen, db = random.Random(seed), phantomdb.open(tmp_path / "db", durability="none")
     try:
-        db.sql("CREATE TABLE g (id int PRIMARY KEY, a int, p float8, z int, s text);"
-               "INSERT INTO g SELECT i, 0, i / 2048, NULL, '' FROM generate_series(0, 6200) AS g(i)")
+        db.sql(
+            "CREATE TABLE g (id int PRIMARY KEY, a int, p float8, z int, s text);"
+            "INSERT INTO g SELECT i, 0, i / 2048, NULL, '' FROM generate_series(0, 6200) AS g(i)"
+        )
         keys = [chosen.randrange(start, start + 2048) for start in (0, 2048, 4096)]
         for step in range(24):
             column, moves = chosen.choice("apz"), chosen.random() < 0.2
@@ -269,10 +336,11 @@ def test_queries_beside_writers_see_one_moment(db: phantomdb.Database, monkeypat
         chosen = random.Random(seed)
         while not is_over.wait(0.001):
             one, other = chosen.sample(range(1, ROWS + 1), 2)
-            text = ", s = a::text" if chosen.random() < 0.05 else ""     # such a row is deleted and inserted
+            text = ", s = a::text" if chosen.random() < 0.05 else ""  # such a row is deleted and inserted
             with contextlib.suppress(RetryableConflict):
-                db.sql(f"UPDATE t SET a = a + CASE id WHEN $1 THEN 5 ELSE -5 END{text} WHERE id IN ($1, $2)",
-                       [one, other])
+                db.sql(
+                    f"UPDATE t SET a = a + CASE id WHEN $1 THEN 5 ELSE -5 END{text} WHERE id IN ($1, $2)", [one, other]
+                )
 
     def report(_: int) -> None:
         sql = session_of(db)
@@ -295,8 +363,10 @@ def test_queries_beside_writers_see_one_moment(db: phantomdb.Database, monkeypat
         except BaseException as error:
             failures.append(error)
 
-    threads = [threading.Thread(target=guarded, args=(work, seed))
-               for seed, work in enumerate((report, report, report, transfer, transfer, tend))]
+    threads = [
+        threading.Thread(target=guarded, args=(work, seed))
+        for seed, work in enumerate((report, report, report, transfer, transfer, tend))
+    ]
     for thread in threads:
         thread.start()
     for position, thread in enumerate(threads):

@@ -1,4 +1,5 @@
 """The statements by which changed rows reach a copy."""
+
 from __future__ import annotations
 
 from pathlib import Path
@@ -31,19 +32,24 @@ def assert_equals_rows(db: phantomdb.Database, text: str) -> None:
     assert repr(by_copy(db, text)) == repr(ask(db, text, session_of(db, "row")))
 
 
-@pytest.mark.parametrize(("change", "expected"), [
-    ("UPDATE t SET a = 2 WHERE id = 7", ["UPDATE"]),
-    ("UPDATE t SET a = nullif(id, 8) WHERE id < 30", ["UPDATE"]),
-    ("UPDATE t SET a = 1 WHERE id < 30", []),
-    ("INSERT INTO t VALUES (0, 2, 'new')", ["INSERT"]),
-    ("INSERT INTO t VALUES (0, 2, 'new'); COMMIT; DELETE FROM t WHERE id = 0", []),
-    ("INSERT INTO t VALUES (0, 2, 'new'); UPDATE t SET a = 2 WHERE id = 7", ["UPDATE", "INSERT"]),
-    ("DELETE FROM t WHERE id = 7", ["DELETE"]),
-    ("DELETE FROM t WHERE id = 7; UPDATE t SET a = 2 WHERE id = 8", ["DELETE", "INSERT"]),
-    ("UPDATE t SET s = 'other' WHERE id = 7", ["DELETE", "INSERT"]),
-    ("ALTER TABLE t ADD COLUMN b int; COMMIT; UPDATE t SET a = 2 WHERE id = 7", ["DELETE", "INSERT"])])
-def test_a_change_takes_the_fewest_statements(db: phantomdb.Database, statements: list[str], change: str,
-                                              expected: list[str]) -> None:
+@pytest.mark.parametrize(
+    ("change", "expected"),
+    [
+        ("UPDATE t SET a = 2 WHERE id = 7", ["UPDATE"]),
+        ("UPDATE t SET a = nullif(id, 8) WHERE id < 30", ["UPDATE"]),
+        ("UPDATE t SET a = 1 WHERE id < 30", []),
+        ("INSERT INTO t VALUES (0, 2, 'new')", ["INSERT"]),
+        ("INSERT INTO t VALUES (0, 2, 'new'); COMMIT; DELETE FROM t WHERE id = 0", []),
+        ("INSERT INTO t VALUES (0, 2, 'new'); UPDATE t SET a = 2 WHERE id = 7", ["UPDATE", "INSERT"]),
+        ("DELETE FROM t WHERE id = 7", ["DELETE"]),
+        ("DELETE FROM t WHERE id = 7; UPDATE t SET a = 2 WHERE id = 8", ["DELETE", "INSERT"]),
+        ("UPDATE t SET s = 'other' WHERE id = 7", ["DELETE", "INSERT"]),
+        ("ALTER TABLE t ADD COLUMN b int; COMMIT; UPDATE t SET a = 2 WHERE id = 7", ["DELETE", "INSERT"]),
+    ],
+)
+def test_a_change_takes_the_fewest_statements(
+    db: phantomdb.Database, statements: list[str], change: str, expected: list[str]
+) -> None:
     db.sql(change)
     assert_equals_rows(db, "SELECT id, a, s FROM t ORDER BY id")
     assert statements == expected and made(db) == 1
@@ -57,14 +63,27 @@ def test_updating_an_uncopied_column_writes_nothing_to_the_copy(db: phantomdb.Da
     assert by_copy(db, "SELECT sum(a) FROM w") == [(ROWS,)] and not statements
 
 
-@pytest.mark.parametrize(("type_", "values"), [
-    ("float8", ["0", "-0", "NaN", "infinity", "5e-324", "0.1"]), ("real", ["0", "-0", "NaN", "0.1", "3.4e38"]),
-    ("bigint", ["0", str(2 ** 63 - 1), str(-2 ** 63)]), ("smallint", ["0", "-32768"]), ("bool", ["t", "f"]),
-    ("numeric(38,10)", ["0", "9" * 28 + "." + "9" * 10, "-1e-10"]), ("numeric(38,38)", ["0", "-0." + "9" * 38]),
-    ("numeric(38)", ["0", "9" * 38]), ("numeric(5,2)", ["0", "-999.99"]), ("date", ["2030-01-01", "0001-01-01"]),
-    ("timestamptz", ["2030-01-01", "9999-12-30 23:59:59.999999"]), ("time", ["1:00", "23:59:59.999999"]),
-    ("interval", ["1 month", "30 days", "-720 hours"]), ("float8[]", ["{0}", "{-0}", "{NULL}", "{}"]),
-    ("uuid", ["a" * 32, "b" * 32]), ("text", ["", "a"])])
+@pytest.mark.parametrize(
+    ("type_", "values"),
+    [
+        ("float8", ["0", "-0", "NaN", "infinity", "5e-324", "0.1"]),
+        ("real", ["0", "-0", "NaN", "0.1", "3.4e38"]),
+        ("bigint", ["0", str(2**63 - 1), str(-(2**63))]),
+        ("smallint", ["0", "-32768"]),
+        ("bool", ["t", "f"]),
+        ("numeric(38,10)", ["0", "9" * 28 + "." + "9" * 10, "-1e-10"]),
+        ("numeric(38,38)", ["0", "-0." + "9" * 38]),
+        ("numeric(38)", ["0", "9" * 38]),
+        ("numeric(5,2)", ["0", "-999.99"]),
+        ("date", ["2030-01-01", "0001-01-01"]),
+        ("timestamptz", ["2030-01-01", "9999-12-30 23:59:59.999999"]),
+        ("time", ["1:00", "23:59:59.999999"]),
+        ("interval", ["1 month", "30 days", "-720 hours"]),
+        ("float8[]", ["{0}", "{-0}", "{NULL}", "{}"]),
+        ("uuid", ["a" * 32, "b" * 32]),
+        ("text", ["", "a"]),
+    ],
+)
 @pytest.mark.parametrize("count", [1, 2])
 def test_each_value_arrives_exactly(db: phantomdb.Database, type_: str, values: list[str], count: int) -> None:
     db.sql(f"CREATE TABLE k (id int PRIMARY KEY, v {type_} DEFAULT '{values[0]}'); INSERT INTO k VALUES (1), (2), (3)")
@@ -74,8 +93,9 @@ def test_each_value_arrives_exactly(db: phantomdb.Database, type_: str, values: 
     assert made(db) == 2 and db.stats()["column_copy_error"] is None
 
 
-def test_a_large_copy_is_not_updated_in_place(db: phantomdb.Database, statements: list[str],
-                                              monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_large_copy_is_not_updated_in_place(
+    db: phantomdb.Database, statements: list[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(writes, "MOST_UPDATED_VALUES", ROWS - 1)
     db.sql("UPDATE t SET a = 2 WHERE id = 7")
     assert by_copy(db) == [(ROWS, ROWS + 1)] and statements == ["DELETE", "INSERT"]

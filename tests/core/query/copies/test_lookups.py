@@ -1,4 +1,5 @@
 """Lookups without an index in a table of middling size: the row executor answers them, once the table has a copy."""
+
 from __future__ import annotations
 
 import datetime
@@ -37,15 +38,26 @@ def test_lookups_make_the_copy_that_serves_them(db: phantomdb.Database) -> None:
     assert sql.execute("SELECT n FROM k WHERE n = $1", [1 << 40]).fetchall() == []
 
 
-@pytest.mark.parametrize(("column", "seventh"), [
-    ("id::smallint", 7), ("'é' || id", "é7"), ("int4send(id)", b"\0\0\0\7"), ("id = 7", True),
-    ("date '2030-01-01' + id", datetime.date(2030, 1, 8)),
-    ("time '1:00' + id * interval '1 s'", datetime.time(1, 0, 7)),
-    ("timestamp '2030-01-01' + id * interval '1 ms'", datetime.datetime(2030, 1, 1, 0, 0, 0, 7000)),
-    ("to_timestamp(id)", datetime.datetime(1970, 1, 1, 1, 0, 7, tzinfo=datetime.timezone(datetime.timedelta(hours=1)))),
-    ("lpad(to_hex(id), 32, 'a')::uuid", uuid.UUID("a" * 31 + "7"))])
-def test_each_type_compares_as_in_the_rows(db: phantomdb.Database, column: str, seventh: Any,
-                                           monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize(
+    ("column", "seventh"),
+    [
+        ("id::smallint", 7),
+        ("'é' || id", "é7"),
+        ("int4send(id)", b"\0\0\0\7"),
+        ("id = 7", True),
+        ("date '2030-01-01' + id", datetime.date(2030, 1, 8)),
+        ("time '1:00' + id * interval '1 s'", datetime.time(1, 0, 7)),
+        ("timestamp '2030-01-01' + id * interval '1 ms'", datetime.datetime(2030, 1, 1, 0, 0, 0, 7000)),
+        (
+            "to_timestamp(id)",
+            datetime.datetime(1970, 1, 1, 1, 0, 7, tzinfo=datetime.timezone(datetime.timedelta(hours=1))),
+        ),
+        ("lpad(to_hex(id), 32, 'a')::uuid", uuid.UUID("a" * 31 + "7")),
+    ],
+)
+def test_each_type_compares_as_in_the_rows(
+    db: phantomdb.Database, column: str, seventh: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr("phantomdb.core.query.rows.lookups.MATCH_COST", 0)
     monkeypatch.setattr(lookups, "MOST_MATCHES", ROWS)
     db.sql(f"CREATE TABLE k AS SELECT id, {column} AS v FROM t")
@@ -81,8 +93,9 @@ def test_the_values_are_renewed_after_many_changes(db: phantomdb.Database) -> No
     assert after.timestamp > before.timestamp
 
 
-def test_a_lookup_scans_the_copy_when_its_values_do_not_fit(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch
-                                                            ) -> None:
+def test_a_lookup_scans_the_copy_when_its_values_do_not_fit(
+    db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(lookups, "EAGER_BYTES", 1000)
     assert by_copy(db, SEVEN, session_of(db, None)) == [(7,)]
 
@@ -107,7 +120,9 @@ def test_an_as_of_lookup_finds_a_row_that_was_deleted_since(db: phantomdb.Databa
 
 def test_a_lookup_in_a_copy_obeys_row_security(db: phantomdb.Database) -> None:
     sql = session_of(db, None)
-    sql.execute("CREATE ROLE clerk; GRANT SELECT ON t TO clerk; ALTER TABLE t ENABLE ROW LEVEL SECURITY;"
-                "CREATE POLICY even ON t USING (id % 2 = 0); SET ROLE clerk")
+    sql.execute(
+        "CREATE ROLE clerk; GRANT SELECT ON t TO clerk; ALTER TABLE t ENABLE ROW LEVEL SECURITY;"
+        "CREATE POLICY even ON t USING (id % 2 = 0); SET ROLE clerk"
+    )
     assert ask(db, SEVEN, sql) == [] and ask(db, "SELECT id FROM t WHERE s = '8'", sql) == [(8,)]
     assert db.queries.copies.all()[0].lookup_columns

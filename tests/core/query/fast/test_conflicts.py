@@ -1,4 +1,5 @@
 """Fast statements beside others: conflicts are found, and nothing is lost."""
+
 from __future__ import annotations
 
 import threading
@@ -43,8 +44,7 @@ def warmed(db: phantomdb.Database, *statements: tuple[str, Any]) -> list[SqlSess
     return sessions
 
 
-@pytest.mark.parametrize("read", ["SELECT price FROM item WHERE id = ?",
-                                  "SELECT price FROM item WHERE id = ? LIMIT 5"])
+@pytest.mark.parametrize("read", ["SELECT price FROM item WHERE id = ?", "SELECT price FROM item WHERE id = ? LIMIT 5"])
 def test_write_skew_is_refused(db: phantomdb.Database, runs: list[bool], read: str) -> None:
     write = "UPDATE item SET price = ? WHERE id = ?"
     one, two = warmed(db, (read, (1,)), (write, (1.0, 1)))
@@ -59,11 +59,15 @@ def test_write_skew_is_refused(db: phantomdb.Database, runs: list[bool], read: s
         two.execute("COMMIT")
 
 
-@pytest.mark.parametrize("read, parameters", [
-    ("SELECT id FROM item WHERE id > ? ORDER BY id", (2,)),
-    ("SELECT id FROM item WHERE grp = ?", (2,)),
-    ("SELECT name FROM item WHERE id = ?", (10,)),
-    ("SELECT qty, name FROM line JOIN item ON item.id = item_id WHERE line.id = ?", (1,))])
+@pytest.mark.parametrize(
+    "read, parameters",
+    [
+        ("SELECT id FROM item WHERE id > ? ORDER BY id", (2,)),
+        ("SELECT id FROM item WHERE grp = ?", (2,)),
+        ("SELECT name FROM item WHERE id = ?", (10,)),
+        ("SELECT qty, name FROM line JOIN item ON item.id = item_id WHERE line.id = ?", (1,)),
+    ],
+)
 def test_phantoms_are_refused(db: phantomdb.Database, runs: list[bool], read: str, parameters: Any) -> None:
     write = "INSERT INTO heap VALUES (?, ?)"
     one, two = warmed(db, (read, parameters), (write, (1, "x")))
@@ -104,7 +108,7 @@ def test_threads_lose_no_update(db: phantomdb.Database, isolation: Any) -> None:
             for step in range(60):
                 sql.execute("UPDATE item SET price = ?, grp = ? WHERE id = ?", (float(step), number * 100 + step, 1))
                 row = sql.execute("SELECT price, grp FROM item WHERE id = ?", (1,)).fetchone()
-                assert row is not None and row[1] % 100 == row[0]      # of one statement
+                assert row is not None and row[1] % 100 == row[0]  # of one statement
                 found = sql.execute("SELECT id, grp FROM item WHERE grp >= ?", (0,)).fetchall()
                 assert len({id_ for id_, _ in found}) == len(found) == 3
                 try:
@@ -159,10 +163,13 @@ def test_a_fast_read_sees_the_writes_of_its_transaction(db: phantomdb.Database, 
     assert db.sql("SELECT qty FROM line WHERE id = ?", (1,)).fetchall() == [(77,)]
 
 
-@pytest.mark.parametrize("read, parameters", [("SELECT b FROM pair WHERE a = ? AND b = ?", (1, "x")),
-                                              ("SELECT count(*) FROM pair WHERE a = ?", (1,))])
-def test_altering_a_table_conflicts_with_a_transaction_that_read_it(db: phantomdb.Database, runs: list[bool], read: str,
-                                                                    parameters: Any) -> None:
+@pytest.mark.parametrize(
+    "read, parameters",
+    [("SELECT b FROM pair WHERE a = ? AND b = ?", (1, "x")), ("SELECT count(*) FROM pair WHERE a = ?", (1,))],
+)
+def test_altering_a_table_conflicts_with_a_transaction_that_read_it(
+    db: phantomdb.Database, runs: list[bool], read: str, parameters: Any
+) -> None:
     write = "INSERT INTO heap VALUES (?, ?)"
     one, two = warmed(db, (read, parameters), (write, (1, "x")))
     two.execute("ROLLBACK")

@@ -1,4 +1,5 @@
 """Fast statements: used where they should be, with the results and errors of the general path, and no other trace."""
+
 from __future__ import annotations
 
 import datetime
@@ -109,24 +110,32 @@ FAST: list[tuple[str, Any]] = [
     ("DELETE FROM doc WHERE _id = ? RETURNING _id, n", (2,)),
 ]
 NOT_FAST = [
-    "SELECT count(*) FROM item WHERE id = ?", "SELECT id + 1 FROM item WHERE id = ?",
-    "SELECT id FROM item WHERE id = ? AND price > 1", "SELECT id FROM item WHERE price = ?",
-    "SELECT id FROM item WHERE grp = ? ORDER BY price", "SELECT id FROM item WHERE id = ? FOR UPDATE",
-    "SELECT DISTINCT id FROM item WHERE id = ?", "SELECT id FROM item WHERE id >= ? ORDER BY id OFFSET 1",
+    "SELECT count(*) FROM item WHERE id = ?",
+    "SELECT id + 1 FROM item WHERE id = ?",
+    "SELECT id FROM item WHERE id = ? AND price > 1",
+    "SELECT id FROM item WHERE price = ?",
+    "SELECT id FROM item WHERE grp = ? ORDER BY price",
+    "SELECT id FROM item WHERE id = ? FOR UPDATE",
+    "SELECT DISTINCT id FROM item WHERE id = ?",
+    "SELECT id FROM item WHERE id >= ? ORDER BY id OFFSET 1",
     "SELECT line.qty FROM line LEFT JOIN item ON item.id = line.item_id WHERE line.id = ?",
     "SELECT a.name FROM item a JOIN item b ON b.id = a.grp WHERE a.grp = ?",
     "INSERT INTO item (id) VALUES (?) ON CONFLICT (code) DO UPDATE SET grp = 1",
-    "INSERT INTO line VALUES (?, 1, 1) RETURNING now()", "UPDATE item SET grp = random() * ? WHERE id = 1",
+    "INSERT INTO line VALUES (?, 1, 1) RETURNING now()",
+    "UPDATE item SET grp = random() * ? WHERE id = 1",
     "UPDATE item SET grp = (SELECT max(id) FROM line) WHERE id = ?",
-    "INSERT INTO line VALUES (?, 1, 1), (2, 2, 2)", "INSERT INTO line SELECT id, 1, 1 FROM item WHERE id = ?",
-    "UPDATE item SET grp = 1 WHERE grp = ?", "DELETE FROM item WHERE grp = ?",
+    "INSERT INTO line VALUES (?, 1, 1), (2, 2, 2)",
+    "INSERT INTO line SELECT id, 1, 1 FROM item WHERE id = ?",
+    "UPDATE item SET grp = 1 WHERE grp = ?",
+    "DELETE FROM item WHERE grp = ?",
 ]
 
 
 @pytest.mark.parametrize("text, parameters", FAST, ids=[text for text, _ in FAST])
 @pytest.mark.parametrize("is_inside", [False, True])
-def test_a_fast_statement_gives_the_result_of_the_general_path(db: phantomdb.Database, runs: list[bool], text: str,
-                                                               parameters: Any, is_inside: bool) -> None:
+def test_a_fast_statement_gives_the_result_of_the_general_path(
+    db: phantomdb.Database, runs: list[bool], text: str, parameters: Any, is_inside: bool
+) -> None:
     outcomes = []
     for class_ in (SqlSession, UsualWay):
         sql = class_(opened(db).session)
@@ -139,9 +148,19 @@ def test_a_fast_statement_gives_the_result_of_the_general_path(db: phantomdb.Dat
         runs.clear()
         result = sql.execute(text, parameters)
         assert runs == ([True] if class_ is SqlSession else [])
-        outcomes.append((result.names, result.types, result.tag, result.row_count, result.fetchall(),
-                         [sorted(sql.execute(f"SELECT * FROM {table}").fetchall(), key=repr)
-                          for table in ("item", "line", "pair", "heap", "given", "doc")]))
+        outcomes.append(
+            (
+                result.names,
+                result.types,
+                result.tag,
+                result.row_count,
+                result.fetchall(),
+                [
+                    sorted(sql.execute(f"SELECT * FROM {table}").fetchall(), key=repr)
+                    for table in ("item", "line", "pair", "heap", "given", "doc")
+                ],
+            )
+        )
         if is_inside:
             sql.execute("COMMIT")
         sql._fast.clear()
@@ -152,7 +171,7 @@ def test_a_fast_statement_gives_the_result_of_the_general_path(db: phantomdb.Dat
 def test_other_statements_take_the_general_path(db: phantomdb.Database, text: str) -> None:
     sql = opened(db)
     made = sql.bind(sql._plans.statements(text)[0], (1,)).fast
-    assert made is None or isinstance(made, FastQuery | FastChange | SessionChange)       # the row executor's
+    assert made is None or isinstance(made, FastQuery | FastChange | SessionChange)  # the row executor's
 
 
 def test_only_functions_with_effects_need_a_session(db: phantomdb.Database) -> None:
@@ -165,11 +184,17 @@ def test_only_functions_with_effects_need_a_session(db: phantomdb.Database) -> N
         CREATE TABLE moment (id integer PRIMARY KEY, x timestamp DEFAULT now());
         CREATE TABLE lower (id integer PRIMARY KEY, x text);
         CREATE INDEX lower_x ON lower (lower(x))""")
-    for text in ("INSERT INTO parent VALUES (?, 1)", "DELETE FROM parent WHERE id = ?",
-                 "UPDATE parent SET id = 1 WHERE id = ?", "INSERT INTO child VALUES (?, 1) ON CONFLICT DO NOTHING",
-                 "INSERT INTO serial (x) VALUES (?)", "INSERT INTO lower VALUES (?, 'x')",
-                 "INSERT INTO made VALUES (?, 1)", "INSERT INTO moment VALUES (?)",
-                 "DELETE FROM moment WHERE id = ?"):
+    for text in (
+        "INSERT INTO parent VALUES (?, 1)",
+        "DELETE FROM parent WHERE id = ?",
+        "UPDATE parent SET id = 1 WHERE id = ?",
+        "INSERT INTO child VALUES (?, 1) ON CONFLICT DO NOTHING",
+        "INSERT INTO serial (x) VALUES (?)",
+        "INSERT INTO lower VALUES (?, 'x')",
+        "INSERT INTO made VALUES (?, 1)",
+        "INSERT INTO moment VALUES (?)",
+        "DELETE FROM moment WHERE id = ?",
+    ):
         assert isinstance(sql.bind(sql._plans.statements(text)[0], (1,)).fast, FastChange), text
     text = "INSERT INTO parent VALUES (?, pg_try_advisory_lock(1)::integer)"
     assert isinstance(sql.bind(sql._plans.statements(text)[0], (1,)).fast, SessionChange)
@@ -177,18 +202,34 @@ def test_only_functions_with_effects_need_a_session(db: phantomdb.Database) -> N
 
 # -------------------------------------------------------------------- the same as the general path
 
-INTS = st.none() | st.integers(-2, 6) | st.sampled_from([2**15, 2**31 - 1, 2**31, -2**63, 2**63 - 1, 2**63, True])
-ODD = st.sampled_from([1.0, 2.5, float("nan"), "1", "x", "", Decimal("1"), Decimal("2.505"), b"x",
-                       datetime.date(2020, 1, 1), datetime.datetime(2020, 1, 1),
-                       datetime.datetime(2020, 1, 1, tzinfo=datetime.UTC), datetime.time(1),
-                       datetime.datetime(2020, 1, 1, tzinfo=datetime.timezone(datetime.timedelta(hours=9)))])
+INTS = st.none() | st.integers(-2, 6) | st.sampled_from([2**15, 2**31 - 1, 2**31, -(2**63), 2**63 - 1, 2**63, True])
+ODD = st.sampled_from(
+    [
+        1.0,
+        2.5,
+        float("nan"),
+        "1",
+        "x",
+        "",
+        Decimal("1"),
+        Decimal("2.505"),
+        b"x",
+        datetime.date(2020, 1, 1),
+        datetime.datetime(2020, 1, 1),
+        datetime.datetime(2020, 1, 1, tzinfo=datetime.UTC),
+        datetime.time(1),
+        datetime.datetime(2020, 1, 1, tzinfo=datetime.timezone(datetime.timedelta(hours=9))),
+    ]
+)
 ANYTHING = INTS | ODD
-IDS = ANYTHING.filter(lambda value: value is not None)        # else they are new object ids
+IDS = ANYTHING.filter(lambda value: value is not None)  # else they are new object ids
 NAMES = st.none() | st.sampled_from(["", "a", "b", "abcde", "abcdef", "abc     ", "é\0"])
 PRICES = st.none() | st.floats() | st.sampled_from([1, 999.5, 1000.0])
 STEPS: st.SearchStrategy[tuple[str, tuple[Any, ...]]] = st.one_of(
-    st.tuples(st.just("INSERT INTO item VALUES (?, ?, ?, ?, ?, ?, ?)"), st.tuples(
-        INTS, INTS, INTS, NAMES, PRICES, st.none() | st.just(Decimal("1.255")), st.none() | st.datetimes())),
+    st.tuples(
+        st.just("INSERT INTO item VALUES (?, ?, ?, ?, ?, ?, ?)"),
+        st.tuples(INTS, INTS, INTS, NAMES, PRICES, st.none() | st.just(Decimal("1.255")), st.none() | st.datetimes()),
+    ),
     st.tuples(st.just("INSERT INTO item VALUES (?, ?, ?, ?, ?, ?, ?)"), st.tuples(*[ANYTHING] * 7)),
     st.tuples(st.just("INSERT INTO line VALUES (?, ?, ?)"), st.tuples(INTS, INTS, INTS)),
     st.tuples(st.just("INSERT INTO heap (b, a) VALUES (?, ?)"), st.tuples(NAMES, INTS)),
@@ -197,41 +238,92 @@ STEPS: st.SearchStrategy[tuple[str, tuple[Any, ...]]] = st.one_of(
     st.tuples(st.just("UPDATE item SET price = ?, amount = ? WHERE id = ?"), st.tuples(ANYTHING, ANYTHING, INTS)),
     st.tuples(st.just("DELETE FROM item WHERE id = ?"), st.tuples(INTS)),
     st.tuples(st.just("SELECT * FROM item WHERE id = ?"), st.tuples(ANYTHING)),
-    st.tuples(st.just("SELECT id, name FROM item WHERE grp = ? ORDER BY id DESC LIMIT ?"),
-              st.tuples(ANYTHING, ANYTHING)),
+    st.tuples(
+        st.just("SELECT id, name FROM item WHERE grp = ? ORDER BY id DESC LIMIT ?"), st.tuples(ANYTHING, ANYTHING)
+    ),
     st.tuples(st.just("SELECT id, grp FROM item WHERE name = ? ORDER BY id"), st.tuples(NAMES | ODD)),
     st.tuples(st.just("SELECT * FROM item WHERE code = ?"), st.tuples(INTS)),
-    st.tuples(st.just("SELECT id, price FROM item WHERE id > ? AND id <= ? ORDER BY id LIMIT 2"),
-              st.tuples(INTS, INTS)),
+    st.tuples(
+        st.just("SELECT id, price FROM item WHERE id > ? AND id <= ? ORDER BY id LIMIT 2"), st.tuples(INTS, INTS)
+    ),
     st.tuples(st.just("INSERT INTO kind VALUES (?, ?, ?, ?, ?, ?::varchar(3), ?, ?)"), st.tuples(*[ANYTHING] * 8)),
     st.tuples(st.just("UPDATE kind SET d = ?, v = ?, r = ?, c = ?, n = ? WHERE id = ?"), st.tuples(*[ANYTHING] * 6)),
-    st.tuples(st.sampled_from([f"SELECT * FROM kind WHERE {name} = ?" for name in ("id", "d", "r", "n")] + [
-        "SELECT id FROM kind WHERE n >= ? ORDER BY n DESC, id", "DELETE FROM kind WHERE id = ?",
-        "SELECT id FROM kind WHERE n::numeric(4,0) = ? ORDER BY id"]), st.tuples(ANYTHING)),
-    st.tuples(st.just("UPDATE item SET grp = grp + ?, price = price * ? WHERE id = ? RETURNING grp, price + 1"),
-              st.tuples(INTS, PRICES, INTS)),
-    st.tuples(st.just("UPDATE item SET grp = (grp << ?) % 7, name = name || ? WHERE id = ?"),
-              st.tuples(INTS, NAMES, INTS)),
-    st.tuples(st.just("UPDATE item SET code = code + ?, amount = amount / ? WHERE id = ?"),
-              st.tuples(INTS, ANYTHING, INTS)),
-    st.tuples(st.sampled_from(["INSERT INTO line VALUES (?, ?, ?) RETURNING *, qty + 1"] + [
-        f"INSERT INTO line VALUES (?, ?, ?) ON CONFLICT {rest}" for rest in (
-            "DO NOTHING", "(id) DO NOTHING RETURNING id",
-            "(id) DO UPDATE SET qty = excluded.qty + line.qty RETURNING *",
-            "(id) DO UPDATE SET id = excluded.qty, item_id = 1 WHERE line.qty < 5")]), st.tuples(INTS, INTS, INTS)),
-    st.tuples(st.sampled_from([f"INSERT INTO item (id, code, grp) VALUES (?, ?, ?) ON CONFLICT {rest}" for rest in (
-        "DO NOTHING RETURNING code", "(id) DO UPDATE SET code = excluded.code, grp = item.grp + 1",
-        "(id) DO UPDATE SET grp = excluded.grp", "(code) DO UPDATE SET grp = 3")]), st.tuples(INTS, INTS, INTS)),
+    st.tuples(
+        st.sampled_from(
+            [f"SELECT * FROM kind WHERE {name} = ?" for name in ("id", "d", "r", "n")]
+            + [
+                "SELECT id FROM kind WHERE n >= ? ORDER BY n DESC, id",
+                "DELETE FROM kind WHERE id = ?",
+                "SELECT id FROM kind WHERE n::numeric(4,0) = ? ORDER BY id",
+            ]
+        ),
+        st.tuples(ANYTHING),
+    ),
+    st.tuples(
+        st.just("UPDATE item SET grp = grp + ?, price = price * ? WHERE id = ? RETURNING grp, price + 1"),
+        st.tuples(INTS, PRICES, INTS),
+    ),
+    st.tuples(
+        st.just("UPDATE item SET grp = (grp << ?) % 7, name = name || ? WHERE id = ?"), st.tuples(INTS, NAMES, INTS)
+    ),
+    st.tuples(
+        st.just("UPDATE item SET code = code + ?, amount = amount / ? WHERE id = ?"), st.tuples(INTS, ANYTHING, INTS)
+    ),
+    st.tuples(
+        st.sampled_from(
+            ["INSERT INTO line VALUES (?, ?, ?) RETURNING *, qty + 1"]
+            + [
+                f"INSERT INTO line VALUES (?, ?, ?) ON CONFLICT {rest}"
+                for rest in (
+                    "DO NOTHING",
+                    "(id) DO NOTHING RETURNING id",
+                    "(id) DO UPDATE SET qty = excluded.qty + line.qty RETURNING *",
+                    "(id) DO UPDATE SET id = excluded.qty, item_id = 1 WHERE line.qty < 5",
+                )
+            ]
+        ),
+        st.tuples(INTS, INTS, INTS),
+    ),
+    st.tuples(
+        st.sampled_from(
+            [
+                f"INSERT INTO item (id, code, grp) VALUES (?, ?, ?) ON CONFLICT {rest}"
+                for rest in (
+                    "DO NOTHING RETURNING code",
+                    "(id) DO UPDATE SET code = excluded.code, grp = item.grp + 1",
+                    "(id) DO UPDATE SET grp = excluded.grp",
+                    "(code) DO UPDATE SET grp = 3",
+                )
+            ]
+        ),
+        st.tuples(INTS, INTS, INTS),
+    ),
     st.tuples(st.just("DELETE FROM line WHERE id = ? RETURNING qty + ?, id"), st.tuples(INTS, INTS)),
     st.tuples(st.just("SELECT qty, name FROM line JOIN item ON item.id = item_id WHERE line.id = ?"), st.tuples(INTS)),
     st.tuples(st.just("INSERT INTO doc (_id, n, u) VALUES (?, ?, ?)"), st.tuples(IDS, ANYTHING, INTS)),
-    st.tuples(st.just("INSERT INTO doc (_id, checked, a) VALUES (?, ?, ?)"), st.tuples(
-        IDS, INTS, ANYTHING | st.dictionaries(st.sampled_from("bc"), st.lists(INTS, max_size=3)))),
-    st.tuples(st.sampled_from([f"UPDATE doc SET {what} = ? WHERE _id = ?" for what in ("n", "a.b", "u", "checked")] + [
-        "UPDATE doc SET n = n + ? WHERE _id = ? RETURNING n"]), st.tuples(ANYTHING, IDS)),
-    st.tuples(st.sampled_from(["DELETE FROM doc WHERE _id = ? RETURNING _id", "SELECT n, u FROM doc WHERE _id = ?",
-                               "UPDATE doc SET u = 1 WHERE u = ?"]), st.tuples(ANYTHING)),
-    st.tuples(st.sampled_from(["BEGIN", "COMMIT", "ROLLBACK", "SAVEPOINT s", "ROLLBACK TO s"]), st.just(())))
+    st.tuples(
+        st.just("INSERT INTO doc (_id, checked, a) VALUES (?, ?, ?)"),
+        st.tuples(IDS, INTS, ANYTHING | st.dictionaries(st.sampled_from("bc"), st.lists(INTS, max_size=3))),
+    ),
+    st.tuples(
+        st.sampled_from(
+            [f"UPDATE doc SET {what} = ? WHERE _id = ?" for what in ("n", "a.b", "u", "checked")]
+            + ["UPDATE doc SET n = n + ? WHERE _id = ? RETURNING n"]
+        ),
+        st.tuples(ANYTHING, IDS),
+    ),
+    st.tuples(
+        st.sampled_from(
+            [
+                "DELETE FROM doc WHERE _id = ? RETURNING _id",
+                "SELECT n, u FROM doc WHERE _id = ?",
+                "UPDATE doc SET u = 1 WHERE u = ?",
+            ]
+        ),
+        st.tuples(ANYTHING),
+    ),
+    st.tuples(st.sampled_from(["BEGIN", "COMMIT", "ROLLBACK", "SAVEPOINT s", "ROLLBACK TO s"]), st.just(())),
+)
 
 
 NOTHING = (None, None)
@@ -247,18 +339,30 @@ NINE = datetime.timezone(datetime.timedelta(hours=9))
 @example(steps=[(RANGE, NOTHING), (RANGE, (None, True))])
 @example(steps=[(LIMITED, NOTHING), (LIMITED, (None, 2**63))])
 # a class does not tell the time zone
-@example(steps=[(KIND, (1, *[datetime.datetime(2020, 1, 1)] * 2, "x")),
-                (KIND, (2, *[datetime.datetime(2020, 1, 1, tzinfo=NINE)] * 2, "x"))])
+@example(
+    steps=[
+        (KIND, (1, *[datetime.datetime(2020, 1, 1)] * 2, "x")),
+        (KIND, (2, *[datetime.datetime(2020, 1, 1, tzinfo=NINE)] * 2, "x")),
+    ]
+)
 # cut by its cast, not by its column
 @example(steps=[(KIND, (number, None, None, "abcd")) for number in range(2)])
 # bound before the _id had a type
-@example(steps=[("UPDATE doc SET n = ? WHERE _id = ?", (0, "x")), ("INSERT INTO doc (_id, n) VALUES (?, ?)", (0, 1)),
-                ("UPDATE doc SET n = ? WHERE _id = ?", (0, "x"))])
+@example(
+    steps=[
+        ("UPDATE doc SET n = ? WHERE _id = ?", (0, "x")),
+        ("INSERT INTO doc (_id, n) VALUES (?, ?)", (0, 1)),
+        ("UPDATE doc SET n = ? WHERE _id = ?", (0, "x")),
+    ]
+)
 # bound as a numeric, though an int
-@example(steps=[("INSERT INTO line VALUES (?, ?, ?)", (1, 1, 1))] + [
-    ("UPDATE line SET qty = ? WHERE id = ?", (value, 1)) for value in (2**63, 1)])
-def test_random_statements_give_the_results_of_the_general_path(both: Both,
-                                                                steps: list[tuple[str, tuple[Any, ...]]]) -> None:
+@example(
+    steps=[("INSERT INTO line VALUES (?, ?, ?)", (1, 1, 1))]
+    + [("UPDATE line SET qty = ? WHERE id = ?", (value, 1)) for value in (2**63, 1)]
+)
+def test_random_statements_give_the_results_of_the_general_path(
+    both: Both, steps: list[tuple[str, tuple[Any, ...]]]
+) -> None:
     """Each twice in a row, so that the second time it is a fast one where there is one."""
     outcomes = []
     for sql in both():
@@ -275,9 +379,14 @@ Both = Callable[[], list[SqlSession]]
 def both() -> Iterator[Both]:
     """A session that takes fast statements and one that does not, each with empty tables and no plans."""
     with ExitStack() as stack:
-        sessions = [class_(opened(stack.enter_context(
-            phantomdb.open("/db", file_system=MemoryFileSystem(), durability="none"))).session)
-            for class_ in (SqlSession, UsualWay)]
+        sessions = [
+            class_(
+                opened(
+                    stack.enter_context(phantomdb.open("/db", file_system=MemoryFileSystem(), durability="none"))
+                ).session
+            )
+            for class_ in (SqlSession, UsualWay)
+        ]
 
         def renewed() -> list[SqlSession]:
             for sql in sessions:
@@ -302,6 +411,7 @@ def layouts(rows: RowTransaction) -> list[TableLayout]:
 
 def stored(sql: SqlSession) -> list[list[tuple[bytes, bytes]]]:
     """Keys and records of their rows. Every index is as they say."""
+
     def work(rows: RowTransaction) -> list[list[tuple[bytes, bytes]]]:
         found = []
         for layout in layouts(rows):
@@ -309,10 +419,11 @@ def stored(sql: SqlSession) -> list[list[tuple[bytes, bytes]]]:
             for index in layout.indexes:
                 wanted: dict[bytes, bytes] = {}
                 for key, record in pairs:
-                    wanted |= index.entries(layout.decode(key, record), key[len(layout.keys.prefix):])
+                    wanted |= index.entries(layout.decode(key, record), key[len(layout.keys.prefix) :])
                 assert dict(rows.space.scan(index.keys.start, index.keys.stop)) == wanted, index.index.name
             found.append(sorted((b"" if layout.has_hidden_key else key, record) for key, record in pairs))
         return found
+
     return sql.session.run(work, writes=False)
 
 
@@ -331,23 +442,31 @@ MANY = st.lists(st.tuples(INTS, INTS, NAMES, PRICES), min_size=1, max_size=6)
 
 @settings(max_examples=30, deadline=None)
 @given(batches=st.lists(MANY, max_size=4), is_inside=st.booleans())
-@example(batches=[[(-2**63, None, None, None), (2**63, None, None, None)]], is_inside=False)
+@example(batches=[[(-(2**63), None, None, None), (2**63, None, None, None)]], is_inside=False)
 @example(batches=[[(None, 1, None, None), (None, 2**63, None, None)]], is_inside=False)
-@example(batches=[[(-2**31, 1, None, None), (2**31, 1, None, None)]], is_inside=False)
-def test_random_batches_give_the_results_of_the_general_path(both: Both, batches: list[list[Any]],
-                                                             is_inside: bool) -> None:
+@example(batches=[[(-(2**31), 1, None, None), (2**31, 1, None, None)]], is_inside=False)
+def test_random_batches_give_the_results_of_the_general_path(
+    both: Both, batches: list[list[Any]], is_inside: bool
+) -> None:
     outcomes = []
     for sql in both():
         seen: list[Any] = []
         if is_inside:
             sql.execute("BEGIN")
         for rows in batches:
-            for text in ("INSERT INTO item (id, grp, name, price) VALUES (?, ?, ?, ?)",
-                         "UPDATE item SET grp = ?, name = ? WHERE id = ?", "INSERT INTO heap VALUES (?, ?)",
-                         "INSERT INTO line VALUES (?, 1, ?) ON CONFLICT (id) DO UPDATE SET qty = line.qty + 1",
-                         "UPDATE line SET qty = qty + ? WHERE id = ?", "UPDATE item SET grp = grp % ? WHERE id = ?"):
-                given_rows = {4: rows, 3: [(row[1], row[2], row[0]) for row in rows],
-                              2: [(row[0], row[2 if "heap" in text else 1]) for row in rows]}[text.count("?")]
+            for text in (
+                "INSERT INTO item (id, grp, name, price) VALUES (?, ?, ?, ?)",
+                "UPDATE item SET grp = ?, name = ? WHERE id = ?",
+                "INSERT INTO heap VALUES (?, ?)",
+                "INSERT INTO line VALUES (?, 1, ?) ON CONFLICT (id) DO UPDATE SET qty = line.qty + 1",
+                "UPDATE line SET qty = qty + ? WHERE id = ?",
+                "UPDATE item SET grp = grp % ? WHERE id = ?",
+            ):
+                given_rows = {
+                    4: rows,
+                    3: [(row[1], row[2], row[0]) for row in rows],
+                    2: [(row[0], row[2 if "heap" in text else 1]) for row in rows],
+                }[text.count("?")]
                 try:
                     seen.append(sql.execute_many(text, given_rows))
                 except QueryError as error:
@@ -375,6 +494,7 @@ def test_batches_take_the_fast_path(db: phantomdb.Database, runs: list[bool]) ->
 
 # -------------------------------------------------------------------- errors
 
+
 def test_constraint_errors_of_fast_statements_change_no_row(db: phantomdb.Database) -> None:
     sql = opened(db)
     fill(sql)
@@ -382,8 +502,12 @@ def test_constraint_errors_of_fast_statements_change_no_row(db: phantomdb.Databa
     for _ in range(2):
         sql.execute("DELETE FROM item WHERE id = ?", (50,))
         sql.execute(insert, (50, 50, 1.5))
-    for parameters, error in [((1, 90, 1.0), UniqueViolation), ((90, 1, 1.0), UniqueViolation),
-                              ((None, 90, 1.0), NotNullViolation), ((90, 90, 1000.0), CheckViolation)]:
+    for parameters, error in [
+        ((1, 90, 1.0), UniqueViolation),
+        ((90, 1, 1.0), UniqueViolation),
+        ((None, 90, 1.0), NotNullViolation),
+        ((90, 90, 1000.0), CheckViolation),
+    ]:
         with pytest.raises(error):
             sql.execute(insert, parameters)
     update = "UPDATE item SET price = ? WHERE id = ?"
@@ -430,18 +554,25 @@ def test_read_only_sessions_refuse_fast_changes(db: phantomdb.Database) -> None:
 
 # -------------------------------------------------------------------- the catalog changes
 
+
 def test_cached_statements_follow_ddl_of_another_session(db: phantomdb.Database, runs: list[bool]) -> None:
     sql, other = opened(db), opened(db)
     fill(sql)
-    texts = {"SELECT * FROM item WHERE id = ?": (1,), "SELECT name FROM item WHERE grp = ?": (1,),
-             "UPDATE line SET qty = ? WHERE id = ?": (1, 1), "INSERT INTO pair VALUES (?, ?, ?)": (7, "z", 1)}
+    texts = {
+        "SELECT * FROM item WHERE id = ?": (1,),
+        "SELECT name FROM item WHERE grp = ?": (1,),
+        "UPDATE line SET qty = ? WHERE id = ?": (1, 1),
+        "INSERT INTO pair VALUES (?, ?, ?)": (7, "z", 1),
+    }
     for _ in range(2):
         for text, parameters in texts.items():
             sql.execute(text, parameters)
             sql.execute("DELETE FROM pair WHERE a = 7")
-    other.execute("ALTER TABLE item ADD COLUMN extra text DEFAULT 'new'; DROP INDEX item_grp; "
-                  "ALTER TABLE line DROP COLUMN qty; ALTER TABLE line ADD COLUMN qty text; "
-                  "ALTER TABLE pair ADD CHECK (b <> 'z')")
+    other.execute(
+        "ALTER TABLE item ADD COLUMN extra text DEFAULT 'new'; DROP INDEX item_grp; "
+        "ALTER TABLE line DROP COLUMN qty; ALTER TABLE line ADD COLUMN qty text; "
+        "ALTER TABLE pair ADD CHECK (b <> 'z')"
+    )
     assert sql.execute("SELECT * FROM item WHERE id = ?", (1,)).names[-1] == "extra"
     assert sorted(sql.execute("SELECT name FROM item WHERE grp = ?", (1,)).fetchall()) == [("a",), ("b",)]
     sql.execute("UPDATE line SET qty = ? WHERE id = ?", (12, 1))
@@ -465,17 +596,23 @@ def test_cached_statements_follow_ddl_of_their_own_transaction(db: phantomdb.Dat
     sql.execute("ALTER TABLE pair DROP COLUMN c")
     for _ in range(2):
         assert sql.execute(text, (1, "x")).fetchall() == [(1, "x")]
-        assert opened(db).execute(text, (1, "x")).fetchall() == [(1, "x", 5)]      # another session, the same plans
+        assert opened(db).execute(text, (1, "x")).fetchall() == [(1, "x", 5)]  # another session, the same plans
     sql.execute("ROLLBACK")
     for _ in range(2):
         assert sql.execute(text, (1, "x")).fetchall() == [(1, "x", 5)]
 
 
-@pytest.mark.parametrize("text", [
-    "SELECT * FROM pair", "INSERT INTO pair (a, b, c) VALUES (7, 'z', 1) RETURNING *",
-    "INSERT INTO pair AS p (a, b, c) VALUES (7, 'z', 1) ON CONFLICT (a, b) DO UPDATE SET c = p.c + 1 RETURNING *"])
-def test_a_statement_follows_ddl_between_binding_and_running(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch,
-                                                             text: str) -> None:
+@pytest.mark.parametrize(
+    "text",
+    [
+        "SELECT * FROM pair",
+        "INSERT INTO pair (a, b, c) VALUES (7, 'z', 1) RETURNING *",
+        "INSERT INTO pair AS p (a, b, c) VALUES (7, 'z', 1) ON CONFLICT (a, b) DO UPDATE SET c = p.c + 1 RETURNING *",
+    ],
+)
+def test_a_statement_follows_ddl_between_binding_and_running(
+    db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, text: str
+) -> None:
     sql, other = opened(db), opened(db)
     bind, changes = sql.bind, ["ALTER TABLE pair DROP COLUMN c", "ALTER TABLE pair ADD COLUMN c integer DEFAULT 5"]
 
@@ -500,7 +637,7 @@ def test_an_old_transaction_sees_its_catalog(db: phantomdb.Database) -> None:
     other.execute("ALTER TABLE heap ADD COLUMN c integer DEFAULT 3")
     assert len(other.execute(text, (1,)).names) == 3
     assert len(sql.execute(text, (1,)).names) == 2
-    with pytest.raises(PhantomError):                        # its definition is no more when it commits
+    with pytest.raises(PhantomError):  # its definition is no more when it commits
         sql.execute("INSERT INTO heap VALUES (?, ?)", (1, "x"))
         sql.execute("INSERT INTO heap VALUES (?, ?)", (1, "x"))
         sql.execute("COMMIT")
@@ -510,8 +647,10 @@ def test_an_old_transaction_sees_its_catalog(db: phantomdb.Database) -> None:
 def test_a_cached_statement_follows_the_search_path(db: phantomdb.Database) -> None:
     sql = opened(db)
     fill(sql)
-    sql.execute("CREATE SCHEMA other; CREATE TABLE other.item (id integer PRIMARY KEY, name text); "
-                "INSERT INTO other.item VALUES (1, 'other')")
+    sql.execute(
+        "CREATE SCHEMA other; CREATE TABLE other.item (id integer PRIMARY KEY, name text); "
+        "INSERT INTO other.item VALUES (1, 'other')"
+    )
     text = "SELECT name FROM item WHERE id = ?"
     for _ in range(2):
         assert sql.execute(text, (1,)).fetchall() == [("a",)]
@@ -529,8 +668,12 @@ def test_nan_and_infinity_give_the_same_result_on_both_paths(db: phantomdb.Datab
         for value in ("1.5", "1.5", "NaN", "-NaN", "sNaN", "Infinity", "-Infinity"):
             number = Decimal(value)
             try:
-                sql.execute(f"INSERT INTO kind ({column}) VALUES (?) " if column == "id" else
-                            "INSERT INTO kind (id, n) VALUES (7, ?)", (number,))
+                sql.execute(
+                    f"INSERT INTO kind ({column}) VALUES (?) "
+                    if column == "id"
+                    else "INSERT INTO kind (id, n) VALUES (7, ?)",
+                    (number,),
+                )
                 found.append(str(sql.execute(f"SELECT {column} FROM kind").fetchall()))
             except QueryError as error:
                 found.append(str(error))

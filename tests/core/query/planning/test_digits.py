@@ -1,4 +1,5 @@
 """Numerics have the same digits in a large table as in a small one, wherever a program can tell."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -16,8 +17,11 @@ ROWS = 6000
 def large() -> Iterator[phantomdb.Database]:
     with phantomdb.open(":memory:") as db:
         db.sql("CREATE TABLE t (id int PRIMARY KEY, m numeric(12,2), n numeric, third numeric)")
-        db.sql("INSERT INTO t SELECT i, i * 0.01, CASE i WHEN 1 THEN 0.123456 ELSE 1.50 END "
-               "FROM generate_series(1, $1) AS g(i)", [ROWS])
+        db.sql(
+            "INSERT INTO t SELECT i, i * 0.01, CASE i WHEN 1 THEN 0.123456 ELSE 1.50 END "
+            "FROM generate_series(1, $1) AS g(i)",
+            [ROWS],
+        )
         db.sql("UPDATE t SET third = m / 3; ANALYZE")
         yield db
 
@@ -30,43 +34,76 @@ def exact(db: phantomdb.Database, text: str) -> list[Any]:
     return ask(db, text, session_of(db, "row"))
 
 
-@pytest.mark.parametrize("text", [
-    "SELECT count(*) FROM t WHERE third <> m / 3", "SELECT count(*) FROM t WHERE third IS DISTINCT FROM m / 3 + 0",
-    "SELECT count(*) FROM (SELECT third, m / 3 AS q FROM t) AS s WHERE q < third",
-    "SELECT count(*) FROM t WHERE n::text = '1.50'", "SELECT max(n || ' EUR') FROM t", "SELECT max(concat(n)) FROM t",
-    "SELECT min(scale(n)) FROM t", "SELECT max(to_jsonb(n)::text) FROM t", "SELECT min((m / 3)::text) FROM t",
-    "SELECT max(string_agg) FROM (SELECT string_agg(n::text, '') FROM t GROUP BY id) AS s"])
+@pytest.mark.parametrize(
+    "text",
+    [
+        "SELECT count(*) FROM t WHERE third <> m / 3",
+        "SELECT count(*) FROM t WHERE third IS DISTINCT FROM m / 3 + 0",
+        "SELECT count(*) FROM (SELECT third, m / 3 AS q FROM t) AS s WHERE q < third",
+        "SELECT count(*) FROM t WHERE n::text = '1.50'",
+        "SELECT max(n || ' EUR') FROM t",
+        "SELECT max(concat(n)) FROM t",
+        "SELECT min(scale(n)) FROM t",
+        "SELECT max(to_jsonb(n)::text) FROM t",
+        "SELECT min((m / 3)::text) FROM t",
+        "SELECT max(string_agg) FROM (SELECT string_agg(n::text, '') FROM t GROUP BY id) AS s",
+    ],
+)
 def test_a_query_that_shows_digits_takes_the_row_executor(large: phantomdb.Database, text: str) -> None:
     assert repr(large.sql(text).fetchall()) == repr(exact(large, text))
     assert executor_of(large, text) == executor_of(large, f"ANALYZE {text}") == "rows"
 
 
-@pytest.mark.parametrize("value", [
-    "round(avg(m), 1)::text", "round(stddev(m), 8)", "round(max(n), 3) || ' EUR'", "sum(round(n, 3))",
-    "trunc(avg(m), 1)::text", "round(sum(n), -1)::text", "max(round(m / 7, 5))", "round(avg(m), 4) * 1.0",
-    "count(*) FILTER (WHERE m / 3 > 1 AND n > 1)", "sum(m / 3000000000000000000)", "max(m::text)",
-    "format('%s', round(max(n), 3))", "concat(round(max(n), 3), 'x')", "to_jsonb(round(max(n), 3))::text",
-    "to_char(round(max(n), 3), '9.9999')", "jsonb_build_object('a', round(max(n), 3))::text"])
+@pytest.mark.parametrize(
+    "value",
+    [
+        "round(avg(m), 1)::text",
+        "round(stddev(m), 8)",
+        "round(max(n), 3) || ' EUR'",
+        "sum(round(n, 3))",
+        "trunc(avg(m), 1)::text",
+        "round(sum(n), -1)::text",
+        "max(round(m / 7, 5))",
+        "round(avg(m), 4) * 1.0",
+        "count(*) FILTER (WHERE m / 3 > 1 AND n > 1)",
+        "sum(m / 3000000000000000000)",
+        "max(m::text)",
+        "format('%s', round(max(n), 3))",
+        "concat(round(max(n), 3), 'x')",
+        "to_jsonb(round(max(n), 3))::text",
+        "to_char(round(max(n), 3), '9.9999')",
+        "jsonb_build_object('a', round(max(n), 3))::text",
+    ],
+)
 def test_aggregates_of_numerics_stay_exact_on_the_vector_executor(large: phantomdb.Database, value: str) -> None:
     text = f"SELECT {value} FROM t"
     assert repr(large.sql(text).fetchall()) == repr(exact(large, text))
     assert executor_of(large, text) == "vector"
 
 
-@pytest.mark.parametrize("change", [
-    "CREATE TABLE c AS {}", "CREATE MATERIALIZED VIEW c AS {}",
-    "CREATE TABLE c (id int, x numeric); INSERT INTO c {}",
-    "CREATE TABLE c (id int, x numeric); WITH added AS (INSERT INTO c {} RETURNING id) SELECT count(*) FROM added",
-    ("CREATE TABLE c (id int, x numeric); INSERT INTO c SELECT id FROM t; UPDATE c SET x = s.x FROM ({}) AS s "
-     "WHERE s.id = c.id; DELETE FROM c WHERE x IS NULL")])
+@pytest.mark.parametrize(
+    "change",
+    [
+        "CREATE TABLE c AS {}",
+        "CREATE MATERIALIZED VIEW c AS {}",
+        "CREATE TABLE c (id int, x numeric); INSERT INTO c {}",
+        "CREATE TABLE c (id int, x numeric); WITH added AS (INSERT INTO c {} RETURNING id) SELECT count(*) FROM added",
+        (
+            "CREATE TABLE c (id int, x numeric); INSERT INTO c SELECT id FROM t; UPDATE c SET x = s.x FROM ({}) AS s "
+            "WHERE s.id = c.id; DELETE FROM c WHERE x IS NULL"
+        ),
+    ],
+)
 @pytest.mark.parametrize("source", ["SELECT id, n AS x FROM t", "SELECT id % 2 AS id, avg(n) AS x FROM t GROUP BY 1"])
 def test_numerics_stored_from_a_query_keep_their_scale(large: phantomdb.Database, change: str, source: str) -> None:
     sql = session_of(large, None)
     sql.execute(f"BEGIN; {change.format(source)}")
     try:
         sql.session.only_executor = "row"
-        stored, wanted = (ask(large, f"SELECT * FROM {rows} WHERE id > 0 ORDER BY id LIMIT 3", sql)
-                          for rows in ("c", f"({source}) AS s"))
+        stored, wanted = (
+            ask(large, f"SELECT * FROM {rows} WHERE id > 0 ORDER BY id LIMIT 3", sql)
+            for rows in ("c", f"({source}) AS s")
+        )
         assert repr(stored) == repr(wanted)
     finally:
         sql.execute("ROLLBACK")

@@ -1,4 +1,5 @@
 """Fields of documents in a plan: read by scans and indexes, the same in both executors as from decoded documents."""
+
 from __future__ import annotations
 
 import datetime
@@ -20,23 +21,44 @@ from phantomdb.core.values.field_values import field_reader
 from tests.support.sql.database import sql_database
 
 NOW = datetime.datetime(2024, 5, 6, 7, 8, 9, tzinfo=datetime.UTC)
-VALUES = (st.none() | st.booleans() | st.integers(-1 << 63, (1 << 63) - 1) | st.integers(-9, 9)
-          | st.floats(allow_nan=False, allow_infinity=False) | st.text(max_size=3) | st.just(NOW) | st.just(UUID(int=7))
-          | st.decimals(-10**9, 10**9, allow_nan=False, places=3) | st.just(Decimal("0.1234567890123456789"))
-          | st.lists(st.integers(0, 3), max_size=2) | st.dictionaries(st.sampled_from("ab"), st.integers(0, 3)))
+VALUES = (
+    st.none()
+    | st.booleans()
+    | st.integers(-1 << 63, (1 << 63) - 1)
+    | st.integers(-9, 9)
+    | st.floats(allow_nan=False, allow_infinity=False)
+    | st.text(max_size=3)
+    | st.just(NOW)
+    | st.just(UUID(int=7))
+    | st.decimals(-(10**9), 10**9, allow_nan=False, places=3)
+    | st.just(Decimal("0.1234567890123456789"))
+    | st.lists(st.integers(0, 3), max_size=2)
+    | st.dictionaries(st.sampled_from("ab"), st.integers(0, 3))
+)
 
 
 @pytest.fixture(scope="module")
 def session() -> Iterator[Session]:
     with sql_database("CREATE COLLECTION c; CREATE INDEX c_age ON c (age); CREATE INDEX c_at ON c (at.zip)") as sql:
-        sql.execute_many("INSERT INTO c (_id, _fields) VALUES (?, ?)", [
-            (at, {"age": at % 50, "half": at / 2, "at": {"zip": str(at % 9)}}) for at in range(500)])
+        sql.execute_many(
+            "INSERT INTO c (_id, _fields) VALUES (?, ?)",
+            [(at, {"age": at % 50, "half": at / 2, "at": {"zip": str(at % 9)}}) for at in range(500)],
+        )
         sql.execute("CREATE COLLECTION one")
         yield sql.session
 
 
-def read(session: Session, name: str, path: tuple[str, ...], type_: Type, executor: Any, operator: str = "",
-         value: Any = None, count: int | None = None, reading: int = EQUAL) -> list[Any]:
+def read(
+    session: Session,
+    name: str,
+    path: tuple[str, ...],
+    type_: Type,
+    executor: Any,
+    operator: str = "",
+    value: Any = None,
+    count: int | None = None,
+    reading: int = EQUAL,
+) -> list[Any]:
     """A field of the rows for which it compares so, in its order where `count` are wanted."""
     table = session.catalog.find_table("main", "public", name)
     assert table is not None
@@ -72,22 +94,34 @@ def test_fields_are_compared_and_ordered_by_their_type(session: Session, executo
         read(session, "c", ("half",), BIGINT, executor)
 
 
-@given(VALUES, st.sampled_from([ANY, JSON, BOOL, BIGINT, DOUBLE, NUMERIC, TEXT, TIMESTAMPTZ, UUID_TYPE]),
-       st.sampled_from([EQUAL, EXACT, NUMBER]))
+@given(
+    VALUES,
+    st.sampled_from([ANY, JSON, BOOL, BIGINT, DOUBLE, NUMERIC, TEXT, TIMESTAMPTZ, UUID_TYPE]),
+    st.sampled_from([EQUAL, EXACT, NUMBER]),
+)
 def test_stored_and_python_documents_give_equal_fields(session: Session, value: Any, type_: Type, reading: int) -> None:
     def result(function: Any) -> Any:
         try:
             return repr(function())
         except FieldMismatch as error:
             return error.label
+
     session.begin()
     try:
         table = session.catalog.find_table("main", "public", "one")
         assert table is not None
         builder = Builder()
         row = plan.Values((), ((),))
-        session.execute(plan.Insert(table.id, row, (plan.Assignment(1, builder.literal(1, ANY)),
-                                                    plan.Assignment(2, builder.literal({"a": {"b": value}}, JSON)))))
+        session.execute(
+            plan.Insert(
+                table.id,
+                row,
+                (
+                    plan.Assignment(1, builder.literal(1, ANY)),
+                    plan.Assignment(2, builder.literal({"a": {"b": value}}, JSON)),
+                ),
+            )
+        )
         expected = result(lambda: field_reader(("a", "b"), type_, reading)({"a": {"b": value}}))
         assert result(lambda: read(session, "one", ("a", "b"), type_, "row", reading=reading)[0]) == expected
     finally:

@@ -1,4 +1,5 @@
 """Each rule of the optimizer alone, on small plans, and the order of the rules."""
+
 from __future__ import annotations
 
 from typing import Any
@@ -61,15 +62,23 @@ A_IN_LIST = condition("in", A, ONE, TWO)
 
 # -------------------------------------------------------------------- fold_nulls
 
-@pytest.mark.parametrize(("before", "after"), [
-    (plus(A, NULL), NULL), (plus(plus(NULL, A), B), NULL),
-    (plan.Cast(BIGINT, plus(A, NULL)), plan.Literal(BIGINT, None)),
-    (plan.Call(INT, "coalesce", (plus(A, NULL), B)), plan.Call(INT, "coalesce", (NULL, B))), (plus(A, B), plus(A, B))])
+
+@pytest.mark.parametrize(
+    ("before", "after"),
+    [
+        (plus(A, NULL), NULL),
+        (plus(plus(NULL, A), B), NULL),
+        (plan.Cast(BIGINT, plus(A, NULL)), plan.Literal(BIGINT, None)),
+        (plan.Call(INT, "coalesce", (plus(A, NULL), B)), plan.Call(INT, "coalesce", (NULL, B))),
+        (plus(A, B), plus(A, B)),
+    ],
+)
 def test_fold_nulls_replaces_only_strict_functions(before: plan.Expression, after: plan.Expression) -> None:
     assert fold_nulls(query(Project(LEFT, (Item(P, before),)), P)).plan == Project(LEFT, (Item(P, after),))
 
 
 # -------------------------------------------------------------------- make_lists
+
 
 def test_make_lists_replaces_an_or_of_equalities() -> None:
     either = condition("or", A_IS_1, condition("=", TWO, A))
@@ -90,6 +99,7 @@ def test_make_lists_needs_fixed_values_of_one_column(other: plan.Expression) -> 
 
 
 # -------------------------------------------------------------------- push_filters
+
 
 def test_push_filters_divides_a_condition_among_a_join_and_its_inputs() -> None:
     before = Filter(Join(JoinKind.CROSS, LEFT, RIGHT), condition("and", A_IS_1, A_IS_X, X_IS_1))
@@ -119,11 +129,15 @@ def test_push_filters_stops_at_a_limit_and_lets_only_harmless_conditions_pass_a_
     assert push_filters(query(before)).plan == Filter(barrier(Filter(LEFT, A_IS_1)), may_fail)
 
 
-@pytest.mark.parametrize("around", [
-    lambda tree: plan.Aggregate(tree, (Item(P, A),), ()),
-    lambda tree: plan.With((plan.CommonTable(1, tree, (A,), tree, (A,)),), tree),
-    lambda tree: plan.SetOperation(plan.SetKind.UNION, True, tree, tree, (P,), (A,), (A,))],
-    ids=["aggregate", "with", "union"])
+@pytest.mark.parametrize(
+    "around",
+    [
+        lambda tree: plan.Aggregate(tree, (Item(P, A),), ()),
+        lambda tree: plan.With((plan.CommonTable(1, tree, (A,), tree, (A,)),), tree),
+        lambda tree: plan.SetOperation(plan.SetKind.UNION, True, tree, tree, (P,), (A,), (A,)),
+    ],
+    ids=["aggregate", "with", "union"],
+)
 def test_push_filters_works_below_what_stops_conditions(around: Any) -> None:
     before, after = Filter(Sort(LEFT, ()), A_IS_1), Sort(Filter(LEFT, A_IS_1), ())
     assert push_filters(query(around(before))).plan == around(after)
@@ -135,6 +149,7 @@ def test_push_into_leaves_alone_what_the_conditions_do_not_reach() -> None:
 
 
 # -------------------------------------------------------------------- prune_columns
+
 
 def test_prune_columns_keeps_what_results_conditions_and_orders_read() -> None:
     before = Sort(Project(Filter(LEFT, A_IS_1), (Item(P, B), Item(Q, C), Item(X, ONE))), (SortKey(X),))
@@ -160,6 +175,7 @@ def test_prune_columns_drops_a_window_that_nobody_reads() -> None:
 
 
 # -------------------------------------------------------------------- optimize_subqueries
+
 
 def test_optimize_subqueries_pushes_filters_and_reads_no_result_of_exists() -> None:
     before = Filter(LEFT, exists(Filter(Sort(RIGHT, ()), A_IS_X), X, Y))
@@ -195,7 +211,7 @@ def test_optimize_applies_each_rule_to_the_output_of_the_previous_one() -> None:
     either = condition("or", condition("=", AGE, ONE), condition("=", AGE, TWO))
     joined = Filter(Join(JoinKind.CROSS, scan(DOCUMENT, A), RIGHT), either)
     after: Any = optimize(query(Project(joined, (Item(P, plus(Y, NULL)),)), P)).plan
-    age, = after.input.left.input.columns
+    (age,) = after.input.left.input.columns
     left = Filter(plan.Scan(1, (age,)), condition("in", age.column, ONE, TWO))
     assert after == Project(Join(JoinKind.CROSS, left, scan()), (Item(P, NULL),))
     assert age.source.path == ("age",)

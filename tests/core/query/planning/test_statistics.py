@@ -1,4 +1,5 @@
 """ANALYZE: what is known of a table afterwards."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -20,8 +21,11 @@ def database(tmp_path: Path) -> Iterator[phantomdb.Database]:
 
 
 def fill(database: phantomdb.Database, count: int) -> None:
-    database.sql("INSERT INTO t SELECT i, 'n' || i % 4, i / 2.0, CASE WHEN i % 4 = 0 THEN date '2024-01-01' + i END, "
-                 "'{\"x\": 1}', gen_random_uuid(), NULL FROM generate_series(1, ?) AS g(i)", (count,))
+    database.sql(
+        "INSERT INTO t SELECT i, 'n' || i % 4, i / 2.0, CASE WHEN i % 4 = 0 THEN date '2024-01-01' + i END, "
+        "'{\"x\": 1}', gen_random_uuid(), NULL FROM generate_series(1, ?) AS g(i)",
+        (count,),
+    )
 
 
 def found(database: phantomdb.Database, name: str = "t") -> TableStatistics | None:
@@ -49,8 +53,9 @@ def test_analyze_describes_each_column(database: phantomdb.Database) -> None:
 
 
 def test_analyze_lists_common_values_and_keeps_them_out_of_the_histogram(database: phantomdb.Database) -> None:
-    database.sql("INSERT INTO t SELECT i, CASE WHEN i <= 500 THEN 'much' ELSE 'n' || i END "
-                 "FROM generate_series(1, 1000) AS g(i)")
+    database.sql(
+        "INSERT INTO t SELECT i, CASE WHEN i <= 500 THEN 'much' ELSE 'n' || i END FROM generate_series(1, 1000) AS g(i)"
+    )
     database.sql("ANALYZE")
     made = found(database)
     assert made is not None
@@ -70,9 +75,9 @@ def test_a_large_table_is_described_by_a_sample(database: phantomdb.Database, mo
 
 
 def test_distinct_values_are_estimated_from_a_sample() -> None:
-    assert figures.distinct_estimate([1, 2, 3], 6, 6) == 3            # all rows were seen
-    assert figures.distinct_estimate([2, 2, 2], 6, 600) == 3          # none was seen once: there are no others
-    assert figures.distinct_estimate([1, 1, 1], 3, 300) == 300        # a key
+    assert figures.distinct_estimate([1, 2, 3], 6, 6) == 3  # all rows were seen
+    assert figures.distinct_estimate([2, 2, 2], 6, 600) == 3  # none was seen once: there are no others
+    assert figures.distinct_estimate([1, 1, 1], 3, 300) == 300  # a key
     assert 4 < figures.distinct_estimate([1, 1, 4, 4], 10, 1000) < 1000
 
 

@@ -1,4 +1,5 @@
 """Expressions over rows: three-valued logic, what is evaluated and what is not, constants, nesting."""
+
 from __future__ import annotations
 
 import itertools
@@ -91,17 +92,29 @@ def test_and_or_coalesce_and_case_short_circuit() -> None:
     assert [value(case, [item]) for item in (0, 1, None)] == [0, 1, None]
     assert value(Case(INT, ((FALSE, call("/", of(1), of(0), type_=INT)),), of(5))) == 5
     for expression in (call("and", TRUE, BOOM), call("or", FALSE, BOOM), call("and", UNKNOWN, BOOM), BOOM):
-        compiled = compile_expression(expression, {}, EvaluationContext())        # it raises when it is reached
+        compiled = compile_expression(expression, {}, EvaluationContext())  # it raises when it is reached
         with pytest.raises(DivisionByZero):
             compiled(())
 
 
-@pytest.mark.parametrize(("name", "truths"), [
-    ("=", [False, True, False]), ("<>", [True, False, True]), ("<", [True, False, False]), ("<=", [True, True, False]),
-    (">", [False, False, True]), (">=", [False, True, True])])
+@pytest.mark.parametrize(
+    ("name", "truths"),
+    [
+        ("=", [False, True, False]),
+        ("<>", [True, False, True]),
+        ("<", [True, False, False]),
+        ("<=", [True, True, False]),
+        (">", [False, False, True]),
+        (">=", [False, True, True]),
+    ],
+)
 def test_comparisons_give_truth_or_null(name: str, truths: list[bool]) -> None:
-    for type_, items in ((INT, (1, 2, 3)), (TEXT, ("a", "b", "c")),
-                         (NUMERIC, (Decimal(1), Decimal("2.0"), Decimal("NaN"))), (DOUBLE, (1.0, 2.0, float("nan")))):
+    for type_, items in (
+        (INT, (1, 2, 3)),
+        (TEXT, ("a", "b", "c")),
+        (NUMERIC, (Decimal(1), Decimal("2.0"), Decimal("NaN"))),
+        (DOUBLE, (1.0, 2.0, float("nan"))),
+    ):
         for item, truth in zip(items, truths, strict=True):
             middle = Decimal(2) if type_ is NUMERIC else items[1]
             left, right = col(1, type_), of(middle, type_)
@@ -150,8 +163,9 @@ def test_in_follows_three_valued_logic() -> None:
 
 def test_between_follows_three_valued_logic() -> None:
     for item, low, high in itertools.product((None, 1, 2, 3), repeat=3):
-        wanted = both(None if item is None or low is None else item >= low,
-                      None if item is None or high is None else item <= high)
+        wanted = both(
+            None if item is None or low is None else item >= low, None if item is None or high is None else item <= high
+        )
         assert value(call("between", col(1), col(2), col(3)), [item, low, high]) is wanted
 
 
@@ -164,24 +178,32 @@ def test_strict_functions_never_see_null() -> None:
 
 # ---- constants
 
+
 @pytest.fixture
 def counted(monkeypatch: pytest.MonkeyPatch) -> Callable[..., list[Any]]:
     """Registers a function that notes what it is called with."""
+
     def register(name: str, volatility: Volatility) -> list[Any]:
         calls: list[Any] = []
 
         def function(argument: Any) -> Any:
             calls.append(argument)
             return argument
+
         registry.overloads(name)
-        monkeypatch.setitem(registry._OVERLOADS, name, [
-            Overload(name, FunctionKind.SCALAR, (INT,), INT, function, volatility=volatility)])
+        monkeypatch.setitem(
+            registry._OVERLOADS,
+            name,
+            [Overload(name, FunctionKind.SCALAR, (INT,), INT, function, volatility=volatility)],
+        )
         return calls
+
     return register
 
 
-@pytest.mark.parametrize(("volatility", "times"), [(Volatility.IMMUTABLE, 1), (Volatility.STABLE, 3),
-                                                   (Volatility.VOLATILE, 3)])
+@pytest.mark.parametrize(
+    ("volatility", "times"), [(Volatility.IMMUTABLE, 1), (Volatility.STABLE, 3), (Volatility.VOLATILE, 3)]
+)
 def test_constants_are_computed_once(counted: Callable[..., list[Any]], volatility: Volatility, times: int) -> None:
     calls = counted("test_once", volatility)
     inner = call("test_once", of(5), type_=INT)
@@ -198,7 +220,7 @@ def test_a_compiled_expression_uses_the_new_parameters_of_each_run(counted: Call
     context.end_run()
     context.parameters = [2]
     assert compiled(()) == 2
-    assert calls == [1, 2]                                   # once for all rows
+    assert calls == [1, 2]  # once for all rows
 
 
 def test_a_cast_converts_passes_null_or_raises() -> None:
@@ -211,6 +233,7 @@ def test_a_cast_converts_passes_null_or_raises() -> None:
 
 # ---- subqueries
 
+
 def plan_of(kind: SubqueryKind, *left: Expression, operator: str = "", width: int = 1) -> Subquery:
     outputs = tuple(col(100 + number) for number in range(width))
     return Subquery(BOOL, kind, Values((), ((),)), outputs, operator, left)
@@ -220,6 +243,7 @@ def hook(rows: Iterable[Sequence[Any]]) -> Any:
     def subquery(_subquery: Subquery, columns: Mapping[int, int]) -> Callable[[Sequence[Any]], Iterable[Sequence[Any]]]:
         assert columns
         return lambda outer: rows
+
     return subquery
 
 
@@ -248,18 +272,31 @@ def test_any_and_all_follow_three_valued_logic(kind: SubqueryKind) -> None:
                 assert found is wanted, (name, item, rows)
 
 
-@pytest.mark.parametrize(("operator", "left", "right", "wanted"), [
-    ("=", (1, 2), (1, 2), True), ("=", (1, None), (1, 2), None), ("=", (1, None), (2, 2), False),
-    ("<>", (1, None), (2, 2), True), ("<>", (1, None), (1, 2), None), ("<>", (1, 2), (1, 2), False),
-    ("<", (1, 9), (2, 0), True), ("<", (1, 9), (1, 9), False), ("<=", (1, 9), (1, 9), True),
-    ("<", (1, None), (2, 0), True), ("<", (1, None), (1, 0), None), (">", (None, 1), (0, 0), None),
-    (">=", (2, 1), (2, 2), False)])
+@pytest.mark.parametrize(
+    ("operator", "left", "right", "wanted"),
+    [
+        ("=", (1, 2), (1, 2), True),
+        ("=", (1, None), (1, 2), None),
+        ("=", (1, None), (2, 2), False),
+        ("<>", (1, None), (2, 2), True),
+        ("<>", (1, None), (1, 2), None),
+        ("<>", (1, 2), (1, 2), False),
+        ("<", (1, 9), (2, 0), True),
+        ("<", (1, 9), (1, 9), False),
+        ("<=", (1, 9), (1, 9), True),
+        ("<", (1, None), (2, 0), True),
+        ("<", (1, None), (1, 0), None),
+        (">", (None, 1), (0, 0), None),
+        (">=", (2, 1), (2, 2), False),
+    ],
+)
 def test_rows_of_several_values_compare_with_nulls(operator: str, left: Any, right: Any, wanted: Any) -> None:
     subquery = plan_of(SubqueryKind.ANY, col(1), col(2), operator=operator, width=2)
     assert value(subquery, left, subquery=hook([right])) is wanted
 
 
 # ---- limits
+
 
 def nested(depth: int) -> Expression:
     found: Expression = col(1, BOOL)
@@ -285,7 +322,9 @@ def test_long_chains_are_not_nested() -> None:
 def test_no_recursion_error_for_a_caller_deep_down() -> None:
     def deeper(levels: int) -> Any:
         return deeper(levels - 1) if levels else value(nested(150), [True])
+
     import sys
+
     used = len(__import__("inspect").stack())
     with pytest.raises(StatementTooComplex):
         deeper(sys.getrecursionlimit() - used - 60)
@@ -297,8 +336,23 @@ def test_an_aggregate_is_refused_as_a_scalar_expression() -> None:
 
 
 NUMBERS: list[tuple[Type, list[Any]]] = [
-    (Type(Kind.INT, bits), [None, 0, 1, -1, 3, 2**(bits - 1) - 1, -2**(bits - 1), 2**(bits // 2), -2**(bits // 2),
-                            2**(bits // 2 - 1)]) for bits in (16, 32, 64)]
+    (
+        Type(Kind.INT, bits),
+        [
+            None,
+            0,
+            1,
+            -1,
+            3,
+            2 ** (bits - 1) - 1,
+            -(2 ** (bits - 1)),
+            2 ** (bits // 2),
+            -(2 ** (bits // 2)),
+            2 ** (bits // 2 - 1),
+        ],
+    )
+    for bits in (16, 32, 64)
+]
 NUMBERS.append((DOUBLE, [None, 0.0, -0.0, 1.5, -2.5, math.inf, -math.inf, math.nan, 1e308, -1e308, 1e-308, 5e-324]))
 
 
@@ -306,8 +360,9 @@ NUMBERS.append((DOUBLE, [None, 0.0, -0.0, 1.5, -2.5, math.inf, -math.inf, math.n
 @pytest.mark.parametrize("type_, values", NUMBERS, ids=[str(type_) for type_, _ in NUMBERS])
 def test_compiled_arithmetic_equals_the_python_function(name: str, type_: Type, values: list[Any]) -> None:
     function = registry.resolve(name, [type_, type_]).overload.python
-    made = compile_expression(Call(type_, name, (Column(type_, 1), Column(type_, 2))), {1: 0, 2: 1},
-                              EvaluationContext())
+    made = compile_expression(
+        Call(type_, name, (Column(type_, 1), Column(type_, 2))), {1: 0, 2: 1}, EvaluationContext()
+    )
     assert isinstance(made, Arithmetic)
 
     def outcome(compute: Callable[..., Any], *given: Any) -> str:

@@ -1,4 +1,5 @@
 """The row executor: which access and join it takes, when it gives up, what it keeps, how it is stopped."""
+
 from __future__ import annotations
 
 import random
@@ -47,11 +48,15 @@ def opened(name: str) -> Iterator[SqlSession]:
 
 def filled(sql: SqlSession) -> SqlSession:
     sql.execute(TABLES)
-    sql.execute("INSERT INTO customer SELECT i, 'Name ' || i, CASE WHEN i % 3 > 0 THEN 'city ' || i % 40 END, "
-                "ARRAY['t' || i % 7, 't' || i % 11], jsonb_build_object('vip', i % 90) "
-                "FROM generate_series(1, 600) AS g(i)")
-    sql.execute("INSERT INTO orders SELECT i, i % 600 + 1, i % 500, "
-                "CASE WHEN i % 9 = 0 THEN 'open' ELSE 'done' END, i / 50 FROM generate_series(1, 3000) AS g(i)")
+    sql.execute(
+        "INSERT INTO customer SELECT i, 'Name ' || i, CASE WHEN i % 3 > 0 THEN 'city ' || i % 40 END, "
+        "ARRAY['t' || i % 7, 't' || i % 11], jsonb_build_object('vip', i % 90) "
+        "FROM generate_series(1, 600) AS g(i)"
+    )
+    sql.execute(
+        "INSERT INTO orders SELECT i, i % 600 + 1, i % 500, "
+        "CASE WHEN i % 9 = 0 THEN 'open' ELSE 'done' END, i / 50 FROM generate_series(1, 3000) AS g(i)"
+    )
     return sql
 
 
@@ -74,35 +79,53 @@ def explained(sql: SqlSession, query: str, parameters: tuple[Any, ...] = ()) -> 
     return "\n".join(row[0] for row in sql.execute(f"EXPLAIN {query}", parameters).fetchall())
 
 
-@pytest.mark.parametrize(("query", "access"), [
-    ("SELECT * FROM customer WHERE id = 5", "index customer_pkey of customer: 1 equal"),
-    ("SELECT * FROM customer WHERE id IN (5, 7, 9)", "index customer_pkey of customer: 1 equal, any of 3"),
-    ("SELECT * FROM customer WHERE id = ANY (ARRAY[1, 2])", "any of an array"),
-    ("SELECT * FROM customer WHERE lower(name) = 'name 5'", "index customer_lower of customer: 1 equal"),
-    ("SELECT * FROM customer WHERE 't3' = ANY (tags)", "index customer_tags of customer: 1 equal"),
-    ("SELECT * FROM customer WHERE tags @> ARRAY['t3']", "index customer_tags of customer: 1 equal"),
-    ("SELECT * FROM customer WHERE tags && ARRAY['t3', 't9']", "index customer_tags of customer: 1 equal, any of"),
-    ("SELECT * FROM customer WHERE info->>'vip' = '5'", "index customer_vip of customer: 1 equal"),
-    ("SELECT * FROM customer WHERE info @> '{\"vip\": 5}'", "index customer_vip of customer: 1 equal"),
-    ("SELECT * FROM customer WHERE city = 'city 5'", "index customer_city of customer: 1 equal"),
-    ("SELECT id FROM orders WHERE state = 'open' AND total < 50", "index orders_open of orders: high bound"),
-    ("SELECT id FROM orders WHERE day = 7 AND total > 380",
-     "index orders_day of orders: 1 equal, low bound, entries alone"),
-    ("SELECT * FROM orders WHERE day BETWEEN 7 AND 8", "index orders_day of orders: low bound, high bound"),
-    ("SELECT id FROM orders ORDER BY day DESC, total LIMIT 5", "index orders_day of orders: all, entries alone"),
-    ("SELECT * FROM orders ORDER BY id DESC LIMIT 5", "scan of orders, backwards"),
-    ("SELECT max(customer_id) FROM orders", "index orders_customer of orders: not null, entries alone, backwards"),
-    ("SELECT min(id) FROM orders WHERE id > 10", "index orders_pkey of orders: low bound"),
-    ("SELECT count(*) FROM orders WHERE customer_id = 5", "1 equal, entries alone"),
-    ("SELECT count(*) FROM orders WHERE customer_id IS NULL", "index orders_customer of orders: null, entries alone"),
-    ("SELECT id FROM customer WHERE lower(name) LIKE 'name 59%'",
-     "index customer_lower of customer: low bound, high bound"),
-    ("SELECT * FROM customer WHERE city = 'city 5' OR lower(name) = 'name 45' OR id = 5", "Either"),
-    ("SELECT name FROM customer WHERE id < 300 AND (city = 'city 5' OR info @> '{\"vip\": 5}' AND id > 2)", "Either"),
-    ("SELECT id FROM customer WHERE 't3' = ANY (tags) OR 't4' = ANY (tags) OR id = 7 ORDER BY id LIMIT 100", "Either"),
-    ("SELECT o.id, c.name FROM orders o JOIN customer c ON c.id = o.customer_id OR c.id = o.day WHERE o.id IN (5, 6)",
-     "Either"),
-])
+@pytest.mark.parametrize(
+    ("query", "access"),
+    [
+        ("SELECT * FROM customer WHERE id = 5", "index customer_pkey of customer: 1 equal"),
+        ("SELECT * FROM customer WHERE id IN (5, 7, 9)", "index customer_pkey of customer: 1 equal, any of 3"),
+        ("SELECT * FROM customer WHERE id = ANY (ARRAY[1, 2])", "any of an array"),
+        ("SELECT * FROM customer WHERE lower(name) = 'name 5'", "index customer_lower of customer: 1 equal"),
+        ("SELECT * FROM customer WHERE 't3' = ANY (tags)", "index customer_tags of customer: 1 equal"),
+        ("SELECT * FROM customer WHERE tags @> ARRAY['t3']", "index customer_tags of customer: 1 equal"),
+        ("SELECT * FROM customer WHERE tags && ARRAY['t3', 't9']", "index customer_tags of customer: 1 equal, any of"),
+        ("SELECT * FROM customer WHERE info->>'vip' = '5'", "index customer_vip of customer: 1 equal"),
+        ("SELECT * FROM customer WHERE info @> '{\"vip\": 5}'", "index customer_vip of customer: 1 equal"),
+        ("SELECT * FROM customer WHERE city = 'city 5'", "index customer_city of customer: 1 equal"),
+        ("SELECT id FROM orders WHERE state = 'open' AND total < 50", "index orders_open of orders: high bound"),
+        (
+            "SELECT id FROM orders WHERE day = 7 AND total > 380",
+            "index orders_day of orders: 1 equal, low bound, entries alone",
+        ),
+        ("SELECT * FROM orders WHERE day BETWEEN 7 AND 8", "index orders_day of orders: low bound, high bound"),
+        ("SELECT id FROM orders ORDER BY day DESC, total LIMIT 5", "index orders_day of orders: all, entries alone"),
+        ("SELECT * FROM orders ORDER BY id DESC LIMIT 5", "scan of orders, backwards"),
+        ("SELECT max(customer_id) FROM orders", "index orders_customer of orders: not null, entries alone, backwards"),
+        ("SELECT min(id) FROM orders WHERE id > 10", "index orders_pkey of orders: low bound"),
+        ("SELECT count(*) FROM orders WHERE customer_id = 5", "1 equal, entries alone"),
+        (
+            "SELECT count(*) FROM orders WHERE customer_id IS NULL",
+            "index orders_customer of orders: null, entries alone",
+        ),
+        (
+            "SELECT id FROM customer WHERE lower(name) LIKE 'name 59%'",
+            "index customer_lower of customer: low bound, high bound",
+        ),
+        ("SELECT * FROM customer WHERE city = 'city 5' OR lower(name) = 'name 45' OR id = 5", "Either"),
+        (
+            "SELECT name FROM customer WHERE id < 300 AND (city = 'city 5' OR info @> '{\"vip\": 5}' AND id > 2)",
+            "Either",
+        ),
+        (
+            "SELECT id FROM customer WHERE 't3' = ANY (tags) OR 't4' = ANY (tags) OR id = 7 ORDER BY id LIMIT 100",
+            "Either",
+        ),
+        (
+            "SELECT o.id, c.name FROM orders o JOIN customer c ON c.id = o.customer_id OR c.id = o.day WHERE o.id IN (5, 6)",
+            "Either",
+        ),
+    ],
+)
 def test_the_expected_index_is_taken(shop: SqlSession, bare: SqlSession, query: str, access: str) -> None:
     shown = explained(shop, query)
     assert access in shown and "Executor: rows" in shown
@@ -110,12 +133,15 @@ def test_the_expected_index_is_taken(shop: SqlSession, bare: SqlSession, query: 
     assert expected and sorted(map(repr, found)) == sorted(map(repr, expected))
 
 
-@pytest.mark.parametrize(("query", "access"), [
-    ("SELECT * FROM customer WHERE city > 'city 38' OR city IS NULL", "scan of customer"),       # NULLs are not in it
-    ("SELECT id FROM orders WHERE total < 3", "scan of orders"),
-    ("SELECT id FROM orders WHERE state = 'done' AND total < 3", "scan of orders"),
-    ("SELECT id FROM orders WHERE customer_id = floor(random() * 10)::int", "scan of orders"),
-])
+@pytest.mark.parametrize(
+    ("query", "access"),
+    [
+        ("SELECT * FROM customer WHERE city > 'city 38' OR city IS NULL", "scan of customer"),  # NULLs are not in it
+        ("SELECT id FROM orders WHERE total < 3", "scan of orders"),
+        ("SELECT id FROM orders WHERE state = 'done' AND total < 3", "scan of orders"),
+        ("SELECT id FROM orders WHERE customer_id = floor(random() * 10)::int", "scan of orders"),
+    ],
+)
 def test_an_index_that_does_not_serve_is_not_taken(shop: SqlSession, query: str, access: str) -> None:
     assert access in explained(shop, query)
 
@@ -128,13 +154,23 @@ def test_documents_are_found_by_an_index_on_a_path(index: str) -> None:
     for text in ("5", "a", "[5]", "[]", '["a", 5]', "true", "2.50", '{"z": 5}', "null", "none"):
         queries += [f"SELECT a FROM t WHERE j->>'x' = '{text}'", f"SELECT a FROM t WHERE j->>'x' IN ('{text}', 'a')"]
         if text not in ("a", "none"):
-            queries += [f"SELECT a FROM t WHERE j->'x' = '{text}'", f"SELECT a FROM t WHERE j @> '{{\"x\": {text}}}'",
-                        f"SELECT a FROM t WHERE j @> '{{\"x\": [{text}]}}'"]
+            queries += [
+                f"SELECT a FROM t WHERE j->'x' = '{text}'",
+                f"SELECT a FROM t WHERE j @> '{{\"x\": {text}}}'",
+                f"SELECT a FROM t WHERE j @> '{{\"x\": [{text}]}}'",
+            ]
     with opened("/documents") as sql:
         sql.execute("CREATE TABLE t (a integer PRIMARY KEY, j jsonb)")
-        sql.execute_many("INSERT INTO t VALUES (?, ?::jsonb)", [
-            (place, None if place % 40 == 39 else f'{{"x": {given[place % 40]}}}' if place % 40 < len(given) else "{}")
-            for place in range(200)])
+        sql.execute_many(
+            "INSERT INTO t VALUES (?, ?::jsonb)",
+            [
+                (
+                    place,
+                    None if place % 40 == 39 else f'{{"x": {given[place % 40]}}}' if place % 40 < len(given) else "{}",
+                )
+                for place in range(200)
+            ],
+        )
         expected = [sorted(sql.execute(query).fetchall()) for query in queries]
         sql.execute(f"CREATE INDEX t_j ON t {index}")
         for query, wanted in zip(queries, expected, strict=True):
@@ -143,8 +179,10 @@ def test_documents_are_found_by_an_index_on_a_path(index: str) -> None:
 
 
 def test_joins_begin_with_the_fewest_rows(shop: SqlSession) -> None:
-    for tables in ("orders o JOIN customer c ON c.id = o.customer_id",
-                   "customer c JOIN orders o ON c.id = o.customer_id"):
+    for tables in (
+        "orders o JOIN customer c ON c.id = o.customer_id",
+        "customer c JOIN orders o ON c.id = o.customer_id",
+    ):
         shown = explained(shop, f"SELECT c.name, o.total FROM {tables} WHERE lower(c.name) = 'name 5'")
         assert shown.index("Scan on customer") < shown.index("Scan on orders") and "orders_customer" in shown
         shown = explained(shop, f"SELECT c.name, o.total FROM {tables} WHERE o.id = 77")
@@ -165,7 +203,7 @@ def test_the_row_executor_gives_up_a_run_that_reads_too_much(shop: SqlSession, m
     monkeypatch.setattr(executor, "TABLE_SHARE", 0.0)
     shop.session.executor.prepared = prepared.PreparedQueries(shop.session.engine)
     bound = shop.bind(shop._plans.statements(query)[0], (1,))
-    kept = shop.session.executor.prepared.of(bound.statement, shop.session.catalog)   # type: ignore[arg-type]
+    kept = shop.session.executor.prepared.of(bound.statement, shop.session.catalog)  # type: ignore[arg-type]
     runs: list[Any] = []
     run = kept.rows
 
@@ -177,10 +215,13 @@ def test_the_row_executor_gives_up_a_run_that_reads_too_much(shop: SqlSession, m
     few, many = (600,), (1,)
     expected = [shop.execute(query, many).fetchall(), shop.execute(query, few).fetchall()]
     assert len(expected[0]) > 2000 and len(expected[1]) <= 5
-    assert runs[0] is None and runs[1] is None               # the second was not tried: the first gave up
+    assert runs[0] is None and runs[1] is None  # the second was not tried: the first gave up
     for _ in range(8):
-        assert [shop.execute(query, given).fetchall() for given in (few, few, many)] == [expected[1], expected[1],
-                                                                                        expected[0]]
+        assert [shop.execute(query, given).fetchall() for given in (few, few, many)] == [
+            expected[1],
+            expected[1],
+            expected[0],
+        ]
     assert any(found is not None for found in runs) and kept._passed == 1
 
 
@@ -213,7 +254,7 @@ def test_the_figures_of_a_table_are_estimated_and_kept(shop: SqlSession) -> None
     assert total is not None and state is not None and day is not None
     assert 350 <= total.distinct_count <= 650 and dict(state.most_common)["done"] == pytest.approx(8 / 9, abs=0.05)
     assert 55 <= day.distinct_count <= 65
-    assert known.column(1).distinct_count == 3000            # type: ignore[union-attr]
+    assert known.column(1).distinct_count == 3000  # type: ignore[union-attr]
     assert known is shop.session.engine.figures.of(table)
 
 
@@ -251,13 +292,14 @@ def test_the_size_of_a_large_table_is_estimated(monkeypatch: pytest.MonkeyPatch)
 
 
 def test_a_row_plan_is_cached_and_gives_right_results_in_concurrent_threads(shop: SqlSession) -> None:
-    query = ("SELECT c.name, count(*) FROM customer c JOIN orders o ON o.customer_id = c.id WHERE c.id = ? "
-             "GROUP BY c.name")
+    query = (
+        "SELECT c.name, count(*) FROM customer c JOIN orders o ON o.customer_id = c.id WHERE c.id = ? GROUP BY c.name"
+    )
     bound = shop.bind(shop._plans.statements(query)[0], (5,))
     assert isinstance(bound.fast, fast_queries.FastQuery)
     for _ in range(3):
         assert shop.execute(query, (5,)).fetchall() == [("Name 5", 5)]
-    kept = shop.session.executor.prepared.of(bound.statement, shop.session.catalog)   # type: ignore[arg-type]
+    kept = shop.session.executor.prepared.of(bound.statement, shop.session.catalog)  # type: ignore[arg-type]
     plan = kept.row_plan()
     assert plan is not None and len(plan._idle) == 1
     failures: list[Any] = []
@@ -277,9 +319,13 @@ def test_a_row_plan_is_cached_and_gives_right_results_in_concurrent_threads(shop
     assert not failures
 
 
-@pytest.mark.parametrize("query", [
-    "SELECT sum(x.total + y.total) FROM orders x, orders y WHERE y.id > x.id",
-    "SELECT count(*) FROM customer c WHERE NOT EXISTS (SELECT 1 FROM orders o WHERE o.total > c.id + 5000)"])
+@pytest.mark.parametrize(
+    "query",
+    [
+        "SELECT sum(x.total + y.total) FROM orders x, orders y WHERE y.id > x.id",
+        "SELECT count(*) FROM customer c WHERE NOT EXISTS (SELECT 1 FROM orders o WHERE o.total > c.id + 5000)",
+    ],
+)
 def test_timeout_and_cancel_stop_the_row_executor(shop: SqlSession, query: str) -> None:
     shop.execute("SET phantomdb.executor = 'row'")
     try:
@@ -290,8 +336,9 @@ def test_timeout_and_cancel_stop_the_row_executor(shop: SqlSession, query: str) 
         has_ended = threading.Event()
 
         def interrupt() -> None:
-            while not has_ended.wait(0.02):                  # again, should the statement not have begun
+            while not has_ended.wait(0.02):  # again, should the statement not have begun
                 shop.session.interrupt()
+
         thread = threading.Thread(target=interrupt)
         thread.start()
         try:
@@ -314,20 +361,23 @@ def test_an_update_changes_the_rows_that_its_query_finds(shop: SqlSession) -> No
         sql.execute("CREATE TABLE u (a bigint PRIMARY KEY, c text)")
         sql.execute("INSERT INTO t SELECT i, i % 10, 'c' || i FROM generate_series(1, 100) AS g(i)")
         insert, update, delete = (
-            "INSERT INTO u SELECT a, c FROM t WHERE b = ?", "UPDATE t SET b = b + ?, c = 'new' WHERE b = ?",
-            "DELETE FROM t WHERE b = ?")
+            "INSERT INTO u SELECT a, c FROM t WHERE b = ?",
+            "UPDATE t SET b = b + ?, c = 'new' WHERE b = ?",
+            "DELETE FROM t WHERE b = ?",
+        )
         for text, given in ((insert, (1,)), (update, (100, 2)), (delete, (3,))):
             bound = sql.bind(sql._plans.statements(text)[0], given)
             assert isinstance(bound.fast, statements.FastChange)
-            sql.execute(text, given)                         # learned
+            sql.execute(text, given)  # learned
         assert sql.execute(insert, (4,)).row_count == 10 and sql.execute(update, (100, 5)).row_count == 10
         assert sql.execute(delete, (6,)).row_count == 10 and sql.execute(delete, (6,)).row_count == 0
         with pytest.raises(phantomdb.core.errors.statements.CheckViolation):
             sql.execute(update, (5000, 7))
         with pytest.raises(phantomdb.core.errors.statements.UniqueViolation):
             sql.execute(insert, (4,))
-        assert sql.execute("SELECT count(*), sum(b) FROM t").fetchall() == [(80, sum(
-            10 * b for b in (0, 1, 4, 7, 8, 9)) + 10 * 102 + 10 * 105)]
+        assert sql.execute("SELECT count(*), sum(b) FROM t").fetchall() == [
+            (80, sum(10 * b for b in (0, 1, 4, 7, 8, 9)) + 10 * 102 + 10 * 105)
+        ]
         assert sql.execute("SELECT count(*) FROM t WHERE c = 'new'").scalar() == 20
         assert sql.execute("SELECT count(*) FROM u").scalar() == 20
         sql.execute("BEGIN")
@@ -365,12 +415,16 @@ def test_large_offsets_stay_right_after_changes(seed: int) -> None:
         sql.execute_many("INSERT INTO t VALUES (?, ?)", list(rows.items()))
         pages = {
             "SELECT id, a FROM t ORDER BY id LIMIT 3 OFFSET ?": lambda: sorted(rows.items()),
-            "SELECT id, a + 1 FROM t ORDER BY id DESC LIMIT 3 OFFSET ?":
-                lambda: [(number, a + 1) for number, a in sorted(rows.items(), reverse=True)],
-            "SELECT id, a FROM t WHERE id > 1000 ORDER BY id LIMIT 3 OFFSET ?":
-                lambda: [row for row in sorted(rows.items()) if row[0] > 1000],
-            "SELECT id, a FROM t ORDER BY a, id LIMIT 3 OFFSET ?":
-                lambda: sorted(rows.items(), key=lambda row: (row[1], row[0]))}
+            "SELECT id, a + 1 FROM t ORDER BY id DESC LIMIT 3 OFFSET ?": lambda: [
+                (number, a + 1) for number, a in sorted(rows.items(), reverse=True)
+            ],
+            "SELECT id, a FROM t WHERE id > 1000 ORDER BY id LIMIT 3 OFFSET ?": lambda: [
+                row for row in sorted(rows.items()) if row[0] > 1000
+            ],
+            "SELECT id, a FROM t ORDER BY a, id LIMIT 3 OFFSET ?": lambda: sorted(
+                rows.items(), key=lambda row: (row[1], row[0])
+            ),
+        }
         for _ in range(150):
             kept = dict(rows)
             is_inside = draw.random() < 0.2
@@ -390,7 +444,7 @@ def test_large_offsets_stay_right_after_changes(seed: int) -> None:
             for _ in range(3):
                 text, expected = draw.choice(list(pages.items()))
                 offset = draw.choice((draw.randrange(6000), 1024 * draw.randrange(6)))
-                assert sql.execute(text, (offset,)).fetchall() == expected()[offset:offset + 3], (text, offset)
+                assert sql.execute(text, (offset,)).fetchall() == expected()[offset : offset + 3], (text, offset)
             if is_inside and draw.random() < 0.5:
                 sql.execute("ROLLBACK")
                 rows = kept
@@ -408,7 +462,7 @@ def test_an_insert_among_the_rows_that_offset_skipped_causes_a_conflict() -> Non
         for number in range(3):
             first.execute("BEGIN")
             assert first.execute(page, (3000,)).scalar() == 6000 - 2 * number
-            second.execute("INSERT INTO t VALUES (?)", (2 * number + 1,))                    # before it
+            second.execute("INSERT INTO t VALUES (?)", (2 * number + 1,))  # before it
             first.execute("INSERT INTO t VALUES (?)", (20_000 + number,))
             with pytest.raises(RetryableConflict):
                 first.execute("COMMIT")

@@ -1,4 +1,5 @@
 """Functions that yield rows, ordered aggregates, WITH: few rows take the row executor, which answers as the other."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -13,19 +14,25 @@ QUERIES = [
     "SELECT x FROM generate_series(1, 9, 4) AS s (x)",
     "SELECT i.id, x FROM item i LEFT JOIN LATERAL generate_series(2, i.id) AS s (x) ON true ORDER BY id, x",
     "SELECT v, n FROM unnest(ARRAY['a', NULL, 'b']) WITH ORDINALITY AS u (v, n)",
-    ("SELECT d::date, count(id) FROM generate_series(date '2024-01-01', date '2024-01-03', interval '1 day') AS s (d) "
-    "LEFT JOIN item ON id = extract(day FROM d) GROUP BY d ORDER BY d"),
-    ("SELECT grp, string_agg(name, ', ' ORDER BY name DESC), array_agg(price ORDER BY price DESC NULLS LAST, id) "
-    "FROM item GROUP BY grp ORDER BY grp"),
+    (
+        "SELECT d::date, count(id) FROM generate_series(date '2024-01-01', date '2024-01-03', interval '1 day') AS s (d) "
+        "LEFT JOIN item ON id = extract(day FROM d) GROUP BY d ORDER BY d"
+    ),
+    (
+        "SELECT grp, string_agg(name, ', ' ORDER BY name DESC), array_agg(price ORDER BY price DESC NULLS LAST, id) "
+        "FROM item GROUP BY grp ORDER BY grp"
+    ),
     "SELECT jsonb_agg(name ORDER BY id) FILTER (WHERE id > 1) FROM item",
     "SELECT percentile_cont(0.5) WITHIN GROUP (ORDER BY id) FROM item",
     "SELECT string_agg(DISTINCT grp::text, '+' ORDER BY grp::text) FROM item",
     "SELECT array_agg(name) FROM item WHERE false",
     "WITH s AS (SELECT grp, sum(id) n FROM item GROUP BY grp) SELECT a.grp, b.n FROM s a, s b ORDER BY 1, 2",
-    ("WITH RECURSIVE r (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM r WHERE n < 9) SELECT a.n FROM r a JOIN r b "
-    "ON a.n = 2 * b.n ORDER BY 1"),
+    (
+        "WITH RECURSIVE r (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM r WHERE n < 9) SELECT a.n FROM r a JOIN r b "
+        "ON a.n = 2 * b.n ORDER BY 1"
+    ),
     "WITH RECURSIVE r (n) AS (SELECT 1 UNION SELECT n * 3 % 10 FROM r JOIN item ON id = 1) SELECT n FROM r ORDER BY n",
-    "SELECT key, value FROM jsonb_each('{\"a\": 1, \"b\": null}') ORDER BY key",
+    'SELECT key, value FROM jsonb_each(\'{"a": 1, "b": null}\') ORDER BY key',
 ]
 
 

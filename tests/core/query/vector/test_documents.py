@@ -1,4 +1,5 @@
 """Documents in the vector executor: as bytes, in their order, grouped as jsonb compares; fields of flexible tables."""
+
 from __future__ import annotations
 
 import datetime
@@ -21,13 +22,25 @@ from phantomdb.core.values.ordering import any_key, json_key, sort_key
 from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.sql.database import sql_database
 
-NUMBERS = st.integers(-10**20, 10**20) | st.decimals(-1000, 1000, places=3) | st.sampled_from(
-    [Decimal("1.0"), Decimal("1.00"), 1, 0, Decimal("-0"), Decimal("1e30")])
+NUMBERS = (
+    st.integers(-(10**20), 10**20)
+    | st.decimals(-1000, 1000, places=3)
+    | st.sampled_from([Decimal("1.0"), Decimal("1.00"), 1, 0, Decimal("-0"), Decimal("1e30")])
+)
 TEXTS = st.text(alphabet="ab\0é\U0001f600", max_size=4)
-DOCUMENTS = st.recursive(st.none() | st.booleans() | NUMBERS | TEXTS, lambda inner: st.lists(inner, max_size=3)
-                         | st.dictionaries(TEXTS, inner, max_size=3), max_leaves=8)
-MOMENTS = (st.datetimes() | st.dates() | st.times() | st.uuids() | st.binary(max_size=3)
-           | st.datetimes(timezones=st.just(datetime.UTC)))
+DOCUMENTS = st.recursive(
+    st.none() | st.booleans() | NUMBERS | TEXTS,
+    lambda inner: st.lists(inner, max_size=3) | st.dictionaries(TEXTS, inner, max_size=3),
+    max_leaves=8,
+)
+MOMENTS = (
+    st.datetimes()
+    | st.dates()
+    | st.times()
+    | st.uuids()
+    | st.binary(max_size=3)
+    | st.datetimes(timezones=st.just(datetime.UTC))
+)
 
 
 def compared(left: Any, right: Any) -> int:
@@ -66,17 +79,35 @@ def test_fields_are_read_from_bytes_as_from_documents(document: Any, name: str) 
 
 # -------------------------------------------------------------------- in SQL
 
+
 @pytest.fixture(scope="module")
 def session() -> Iterator[SqlSession]:
     with sql_database("CREATE TABLE doc (id int PRIMARY KEY, j jsonb); CREATE COLLECTION c") as sql:
-        for number, text in enumerate(['{"a": 1, "bc": [1, 2]}', '{"bc": [1.0, 2.00], "a": 1.0}', "1", "1.0", '"1"',
-                                       "null", "[]", "{}", '{"a": null}', None]):
+        for number, text in enumerate(
+            [
+                '{"a": 1, "bc": [1, 2]}',
+                '{"bc": [1.0, 2.00], "a": 1.0}',
+                "1",
+                "1.0",
+                '"1"',
+                "null",
+                "[]",
+                "{}",
+                '{"a": null}',
+                None,
+            ]
+        ):
             sql.execute("INSERT INTO doc VALUES (?, ?::jsonb)", (number, text))
         moment = datetime.datetime(2024, 5, 6, tzinfo=datetime.UTC)
-        for key, fields in [(1, {"a": 1, "d": "x"}), ("two", {"a": Decimal("1.0"), "d": "y"}),
-                            (3, {"a": "1", "d": "x"}), (4, {"d": None}), (5, {"a": {"k": [1, 2]}, "d": "x"}),
-                            (moment, {"a": moment}),
-                            (UUID(int=7), {"a": b"\1\2", "d": Interval(1, 2, 3)})]:
+        for key, fields in [
+            (1, {"a": 1, "d": "x"}),
+            ("two", {"a": Decimal("1.0"), "d": "y"}),
+            (3, {"a": "1", "d": "x"}),
+            (4, {"d": None}),
+            (5, {"a": {"k": [1, 2]}, "d": "x"}),
+            (moment, {"a": moment}),
+            (UUID(int=7), {"a": b"\1\2", "d": Interval(1, 2, 3)}),
+        ]:
             sql.execute("INSERT INTO c (_id, _fields) VALUES (?, ?)", (key, fields))
         yield sql
 
@@ -93,29 +124,48 @@ def shown(rows: list[Any]) -> list[str]:
     return sorted(repr(row) for row in rows)
 
 
-@pytest.mark.parametrize("text", [
-    "SELECT * FROM c ORDER BY _id", "SELECT a FROM c WHERE d = 'x'", "SELECT _id FROM c WHERE a = 1",
-    "SELECT count(*) FROM c GROUP BY a", "SELECT count(DISTINCT a), count(DISTINCT d) FROM c",
-    "SELECT x._id, y._id FROM c x JOIN c y ON x.a = y.a", "SELECT _id FROM c WHERE a IN (1, 5)",
-    "SELECT _id FROM c WHERE a > 0 ORDER BY a DESC, _id", "SELECT a.k FROM c", "SELECT _id FROM c WHERE a IS NULL",
-    "SELECT id FROM doc WHERE j = '{\"bc\": [1, 2], \"a\": 1}'::jsonb ORDER BY id", "SELECT id FROM doc ORDER BY j, id",
-    "SELECT id FROM doc ORDER BY j DESC NULLS LAST, id", "SELECT count(*) FROM doc GROUP BY j",
-    "SELECT j->>'a', j->'bc'->0, j ? 'a', jsonb_typeof(j) FROM doc",
-    "SELECT x.id, y.id FROM doc x JOIN doc y ON x.j = y.j", "SELECT id FROM doc WHERE j IS DISTINCT FROM '1'::jsonb",
-])
+@pytest.mark.parametrize(
+    "text",
+    [
+        "SELECT * FROM c ORDER BY _id",
+        "SELECT a FROM c WHERE d = 'x'",
+        "SELECT _id FROM c WHERE a = 1",
+        "SELECT count(*) FROM c GROUP BY a",
+        "SELECT count(DISTINCT a), count(DISTINCT d) FROM c",
+        "SELECT x._id, y._id FROM c x JOIN c y ON x.a = y.a",
+        "SELECT _id FROM c WHERE a IN (1, 5)",
+        "SELECT _id FROM c WHERE a > 0 ORDER BY a DESC, _id",
+        "SELECT a.k FROM c",
+        "SELECT _id FROM c WHERE a IS NULL",
+        'SELECT id FROM doc WHERE j = \'{"bc": [1, 2], "a": 1}\'::jsonb ORDER BY id',
+        "SELECT id FROM doc ORDER BY j, id",
+        "SELECT id FROM doc ORDER BY j DESC NULLS LAST, id",
+        "SELECT count(*) FROM doc GROUP BY j",
+        "SELECT j->>'a', j->'bc'->0, j ? 'a', jsonb_typeof(j) FROM doc",
+        "SELECT x.id, y.id FROM doc x JOIN doc y ON x.j = y.j",
+        "SELECT id FROM doc WHERE j IS DISTINCT FROM '1'::jsonb",
+    ],
+)
 def test_queries_of_collections_give_the_same_rows_in_both_executors(session: SqlSession, text: str) -> None:
     assert shown(by(session, "vector", text)) == shown(by(session, "row", text))
     if "ORDER BY" in text:
         assert by(session, "vector", text) == by(session, "row", text)
 
 
-@pytest.mark.parametrize(("text", "count"), [
-    ("SELECT DISTINCT j FROM doc", 8), ("SELECT count(DISTINCT j) FROM doc", 1), ("SELECT j FROM doc GROUP BY j", 8),
-    ("SELECT j FROM doc UNION SELECT j FROM doc", 8), ("SELECT j FROM doc INTERSECT SELECT '1.00'::jsonb", 1),
-    ("SELECT j FROM doc EXCEPT SELECT '1.00'::jsonb", 7), ("SELECT DISTINCT ON (j) id FROM doc ORDER BY j, id", 8),
-    ("SELECT j, id, count(*) FROM doc GROUP BY GROUPING SETS ((j), (id), ())", 19),
-    ("SELECT id FROM (SELECT id, row_number() OVER (PARTITION BY j ORDER BY id) AS n FROM doc) s WHERE n = 1", 8),
-])
+@pytest.mark.parametrize(
+    ("text", "count"),
+    [
+        ("SELECT DISTINCT j FROM doc", 8),
+        ("SELECT count(DISTINCT j) FROM doc", 1),
+        ("SELECT j FROM doc GROUP BY j", 8),
+        ("SELECT j FROM doc UNION SELECT j FROM doc", 8),
+        ("SELECT j FROM doc INTERSECT SELECT '1.00'::jsonb", 1),
+        ("SELECT j FROM doc EXCEPT SELECT '1.00'::jsonb", 7),
+        ("SELECT DISTINCT ON (j) id FROM doc ORDER BY j, id", 8),
+        ("SELECT j, id, count(*) FROM doc GROUP BY GROUPING SETS ((j), (id), ())", 19),
+        ("SELECT id FROM (SELECT id, row_number() OVER (PARTITION BY j ORDER BY id) AS n FROM doc) s WHERE n = 1", 8),
+    ],
+)
 def test_distinct_and_set_operations_merge_equal_documents(session: SqlSession, text: str, count: int) -> None:
     assert len(by(session, "vector", text)) == count
 

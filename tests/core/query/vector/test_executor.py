@@ -1,4 +1,5 @@
 """The vector executor around DuckDB: results, streams, stopping, bounds, what is switched off."""
+
 from __future__ import annotations
 
 import datetime
@@ -97,6 +98,7 @@ def endless() -> p.Node:
 
 # -------------------------------------------------------------------- results
 
+
 def test_rows_are_fetched_in_pieces(executor: VectorExecutor) -> None:
     result = run(executor, project(series(300_000), value("x")))
     first = result.fetchmany(3)
@@ -123,8 +125,17 @@ def test_arrow_has_the_users_names_and_our_types(executor: VectorExecutor, sourc
     table = executor.run(asked, (), source).arrow()
     assert table.schema.names == list(asked.names)
     assert table.schema.types == [
-        pa.int32(), pa.int64(), pa.decimal128(5, 2), table.schema.types[3], pa.string(), pa.timestamp("us", "UTC"),
-        pa.month_day_nano_interval(), pa.string(), pa.string(), pa.list_(pa.timestamp("us", "UTC"))]
+        pa.int32(),
+        pa.int64(),
+        pa.decimal128(5, 2),
+        table.schema.types[3],
+        pa.string(),
+        pa.timestamp("us", "UTC"),
+        pa.month_day_nano_interval(),
+        pa.string(),
+        pa.string(),
+        pa.list_(pa.timestamp("us", "UTC")),
+    ]
     assert pa.types.is_decimal(table.schema.types[3])
     again = pa.table(executor.run(asked, (), source))
     assert again.schema == table.schema and again.num_rows == 1
@@ -133,10 +144,17 @@ def test_arrow_has_the_users_names_and_our_types(executor: VectorExecutor, sourc
 
 
 def test_values_of_special_types_pass_through_a_scan_unchanged(executor: VectorExecutor, source: MemorySource) -> None:
-    types, row = zip(*[
-        (NUMERIC, Decimal("1.2345")), (INTERVAL, Interval(1, -2, 3)), (JSON, JSON_NULL), (JSON, {"a": [1]}),
-        (TIMESTAMPTZ, datetime.datetime(2024, 1, 1, tzinfo=datetime.UTC)), (array(INTERVAL), [Interval(5), None]),
-    ], strict=True)
+    types, row = zip(
+        *[
+            (NUMERIC, Decimal("1.2345")),
+            (INTERVAL, Interval(1, -2, 3)),
+            (JSON, JSON_NULL),
+            (JSON, {"a": [1]}),
+            (TIMESTAMPTZ, datetime.datetime(2024, 1, 1, tzinfo=datetime.UTC)),
+            (array(INTERVAL), [Interval(5), None]),
+        ],
+        strict=True,
+    )
     scan = source.add(*types, rows=[row, (None,) * len(types)])
     found = run(executor, scan, source).fetchall()
     assert found == [row, (None,) * len(types)]
@@ -147,6 +165,7 @@ def test_a_field_of_a_flexible_table_is_read(executor: VectorExecutor) -> None:
     class Documents(MemorySource):
         def scan(self, scan: Any, conditions: Any) -> pa.Table:
             return pa.table({"any name": pa.array([encode({"b": 1}), encode([1, 2]), None], pa.binary())})
+
     scan = p.Scan(1, (p.ScanColumn(column(ANY), 5),))
     result = executor.run(query(scan), (), Documents())
     assert result.fetchall() == [({"b": 1},), ([1, 2],), (None,)]
@@ -161,7 +180,8 @@ def test_streams_and_tables_of_any_size_are_scanned(executor: VectorExecutor, so
             left, right = source.again(scan.table), source.again(scan.table)
             joined = p.Join(p.JoinKind.INNER, left, right, call("=", *outputs(left), *outputs(right)))
             assert run(executor, p.Aggregate(joined, (), items(aggregate_call("count"))), source).fetchall() == [
-                (count,)]
+                (count,)
+            ]
 
 
 def test_a_stream_that_duckdb_reads_twice_is_opened_twice(source: MemorySource) -> None:
@@ -185,8 +205,10 @@ def test_a_reused_connection_keeps_no_data_of_earlier_scans(executor: VectorExec
 
 # -------------------------------------------------------------------- texts that come again
 
-def test_a_text_that_comes_again_is_prepared_and_reads_other_rows(executor: VectorExecutor, source: MemorySource,
-                                                                  monkeypatch: pytest.MonkeyPatch) -> None:
+
+def test_a_text_that_comes_again_is_prepared_and_reads_other_rows(
+    executor: VectorExecutor, source: MemorySource, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(connections, "PREPARED_TEXTS", 2)
     scan = source.add(BIGINT, rows=[(1,)])
     asked = query(p.Aggregate(scan, (), items(aggregate_call("sum", outputs(scan)[0]), aggregate_call("count"))))
@@ -195,14 +217,14 @@ def test_a_text_that_comes_again_is_prepared_and_reads_other_rows(executor: Vect
         assert executor.run(asked, (), source).fetchall() == [(2 * total, 2)]
     [connection] = executor._idle
     assert len(executor._printed) == 1 and [name is not None for name in connection._prepared.values()] == [True]
-    source.tables[scan.table] = ((BIGINT,), [(1,)] * 100_000)             # so many more that it is planned anew
+    source.tables[scan.table] = ((BIGINT,), [(1,)] * 100_000)  # so many more that it is planned anew
     assert executor.run(asked, (), source).fetchall() == [(100_000, 100_000)]
     source.tables[scan.table] = ((BIGINT,), [(0,)] * 2)
     failing = query(project(scan, call("/", 1, outputs(scan)[0])))
     for _ in range(3):
         with pytest.raises(DivisionByZero):
             executor.run(failing, (), source)
-    for number in range(3):                                  # others push the first ones out
+    for number in range(3):  # others push the first ones out
         other = query(project(scan, call("+", outputs(scan)[0], p.Literal(BIGINT, number))))
         for _ in range(3):
             assert executor.run(other, (), source).fetchall() == [(number,)] * 2
@@ -222,6 +244,7 @@ def test_a_query_with_now_or_current_user_is_not_cached(executor: VectorExecutor
 def test_queries_run_without_the_private_names_of_duckdb(source: MemorySource, monkeypatch: pytest.MonkeyPatch) -> None:
     def submit(connection: connections.DuckConnection, sql: str, parameters: Any) -> Any:
         return connection.cursor.sql(sql, params=parameters).to_arrow_reader(connections.BATCH_ROWS)
+
     monkeypatch.setattr(connections, "_slot_class", lambda: connections._Slot)
     monkeypatch.setattr(connections.DuckConnection, "_submit", submit)
     executor = plans.executor()
@@ -238,6 +261,7 @@ def test_queries_run_without_the_private_names_of_duckdb(source: MemorySource, m
 
 
 # -------------------------------------------------------------------- connections
+
 
 def test_streamed_results_are_independent(executor: VectorExecutor) -> None:
     results = [run(executor, series(500_000), is_streamed=True) for _ in range(3)]
@@ -270,6 +294,7 @@ def test_threads_run_queries_side_by_side(executor: VectorExecutor) -> None:
             scan = source.add(INT, rows=[(number,)] * 100)
             total = p.Aggregate(scan, (), items(aggregate_call("max", outputs(scan)[0]), aggregate_call("count")))
             found.extend(run(executor, total, source).fetchall())
+
     threads = [threading.Thread(target=work, args=(number,)) for number in range(4)]
     for thread in threads:
         thread.start()
@@ -295,6 +320,7 @@ def test_now_and_current_user_come_from_the_statement_context(executor: VectorEx
 
 # -------------------------------------------------------------------- stopping
 
+
 def test_a_timeout_stops_the_query_and_not_the_executor(executor: VectorExecutor) -> None:
     with pytest.raises(StatementTimeout) as caught:
         run(executor, endless(), cancel=Cancellation(0.1))
@@ -305,8 +331,9 @@ def test_a_timeout_stops_the_query_and_not_the_executor(executor: VectorExecutor
 def test_a_streamed_result_times_out_while_fetched(executor: VectorExecutor, monkeypatch: pytest.MonkeyPatch) -> None:
     result = run(executor, series(600_000), cancel=Cancellation(3600), is_streamed=True)
     assert len(executor._idle) == 0
-    monkeypatch.setattr(sys.modules[Cancellation.__module__], "time",
-                        SimpleNamespace(monotonic=lambda: time.monotonic() + 3600))
+    monkeypatch.setattr(
+        sys.modules[Cancellation.__module__], "time", SimpleNamespace(monotonic=lambda: time.monotonic() + 3600)
+    )
     with pytest.raises(StatementTimeout):
         while result.fetchmany(100_000):
             pass
@@ -321,30 +348,33 @@ def test_another_thread_cancels_a_query(executor: VectorExecutor) -> None:
             run(executor, endless(), cancel=cancellation)
         except StatementCancelled as error:
             caught.append(error)
+
     thread = threading.Thread(target=work)
     thread.start()
     time.sleep(0.2)
     cancellation.cancel()
     thread.join(120)
     assert [type(error) for error in caught] == [StatementCancelled]
-    with pytest.raises(StatementCancelled):                  # cancelled before it began
+    with pytest.raises(StatementCancelled):  # cancelled before it began
         run(executor, project(DUAL, 1), cancel=cancellation)
     assert run(executor, project(DUAL, 1)).fetchall() == [(1,)]
 
 
 # -------------------------------------------------------------------- bounds
 
+
 def test_a_query_over_the_memory_limit_fails_and_the_executor_stays_usable() -> None:
     executor = plans.executor(memory_limit_bytes=32 << 20)
     try:
         wide = project(series(1_000_000), "x" * 100)
-        with pytest.raises(OutOfQueryMemory):                # the result itself
+        with pytest.raises(OutOfQueryMemory):  # the result itself
             run(executor, wide)
         base = series(4_000_000)
-        grouped = p.Aggregate(base, items(call("*", outputs(base)[0], p.Literal(BIGINT, 7))),
-                              items(aggregate_call("count")))
+        grouped = p.Aggregate(
+            base, items(call("*", outputs(base)[0], p.Literal(BIGINT, 7))), items(aggregate_call("count"))
+        )
         total = p.Aggregate(grouped, (), items(aggregate_call("count")))
-        with pytest.raises(OutOfQueryMemory):                # what it takes to compute it
+        with pytest.raises(OutOfQueryMemory):  # what it takes to compute it
             run(executor, total)
         assert run(executor, project(DUAL, 1)).fetchall() == [(1,)]
     finally:
@@ -352,12 +382,14 @@ def test_a_query_over_the_memory_limit_fails_and_the_executor_stays_usable() -> 
 
 
 def test_large_work_spills_to_disk_and_cleans_up(tmp_path: Path) -> None:
-    executor = plans.executor(memory_limit_bytes=64 << 20, temporary_folder=str(tmp_path / "spill"),
-                              temporary_bytes=2 << 30)
+    executor = plans.executor(
+        memory_limit_bytes=64 << 20, temporary_folder=str(tmp_path / "spill"), temporary_bytes=2 << 30
+    )
     try:
         base = series(4_000_000)
-        grouped = p.Aggregate(base, items(call("*", outputs(base)[0], p.Literal(BIGINT, 7))),
-                              items(aggregate_call("count")))
+        grouped = p.Aggregate(
+            base, items(call("*", outputs(base)[0], p.Literal(BIGINT, 7))), items(aggregate_call("count"))
+        )
         total = p.Aggregate(grouped, (), items(aggregate_call("count")))
         assert run(executor, total).fetchall() == [(4_000_000,)]
     finally:
@@ -367,14 +399,24 @@ def test_large_work_spills_to_disk_and_cleans_up(tmp_path: Path) -> None:
 
 # -------------------------------------------------------------------- what DuckDB may not
 
+
 def test_duckdb_refuses_files_extensions_and_changes_of_settings(executor: VectorExecutor, tmp_path: Path) -> None:
     (tmp_path / "t.csv").write_text("a\n1\n")
     somewhere = pa.table({"a": [1]})
     connection = executor._take_connection()
-    for text in (f"SELECT * FROM '{tmp_path}/t.csv'", f"SELECT * FROM read_csv('{tmp_path}/t.csv')",
-                 "SELECT * FROM somewhere", f"COPY (SELECT 1) TO '{tmp_path}/out.csv'", f"ATTACH '{tmp_path}/x.db'",
-                 "INSTALL httpfs", "LOAD httpfs", "SET enable_external_access = true", "SET threads = 1",
-                 "SET memory_limit = '1TB'", "SET python_enable_replacements = true"):
+    for text in (
+        f"SELECT * FROM '{tmp_path}/t.csv'",
+        f"SELECT * FROM read_csv('{tmp_path}/t.csv')",
+        "SELECT * FROM somewhere",
+        f"COPY (SELECT 1) TO '{tmp_path}/out.csv'",
+        f"ATTACH '{tmp_path}/x.db'",
+        "INSTALL httpfs",
+        "LOAD httpfs",
+        "SET enable_external_access = true",
+        "SET threads = 1",
+        "SET memory_limit = '1TB'",
+        "SET python_enable_replacements = true",
+    ):
         with pytest.raises(Exception, match=r"(?i)disabled|locked|does not exist|not allowed|permission"):
             connection.cursor.execute(text).fetchall()
     assert somewhere.num_rows == 1 and sorted(tmp_path.iterdir()) == [tmp_path / "t.csv"]
@@ -392,7 +434,9 @@ def test_errors_of_the_source_come_out_as_they_are(executor: VectorExecutor) -> 
             def batches() -> Iterator[pa.RecordBatch]:
                 yield pa.record_batch({"c": pa.array([1], pa.int32())})
                 raise UndefinedTable("gone")
+
             return Stream(pa.schema([("c", pa.int32())]), 1, batches)
+
     scan = p.Scan(1, (p.ScanColumn(column(INT), 0),))
     for at_once in (True, False):
         with pytest.raises(UndefinedTable, match="gone"):
@@ -403,9 +447,12 @@ def test_errors_of_the_source_come_out_as_they_are(executor: VectorExecutor) -> 
 
 # -------------------------------------------------------------------- the end of the process
 
+
 def test_an_open_database_is_closed_in_silence_when_the_process_ends(tmp_path: Path) -> None:
-    text = (f"import phantomdb\ndatabase = phantomdb.open({str(tmp_path / 'db')!r})\n"
-            "print(database.sql('SELECT sum(i) FROM generate_series(1, 100000) s(i) GROUP BY i % 2').fetchall())\n")
+    text = (
+        f"import phantomdb\ndatabase = phantomdb.open({str(tmp_path / 'db')!r})\n"
+        "print(database.sql('SELECT sum(i) FROM generate_series(1, 100000) s(i) GROUP BY i % 2').fetchall())\n"
+    )
     ended = subprocess.run([sys.executable, "-c", text], capture_output=True, text=True, check=False)
     assert (ended.returncode, ended.stderr) == (0, "")
 

@@ -1,4 +1,5 @@
 """Our functions inside of DuckDB: names, contexts of statements, and errors that come out as they were raised."""
+
 from __future__ import annotations
 
 import datetime
@@ -77,14 +78,21 @@ def test_errors_in_duckdb_are_raised_as_our_error_classes(connection: Any, state
         run(connection, statement.cast("'1.5'", TEXT, INT, True))
     with pytest.raises(StringTooLong):
         run(connection, statement.cast("'abcd'", TEXT, varchar(3), False))
-    for types, arguments, class_ in (((INT, INT), ["1::INTEGER", "0::INTEGER"], DivisionByZero),
-                                     ((DOUBLE, DOUBLE), ["1e0", "0e0"], DivisionByZero),
-                                     ((NUMERIC, NUMERIC), ["1.5", "0.0"], DivisionByZero)):
+    for types, arguments, class_ in (
+        ((INT, INT), ["1::INTEGER", "0::INTEGER"], DivisionByZero),
+        ((DOUBLE, DOUBLE), ["1e0", "0e0"], DivisionByZero),
+        ((NUMERIC, NUMERIC), ["1.5", "0.0"], DivisionByZero),
+    ):
         with pytest.raises(class_):
             run(connection, call(statement, "/", types, arguments))
-    for sql, message in (("2147483647::INTEGER + 1::INTEGER", "integer"), ("(70000::INTEGER)::SMALLINT", "smallint"),
-                         ("32767::SMALLINT * 2::SMALLINT", "smallint"), ("9223372036854775807 + 1::BIGINT", "bigint"),
-                         ("1e30::DOUBLE::BIGINT", "bigint"), ("99999.5::DECIMAL(10,1)::SMALLINT", "smallint")):
+    for sql, message in (
+        ("2147483647::INTEGER + 1::INTEGER", "integer"),
+        ("(70000::INTEGER)::SMALLINT", "smallint"),
+        ("32767::SMALLINT * 2::SMALLINT", "smallint"),
+        ("9223372036854775807 + 1::BIGINT", "bigint"),
+        ("1e30::DOUBLE::BIGINT", "bigint"),
+        ("99999.5::DECIMAL(10,1)::SMALLINT", "smallint"),
+    ):
         with pytest.raises(NumericValueOutOfRange, match=f"^{message} out of range$"):
             run(connection, sql)
     with pytest.raises(CardinalityViolation):
@@ -124,8 +132,10 @@ def test_concurrent_statements_keep_their_own_zone_and_user(connection: Any, fun
         thread.start()
     for thread in threads:
         thread.join()
-    assert found == {"Asia/Tokyo": {("2024-07-01 21:00:00+09", "Asia/Tokyo")},
-                     "America/New_York": {("2024-07-01 08:00:00-04", "America/New_York")}}
+    assert found == {
+        "Asia/Tokyo": {("2024-07-01 21:00:00+09", "Asia/Tokyo")},
+        "America/New_York": {("2024-07-01 08:00:00-04", "America/New_York")},
+    }
     assert functions.contexts == {}
 
 

@@ -1,4 +1,5 @@
 """Plans run by DuckDB: each node and kind of expression, on values that tell right from nearly right."""
+
 from __future__ import annotations
 
 import datetime
@@ -104,19 +105,45 @@ def numbers(run: Runner, *given: int | None) -> tuple[p.Scan, p.Column]:
 
 UTC = datetime.UTC
 SAMPLES: list[tuple[Type, Any]] = [
-    (BOOL, True), (BOOL, False), (SMALLINT, -32768), (INT, 2147483647), (BIGINT, -9223372036854775808),
-    (DOUBLE, 0.1), (DOUBLE, -1.7976931348623157e308), (DOUBLE, 5e-324), (DOUBLE, math.inf), (DOUBLE, -math.inf),
-    (REAL, 1.5), (decimal(5, 2), Decimal("-1.50")), (decimal(38, 0), Decimal(10 ** 37)),
-    (NUMERIC, Decimal("123456789012345678901234.567")), (NUMERIC, Decimal("1E+3")), (NUMERIC, Decimal("1E-20")),
-    (TEXT, "it's \\ \"x\" $1 {0} \0 -- \U0001f600"), (TEXT, ""), (varchar(5), "abc"), (BYTES, b"\0\xff'"),
-    (BYTES, b""), (DATE, datetime.date(1, 1, 1)), (DATE, datetime.date(9999, 12, 31)),
-    (TIME, datetime.time(23, 59, 59, 999999)), (TIMESTAMP, datetime.datetime(1969, 12, 31, 23, 59, 59, 1)),
+    (BOOL, True),
+    (BOOL, False),
+    (SMALLINT, -32768),
+    (INT, 2147483647),
+    (BIGINT, -9223372036854775808),
+    (DOUBLE, 0.1),
+    (DOUBLE, -1.7976931348623157e308),
+    (DOUBLE, 5e-324),
+    (DOUBLE, math.inf),
+    (DOUBLE, -math.inf),
+    (REAL, 1.5),
+    (decimal(5, 2), Decimal("-1.50")),
+    (decimal(38, 0), Decimal(10**37)),
+    (NUMERIC, Decimal("123456789012345678901234.567")),
+    (NUMERIC, Decimal("1E+3")),
+    (NUMERIC, Decimal("1E-20")),
+    (TEXT, 'it\'s \\ "x" $1 {0} \0 -- \U0001f600'),
+    (TEXT, ""),
+    (varchar(5), "abc"),
+    (BYTES, b"\0\xff'"),
+    (BYTES, b""),
+    (DATE, datetime.date(1, 1, 1)),
+    (DATE, datetime.date(9999, 12, 31)),
+    (TIME, datetime.time(23, 59, 59, 999999)),
+    (TIMESTAMP, datetime.datetime(1969, 12, 31, 23, 59, 59, 1)),
     (TIMESTAMPTZ, datetime.datetime(2024, 2, 29, 12, 0, 0, 123456, tzinfo=UTC)),
     (TIMESTAMPTZ, datetime.datetime(2024, 2, 29, 12, tzinfo=datetime.timezone(datetime.timedelta(hours=-8)))),
-    (INTERVAL, Interval(-14, 3, -1)), (INTERVAL, Interval()), (UUID_TYPE, UUID(int=255)),
-    (JSON, {"a": [1, None, "x'y"], "b": {"c": Decimal("1.50")}}), (JSON, JSON_NULL), (JSON, "text"),
-    (array(INT), [1, None, 3]), (array(INT), []), (array(TEXT), ["a'b", None]), (array(array(INT)), [[1], [2, 3]]),
-    (array(UUID_TYPE), [UUID(int=1)]), (array(TIMESTAMPTZ), [datetime.datetime(2024, 1, 1, tzinfo=UTC)]),
+    (INTERVAL, Interval(-14, 3, -1)),
+    (INTERVAL, Interval()),
+    (UUID_TYPE, UUID(int=255)),
+    (JSON, {"a": [1, None, "x'y"], "b": {"c": Decimal("1.50")}}),
+    (JSON, JSON_NULL),
+    (JSON, "text"),
+    (array(INT), [1, None, 3]),
+    (array(INT), []),
+    (array(TEXT), ["a'b", None]),
+    (array(array(INT)), [[1], [2, 3]]),
+    (array(UUID_TYPE), [UUID(int=1)]),
+    (array(TIMESTAMPTZ), [datetime.datetime(2024, 1, 1, tzinfo=UTC)]),
 ]
 
 
@@ -147,13 +174,14 @@ def test_quotes_in_a_parameter_or_literal_cannot_inject_sql(run: Runner) -> None
     assert run(p.Filter(scan, call("=", outputs(scan)[0], evil))) == [(evil,)]
 
 
-@pytest.mark.parametrize("given", [Decimal("NaN"), Decimal("Infinity"), Decimal(10 ** 38), Decimal("1E-39")])
+@pytest.mark.parametrize("given", [Decimal("NaN"), Decimal("Infinity"), Decimal(10**38), Decimal("1E-39")])
 def test_decimals_that_do_not_fit_are_refused(run: Runner, given: Decimal) -> None:
     with pytest.raises(NumericValueOutOfRange):
         run.one(p.Literal(NUMERIC, given))
 
 
 # -------------------------------------------------------------------- expressions
+
 
 def test_and_or_not_follow_three_valued_logic(run: Runner) -> None:
     n = null(BOOL)
@@ -162,8 +190,9 @@ def test_and_or_not_follow_three_valued_logic(run: Runner) -> None:
     assert run.one(call("not", n)) is None
     scan = run.source.add(BOOL, rows=[(True,), (False,), (None,)])
     [c] = outputs(scan)
-    found = run(project(scan, call("and", c, n), call("or", c, n), call("not", c), call("is null", c),
-                        call("is not null", c)))
+    found = run(
+        project(scan, call("and", c, n), call("or", c, n), call("not", c), call("is null", c), call("is not null", c))
+    )
     assert found == [(N, True, False, False, True), (False, N, True, False, True), (N, N, N, True, False)]
 
 
@@ -199,10 +228,11 @@ def test_too_deep_nesting_is_refused(run: Runner) -> None:
         for _ in range(depth):
             found = p.Call(INT, "+", (value(1), found) if is_nested else (found, value(1)))
         return found
+
     assert run(project(scan, chain(150, is_nested=True))) == [(151,)]
     with pytest.raises(StatementTooComplex):
         run(project(scan, chain(500, is_nested=True)))
-    assert run(project(scan, chain(500, is_nested=False))) == [(501,)]       # 1 + 1 + ... is no nesting
+    assert run(project(scan, chain(500, is_nested=False))) == [(501,)]  # 1 + 1 + ... is no nesting
     node: p.Node = scan
     for _ in range(150):
         node = project(node, call("+", outputs(node)[0], 1))
@@ -214,6 +244,7 @@ def test_too_deep_nesting_is_refused(run: Runner) -> None:
 
 
 # -------------------------------------------------------------------- simple nodes
+
 
 def test_values_may_have_no_columns_or_no_rows(run: Runner) -> None:
     assert run(project(DUAL, 1)) == [(1,)]
@@ -256,10 +287,11 @@ def test_limit_with_ties_keeps_equal_rows(run: Runner) -> None:
 
     def ties(count: int, offset: int = 0) -> list[Any]:
         return [row[0] for row in run(p.Limit(p.Sort(scan, (up(c),)), value(count), value(offset), True), c)]
+
     assert ties(2) == [1, 2, 2]
     assert ties(1, 1) == [2, 2]
     assert ties(2, 2) == [2, 3, 3]
-    assert ties(0, 2) == []              # though a row of the same rank stands before
+    assert ties(0, 2) == []  # though a row of the same rank stands before
     assert ties(6) == [1, 2, 2, 3, 3, N]
 
 
@@ -274,12 +306,20 @@ def test_distinct_keeps_one_row_of_each(run: Runner) -> None:
     assert run.sorted(last) == [(1,), (5,)]
 
 
-@pytest.mark.parametrize("kind, is_all, expected", [
-    (p.SetKind.UNION, True, [1, 1, 1, 2, 3, N, N]), (p.SetKind.UNION, False, [1, 2, 3, N]),
-    (p.SetKind.INTERSECT, True, [1, N]), (p.SetKind.INTERSECT, False, [1, N]),
-    (p.SetKind.EXCEPT, True, [1, 2]), (p.SetKind.EXCEPT, False, [2])])
-def test_set_operations_count_duplicates_and_nulls(run: Runner, kind: p.SetKind, is_all: bool,
-                                                   expected: list[Any]) -> None:
+@pytest.mark.parametrize(
+    "kind, is_all, expected",
+    [
+        (p.SetKind.UNION, True, [1, 1, 1, 2, 3, N, N]),
+        (p.SetKind.UNION, False, [1, 2, 3, N]),
+        (p.SetKind.INTERSECT, True, [1, N]),
+        (p.SetKind.INTERSECT, False, [1, N]),
+        (p.SetKind.EXCEPT, True, [1, 2]),
+        (p.SetKind.EXCEPT, False, [2]),
+    ],
+)
+def test_set_operations_count_duplicates_and_nulls(
+    run: Runner, kind: p.SetKind, is_all: bool, expected: list[Any]
+) -> None:
     left, a = numbers(run, 1, 1, 2, N)
     right = run.source.add(TEXT, INT, rows=[("x", 1), ("y", N), ("z", 3)])
     _, b = outputs(right)
@@ -289,17 +329,32 @@ def test_set_operations_count_duplicates_and_nulls(run: Runner, kind: p.SetKind,
 
 # -------------------------------------------------------------------- aggregates and windows
 
+
 def test_aggregates_are_computed_by_group(run: Runner) -> None:
     scan = run.source.add(TEXT, INT, rows=[("a", 1), ("a", 2), ("a", 2), ("b", N), (N, 5)])
     k, v = outputs(scan)
-    node = p.Aggregate(scan, items(k), items(
-        aggregate_call("count"), aggregate_call("count", v), aggregate_call("count", v, distinct=True),
-        aggregate_call("sum", v), aggregate_call("sum", v, distinct=True),
-        aggregate_call("count", condition=call(">", v, 1))))
+    node = p.Aggregate(
+        scan,
+        items(k),
+        items(
+            aggregate_call("count"),
+            aggregate_call("count", v),
+            aggregate_call("count", v, distinct=True),
+            aggregate_call("sum", v),
+            aggregate_call("sum", v, distinct=True),
+            aggregate_call("count", condition=call(">", v, 1)),
+        ),
+    )
     assert run.sorted(node) == [("a", 3, 3, 2, 5, 3, 2), ("b", 1, 0, 0, N, N, 0), (N, 1, 1, 1, 5, 5, 1)]
-    ordered = p.Aggregate(scan, (), items(aggregate_call("array_agg", v, order_by=(down(v), up(k))),
-                                          aggregate_call("array_agg", v, distinct=True, order_by=(up(v),)),
-                                          aggregate_call("string_agg", k, ",", order_by=(up(v), down(k)))))
+    ordered = p.Aggregate(
+        scan,
+        (),
+        items(
+            aggregate_call("array_agg", v, order_by=(down(v), up(k))),
+            aggregate_call("array_agg", v, distinct=True, order_by=(up(v),)),
+            aggregate_call("string_agg", k, ",", order_by=(up(v), down(k))),
+        ),
+    )
     assert run(ordered) == [([N, 5, 2, 2, 1], [1, 2, 5, N], "a,a,a,b")]
     empty = p.Filter(scan, value(False))
     assert run(p.Aggregate(empty, (), items(aggregate_call("count"), aggregate_call("sum", v)))) == [(0, N)]
@@ -312,9 +367,15 @@ def test_an_aggregate_in_python_runs_by_group_and_window(run: Runner, monkeypatc
     plans.register_product(monkeypatch)
     scan = run.source.add(INT, INT, rows=[(1, 3), (1, N), (1, 4), (2, N), (1, 4)])
     k, v = outputs(scan)
-    node = p.Aggregate(scan, items(k), items(
-        aggregate_call("test_product", v), aggregate_call("test_product", v, distinct=True),
-        aggregate_call("test_product", v, condition=call("=", v, 3))))
+    node = p.Aggregate(
+        scan,
+        items(k),
+        items(
+            aggregate_call("test_product", v),
+            aggregate_call("test_product", v, distinct=True),
+            aggregate_call("test_product", v, condition=call("=", v, 3)),
+        ),
+    )
     assert run.sorted(node) == [(1, 48, 12, 3), (2, 1, 1, 1)]
     windowed = p.Window(scan, items(window_call(aggregate_call("test_product", v), partition_by=(k,))))
     assert run.sorted(windowed, windowed.items[0].column) == [(1,), (48,), (48,), (48,), (48,)]
@@ -325,9 +386,10 @@ def test_grouping_sets_give_each_set_its_rows(run: Runner) -> None:
     k, m, v = outputs(scan)
     keys, g = items(k, m), column(INT)
     node = p.Aggregate(scan, keys, items(aggregate_call("sum", v)), ((0, 1), (0,), ()), ((g, (0, 1)),))
-    assert run.sorted(node) == sorted([
-        ("a", 1, 10, 0), ("a", 2, 20, 0), (N, 1, 40, 0), ("a", N, 30, 1), (N, N, 40, 1), (N, N, 70, 3)],
-        key=lambda row: [(item is None, item) for item in row])
+    assert run.sorted(node) == sorted(
+        [("a", 1, 10, 0), ("a", 2, 20, 0), (N, 1, 40, 0), ("a", N, 30, 1), (N, N, 40, 1), (N, N, 70, 3)],
+        key=lambda row: [(item is None, item) for item in row],
+    )
     # a key that no set has, a key that an aggregate reads too, and no rows at all
     node = p.Aggregate(scan, keys, items(aggregate_call("max", k)), ((1,), ()), ((g, (0, 1)),))
     assert run.sorted(node) == [(N, 1, "a", 2), (N, 2, "a", 2), (N, N, "a", 3)]
@@ -343,31 +405,53 @@ def test_windows_are_computed_by_partition(run: Runner) -> None:
     k, v = outputs(scan)
     order = (up(v),)
     total = aggregate_call("sum", v)
-    node = p.Window(scan, items(
-        window_call(aggregate_call("row_number"), order_by=(up(k), up(v))),
-        window_call(aggregate_call("rank"), partition_by=(k,), order_by=order),
-        window_call(total, partition_by=(k,), order_by=order),
-        window_call(total), window_call(aggregate_call("count", condition=call("=", k, "a")), partition_by=())))
-    assert run.sorted(node) == [("a", 1, 1, 1, 1, 10, 3), ("a", 2, 2, 2, 5, 10, 3), ("a", 2, 3, 2, 5, 10, 3),
-                                ("b", 5, 4, 1, 5, 10, 3), ("b", N, 5, 2, 5, 10, 3)]
+    node = p.Window(
+        scan,
+        items(
+            window_call(aggregate_call("row_number"), order_by=(up(k), up(v))),
+            window_call(aggregate_call("rank"), partition_by=(k,), order_by=order),
+            window_call(total, partition_by=(k,), order_by=order),
+            window_call(total),
+            window_call(aggregate_call("count", condition=call("=", k, "a")), partition_by=()),
+        ),
+    )
+    assert run.sorted(node) == [
+        ("a", 1, 1, 1, 1, 10, 3),
+        ("a", 2, 2, 2, 5, 10, 3),
+        ("a", 2, 3, 2, 5, 10, 3),
+        ("b", 5, 4, 1, 5, 10, 3),
+        ("b", N, 5, 2, 5, 10, 3),
+    ]
 
 
 B = p.BoundKind
 
 
-@pytest.mark.parametrize("unit, start, before, stop, after, exclude, expected", [
-    (p.FrameUnit.ROWS, B.PRECEDING, 1, B.CURRENT_ROW, N, "", [1, 3, 4, 7]),
-    (p.FrameUnit.ROWS, B.UNBOUNDED_PRECEDING, N, B.UNBOUNDED_FOLLOWING, N, "current row", [9, 8, 8, 5]),
-    (p.FrameUnit.RANGE, B.PRECEDING, 1, B.CURRENT_ROW, N, "", [1, 5, 5, 5]),
-    (p.FrameUnit.RANGE, B.CURRENT_ROW, N, B.FOLLOWING, 3, "group", [4, 5, 5, N]),
-    (p.FrameUnit.GROUPS, B.PRECEDING, 1, B.CURRENT_ROW, N, "ties", [1, 3, 3, 9]),
-    (p.FrameUnit.GROUPS, B.FOLLOWING, 1, B.UNBOUNDED_FOLLOWING, N, "", [9, 5, 5, N]),
-])
-def test_each_frame_covers_its_rows(run: Runner, unit: p.FrameUnit, start: p.BoundKind, before: int | None,
-                                    stop: p.BoundKind, after: int | None, exclude: str, expected: list[Any]) -> None:
+@pytest.mark.parametrize(
+    "unit, start, before, stop, after, exclude, expected",
+    [
+        (p.FrameUnit.ROWS, B.PRECEDING, 1, B.CURRENT_ROW, N, "", [1, 3, 4, 7]),
+        (p.FrameUnit.ROWS, B.UNBOUNDED_PRECEDING, N, B.UNBOUNDED_FOLLOWING, N, "current row", [9, 8, 8, 5]),
+        (p.FrameUnit.RANGE, B.PRECEDING, 1, B.CURRENT_ROW, N, "", [1, 5, 5, 5]),
+        (p.FrameUnit.RANGE, B.CURRENT_ROW, N, B.FOLLOWING, 3, "group", [4, 5, 5, N]),
+        (p.FrameUnit.GROUPS, B.PRECEDING, 1, B.CURRENT_ROW, N, "ties", [1, 3, 3, 9]),
+        (p.FrameUnit.GROUPS, B.FOLLOWING, 1, B.UNBOUNDED_FOLLOWING, N, "", [9, 5, 5, N]),
+    ],
+)
+def test_each_frame_covers_its_rows(
+    run: Runner,
+    unit: p.FrameUnit,
+    start: p.BoundKind,
+    before: int | None,
+    stop: p.BoundKind,
+    after: int | None,
+    exclude: str,
+    expected: list[Any],
+) -> None:
     scan, c = numbers(run, 1, 2, 2, 5)
-    frame = p.Frame(unit, start, None if before is None else value(before), stop,
-                    None if after is None else value(after), exclude)
+    frame = p.Frame(
+        unit, start, None if before is None else value(before), stop, None if after is None else value(after), exclude
+    )
     node = p.Window(scan, items(window_call(aggregate_call("sum", c), order_by=(up(c),), frame=frame)))
     found = run(p.Sort(node, (up(c), up(outputs(node)[1], nulls_first=False))), outputs(node)[1])
     assert [row[0] for row in found] == expected
@@ -376,17 +460,28 @@ def test_each_frame_covers_its_rows(run: Runner, unit: p.FrameUnit, start: p.Bou
 def test_ignore_nulls_skips_null_values(run: Runner) -> None:
     scan = run.source.add(INT, INT, rows=[(1, 7), (2, N), (3, 8)])
     a, v = outputs(scan)
-    node = p.Window(scan, items(window_call(aggregate_call("lag", v), order_by=(up(a),), ignore_nulls=True),
-                                window_call(aggregate_call("lag", v), order_by=(up(a),))))
+    node = p.Window(
+        scan,
+        items(
+            window_call(aggregate_call("lag", v), order_by=(up(a),), ignore_nulls=True),
+            window_call(aggregate_call("lag", v), order_by=(up(a),)),
+        ),
+    )
     assert run.sorted(node) == [(1, 7, N, N), (2, N, 7, 7), (3, 8, 7, N)]
 
 
 # -------------------------------------------------------------------- joins
 
-@pytest.mark.parametrize("kind, expected", [
-    (p.JoinKind.INNER, [(2, 1), (3, 1), (3, 2)]), (p.JoinKind.LEFT, [(1, N), (2, 1), (3, 1), (3, 2), (N, N)]),
-    (p.JoinKind.RIGHT, [(2, 1), (3, 1), (3, 2), (N, 9), (N, N)]),
-    (p.JoinKind.FULL, [(1, N), (2, 1), (3, 1), (3, 2), (N, 9), (N, N), (N, N)])])
+
+@pytest.mark.parametrize(
+    "kind, expected",
+    [
+        (p.JoinKind.INNER, [(2, 1), (3, 1), (3, 2)]),
+        (p.JoinKind.LEFT, [(1, N), (2, 1), (3, 1), (3, 2), (N, N)]),
+        (p.JoinKind.RIGHT, [(2, 1), (3, 1), (3, 2), (N, 9), (N, N)]),
+        (p.JoinKind.FULL, [(1, N), (2, 1), (3, 1), (3, 2), (N, 9), (N, N), (N, N)]),
+    ],
+)
 def test_each_kind_of_join_takes_any_condition(run: Runner, kind: p.JoinKind, expected: Rows) -> None:
     (left, a), (right, b) = numbers(run, 1, 2, 3, N), numbers(run, 1, 2, 9, N)
     assert run.sorted(p.Join(kind, left, right, call(">", a, b))) == expected
@@ -409,7 +504,13 @@ def test_a_lateral_join_sees_the_left_row(run: Runner) -> None:
         assert run.sorted(p.Join(kind, left, newest, value(True), is_lateral=True)) == expected
     computed = values((call("+", a, 1),), (call("*", a, 10),))
     assert run.sorted(p.Join(p.JoinKind.CROSS, left, computed, None, True)) == [
-        (1, 2), (1, 10), (2, 3), (2, 20), (3, 4), (3, 30)]
+        (1, 2),
+        (1, 10),
+        (2, 3),
+        (2, 20),
+        (3, 4),
+        (3, 30),
+    ]
     both = p.Join(p.JoinKind.CROSS, p.Filter(right, call("=", b, a)), values((a,)))
     assert run.sorted(p.Join(p.JoinKind.CROSS, left, both, None, True)) == [(1, 1, 1), (2, 2, 2)]
     count = p.Aggregate(p.Filter(right, call("<", b, a)), (), items(aggregate_call("count")))
@@ -417,6 +518,7 @@ def test_a_lateral_join_sees_the_left_row(run: Runner) -> None:
 
 
 # -------------------------------------------------------------------- subqueries
+
 
 def scalar(node: p.Node, wanted: p.Column | None = None) -> p.Subquery:
     found = wanted or outputs(node)[0]
@@ -453,16 +555,25 @@ def test_exists_and_array_see_the_outer_row(run: Runner) -> None:
     assert run.sorted(p.Filter(left, call("not", exists))) == [(1,)]
 
 
-def quantified(kind: p.SubqueryKind, operator: str, left: tuple[p.Expression, ...],
-               *rows: tuple[Any, ...]) -> p.Subquery:
-    node = p.Values(columns(*[INT] * len(left)),
-                    tuple(tuple(null() if item is None else value(item) for item in row) for row in rows))
+def quantified(
+    kind: p.SubqueryKind, operator: str, left: tuple[p.Expression, ...], *rows: tuple[Any, ...]
+) -> p.Subquery:
+    node = p.Values(
+        columns(*[INT] * len(left)),
+        tuple(tuple(null() if item is None else value(item) for item in row) for row in rows),
+    )
     return p.Subquery(BOOL, kind, node, node.columns, operator, left)
 
 
 ROWS = [(1, 2), (1, N), (N, 2), (2, 3)]
-OPERATORS = {"=": lambda a, b: a == b, "<>": lambda a, b: a != b, "<": lambda a, b: a < b, "<=": lambda a, b: a <= b,
-             ">": lambda a, b: a > b, ">=": lambda a, b: a >= b}
+OPERATORS = {
+    "=": lambda a, b: a == b,
+    "<>": lambda a, b: a != b,
+    "<": lambda a, b: a < b,
+    "<=": lambda a, b: a <= b,
+    ">": lambda a, b: a > b,
+    ">=": lambda a, b: a >= b,
+}
 
 
 def compared(operator: str, left: tuple[Any, ...], right: tuple[Any, ...]) -> bool | None:
@@ -489,8 +600,11 @@ def test_any_and_all_follow_three_valued_logic(run: Runner, operator: str, width
     left = outputs(scan)
     for set_ in sets:
         members = [row[:width] for row in set_]
-        both = project(scan, *left, *[quantified(kind, operator, left, *members)
-                                      for kind in (p.SubqueryKind.ANY, p.SubqueryKind.ALL)])
+        both = project(
+            scan,
+            *left,
+            *[quantified(kind, operator, left, *members) for kind in (p.SubqueryKind.ANY, p.SubqueryKind.ALL)],
+        )
         for row in run(both):
             given, found = row[:width], row[width:]
             tests = [compared(operator, given, member) for member in members]
@@ -508,13 +622,16 @@ def test_not_in_follows_three_valued_logic(run: Runner) -> None:
 
 # -------------------------------------------------------------------- common tables
 
+
 def test_a_common_table_is_read_twice(run: Runner) -> None:
     scan, c = numbers(run, 1, 2)
     for how in (None, True, False):
         left, right = p.CommonScan(7, columns(INT)), p.CommonScan(7, columns(INT))
         inner = project(scan, call("+", c, 1))
-        node = p.With((p.CommonTable(7, inner, outputs(inner), is_materialized=how),),
-                      p.Join(p.JoinKind.INNER, left, right, call("<", left.columns[0], right.columns[0])))
+        node = p.With(
+            (p.CommonTable(7, inner, outputs(inner), is_materialized=how),),
+            p.Join(p.JoinKind.INNER, left, right, call("<", left.columns[0], right.columns[0])),
+        )
         assert run(node, *left.columns, *right.columns) == [(2, 3)]
 
 
@@ -543,13 +660,21 @@ def test_a_common_table_over_a_stream_is_read_twice(run: Runner) -> None:
     run.source.as_stream = True
     scan, c = numbers(run, 1, 2, 3)
     left, right = p.CommonScan(3, columns(INT)), p.CommonScan(3, columns(INT))
-    union = p.SetOperation(p.SetKind.UNION, True, p.Filter(left, call("<", left.columns[0], 3)),
-                           p.Filter(right, call(">", right.columns[0], 1)), columns(INT), left.columns, right.columns)
+    union = p.SetOperation(
+        p.SetKind.UNION,
+        True,
+        p.Filter(left, call("<", left.columns[0], 3)),
+        p.Filter(right, call(">", right.columns[0], 1)),
+        columns(INT),
+        left.columns,
+        right.columns,
+    )
     node = p.With((p.CommonTable(3, scan, (c,), is_materialized=False),), union)
     assert run.sorted(node, *union.columns) == [(1,), (2,), (2,), (3,)]
 
 
 # -------------------------------------------------------------------- table functions
+
 
 def test_table_functions_yield_their_rows(run: Runner, monkeypatch: pytest.MonkeyPatch) -> None:
     plans.register_product(monkeypatch)
@@ -563,14 +688,22 @@ def test_table_functions_yield_their_rows(run: Runner, monkeypatch: pytest.Monke
     [c] = outputs(scan)
     split = p.TableFunction("test_split", (c, value(",")), columns(TEXT, INT), column(BIGINT))
     joined = p.Join(p.JoinKind.LEFT, scan, split, value(True), is_lateral=True)
-    assert run.sorted(joined) == [("", "", 0, 1), ("x,y", "x", 0, 1), ("x,y", "y", 1, 2), ("z", "z", 0, 1),
-                                  (N, N, N, N)]
+    assert run.sorted(joined) == [
+        ("", "", 0, 1),
+        ("x,y", "x", 0, 1),
+        ("x,y", "y", 1, 2),
+        ("z", "z", 0, 1),
+        (N, N, N, N),
+    ]
     numbers_, n = numbers(run, 1, 3)
     series = p.TableFunction("generate_series", (value(2), n), columns(INT), column(BIGINT))
     assert run.sorted(p.Join(p.JoinKind.CROSS, numbers_, series, None, True)) == [(3, 2, 1), (3, 3, 2)]
-    stepped = p.TableFunction("generate_series", (value(2), value(9), n), columns(INT))       # the step may be zero
+    stepped = p.TableFunction("generate_series", (value(2), value(9), n), columns(INT))  # the step may be zero
     assert run.sorted(p.Join(p.JoinKind.CROSS, p.Filter(numbers_, call("=", n, 3)), stepped, None, True)) == [
-        (3, 2), (3, 5), (3, 8)]
+        (3, 2),
+        (3, 5),
+        (3, 8),
+    ]
     empty = p.TableFunction("test_split", (null(TEXT), value(",")), columns(TEXT, INT))
     assert run(empty) == []
 
@@ -584,6 +717,7 @@ def test_a_series_of_constants_yields_its_rows(run: Runner) -> None:
     def series(*given: Any) -> list[int]:
         arguments = tuple(null() if item is None else value(item) for item in given)
         return [row[0] for row in run(p.TableFunction("generate_series", arguments, columns(INT)))]
+
     assert series(1, 3) == [1, 2, 3] and series(3, 1) == [] and series(5, 1, -2) == [5, 3, 1]
     assert series(1, None) == series(None, 1) == series(1, 2, None) == []
     assert series(-2147483648, -2147483647) == [-2147483648, -2147483647]

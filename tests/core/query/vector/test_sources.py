@@ -1,4 +1,5 @@
 """Tables for the vector executor: what is read of their rows, and what is streamed."""
+
 from __future__ import annotations
 
 import threading
@@ -25,12 +26,14 @@ ROWS = 40_000
 @pytest.fixture(scope="module")
 def database(tmp_path_factory: pytest.TempPathFactory) -> Iterator[phantomdb.Database]:
     """A table of ROWS rows; the queries below go to the vector executor."""
-    database = phantomdb.open(tmp_path_factory.mktemp("sources") / "db", durability="none", retention_s=3600,
-                              column_cache_bytes=0)
+    database = phantomdb.open(
+        tmp_path_factory.mktemp("sources") / "db", durability="none", retention_s=3600, column_cache_bytes=0
+    )
     database.sql("CREATE TABLE item (id bigint PRIMARY KEY, grp int, name text, price numeric)")
     database.sql("CREATE INDEX item_grp ON item (grp)")
-    database.sql("INSERT INTO item SELECT i, i % 4000, 'name ' || i, i * 0.25 FROM generate_series(0, $1 - 1) AS s(i)",
-                 [ROWS])
+    database.sql(
+        "INSERT INTO item SELECT i, i % 4000, 'name ' || i, i * 0.25 FROM generate_series(0, $1 - 1) AS s(i)", [ROWS]
+    )
     yield database
     database.close()
 
@@ -46,6 +49,7 @@ class Scans:
             found = original(source, node, conditions)
             self.given.append(found)
             return found
+
         monkeypatch.setattr(TransactionSource, "scan", scan)
 
     @property
@@ -67,15 +71,27 @@ def by_vector(database: phantomdb.Database, text: str, parameters: Any = ()) -> 
 
 # -------------------------------------------------------------------- parts of tables
 
-@pytest.mark.parametrize(("condition", "expected", "read"), [
-    ("id BETWEEN 1000 AND 1999", 1000, 1000),
-    ("id >= $1 AND id < $1 + 20000 AND name <> 'x'", 20000, 20000),
-    ("id = 7", 1, 1), ("id IN (3, 5, 7)", 3, 3), ("id = $1", 0, 0), ("id > 39998", 1, 1),
-    ("grp = 17", 10, 10), ("grp = 17 AND id < 10000", 3, 10), ("grp BETWEEN 5 AND 6", 20, 20),
-    ("name = 'name 5'", 1, ROWS), ("id % 2 = 0", ROWS // 2, ROWS), ("grp >= 0", ROWS, ROWS),
-])
-def test_conditions_on_keys_restrict_what_is_read(database: phantomdb.Database, scans: Scans, condition: str,
-                                                  expected: int, read: int) -> None:
+
+@pytest.mark.parametrize(
+    ("condition", "expected", "read"),
+    [
+        ("id BETWEEN 1000 AND 1999", 1000, 1000),
+        ("id >= $1 AND id < $1 + 20000 AND name <> 'x'", 20000, 20000),
+        ("id = 7", 1, 1),
+        ("id IN (3, 5, 7)", 3, 3),
+        ("id = $1", 0, 0),
+        ("id > 39998", 1, 1),
+        ("grp = 17", 10, 10),
+        ("grp = 17 AND id < 10000", 3, 10),
+        ("grp BETWEEN 5 AND 6", 20, 20),
+        ("name = 'name 5'", 1, ROWS),
+        ("id % 2 = 0", ROWS // 2, ROWS),
+        ("grp >= 0", ROWS, ROWS),
+    ],
+)
+def test_conditions_on_keys_restrict_what_is_read(
+    database: phantomdb.Database, scans: Scans, condition: str, expected: int, read: int
+) -> None:
     parameters = [None] if condition == "id = $1" else [50] if "$1" in condition else []
     found = by_vector(database, f"SELECT count(*), count(DISTINCT name) FROM item WHERE {condition}", parameters)
     assert found == [(expected, expected)]
@@ -101,7 +117,8 @@ def test_range_scans_and_full_scans_see_own_writes(database: phantomdb.Database)
         text = "SELECT count(*), min(grp) FROM item WHERE id BETWEEN 1000 AND 1999 GROUP BY ()"
         assert transaction.sql(text).fetchall() == [(999, -1)]
         assert transaction.sql("SELECT count(*), min(grp), sum(length(name)) > 0 FROM item").fetchall() == [
-            (ROWS - 1, -1, True)]
+            (ROWS - 1, -1, True)
+        ]
         transaction.rollback()
     assert by_vector(database, "SELECT count(*), min(grp) FROM item") == [(ROWS, 0)]
 
@@ -109,8 +126,9 @@ def test_range_scans_and_full_scans_see_own_writes(database: phantomdb.Database)
 def test_expired_rows_are_in_no_scan(tmp_path: Path) -> None:
     with phantomdb.open(tmp_path / "db", durability="none", sweep_interval_s=0) as database:
         database.sql("CREATE TABLE seen (id int PRIMARY KEY, at timestamptz, price numeric)")
-        database.sql("INSERT INTO seen SELECT i, now() - i * interval '1 hour', i * 0.5 "
-                     "FROM generate_series(1, 300) AS s(i)")
+        database.sql(
+            "INSERT INTO seen SELECT i, now() - i * interval '1 hour', i * 0.5 FROM generate_series(1, 300) AS s(i)"
+        )
         database.sql("CREATE INDEX seen_at ON seen (at) WITH (expire_after = '100 hours')")
         for condition, expected in (("TRUE", 99), ("id > 50", 49), ("price > 25", 49)):
             assert by_vector(database, f"SELECT count(*) FROM seen WHERE {condition}") == [(expected,)]
@@ -133,6 +151,7 @@ def test_as_of_reads_an_earlier_moment(database: phantomdb.Database) -> None:
 
 # -------------------------------------------------------------------- streams
 
+
 @pytest.fixture
 def narrow(tmp_path: Path) -> Iterator[phantomdb.Database]:
     """A database that keeps no copies."""
@@ -152,20 +171,24 @@ def test_large_tables_are_streamed(narrow: phantomdb.Database, scans: Scans, mon
     text = "WITH c AS (SELECT a, count(*) AS n FROM t GROUP BY a) SELECT sum(x.n * y.n) FROM c x JOIN c y USING (a)"
     assert by_vector(narrow, text) == [(640_000_000,)]
     assert set(scans.row_counts) == {"stream"}
-    with narrow.transaction() as transaction:                # with own writes
+    with narrow.transaction() as transaction:  # with own writes
         transaction.sql("DELETE FROM t WHERE id <= 1000")
         assert transaction.sql("SELECT count(*), sum(a) FROM t").fetchall() == [(79_000, 4500 * 79)]
 
 
-def test_little_of_a_large_table_is_read_before_it_is_streamed(narrow: phantomdb.Database, scans: Scans,
-                                                               monkeypatch: pytest.MonkeyPatch) -> None:
+def test_little_of_a_large_table_is_read_before_it_is_streamed(
+    narrow: phantomdb.Database, scans: Scans, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(table_reading, "EAGER_BYTES", 1_500_000)
     narrow.sql("CREATE TABLE t (id int PRIMARY KEY, a bigint)")
     narrow.sql("INSERT INTO t SELECT i, 1 FROM generate_series(1, 250000) AS s(i)")
     narrow.sql("ANALYZE t")
     read, batches = [], table_reading.TableReading._batches
-    monkeypatch.setattr(table_reading.TableReading, "_batches",
-                        lambda reading: (read.append(len(batch)) or batch for batch in batches(reading)))
+    monkeypatch.setattr(
+        table_reading.TableReading,
+        "_batches",
+        lambda reading: (read.append(len(batch)) or batch for batch in batches(reading)),
+    )
     assert by_vector(narrow, "SELECT sum(a) FROM t") == [(250_000,)]
     assert sum(read) == 250_000 + read[0]
     assert by_vector(narrow, "SELECT sum(a) FROM t WHERE id <= 70000") == [(70_000,)]
@@ -173,6 +196,7 @@ def test_little_of_a_large_table_is_read_before_it_is_streamed(narrow: phantomdb
 
 
 # -------------------------------------------------------------------- stopping
+
 
 def test_a_timeout_stops_a_scan(narrow: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
     """Both while it is read at once and while it is streamed."""
@@ -182,8 +206,19 @@ def test_a_timeout_stops_a_scan(narrow: phantomdb.Database, monkeypatch: pytest.
     readers: list[_Slow] = []
 
     def read_in_20_batches(reading: table_reading.TableReading, columns: Any) -> _Slow:
-        readers.append(_Slow(ArrowReader(reading.rows.space.scan(*reading.range), table_reading.ID_BYTES,
-                                         reading.layout.keys.codec, reading.layout.record_codec, columns, 10_000), go))
+        readers.append(
+            _Slow(
+                ArrowReader(
+                    reading.rows.space.scan(*reading.range),
+                    table_reading.ID_BYTES,
+                    reading.layout.keys.codec,
+                    reading.layout.record_codec,
+                    columns,
+                    10_000,
+                ),
+                go,
+            )
+        )
         return readers[-1]
 
     monkeypatch.setattr(table_reading.TableReading, "_reader", read_in_20_batches)
@@ -231,13 +266,21 @@ class _Slow:
 
 # -------------------------------------------------------------------- numerics without a declared scale
 
-@pytest.mark.parametrize(("expression", "expected"), [
-    ("sum(x * 1.12345678901234567890)", "4.49382715604938271560"), ("max(x * y)", "5.0E-21"),
-    ("sum((x + y) * 3)", "12.000000000000000000060"), ("max(('1' || repeat('0', 30))::numeric * x)", "2.5E+30"),
-    ("sum(x::text::numeric * 2)", "8"), ("0.2 * avg(x) * 1.01", "0.0000269387210775488"),
-])
-def test_numerics_are_exact_or_left_to_the_row_executor(narrow: phantomdb.Database, expression: str, expected: str
-                                                        ) -> None:
+
+@pytest.mark.parametrize(
+    ("expression", "expected"),
+    [
+        ("sum(x * 1.12345678901234567890)", "4.49382715604938271560"),
+        ("max(x * y)", "5.0E-21"),
+        ("sum((x + y) * 3)", "12.000000000000000000060"),
+        ("max(('1' || repeat('0', 30))::numeric * x)", "2.5E+30"),
+        ("sum(x::text::numeric * 2)", "8"),
+        ("0.2 * avg(x) * 1.01", "0.0000269387210775488"),
+    ],
+)
+def test_numerics_are_exact_or_left_to_the_row_executor(
+    narrow: phantomdb.Database, expression: str, expected: str
+) -> None:
     """Also where the estimates say that the vector executor is to run it."""
     narrow.sql("CREATE TABLE n (id int PRIMARY KEY, x numeric, y numeric)")
     narrow.sql("INSERT INTO n SELECT i, 0, 0 FROM generate_series(10, 30000) AS s(i)")

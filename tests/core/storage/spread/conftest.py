@@ -1,4 +1,5 @@
 """A database with four groups in this process."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator

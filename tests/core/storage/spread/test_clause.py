@@ -1,4 +1,5 @@
 """PARTITION BY HASH: what is recorded, and where rows and index entries go."""
+
 from __future__ import annotations
 
 import threading
@@ -34,15 +35,19 @@ def test_a_database_without_groups_only_records_the_clause(plain: phantomdb.Data
     assert plain.sql(ALL).fetchall() == ROWS and not plain.store.engine.has_rules
 
 
-@pytest.mark.parametrize(("text", "sqlstate"), [
-    ("CREATE TABLE t (a int PRIMARY KEY, b int) PARTITION BY HASH (b)", "0A000"),
-    ("CREATE TABLE t (a int PRIMARY KEY) PARTITION BY HASH (c)", "42703"),
-    ("CREATE TABLE t (a int PRIMARY KEY) PARTITION BY HASH (a, a)", "42701"),
-    ("CREATE TABLE t (a int PRIMARY KEY) PARTITION BY HASH ((a + 1))", "0A000"),
-    ("ALTER TABLE orders PARTITION BY HASH (total)", "0A000"),
-    ("ALTER TABLE orders PARTITION BY HASH ()", "42601"),
-    ("ALTER TABLE orders DROP COLUMN customer", "42P16"),
-    ("ALTER TABLE orders DROP CONSTRAINT orders_pkey, ADD PRIMARY KEY (id)", "0A000")])
+@pytest.mark.parametrize(
+    ("text", "sqlstate"),
+    [
+        ("CREATE TABLE t (a int PRIMARY KEY, b int) PARTITION BY HASH (b)", "0A000"),
+        ("CREATE TABLE t (a int PRIMARY KEY) PARTITION BY HASH (c)", "42703"),
+        ("CREATE TABLE t (a int PRIMARY KEY) PARTITION BY HASH (a, a)", "42701"),
+        ("CREATE TABLE t (a int PRIMARY KEY) PARTITION BY HASH ((a + 1))", "0A000"),
+        ("ALTER TABLE orders PARTITION BY HASH (total)", "0A000"),
+        ("ALTER TABLE orders PARTITION BY HASH ()", "42601"),
+        ("ALTER TABLE orders DROP COLUMN customer", "42P16"),
+        ("ALTER TABLE orders DROP CONSTRAINT orders_pkey, ADD PRIMARY KEY (id)", "0A000"),
+    ],
+)
 def test_wrong_clauses_have_their_sqlstates(plain: phantomdb.Database, text: str, sqlstate: str) -> None:
     plain.sql(ORDERS)
     with pytest.raises(QueryError) as caught:
@@ -69,15 +74,17 @@ def test_tables_partitioned_by_equal_keys_share_their_groups(db: phantomdb.Datab
     db.sql(FILL + "; INSERT INTO customer SELECT generate_series(0, 49)")
     customers, orders = (keys_by_place(groups, table_of(db, name).id) for name in ("customer", "orders"))
     assert {group: {key[:1] for key in keys} for group, keys in orders.items()} == {
-        group: set(keys) for group, keys in customers.items()}
+        group: set(keys) for group, keys in customers.items()
+    }
     one = partial(db.sql, "SELECT id FROM orders WHERE customer = 7 AND id > 100 ORDER BY id DESC LIMIT 2")
     assert one().fetchall() == [(357,), (307,)]
     assert requests_of(groups, lambda: one().fetchall()) == {"trip": 1, "read": 1}
 
 
 @pytest.mark.parametrize("isolation", ["serializable", "snapshot", "read committed"])
-def test_a_table_is_spread_and_gathered_within_transactions(db: phantomdb.Database, groups: LocalGroups,
-                                                            isolation: str) -> None:
+def test_a_table_is_spread_and_gathered_within_transactions(
+    db: phantomdb.Database, groups: LocalGroups, isolation: str
+) -> None:
     db.sql(ORDERS.partition("PARTITION")[0])
     db.sql(FILL)
     moments = [db.timestamp]
@@ -106,18 +113,27 @@ def test_a_table_stays_spread_if_its_alteration_is_rolled_back(db: phantomdb.Dat
     assert is_spread(counts(db, groups, "orders"), 400)
 
 
-@pytest.mark.parametrize("change", [
-    "ALTER COLUMN customer TYPE text", "DROP CONSTRAINT orders_pkey", "ALTER COLUMN id TYPE numeric",
-    "DROP CONSTRAINT orders_pkey, ADD PRIMARY KEY (id, customer)", "ADD COLUMN extra serial"])
-def test_changes_of_the_key_keep_rows_and_rule_together(db: phantomdb.Database, groups: LocalGroups, change: str
-                                                        ) -> None:
+@pytest.mark.parametrize(
+    "change",
+    [
+        "ALTER COLUMN customer TYPE text",
+        "DROP CONSTRAINT orders_pkey",
+        "ALTER COLUMN id TYPE numeric",
+        "DROP CONSTRAINT orders_pkey, ADD PRIMARY KEY (id, customer)",
+        "ADD COLUMN extra serial",
+    ],
+)
+def test_changes_of_the_key_keep_rows_and_rule_together(
+    db: phantomdb.Database, groups: LocalGroups, change: str
+) -> None:
     db.sql(ORDERS + "; CREATE INDEX by_total ON orders (total); " + FILL)
     db.sql(f"ALTER TABLE orders {change}")
     assert is_spread(counts(db, groups, "orders"), 400)
     assert counts(db, groups, "orders", "by_total") == counts(db, groups, "orders")
     assert db.sql("SELECT id FROM orders WHERE code = 'c77'").fetchall() == [(77,)]
     assert db.sql("SELECT sum(length(code)) FROM orders WHERE total = 3").fetchall() == [
-        (sum(len(row[2]) for row in ROWS if row[3] == 3),)]
+        (sum(len(row[2]) for row in ROWS if row[3] == 3),)
+    ]
 
 
 @pytest.mark.parametrize("text", ["TRUNCATE orders", "DROP TABLE orders", "DROP SCHEMA public CASCADE"])
@@ -128,13 +144,18 @@ def test_removed_rows_leave_the_groups(db: phantomdb.Database, groups: LocalGrou
     assert keys_by_place(groups, table.id) == keys_by_place(groups, table.indexes[0].id) == {}
 
 
-def test_an_index_is_built_while_others_write(db: phantomdb.Database, groups: LocalGroups,
-                                              monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_index_is_built_while_others_write(
+    db: phantomdb.Database, groups: LocalGroups, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(work, "SMALL_TABLE_ROWS", 10)
     monkeypatch.setattr(work, "BATCH_ROWS", 50)
     db.sql(ORDERS + "; " + FILL)
-    writer = threading.Thread(target=lambda: [
-        db.sql("UPDATE orders SET total = 100 + id WHERE id = ? AND customer = ?", [i, i % 50]) for i in range(1, 60)])
+    writer = threading.Thread(
+        target=lambda: [
+            db.sql("UPDATE orders SET total = 100 + id WHERE id = ? AND customer = ?", [i, i % 50])
+            for i in range(1, 60)
+        ]
+    )
     writer.start()
     db.sql("CREATE INDEX by_total ON orders (total)")
     writer.join()
@@ -142,8 +163,9 @@ def test_an_index_is_built_while_others_write(db: phantomdb.Database, groups: Lo
     assert db.sql("SELECT id FROM orders WHERE total > 100 ORDER BY total").fetchall() == [(i,) for i in range(1, 60)]
 
 
-def test_cluster_spread_moves_the_declared_tables_while_they_are_written(plain: phantomdb.Database,
-                                                                         groups: LocalGroups) -> None:
+def test_cluster_spread_moves_the_declared_tables_while_they_are_written(
+    plain: phantomdb.Database, groups: LocalGroups
+) -> None:
     plain.sql(ORDERS + "; " + FILL + "; CREATE TABLE other (a int); INSERT INTO other VALUES (1)")
     plain.sql("CREATE TABLE log (a int) PARTITION BY HASH (a); INSERT INTO log SELECT 1 FROM generate_series(1, 99)")
     assert counts(plain, groups, "orders") == {ROOT: 400}

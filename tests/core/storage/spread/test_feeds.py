@@ -1,4 +1,5 @@
 """The change feed and backups over groups in this process."""
+
 from __future__ import annotations
 
 import random
@@ -37,16 +38,21 @@ def history(db: phantomdb.Database, seed: int) -> list[tuple[int, dict[Any, Any]
             for _ in range(choose.choice((1, 1, 2, 6))):
                 table, key = choose.choice(("account", "account", "small")), choose.randrange(30)
                 row = (key, number, "x" * choose.choice((1, 1, 1, 6000)))
-                transaction.sql(f"INSERT INTO {table} VALUES (?, ?, ?) ON CONFLICT (id) DO UPDATE "
-                                "SET money = excluded.money, note = excluded.note", row)
+                transaction.sql(
+                    f"INSERT INTO {table} VALUES (?, ?, ?) ON CONFLICT (id) DO UPDATE "
+                    "SET money = excluded.money, note = excluded.note",
+                    row,
+                )
                 written[table, key] = row
         commits.append((transaction.commit_timestamp, written))
     return commits
 
 
 def seen(batches: Any) -> list[tuple[int, dict[Any, Any]]]:
-    return [(batch.timestamp, {(change.table.name, change.key[0]): tuple(change.new) for change in batch.changes})
-            for batch in batches]
+    return [
+        (batch.timestamp, {(change.table.name, change.key[0]): tuple(change.new) for change in batch.changes})
+        for batch in batches
+    ]
 
 
 @pytest.mark.parametrize("source", ["the log", "small pages", "versions"])
@@ -70,14 +76,15 @@ def test_a_subscriber_goes_on_while_its_table_is_spread(plain: phantomdb.Databas
         assert is_spread(counts(plain, groups, "account"), plain.sql("SELECT count(*) FROM account").fetchone()[0])
         after = history(plain, 3)
         assert seen([next(stream) for _ in before]) == before
-        moved = next(stream)                             # as after any rewrite: all rows go, and come again
+        moved = next(stream)  # as after any rewrite: all rows go, and come again
         assert [change.key for change in moved.changes].index(None) == 0
         assert seen([next(stream) for _ in after]) == after
 
 
 @pytest.mark.parametrize("page_bytes", [1, 1 << 20])
-def test_a_commit_that_is_finished_late_keeps_its_place(db: phantomdb.Database, groups: LocalGroups, page_bytes: int,
-                                                        monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_commit_that_is_finished_late_keeps_its_place(
+    db: phantomdb.Database, groups: LocalGroups, page_bytes: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
     db.sql(SETUP)
     monkeypatch.setattr(changes, "PAGE_BYTES", page_bytes)
     start, finish, held = db.timestamp, Participant.finish, []
@@ -85,7 +92,7 @@ def test_a_commit_that_is_finished_late_keeps_its_place(db: phantomdb.Database, 
     def finish_late(participant: Participant, **arguments: Any) -> int:
         if not held:
             held.append(True)
-            for key in range(100, 120):                      # these come before it in the group's log
+            for key in range(100, 120):  # these come before it in the group's log
                 db.sql("INSERT INTO account VALUES (?, 0, '')", [key])
         return finish(participant, **arguments)
 
@@ -144,8 +151,9 @@ def test_a_backup_is_an_ordinary_database_with_all_rows(db: phantomdb.Database) 
 
 
 @pytest.mark.parametrize("rows_ahead", [3, 1024])
-def test_old_rows_are_fetched_for_many_commits_at_once(db: phantomdb.Database, groups: LocalGroups, rows_ahead: int,
-                                                       monkeypatch: pytest.MonkeyPatch) -> None:
+def test_old_rows_are_fetched_for_many_commits_at_once(
+    db: phantomdb.Database, groups: LocalGroups, rows_ahead: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(old_rows, "ROWS_AHEAD", rows_ahead)
     db.sql(SETUP)
     start = db.timestamp

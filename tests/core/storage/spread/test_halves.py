@@ -1,4 +1,5 @@
 """A store's side of a split, on the real engine and a disk that loses power."""
+
 from __future__ import annotations
 
 import random
@@ -26,8 +27,18 @@ EVERYTHING = encode_range(b"t", b"u")
 
 
 def opened(disk: MemoryFileSystem, path: str) -> LocalStore:
-    return LocalStore(path, Options(file_system=disk, replicated=True, partitions=32, memtable_bytes=1 << 20,
-                                    log_segment_bytes=64 << 10, value_threshold_bytes=100, retention_s=3600))
+    return LocalStore(
+        path,
+        Options(
+            file_system=disk,
+            replicated=True,
+            partitions=32,
+            memtable_bytes=1 << 20,
+            log_segment_bytes=64 << 10,
+            value_threshold_bytes=100,
+            retention_s=3600,
+        ),
+    )
 
 
 def rows_of(store: LocalStore, trees: range = ALL, timestamp: int = 0) -> dict[bytes, bytes]:
@@ -63,14 +74,23 @@ class Group:
         self.do(lambda may_block: self.participant.commit(part, may_block=may_block))
 
     def put(self, trees: range, numbers: range) -> None:
-        self.commit(sum(1 << tree for tree in trees), b"".join(
-            encode([(b"t%c%c" % (number, tree), self._random.randbytes(self._random.choice([10, 500])))],
-                   tree * SLOTS_PER_TREE | 1) for tree in trees for number in numbers))
+        self.commit(
+            sum(1 << tree for tree in trees),
+            b"".join(
+                encode(
+                    [(b"t%c%c" % (number, tree), self._random.randbytes(self._random.choice([10, 500])))],
+                    tree * SLOTS_PER_TREE | 1,
+                )
+                for tree in trees
+                for number in numbers
+            ),
+        )
 
     def images_during(self, work: Callable[[], object]) -> list[MemoryFileSystem]:
         images: list[MemoryFileSystem] = []
         self.disk.before_operation = lambda number, *_: images.append(
-            self.disk.crash_image(("lost", "torn", "kept")[number % 3], number))
+            self.disk.crash_image(("lost", "torn", "kept")[number % 3], number)
+        )
         work()
         self.disk.before_operation = None
         return [*images, self.disk.crash_image("lost")]
@@ -98,8 +118,11 @@ def test_each_half_has_its_rows_their_past_and_their_values_only(group: Group) -
         assert (rows_of(child), rows_of(child, ALL, group.past)) == (upper, past) and len(upper) == 44
         assert (StoreLog(child).last, rows_of(group.store)) == (stamp, lower)
         for store in (child, group.store):
-            assert sum(file.total_bytes - file.garbage_bytes for file in store.tree.value_files) == sum(
-                size for table in store.tree.tables() for _, size in table.value_files) > 0
+            assert (
+                sum(file.total_bytes - file.garbage_bytes for file in store.tree.value_files)
+                == sum(size for table in store.tree.tables() for _, size in table.value_files)
+                > 0
+            )
         child.compact()
         assert rows_of(child) == upper
     with pytest.raises(TreesChanged):
@@ -126,8 +149,9 @@ def test_a_call_that_a_split_overtakes_is_refused(group: Group, monkeypatch: pyt
         monkeypatch.undo()
         group.do(participant.split)
 
-    part = Part(group.participant.last, 7 * (call == "settle"), 0b100, 0, b"",
-                encode([(b"tkey", b"")], 2 * SLOTS_PER_TREE | 1)).encode()
+    part = Part(
+        group.participant.last, 7 * (call == "settle"), 0b100, 0, b"", encode([(b"tkey", b"")], 2 * SLOTS_PER_TREE | 1)
+    ).encode()
     arguments = {"prepare": (b"name", 16, part), "read": (encode_request(Read.PAGE, 0b100, group.past, 9, EVERYTHING),)}
     monkeypatch.setattr(participant, "_require_trees", overtaken)
     for refusal in (TreesMoved if call == "read" else MustWait, TreesMoved):

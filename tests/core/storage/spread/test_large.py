@@ -1,4 +1,5 @@
 """Transactions that go to the groups, or into the root's log, in pieces."""
+
 from __future__ import annotations
 
 import threading
@@ -17,7 +18,7 @@ from phantomdb.core.storage.spread.router import ROOT
 from phantomdb.core.storage.spread.rules import Rules
 from phantomdb.testing.local_groups import LocalGroups
 
-ROWS = 3000                              # 3 MB, and a transaction keeps 2.5 MB in memory
+ROWS = 3000  # 3 MB, and a transaction keeps 2.5 MB in memory
 SUM = "SELECT count(*), sum(n), sum(length(note)) FROM t"
 CLAUSES = pytest.mark.parametrize("clause", ["", "PARTITION BY HASH (id)"], ids=["root", "spread"])
 CHANGE = "UPDATE t SET n = n + 1, note = note || '.'"
@@ -37,8 +38,9 @@ def by_vector(db: phantomdb.Database, text: str) -> list[tuple[object, ...]]:
 
 @CLAUSES
 @pytest.mark.parametrize("isolation", ["serializable", "snapshot", "read committed"])
-def test_a_large_transaction_has_one_timestamp(db: phantomdb.Database, groups: LocalGroups, clause: str,
-                                               isolation: str) -> None:
+def test_a_large_transaction_has_one_timestamp(
+    db: phantomdb.Database, groups: LocalGroups, clause: str, isolation: str
+) -> None:
     fill(db, clause)
     groups.requests.clear()
     with db.transaction(isolation=isolation) as txn:
@@ -64,12 +66,12 @@ def test_a_conflict_in_the_last_piece_leaves_nothing(db: phantomdb.Database, gro
 
 
 @CLAUSES
-def test_a_half_finished_commit_stays_atomic_after_a_leader_change(db: phantomdb.Database, groups: LocalGroups,
-                                                                   monkeypatch: pytest.MonkeyPatch, clause: str
-                                                                   ) -> None:
+def test_a_half_finished_commit_stays_atomic_after_a_leader_change(
+    db: phantomdb.Database, groups: LocalGroups, monkeypatch: pytest.MonkeyPatch, clause: str
+) -> None:
     fill(db, clause)
     db.sql("CREATE TABLE other (a int)")
-    for _ in range(3):                                       # so that there is a column copy
+    for _ in range(3):  # so that there is a column copy
         assert by_vector(db, SUM) == BEFORE
     older, is_waiting = db.transaction(), threading.Event()
 
@@ -80,7 +82,7 @@ def test_a_half_finished_commit_stays_atomic_after_a_leader_change(db: phantomdb
     with monkeypatch.context() as patch:
         patch.setattr(groups, "_finish", finish_two_pieces)
         db.sql(CHANGE)
-    for group, old in groups.participants.items():           # the next leaders have only the rows
+    for group, old in groups.participants.items():  # the next leaders have only the rows
         old.prepared.clear()
         store = db.store if group == ROOT else groups.stores[group]
         groups.participants[group] = Participant(store, group, groups.now(), old.trees)
@@ -94,8 +96,10 @@ def test_a_half_finished_commit_stays_atomic_after_a_leader_change(db: phantomdb
     real = getattr(owner, name)
     monkeypatch.setattr(owner, name, lambda *arguments, **more: is_waiting.set() or real(*arguments, **more))
     with ThreadPoolExecutor() as threads:
-        readers = [threads.submit(by_vector, db, SUM),
-                   threads.submit(lambda: db.sql(f"SELECT n FROM t WHERE id = {ROWS}").fetchall())]
+        readers = [
+            threads.submit(by_vector, db, SUM),
+            threads.submit(lambda: db.sql(f"SELECT n FROM t WHERE id = {ROWS}").fetchall()),
+        ]
         assert is_waiting.wait(120)
         groups._recover()
         assert [reader.result(120) for reader in readers] == [AFTER, [(1,)]]

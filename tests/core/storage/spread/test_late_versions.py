@@ -2,6 +2,7 @@
 
 A test plays consensus and the anchor. After each step every node must show, at every timestamp, what its log says.
 """
+
 from __future__ import annotations
 
 import random
@@ -21,7 +22,7 @@ from phantomdb.core.storage.store import commit_clock_ts
 from tests.support.storage.replicas import Node
 
 ALL = encode_range(b"t", b"u")
-Write = tuple[bytes, bytes | None, bytes | None]             # as decode() gives them
+Write = tuple[bytes, bytes | None, bytes | None]  # as decode() gives them
 
 
 def batch(writes: list[Write]) -> bytes:
@@ -34,7 +35,7 @@ class Group:
     def __init__(self, stack: ExitStack, count: int = 1, **options: object) -> None:
         self._stack = stack
         self.nodes = [self.keep(Node(**{"retention_s": 3600, "partitions": 2, **options})) for _ in range(count)]
-        self.history: list[tuple[int, int, list[Write]]] = []            # (index, timestamp, writes)
+        self.history: list[tuple[int, int, list[Write]]] = []  # (index, timestamp, writes)
         self.pieces: dict[bytes, list[list[Write]]] = {}
         self.term, self.tick = 0, commit_clock_ts()
         self.elect(self.nodes[0])
@@ -134,8 +135,9 @@ def put(key: str, value: str) -> Write:
 
 
 @pytest.mark.parametrize("retention_s", [0, 3600])
-def test_a_table_of_late_versions_stays_newer_than_one_with_larger_timestamps(stack: ExitStack, retention_s: int
-                                                                              ) -> None:
+def test_a_table_of_late_versions_stays_newer_than_one_with_larger_timestamps(
+    stack: ExitStack, retention_s: int
+) -> None:
     group = Group(stack, retention_s=retention_s, partitions=1)
     group.commit(put("a", "old"))
     group.replicate()
@@ -161,7 +163,7 @@ def test_a_cut_takes_late_versions_back_and_the_next_leader_writes_them_again(st
     old = group.leader
     group.finish_piece(b"1", decided)
     old.db.store.control.rotate_memtable(0), old.db.store.control.rotate_memtable(1)
-    old.db.store.background.flush_all()                      # what lacks a majority must stay in memory
+    old.db.store.background.flush_all()  # what lacks a majority must stay in memory
     group.elect(group.nodes[1])
     assert group.expected(old, decided)[b"z"] == b"old"
     group.check(old)
@@ -187,7 +189,7 @@ def test_gaps_and_watermarks_hide_no_late_version(stack: ExitStack) -> None:
     decided = group.prepare(b"1", put("0100", "late"))
     group.commit(put("0900", "later"))
     group.replicate()
-    assert len(group.read(before)) == 1300                   # it learns a gap and a watermark
+    assert len(group.read(before)) == 1300  # it learns a gap and a watermark
     with pytest.raises(MustWait):
         group.read(group.tick)
     group.finish_piece(b"1", decided)
@@ -204,7 +206,7 @@ def test_a_commit_after_a_read_is_stamped_later_than_that_read(stack: ExitStack)
         group.participant.commit(part)
     stamp = group.commit(put("a", "1"))
     assert stamp > moment and stamp // 2 % 32 == 0
-    with pytest.raises(MustWait):                            # it lacks its majority
+    with pytest.raises(MustWait):  # it lacks its majority
         group.read(stamp)
     group.replicate()
     assert group.read(stamp) == {b"a": b"1"} and group.read(moment) == {}

@@ -580,13 +580,29 @@ def test_variables_are_read_when_run() -> None:
     assert expression({"a": 1}) == 11
 
 
-@pytest.mark.parametrize("expression", [
-    {"$range": [0, 40_000_000]}, {"$range": [0, -1e30, -1]}, {"$size": {"$range": [1, 1 << 31]}},
-    {"$reduce": {"input": {"$range": [0, 60]}, "initialValue": [1, 2],
-                 "in": {"$concatArrays": ["$$value", "$$value"]}}},
-    {"$reduce": {"input": {"$range": [0, 60]}, "initialValue": "ab", "in": {"$concat": ["$$value", "$$value"]}}},
-    {"$reduce": {"input": {"$range": [0, 60]}, "initialValue": "ab",
-                 "in": {"$replaceAll": {"input": "$$value", "find": "a", "replacement": "aaa"}}}}])
+@pytest.mark.parametrize(
+    "expression",
+    [
+        {"$range": [0, 40_000_000]},
+        {"$range": [0, -1e30, -1]},
+        {"$size": {"$range": [1, 1 << 31]}},
+        {
+            "$reduce": {
+                "input": {"$range": [0, 60]},
+                "initialValue": [1, 2],
+                "in": {"$concatArrays": ["$$value", "$$value"]},
+            }
+        },
+        {"$reduce": {"input": {"$range": [0, 60]}, "initialValue": "ab", "in": {"$concat": ["$$value", "$$value"]}}},
+        {
+            "$reduce": {
+                "input": {"$range": [0, 60]},
+                "initialValue": "ab",
+                "in": {"$replaceAll": {"input": "$$value", "find": "a", "replacement": "aaa"}},
+            }
+        },
+    ],
+)
 def test_expressions_that_build_huge_arrays_or_strings_are_refused(expression: Any) -> None:
     with pytest.raises(DocumentError) as caught:
         run(expression)
@@ -594,8 +610,14 @@ def test_expressions_that_build_huge_arrays_or_strings_are_refused(expression: A
 
 
 def test_in_looks_up_a_list_of_constants() -> None:
-    for wanted, items, answer in ((2, [1, 2.0, "a"], True), ("a", [1, "a"], True), (None, [1], False),
-                                  (None, [None], True), ([1], [[1], 2], True), (3, ["$a", 3], True)):
+    for wanted, items, answer in (
+        (2, [1, 2.0, "a"], True),
+        ("a", [1, "a"], True),
+        (None, [1], False),
+        (None, [None], True),
+        ([1], [[1], 2], True),
+        (3, ["$a", 3], True),
+    ):
         assert run({"$in": [{"$literal": wanted}, items]}) is answer
     with pytest.raises(DocumentError):
         run({"$in": [1, "$s"]})

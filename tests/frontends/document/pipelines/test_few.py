@@ -1,4 +1,5 @@
 """Pipelines that need few documents of many read few, and give what reading all gives."""
+
 from __future__ import annotations
 
 import random
@@ -19,11 +20,19 @@ def visits() -> Iterator[Collection]:
     chance = random.Random(1)
     with phantomdb.open(":memory:") as db:
         found = db.collection("visit")
-        found.insert_many([{
-            "_id": i, "city": None if i % CITIES == 0 else f"city {i % CITIES}", "day": chance.randrange(100),
-            "price": i % 7 / 2, "tags": [i % 5, 9]} for i in range(DOCUMENTS)])
-        found.create_indexes([IndexModel([("city", 1), ("day", -1)]), IndexModel("price"),
-                              IndexModel("tags")])
+        found.insert_many(
+            [
+                {
+                    "_id": i,
+                    "city": None if i % CITIES == 0 else f"city {i % CITIES}",
+                    "day": chance.randrange(100),
+                    "price": i % 7 / 2,
+                    "tags": [i % 5, 9],
+                }
+                for i in range(DOCUMENTS)
+            ]
+        )
+        found.create_indexes([IndexModel([("city", 1), ("day", -1)]), IndexModel("price"), IndexModel("tags")])
         yield found
 
 
@@ -33,27 +42,36 @@ def examined(found: Collection, pipeline: list[dict[str, Any]]) -> tuple[str, in
     return cursor["queryPlanner"]["winningPlan"]["stage"], cursor["executionStats"]["totalDocsExamined"]
 
 
-@pytest.mark.parametrize("pipeline", [
-    [{"$sort": {"city": 1, "day": -1}}, {"$group": {"_id": "$city", "day": {"$first": "$day"}}}],
-    [{"$sort": {"city": 1, "day": -1}}, {"$group": {"_id": "$city", "day": {"$last": "$day"}}}],
-    [{"$sort": {"city": -1, "day": 1}}, {"$group": {"_id": "$city", "day": {"$first": "$day"}}}],
-    [{"$group": {"_id": "$city"}}],
-    [{"$match": {"city": "city 4"}}, {"$sort": {"day": 1}}, {"$group": {"_id": "$day"}}],
-])
+@pytest.mark.parametrize(
+    "pipeline",
+    [
+        [{"$sort": {"city": 1, "day": -1}}, {"$group": {"_id": "$city", "day": {"$first": "$day"}}}],
+        [{"$sort": {"city": 1, "day": -1}}, {"$group": {"_id": "$city", "day": {"$last": "$day"}}}],
+        [{"$sort": {"city": -1, "day": 1}}, {"$group": {"_id": "$city", "day": {"$first": "$day"}}}],
+        [{"$group": {"_id": "$city"}}],
+        [{"$match": {"city": "city 4"}}, {"$sort": {"day": 1}}, {"$group": {"_id": "$day"}}],
+    ],
+)
 def test_the_first_of_each_group_reads_one_document_each(visits: Collection, pipeline: list[dict[str, Any]]) -> None:
     def sorted_by(pipeline: list[dict[str, Any]]) -> list[dict[str, Any]]:
         return list(visits.aggregate([*pipeline, {"$sort": {"_id": 1}}]))
+
     found = sorted_by(pipeline)
     assert found == sorted_by([{"$match": {"_id": {"$gte": 0}}}, *pipeline])
     assert len(found) >= CITIES or pipeline[0].get("$match")
-    if "$match" not in pipeline[0]:                          # its groups are small
+    if "$match" not in pipeline[0]:  # its groups are small
         assert examined(visits, pipeline) == ("DISTINCT_SCAN", CITIES)
 
 
-@pytest.mark.parametrize("pipeline", [
-    [{"$sort": {"price": 1}}, {"$group": {"_id": "$price", "n": {"$first": "$price"}}}],     # numbers with fractions
-    [{"$group": {"_id": "$tags"}}], [{"$group": {"_id": "$day"}}],                           # arrays; no index
-    [{"$sort": {"city": 1, "day": -1}}, {"$group": {"_id": "$city", "n": {"$sum": 1}}}]])
+@pytest.mark.parametrize(
+    "pipeline",
+    [
+        [{"$sort": {"price": 1}}, {"$group": {"_id": "$price", "n": {"$first": "$price"}}}],  # numbers with fractions
+        [{"$group": {"_id": "$tags"}}],
+        [{"$group": {"_id": "$day"}}],  # arrays; no index
+        [{"$sort": {"city": 1, "day": -1}}, {"$group": {"_id": "$city", "n": {"$sum": 1}}}],
+    ],
+)
 def test_other_groups_give_the_result_of_all_documents(visits: Collection, pipeline: list[dict[str, Any]]) -> None:
     whole = [{"$match": {"_id": {"$gte": 0}}}, *pipeline]
     assert sorted(map(repr, visits.aggregate(pipeline))) == sorted(map(repr, visits.aggregate(whole)))
@@ -70,6 +88,6 @@ def test_sample_reads_few_documents_and_spreads_evenly(visits: Collection) -> No
         assert len(set(found)) == 20
         for number in found:
             tenths[number * 10 // DOCUMENTS] += 1
-    assert all(300 < tenth < 500 for tenth in tenths)        # 400, within five deviations
+    assert all(300 < tenth < 500 for tenth in tenths)  # 400, within five deviations
     assert len(list(visits.aggregate([{"$sample": {"size": 2 * DOCUMENTS}}]))) == DOCUMENTS
     assert len(list(visits.aggregate([{"$match": {"city": "city 4"}}, {"$sample": {"size": 3}}]))) == 3

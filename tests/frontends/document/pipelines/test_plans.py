@@ -1,4 +1,5 @@
 """Pipelines over many documents run as plans: which stages do, and that they give what the stages give."""
+
 from __future__ import annotations
 
 import datetime
@@ -14,8 +15,10 @@ from phantomdb.frontends.document import pipelines
 from phantomdb.frontends.document.planning import plans
 
 MATCH = {"$match": {"amount": {"$gte": 3}}}
-JOIN: list[dict[str, Any]] = [{"$lookup": {"from": "town", "localField": "town", "foreignField": "_id", "as": "town"}},
-                              {"$unwind": "$town"}]
+JOIN: list[dict[str, Any]] = [
+    {"$lookup": {"from": "town", "localField": "town", "foreignField": "_id", "as": "town"}},
+    {"$unwind": "$town"},
+]
 ROUND = {"$project": {"total": {"$round": ["$total", 1]}}}
 
 
@@ -30,32 +33,62 @@ def top(name: str, count: int = 3) -> list[dict[str, Any]]:
 @pytest.fixture(scope="module")
 def db() -> Iterator[phantomdb.Database]:
     with phantomdb.open("/db", file_system=MemoryFileSystem(), durability="none") as database:
-        database.collection("sale").insert_many([
-            {"_id": number, "town": number % 5, "amount": number * 7 % 11, "price": number % 13 / 4, "tags": ["a", "b"][
-                :number % 3], "at": datetime.datetime(2024, number % 12 + 1, 2), "line": {"kind": "xyz"[number % 3]}}
-            for number in range(200)])
-        database.collection("town").insert_many([{"_id": number, "name": f"town {number}", "region": number % 2}
-                                                 for number in range(4)])
-        assert database.documents._core_session(None).engine.vector       # some pipelines ask whether it is there
+        database.collection("sale").insert_many(
+            [
+                {
+                    "_id": number,
+                    "town": number % 5,
+                    "amount": number * 7 % 11,
+                    "price": number % 13 / 4,
+                    "tags": ["a", "b"][: number % 3],
+                    "at": datetime.datetime(2024, number % 12 + 1, 2),
+                    "line": {"kind": "xyz"[number % 3]},
+                }
+                for number in range(200)
+            ]
+        )
+        database.collection("town").insert_many(
+            [{"_id": number, "name": f"town {number}", "region": number % 2} for number in range(4)]
+        )
+        assert database.documents._core_session(None).engine.vector  # some pipelines ask whether it is there
         yield database
 
 
-@pytest.mark.parametrize(("pipeline", "count"), [
-    ([MATCH, total("$line.kind"), *top("total")], 4),
-    ([MATCH, *JOIN, {"$unwind": "$tags"}, total({"region": "$town.region", "tag": "$tags"}), ROUND, *top("_id")], 7),
-    ([*JOIN, {"$match": {"town.region": 1}}, total("$town.name"), {"$match": {"n": {"$gt": 1}}}], 5),
-    ([total({"$dateToString": {"date": "$at", "format": "%Y-%m"}}),
-      {"$set": {"each": {"$divide": ["$total", "$n"]}}}, *top("each")], 3),
-    ([{"$set": {"worth": {"$multiply": ["$amount", "$price"]}}}, *top("worth"), {"$project": {"worth": 1}}], 2),
-    ([*top("price"), *JOIN], 2),
-    ([total("$town"), {"$group": {"_id": None, "most": {"$max": "$n"}}}, {"$facet": {"x": []}}], 2),
-    ([{"$sort": {"price": -1}}, {"$group": {"_id": "$town", "dearest": {"$first": "$_id"}, "last": {"$last": "$at"}}},
-      {"$sort": {"_id": 1}}], 3),
-    ([{"$group": {"_id": "$town", "all": {"$push": "$price"}}}, {"$sort": {"_id": 1}}], 0),
-    ([{"$sort": {"price": 1, "_id": 1}}], 0),
-])
-def test_the_expected_stages_run_as_a_plan(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch,
-                                           pipeline: list[dict[str, Any]], count: int) -> None:
+@pytest.mark.parametrize(
+    ("pipeline", "count"),
+    [
+        ([MATCH, total("$line.kind"), *top("total")], 4),
+        (
+            [MATCH, *JOIN, {"$unwind": "$tags"}, total({"region": "$town.region", "tag": "$tags"}), ROUND, *top("_id")],
+            7,
+        ),
+        ([*JOIN, {"$match": {"town.region": 1}}, total("$town.name"), {"$match": {"n": {"$gt": 1}}}], 5),
+        (
+            [
+                total({"$dateToString": {"date": "$at", "format": "%Y-%m"}}),
+                {"$set": {"each": {"$divide": ["$total", "$n"]}}},
+                *top("each"),
+            ],
+            3,
+        ),
+        ([{"$set": {"worth": {"$multiply": ["$amount", "$price"]}}}, *top("worth"), {"$project": {"worth": 1}}], 2),
+        ([*top("price"), *JOIN], 2),
+        ([total("$town"), {"$group": {"_id": None, "most": {"$max": "$n"}}}, {"$facet": {"x": []}}], 2),
+        (
+            [
+                {"$sort": {"price": -1}},
+                {"$group": {"_id": "$town", "dearest": {"$first": "$_id"}, "last": {"$last": "$at"}}},
+                {"$sort": {"_id": 1}},
+            ],
+            3,
+        ),
+        ([{"$group": {"_id": "$town", "all": {"$push": "$price"}}}, {"$sort": {"_id": 1}}], 0),
+        ([{"$sort": {"price": 1, "_id": 1}}], 0),
+    ],
+)
+def test_the_expected_stages_run_as_a_plan(
+    db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, pipeline: list[dict[str, Any]], count: int
+) -> None:
     monkeypatch.setattr(pipelines, "plain_group", lambda _: None)
     expected = list(db.collection("sale").aggregate(pipeline))
     monkeypatch.setattr(plans, "LEAST_ROWS", 0)
@@ -97,18 +130,22 @@ def test_an_exponential_expression_is_not_planned(db: phantomdb.Database, monkey
 
 def test_each_facet_is_a_pipeline_of_its_own(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(plans, "LEAST_ROWS", 0)
-    pipeline = [MATCH, {"$facet": {"page": top("price", 2), "kinds": [total("$line.kind"), *top("_id")],
-                                   "count": [{"$count": "n"}]}}, {"$set": {"count": {"$first": "$count.n"}}}]
+    pipeline = [
+        MATCH,
+        {"$facet": {"page": top("price", 2), "kinds": [total("$line.kind"), *top("_id")], "count": [{"$count": "n"}]}},
+        {"$set": {"count": {"$first": "$count.n"}}},
+    ]
     cursor = db.collection("sale").aggregate(pipeline)
     stages = cursor.explain()["stages"]
     assert ["$plan" in part[0] for part in stages[0]["$facet"].values()] == [True, True, False]
-    found, = cursor
+    (found,) = cursor
     assert found["count"] == sum(group["n"] for group in found["kinds"]) == 145
     assert [document["_id"] for document in found["page"]] == [12, 25]
 
 
-def test_a_plan_follows_a_joined_collection_that_changes(db: phantomdb.Database,
-                                                         monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_plan_follows_a_joined_collection_that_changes(
+    db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Its fields have other types then: the plan is made again."""
     monkeypatch.setattr(plans, "LEAST_ROWS", 0)
     pipeline = [*JOIN, {"$group": {"_id": "$town.region", "n": {"$sum": 1}}}, {"$sort": {"_id": 1}}]
@@ -125,31 +162,46 @@ def test_ints_stay_ints_beside_doubles(db: phantomdb.Database, monkeypatch: pyte
     monkeypatch.setattr(plans, "LEAST_ROWS", 0)
     mixed = db.collection("mixed")
     mixed.insert_many([{"kind": number % 3, "price": number if number % 3 else number / 4} for number in range(30)])
-    cursor = mixed.aggregate([{"$group": {"_id": "$kind", "total": {"$sum": {"$multiply": ["$price", 2]}},
-                                          "most": {"$max": "$price"}}}, {"$sort": {"_id": 1}}])
+    cursor = mixed.aggregate(
+        [
+            {"$group": {"_id": "$kind", "total": {"$sum": {"$multiply": ["$price", 2]}}, "most": {"$max": "$price"}}},
+            {"$sort": {"_id": 1}},
+        ]
+    )
     assert len(cursor.explain()["stages"][0]["$plan"]) == 2
     assert repr([tuple(document.values()) for document in cursor]) == "[(0, 67.5, 6.75), (1, 290, 28), (2, 310, 29)]"
 
 
-@pytest.mark.parametrize(("pipeline", "expected"), [
-    ([{"$lookup": {"from": "shop", "localField": "shop", "foreignField": "nr", "as": "shop"}},
-      {"$unwind": {"path": "$shop", "preserveNullAndEmptyArrays": True}},
-      {"$match": {"$expr": {"$lt": ["$shop.nr", 1]}}}], [1, 3]),                       # what is missing is less
-    ([{"$match": {"shop": {}}}], []),
-    ([{"$match": {"shop": {"$ne": 0}}}, {"$sort": {"_id": Decimal128("-1")}}, {"$limit": 9}], [3, 2]),
-])
-def test_edge_cases_of_plans_equal_the_stages(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch,
-                                              pipeline: list[dict[str, Any]], expected: list[int]) -> None:
+@pytest.mark.parametrize(
+    ("pipeline", "expected"),
+    [
+        (
+            [
+                {"$lookup": {"from": "shop", "localField": "shop", "foreignField": "nr", "as": "shop"}},
+                {"$unwind": {"path": "$shop", "preserveNullAndEmptyArrays": True}},
+                {"$match": {"$expr": {"$lt": ["$shop.nr", 1]}}},
+            ],
+            [1, 3],
+        ),  # what is missing is less
+        ([{"$match": {"shop": {}}}], []),
+        ([{"$match": {"shop": {"$ne": 0}}}, {"$sort": {"_id": Decimal128("-1")}}, {"$limit": 9}], [3, 2]),
+    ],
+)
+def test_edge_cases_of_plans_equal_the_stages(
+    db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, pipeline: list[dict[str, Any]], expected: list[int]
+) -> None:
     with db.transaction() as txn:
         txn.sql("CREATE TABLE shop (nr int PRIMARY KEY)")
         txn.sql("INSERT INTO shop VALUES (0), (5)")
         txn.collection("visit").insert_many([{"_id": 1, "shop": 0}, {"_id": 2, "shop": 5}, {"_id": 3, "shop": 7}])
         for least in (0, 1 << 60):
             monkeypatch.setattr(plans, "LEAST_ROWS", least)
-            found = txn.collection("visit").aggregate([*pipeline, {"$group": {"_id": None, "ids": {"$max": "$_id"},
-                                                                              "n": {"$sum": 1}}}])
-            assert [(group["ids"], group["n"]) for group in found] == ([(max(expected), len(expected))]
-                                                                       if expected else [])
+            found = txn.collection("visit").aggregate(
+                [*pipeline, {"$group": {"_id": None, "ids": {"$max": "$_id"}, "n": {"$sum": 1}}}]
+            )
+            assert [(group["ids"], group["n"]) for group in found] == (
+                [(max(expected), len(expected))] if expected else []
+            )
         txn.rollback()
 
 
@@ -174,8 +226,9 @@ def test_the_row_estimate_of_a_large_collection_is_within_a_tenth(db: phantomdb.
     assert core.engine.figures.of(table).row_count == pytest.approx(60_000, rel=0.1)
 
 
-def test_a_result_of_too_many_groups_is_left_to_the_stages(db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch
-                                                           ) -> None:
+def test_a_result_of_too_many_groups_is_left_to_the_stages(
+    db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(plans, "LEAST_ROWS", 0)
     monkeypatch.setattr(plans, "MOST_ROWS", 3)
     for key, is_planned in (("$line.kind", True), ("$amount", False)):

@@ -599,7 +599,7 @@ PLAIN_ENDS = st.sampled_from(
 def test_pipelines_equal_mongomock(rows: list[dict[str, Any]], stages: list[Any], end: list[Any]) -> None:
     source = [{"_id": index, **row} for index, row in enumerate(rows)]
     if end and not run(stages, source):
-        return                           # of no documents mongomock makes a group, and counts 0
+        return  # of no documents mongomock makes a group, and counts 0
     collection = mongomock.MongoClient().db.c
     if source:
         collection.insert_many([dict(row) for row in source])

@@ -1,4 +1,5 @@
 """PostgreSQL and PhantomDB side by side, each on a port of 127.0.0.1, for tests that compare what clients get."""
+
 from __future__ import annotations
 
 import os
@@ -17,8 +18,9 @@ from tests.support.postgresql.wire import served
 def programs() -> Path:
     folder = folder_of_programs()
     if folder is None:
-        (pytest.fail if os.environ.get("CI")
-         else pytest.skip)("no PostgreSQL here (on Debian: apt-get install postgresql)")
+        (pytest.fail if os.environ.get("CI") else pytest.skip)(
+            "no PostgreSQL here (on Debian: apt-get install postgresql)"
+        )
     assert folder is not None
     return folder
 

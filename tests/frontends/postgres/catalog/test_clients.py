@@ -1,4 +1,5 @@
 """What psql, JDBC, asyncpg and psycopg read of the catalog, beside PostgreSQL's answers."""
+
 from __future__ import annotations
 
 import asyncio
@@ -23,7 +24,8 @@ COMMANDS = {
         \dp \ddp \dd \da \do \dA \dE \des \det \deu \dew \dy \dRp \dRs \dX \dl \dc \drds \dP""",
     "partitions": r"""\d \dP \dPn \di \d+_reading \d_reading?2020 \d+_reading?2022 \d+_sale \d+_sale?north
         \d+_sale?other \d+_a?small \d_city \d_words?0 \d_reading?city \d_reading?old?pkey \d_name""",
-    "changed": r"\d_thing \d_other.u \dx"}
+    "changed": r"\d_thing \d_other.u \dx",
+}
 
 
 @pytest.fixture(scope="module")
@@ -41,8 +43,13 @@ def test_psql_prints_what_it_prints_for_postgresql(both: Both, name: str) -> Non
 def java(source: Path, *arguments: str) -> list[str]:
     if not (DRIVER.exists() and shutil.which("javac")):
         (pytest.fail if os.environ.get("CI") else pytest.skip)("needs default-jdk-headless, libpostgresql-jdbc-java")
-    return subprocess.run(["java", "-XX:TieredStopAtLevel=1", "-cp", DRIVER, source, *arguments], capture_output=True,
-                          text=True, timeout=300, check=True).stdout.splitlines()
+    return subprocess.run(
+        ["java", "-XX:TieredStopAtLevel=1", "-cp", DRIVER, source, *arguments],
+        capture_output=True,
+        text=True,
+        timeout=300,
+        check=True,
+    ).stdout.splitlines()
 
 
 def test_the_example_for_jdbc_runs(both: Both, tmp_path: Path) -> None:
@@ -53,8 +60,10 @@ def test_the_example_for_jdbc_runs(both: Both, tmp_path: Path) -> None:
 
 
 def test_jdbc_reads_the_metadata_of_postgresql(both: Both, shop: str) -> None:
-    theirs, ours = (java(SCRIPTS / "Metadata.java", f"jdbc:postgresql://127.0.0.1:{server.port}/{shop}?user=phantomdb")
-                    for server in both)
+    theirs, ours = (
+        java(SCRIPTS / "Metadata.java", f"jdbc:postgresql://127.0.0.1:{server.port}/{shop}?user=phantomdb")
+        for server in both
+    )
     assert len(theirs) > 100 and not any("FAILS" in line for line in theirs)
     # a column of a view has the base type of a domain here
     assert [line for line in ours if "sold code" not in line] == [line for line in theirs if "sold code" not in line]
@@ -64,10 +73,14 @@ def test_asyncpg_looks_types_up(both: Both, shop: str) -> None:
     async def read(server: Server) -> list[object]:
         connection = await asyncpg.connect(host="127.0.0.1", port=server.port, user="phantomdb", database=shop)
         try:
-            return [tuple(await connection.fetchrow(text, *values)) for text, *values in (
-                ("SELECT feels, felt, tags, raw, born FROM customer WHERE id = 1",),
-                ("SELECT $1::mood[], $2::pair, $3::oid[], $4::name, $5::\"char\"", ["ok"], (1, "a"), [7], "n", b"c"),
-                ("SELECT ARRAY[ROW(1, 'x')::pair], 'customer'::regclass, l FROM log l",))]
+            return [
+                tuple(await connection.fetchrow(text, *values))
+                for text, *values in (
+                    ("SELECT feels, felt, tags, raw, born FROM customer WHERE id = 1",),
+                    ('SELECT $1::mood[], $2::pair, $3::oid[], $4::name, $5::"char"', ["ok"], (1, "a"), [7], "n", b"c"),
+                    ("SELECT ARRAY[ROW(1, 'x')::pair], 'customer'::regclass, l FROM log l",),
+                )
+            ]
         finally:
             await connection.close()
 
@@ -77,17 +90,22 @@ def test_asyncpg_looks_types_up(both: Both, shop: str) -> None:
 def test_column_types_equal_postgresqls(both: Both, shop: str) -> None:
     def types(server: Server) -> list[object]:
         with server.connect(shop) as connection:
-            columns = connection.execute("""SELECT email, name, raw, extra, felt, email::text, 'a'::varchar, raw -> 'k',
+            columns = (
+                connection.execute("""SELECT email, name, raw, extra, felt, email::text, 'a'::varchar, raw -> 'k',
                 to_json(1), json_build_array(1), raw::jsonb, 1::oid, 1::oid::bigint, ARRAY[1::oid], c.oid, relname,
                 relkind, indkey, indclass, typinput, c.oid::regclass, pg_typeof(1), to_regtype('int'), current_schema,
-                ARRAY[[1]] FROM customer, pg_class c, pg_index, pg_type LIMIT 0""").description or []
+                ARRAY[[1]] FROM customer, pg_class c, pg_index, pg_type LIMIT 0""").description
+                or []
+            )
             return [connection.execute("SELECT %s::oid::regtype", [column.type_code]).fetchone() for column in columns]
 
     assert types(both.ours) == types(both.theirs)
 
 
 def test_object_names_resolve_as_in_postgresql(both: Both, shop: str) -> None:
-    both.compare(shop, """
+    both.compare(
+        shop,
+        """
 SELECT 'public.customer'::regclass, 'stock.item'::regclass, to_regclass('item'), 'customer_pkey'::regclass, 0::regclass
 SELECT 'mood[]'::regtype, '_mood'::regtype, 'stock.code'::regtype, 'timestamp(3) with time zone'::regtype, 25::regtype
 SELECT 'twice'::regproc, 'twice(int, int4)'::regprocedure, to_regproc('nix'), 'stock'::regnamespace, 'now'::regproc
@@ -116,48 +134,58 @@ SELECT obj_description('happy'::regclass, 'pg_class'), obj_description('mood'::r
     obj_description('twice'::regproc, 'pg_proc'), col_description('customer'::regclass, 2)
 SELECT pg_describe_object(classid, objid, objsubid) FROM pg_depend
     WHERE refobjid = 'customer_id_seq'::regclass OR refobjid = 'touch'::regproc
-""")
+""",
+    )
 
 
-@pytest.mark.parametrize("view, columns", {
-    "columns": """table_name, column_name, ordinal_position, column_default, data_type, udt_name, udt_schema,
+@pytest.mark.parametrize(
+    "view, columns",
+    {
+        "columns": """table_name, column_name, ordinal_position, column_default, data_type, udt_name, udt_schema,
     domain_name,
         is_nullable, character_maximum_length, numeric_precision, numeric_scale, datetime_precision, identity_start,
         generation_expression WHERE table_schema IN ('public', 'stock') AND table_name NOT IN ('happy', 'sold')""",
-    "tables": "table_name, table_type, is_insertable_into WHERE table_schema IN ('public', 'stock')",
-    "sequences": "sequence_name, data_type, maximum_value, cycle_option WHERE true",
-    "triggers": "trigger_name, event_manipulation, action_order, action_condition, action_statement WHERE true",
-    "triggered_update_columns": "trigger_name, event_object_column WHERE true",
-    "routines": "routine_name, routine_type, data_type, type_udt_name WHERE routine_schema IN ('public', 'stock')",
-    "parameters": """ordinal_position, parameter_mode, parameter_name, data_type, udt_name, parameter_default
+        "tables": "table_name, table_type, is_insertable_into WHERE table_schema IN ('public', 'stock')",
+        "sequences": "sequence_name, data_type, maximum_value, cycle_option WHERE true",
+        "triggers": "trigger_name, event_manipulation, action_order, action_condition, action_statement WHERE true",
+        "triggered_update_columns": "trigger_name, event_object_column WHERE true",
+        "routines": "routine_name, routine_type, data_type, type_udt_name WHERE routine_schema IN ('public', 'stock')",
+        "parameters": """ordinal_position, parameter_mode, parameter_name, data_type, udt_name, parameter_default
         WHERE specific_schema IN ('public', 'stock')""",
-    "domains": "domain_name, data_type, domain_default WHERE domain_schema IN ('public', 'stock')",
-    "domain_constraints": "constraint_name, domain_name WHERE domain_schema IN ('public', 'stock')",
-    "check_constraints": """constraint_name, check_clause
+        "domains": "domain_name, data_type, domain_default WHERE domain_schema IN ('public', 'stock')",
+        "domain_constraints": "constraint_name, domain_name WHERE domain_schema IN ('public', 'stock')",
+        "check_constraints": """constraint_name, check_clause
         WHERE constraint_schema IN ('public', 'stock') AND constraint_name NOT LIKE '%null'""",
-    "key_column_usage": """constraint_name, column_name, ordinal_position, position_in_unique_constraint
+        "key_column_usage": """constraint_name, column_name, ordinal_position, position_in_unique_constraint
         WHERE table_schema IN ('public', 'stock')""",
-    "referential_constraints": "constraint_name, unique_constraint_name, update_rule, delete_rule WHERE true",
-    "constraint_table_usage": "table_name, constraint_name WHERE table_schema IN ('public', 'stock')",
-    "attributes": "udt_name, attribute_name, data_type, character_maximum_length WHERE true",
-    "view_column_usage": "table_name, column_name WHERE view_name = 'happy'"}.items())
+        "referential_constraints": "constraint_name, unique_constraint_name, update_rule, delete_rule WHERE true",
+        "constraint_table_usage": "table_name, constraint_name WHERE table_schema IN ('public', 'stock')",
+        "attributes": "udt_name, attribute_name, data_type, character_maximum_length WHERE true",
+        "view_column_usage": "table_name, column_name WHERE view_name = 'happy'",
+    }.items(),
+)
 def test_information_schema_equals_postgresqls(both: Both, shop: str, view: str, columns: str) -> None:
     both.compare(shop, "SELECT " + " ".join(columns.split()).replace("WHERE", f"FROM information_schema.{view} WHERE"))
 
 
 def test_cursors_and_prepared_statements_are_listed(both: Both, shop: str) -> None:
-    both.compare(shop, """
+    both.compare(
+        shop,
+        """
 DECLARE c NO SCROLL CURSOR WITH HOLD FOR SELECT 1
 PREPARE p (int, varchar) AS SELECT $1, $2
 SELECT name, statement, is_holdable, is_binary, is_scrollable FROM pg_cursors WHERE name <> ''
 SELECT name, statement, parameter_types::text, from_sql FROM pg_prepared_statements
 CLOSE c
 SELECT count(*) FROM pg_cursors WHERE name = 'c'
-""")
+""",
+    )
 
 
 def test_records_are_made_from_json_as_in_postgresql(both: Both, shop: str) -> None:
-    both.compare(shop, """
+    both.compare(
+        shop,
+        """
 SELECT jsonb_populate_record(NULL::pair, '{"left_part": 1, "other": 2}')::text, jsonb_populate_record(NULL::pair, NULL)
 SELECT (json_populate_record(ROW(1, 'a')::pair, '{"left_part": null}')).*
 SELECT * FROM jsonb_populate_record(ROW(1, 'a')::pair, '{"right_part": "b"}')
@@ -171,14 +199,20 @@ SELECT jsonb_populate_record(1, '{}')
 CREATE FUNCTION patched(p pair, d jsonb) RETURNS pair LANGUAGE plpgsql
     AS 'BEGIN p := jsonb_populate_record(p, d); RETURN p; END'
 SELECT patched((1, 'a'), '{"left_part": 2}')::text
-""")
+""",
+    )
 
 
 def test_xml_and_yaml_plans_equal_the_json_one(both: Both, shop: str) -> None:
     with both.ours.connect(shop) as connection:
         plan, xml, text = (
-            connection.execute(f"EXPLAIN (FORMAT {form}) SELECT * FROM log WHERE what < 'a&b' ORDER BY at")
-                           .fetchall()[0][0] for form in ("json", "xml", "yaml"))
+            connection.execute(f"EXPLAIN (FORMAT {form}) SELECT * FROM log WHERE what < 'a&b' ORDER BY at").fetchall()[
+                0
+            ][0]
+            for form in ("json", "xml", "yaml")
+        )
     assert yaml.safe_load(text) == plan
-    assert ElementTree.fromstring(xml).findtext("{*}Query/{*}Plan/{*}Plans/{*}Plan/{*}Node-Type") == (
-        plan[0]["Plan"]["Plans"][0]["Node Type"])
+    assert (
+        ElementTree.fromstring(xml).findtext("{*}Query/{*}Plan/{*}Plans/{*}Plan/{*}Node-Type")
+        == (plan[0]["Plan"]["Plans"][0]["Node Type"])
+    )

@@ -3,6 +3,7 @@
 These come from the source package of the installed version, which pip downloads into a temporary folder.
 django_suite/ has their settings, and names those that fail.
 """
+
 from __future__ import annotations
 
 import os
@@ -35,30 +36,59 @@ def port() -> Iterator[int]:
 def runner(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("django")
     subprocess.run(
-        [sys.executable, "-m", "pip", "download", "--quiet", "--no-deps", "--no-build-isolation", "--no-binary",
-                    "django", "--dest", folder, f"django=={version('django')}"], check=True, timeout=600)
+        [
+            sys.executable,
+            "-m",
+            "pip",
+            "download",
+            "--quiet",
+            "--no-deps",
+            "--no-build-isolation",
+            "--no-binary",
+            "django",
+            "--dest",
+            folder,
+            f"django=={version('django')}",
+        ],
+        check=True,
+        timeout=600,
+    )
     with tarfile.open(next(folder.glob("*.tar.gz"))) as archive:
-        archive.extractall(folder, [item for item in archive if item.name.split("/")[1:2] == ["tests"]],
-                           **({"filter": "data"} if hasattr(tarfile, "data_filter") else {}))
+        archive.extractall(
+            folder,
+            [item for item in archive if item.name.split("/")[1:2] == ["tests"]],
+            **({"filter": "data"} if hasattr(tarfile, "data_filter") else {}),
+        )
     return next(folder.glob("*/tests/runtests.py"))
 
 
 def test_a_django_project_migrates_and_runs(port: int) -> None:
-    done = subprocess.run([sys.executable, HELP / "project.py", str(port)], capture_output=True, text=True, timeout=600,
-                          check=False)
+    done = subprocess.run(
+        [sys.executable, HELP / "project.py", str(port)], capture_output=True, text=True, timeout=600, check=False
+    )
     assert done.returncode == 0, done.stderr
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("labels, least", [
-    pytest.param("introspection indexes update queries.test_explain", 90, marks=pytest.mark.sample, id="sample"),
-    pytest.param(QUERIES, 1800, id="queries"),
-    pytest.param("schema model_fields constraints indexes inspectdb", 850, id="schema")])
+@pytest.mark.parametrize(
+    "labels, least",
+    [
+        pytest.param("introspection indexes update queries.test_explain", 90, marks=pytest.mark.sample, id="sample"),
+        pytest.param(QUERIES, 1800, id="queries"),
+        pytest.param("schema model_fields constraints indexes inspectdb", 850, id="schema"),
+    ],
+)
 def test_djangos_test_suite_fails_only_where_listed(runner: Path, port: int, labels: str, least: int) -> None:
-    done = subprocess.run([sys.executable, runner, "--settings=phantomdb_settings", "--noinput", "--parallel=1",
-                           *labels.split()], env=os.environ | {"PYTHONPATH": str(HELP), "PGPORT": str(port)},
-                          capture_output=True, text=True, timeout=3600, check=False)
+    done = subprocess.run(
+        [sys.executable, runner, "--settings=phantomdb_settings", "--noinput", "--parallel=1", *labels.split()],
+        env=os.environ | {"PYTHONPATH": str(HELP), "PGPORT": str(port)},
+        capture_output=True,
+        text=True,
+        timeout=3600,
+        check=False,
+    )
     ran = re.search(r"^Ran (\d+) tests", done.stderr, re.MULTILINE)
     assert ran and int(ran[1]) >= least, done.stderr[-4000:]
-    assert set(
-        re.findall(r"^(?:ERROR|FAIL): \w+ \(([\w.]+)\)", done.stderr, re.MULTILINE)) <= KNOWN, done.stderr[-20_000:]
+    assert set(re.findall(r"^(?:ERROR|FAIL): \w+ \(([\w.]+)\)", done.stderr, re.MULTILINE)) <= KNOWN, done.stderr[
+        -20_000:
+    ]

@@ -1,4 +1,5 @@
 """pg_dump both ways. Two databases count as equal if PostgreSQL's dumps of them are, and their views show the same."""
+
 from __future__ import annotations
 
 import re
@@ -19,15 +20,18 @@ def statements(dump: str) -> list[str]:
     schema public has another owner here."""
     text = re.sub(r"(?ms)^(CREATE (?:MATERIALIZED |OR REPLACE )?VIEW \S+) .*?;$", r"\1", dump)
     text = re.sub(r"(?ms)(?<=FROM stdin;\n).*?^(?=\\\.)", lambda rows: "".join(sorted(rows[0].splitlines(True))), text)
-    return [line for line in text.splitlines() if line and not line.startswith(("--", "\\restrict", "\\unrestrict",
-                                                                                    "ALTER SCHEMA public OWNER"))]
+    return [
+        line
+        for line in text.splitlines()
+        if line and not line.startswith(("--", "\\restrict", "\\unrestrict", "ALTER SCHEMA public OWNER"))
+    ]
 
 
 def views(server: Server, database: str) -> object:
     with server.connect(database) as connection:
         names = connection.execute("""SELECT oid::regclass::text FROM pg_class WHERE relkind IN ('v', 'm')
             AND relnamespace NOT IN ('pg_catalog'::regnamespace, 'information_schema'::regnamespace) ORDER BY 1""")
-        return server.answers(database, [f"SELECT to_jsonb(v) FROM {name} v" for name, in names])
+        return server.answers(database, [f"SELECT to_jsonb(v) FROM {name} v" for (name,) in names])
 
 
 def loaded(both: Both, dump: str) -> tuple[list[str], object]:
@@ -52,8 +56,11 @@ def test_dumps_load_into_the_other_server(both: Both, name: str) -> None:
 
 def test_a_table_that_is_only_spread_is_dumped_with_its_rows(both: Both) -> None:
     name = both.database()
-    both.ours.psql(name, """CREATE TABLE t (a int, b int, PRIMARY KEY (a, b)) PARTITION BY HASH (a);
-                            INSERT INTO t VALUES (1, 2), (3, 4)""")
+    both.ours.psql(
+        name,
+        """CREATE TABLE t (a int, b int, PRIMARY KEY (a, b)) PARTITION BY HASH (a);
+                            INSERT INTO t VALUES (1, 2), (3, 4)""",
+    )
     both.theirs.psql(name, both.ours.run("pg_dump", name))
     both.compare(name, "TABLE t\nINSERT INTO t VALUES (1, 2)")
 
@@ -65,7 +72,7 @@ def test_what_a_release_has_stored_loads_into_postgresql(both: Both, tmp_path: P
     with phantomdb.open(next(tmp_path.rglob("FORMAT")).parent) as database, served(database) as port:
         ours, name = both.ours._replace(port=port), both.database()
         both.theirs.psql(name, ours.run("pg_dump", "main"))
-        for view, in database.sql("SELECT matviewname FROM pg_matviews").fetchall():     # as loading has done
+        for (view,) in database.sql("SELECT matviewname FROM pg_matviews").fetchall():  # as loading has done
             database.sql(f"REFRESH MATERIALIZED VIEW {view}")
         assert views(ours, "main") == views(both.theirs, name)
 
@@ -74,6 +81,7 @@ def test_an_archive_is_restored_over_what_is_there(both: Both, tmp_path: Path) -
     name = both.database(script("shop"))
     before = both.ours.run("pg_dump", name)
     both.ours.run("pg_dump", name, "--format=custom", f"--file={tmp_path}/archive")
-    both.ours.run("pg_restore", f"{tmp_path}/archive", "--clean", "--if-exists", "--single-transaction", "--dbname",
-                  name)
+    both.ours.run(
+        "pg_restore", f"{tmp_path}/archive", "--clean", "--if-exists", "--single-transaction", "--dbname", name
+    )
     assert statements(both.ours.run("pg_dump", name)) == statements(before)

@@ -1,4 +1,5 @@
 """Partitioned tables answer as PostgreSQL's do, and keep their rules whichever way a row comes."""
+
 from __future__ import annotations
 
 import io
@@ -147,7 +148,8 @@ BEGIN
 CREATE TABLE x PARTITION OF reading DEFAULT
 INSERT INTO reading (id, day) VALUES (80, '2021-06-06')
 ALTER TABLE reading DETACH PARTITION reading_2022
-ROLLBACK"""}
+ROLLBACK""",
+}
 
 
 @pytest.mark.parametrize("case", CASES)
@@ -159,8 +161,10 @@ def test_copy_and_graphql_refuse_rows_that_fit_no_partition(tmp_path: Path) -> N
     with phantomdb.open(tmp_path, durability="none") as db:
         db.sql(script("partitions"))
     with phantomdb.open(tmp_path, durability="none") as db:
-        for table, line, message in (("name", b"Bob\n", 'no partition of relation "name"'),
-                                     ("sale_other", b"no\tsmall\t1\t1\n", "violates partition constraint")):
+        for table, line, message in (
+            ("name", b"Bob\n", 'no partition of relation "name"'),
+            ("sale_other", b"no\tsmall\t1\t1\n", "violates partition constraint"),
+        ):
             with pytest.raises(CheckViolation, match=message):
                 db.sql(f"COPY {table} FROM ?", [io.BytesIO(line)])
         answer = db.graphql('mutation { insertReading(rows: [{day: "2021-06-06"}]) { __typename } }')
@@ -168,16 +172,26 @@ def test_copy_and_graphql_refuse_rows_that_fit_no_partition(tmp_path: Path) -> N
         assert db.sql("SELECT count(*) FROM reading_2022").scalar() == 2
 
 
-@pytest.mark.parametrize("text", [
-    "CREATE TABLE x (id int, day date, FOREIGN KEY (id, day) REFERENCES reading_old (id, day))",
-    "ALTER TABLE reading_old ALTER label SET DEFAULT 'x'",
-    "ALTER TABLE a_small ADD FOREIGN KEY (amount) REFERENCES city ON DELETE SET NULL",
-    "CREATE TRIGGER once AFTER INSERT ON reading_old EXECUTE FUNCTION note()",
-    "ALTER TABLE reading ALTER label TYPE varchar(5)",
-    "ALTER TABLE reading_old ENABLE ROW LEVEL SECURITY",
-    "CREATE TABLE x (a tsvector)", "CREATE TABLE x (a vector(3))", "CREATE TABLE x (a public.vector(3))",
-    "SELECT to_tsvector('a')", "SELECT similarity('a', 'b')", "CREATE EXTENSION vector", "CREATE EXTENSION pg_trgm",
-    "CREATE INDEX ON city USING hnsw (name)", "CREATE TEXT SEARCH CONFIGURATION c (COPY = english)"])
+@pytest.mark.parametrize(
+    "text",
+    [
+        "CREATE TABLE x (id int, day date, FOREIGN KEY (id, day) REFERENCES reading_old (id, day))",
+        "ALTER TABLE reading_old ALTER label SET DEFAULT 'x'",
+        "ALTER TABLE a_small ADD FOREIGN KEY (amount) REFERENCES city ON DELETE SET NULL",
+        "CREATE TRIGGER once AFTER INSERT ON reading_old EXECUTE FUNCTION note()",
+        "ALTER TABLE reading ALTER label TYPE varchar(5)",
+        "ALTER TABLE reading_old ENABLE ROW LEVEL SECURITY",
+        "CREATE TABLE x (a tsvector)",
+        "CREATE TABLE x (a vector(3))",
+        "CREATE TABLE x (a public.vector(3))",
+        "SELECT to_tsvector('a')",
+        "SELECT similarity('a', 'b')",
+        "CREATE EXTENSION vector",
+        "CREATE EXTENSION pg_trgm",
+        "CREATE INDEX ON city USING hnsw (name)",
+        "CREATE TEXT SEARCH CONFIGURATION c (COPY = english)",
+    ],
+)
 def test_unsupported_operations_on_partitions_are_refused(text: str) -> None:
     with phantomdb.open(":memory:") as db:
         db.sql(script("partitions"))

@@ -2,6 +2,7 @@
 
 A known failure does not run at all, since it may leave tables behind that fail its neighbours, too.
 """
+
 from __future__ import annotations
 
 import os
@@ -32,6 +33,7 @@ def pytest_sessionstart(session: pytest.Session) -> None:
     """SQLAlchemy's suite would not begin without citext and hstore. Its tests of them ask whether they are there."""
     if session.config.getoption("dburi", None):
         from sqlalchemy.dialects.postgresql import provision
+
         provision._extensions.clear()
 
 

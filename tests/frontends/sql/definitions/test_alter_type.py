@@ -1,4 +1,5 @@
 """ALTER TABLE ... ALTER COLUMN ... TYPE: what is converted, what is bound again, and what is in the way."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -37,21 +38,29 @@ def types(sql: SqlSession, *columns: str) -> list[str]:
 
 
 def test_a_wider_type_leaves_the_rows_as_they_are(sql: SqlSession) -> None:
-    sql.execute("ALTER TABLE parent ALTER COLUMN name TYPE varchar(10), ALTER id SET DATA TYPE bigint, "
-                "ALTER price TYPE numeric(8,2)")
+    sql.execute(
+        "ALTER TABLE parent ALTER COLUMN name TYPE varchar(10), ALTER id SET DATA TYPE bigint, "
+        "ALTER price TYPE numeric(8,2)"
+    )
     assert types(sql, "id", "name") == ["bigint", "character varying"]
-    sql.execute("INSERT INTO parent (id, name, price) VALUES (9000000000, 'long enough', 12345.67)"
-                .replace("long enough", "longer"))
+    sql.execute(
+        "INSERT INTO parent (id, name, price) VALUES (9000000000, 'long enough', 12345.67)".replace(
+            "long enough", "longer"
+        )
+    )
     assert rows(sql, "SELECT price FROM parent WHERE id = 9000000000") == [(Decimal("12345.67"),)]
     assert rows(sql, "SELECT id FROM parent WHERE lower(name) = 'b'") == [(2,)]
 
 
 def test_rows_are_converted(sql: SqlSession) -> None:
-    sql.execute("ALTER TABLE parent ALTER price TYPE double precision, ALTER COLUMN name TYPE text COLLATE \"C\"")
+    sql.execute('ALTER TABLE parent ALTER price TYPE double precision, ALTER COLUMN name TYPE text COLLATE "C"')
     assert rows(sql, "SELECT id, name, price FROM parent ORDER BY id") == [
-        (1, "a", 1.5), (2, "b", 2.25), (3, "12", 3.0)]
+        (1, "a", 1.5),
+        (2, "b", 2.25),
+        (3, "12", 3.0),
+    ]
     assert types(sql, "price", "name") == ["double precision", "text"]
-    with pytest.raises(e.CheckViolation):                    # the check is bound to the new type
+    with pytest.raises(e.CheckViolation):  # the check is bound to the new type
         sql.execute("INSERT INTO parent (id, name, price) VALUES (5, 'e', -1)")
 
 
@@ -77,20 +86,23 @@ def test_children_must_still_have_their_parents(sql: SqlSession) -> None:
     assert rows(sql, "SELECT count(*) FROM parent WHERE id < 4") == [(3,)]
 
 
-@pytest.mark.parametrize(("text", "error"), [
-    ("ALTER TABLE parent ALTER nothing TYPE text", e.UndefinedColumn),
-    ("ALTER TABLE parent ALTER name TYPE integer", e.DatatypeMismatch),              # no conversion by itself
-    ("ALTER TABLE parent ALTER name TYPE varchar(1)", e.StringTooLong),
-    ("ALTER TABLE parent ALTER id TYPE text", e.DatatypeMismatch),                   # a foreign key points to it
-    ("ALTER TABLE parent ALTER twice TYPE text", e.FeatureNotSupported),             # a view is made of it
-    ("ALTER TABLE parent ALTER number TYPE text", e.InvalidDefinition),              # it counts
-    ("ALTER TABLE parent ALTER price TYPE text", e.UndefinedFunction),               # price > 0 makes no sense any more
-    ("ALTER TABLE parent ALTER number TYPE bigint USING name", e.DatatypeMismatch),
-    ("ALTER TABLE parent ALTER price TYPE numeric(2,1)", e.NumericValueOutOfRange),
-    ("ALTER TABLE parent ALTER price TYPE serial", e.UndefinedObject),
-    ("ALTER TABLE parent ALTER price TYPE", e.SyntaxFailure),
-    ("ALTER TABLE parent ALTER price TYPE integer USING (SELECT 1)", e.FeatureNotSupported),
-])
+@pytest.mark.parametrize(
+    ("text", "error"),
+    [
+        ("ALTER TABLE parent ALTER nothing TYPE text", e.UndefinedColumn),
+        ("ALTER TABLE parent ALTER name TYPE integer", e.DatatypeMismatch),  # no conversion by itself
+        ("ALTER TABLE parent ALTER name TYPE varchar(1)", e.StringTooLong),
+        ("ALTER TABLE parent ALTER id TYPE text", e.DatatypeMismatch),  # a foreign key points to it
+        ("ALTER TABLE parent ALTER twice TYPE text", e.FeatureNotSupported),  # a view is made of it
+        ("ALTER TABLE parent ALTER number TYPE text", e.InvalidDefinition),  # it counts
+        ("ALTER TABLE parent ALTER price TYPE text", e.UndefinedFunction),  # price > 0 makes no sense any more
+        ("ALTER TABLE parent ALTER number TYPE bigint USING name", e.DatatypeMismatch),
+        ("ALTER TABLE parent ALTER price TYPE numeric(2,1)", e.NumericValueOutOfRange),
+        ("ALTER TABLE parent ALTER price TYPE serial", e.UndefinedObject),
+        ("ALTER TABLE parent ALTER price TYPE", e.SyntaxFailure),
+        ("ALTER TABLE parent ALTER price TYPE integer USING (SELECT 1)", e.FeatureNotSupported),
+    ],
+)
 def test_a_refused_change_leaves_the_rows(sql: SqlSession, text: str, error: type[Exception]) -> None:
     if "(2,1)" in text:
         sql.execute("INSERT INTO parent (id, price) VALUES (4, 100)")
@@ -140,8 +152,12 @@ def test_expressions_follow_a_column_that_was_renamed(sql: SqlSession) -> None:
                    ALTER TABLE item RENAME x TO y;
                    ALTER TABLE item ALTER "new n" TYPE bigint, ALTER y TYPE varchar(9)""")
     shown = "SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE conrelid = 'item'::regclass ORDER BY conname"
-    assert rows(sql, shown) == [("CHECK ((d ? 'n'::text))",), ('CHECK ((("new n" > 0) AND ("new n" < 9)))',),
-                                ("CHECK ((length(('äöü n'::text || (y)::text)) > \"new n\"))",)]
+    assert rows(sql, shown) == [
+        ("CHECK ((d ? 'n'::text))",),
+        ('CHECK ((("new n" > 0) AND ("new n" < 9)))',),
+        ("CHECK ((length(('äöü n'::text || (y)::text)) > \"new n\"))",),
+    ]
     assert rows(sql, "SELECT indexdef FROM pg_indexes WHERE indexname = 'by_n'") == [
-        ('CREATE INDEX by_n ON public.item USING btree ((("new n" + 1)), lower((y)::text)) WHERE ("new n" > 3)',)]
+        ('CREATE INDEX by_n ON public.item USING btree ((("new n" + 1)), lower((y)::text)) WHERE ("new n" > 3)',)
+    ]
     assert ("(now() AT TIME ZONE 'utc'::text)",) in rows(sql, "SELECT pg_get_expr(adbin, adrelid) FROM pg_attrdef")

@@ -1,5 +1,6 @@
 """Columns of composite types, where PhantomDB differs from PostgreSQL or has more ways in.
 tests/frontends/postgres/test_messages.py compares the rest."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -35,7 +36,11 @@ def test_composite_values_are_checked_on_write_and_survive_reopening(tmp_path: P
         for executor in ("row", "vector"):
             db.sql(f"SET phantomdb.executor = {executor}")
             assert db.sql("SELECT weight FROM item WHERE (weight).amount > 2 ORDER BY weight").fetchall() == [
-                ("(3.0,kg)",), ("(4.0,g)",), ("(5.0,g)",), ("(10.0,g)",)]
+                ("(3.0,kg)",),
+                ("(4.0,g)",),
+                ("(5.0,g)",),
+                ("(10.0,g)",),
+            ]
 
 
 def test_the_type_of_a_field_changes_with_its_values(db: phantomdb.Database) -> None:
@@ -45,12 +50,19 @@ def test_the_type_of_a_field_changes_with_its_values(db: phantomdb.Database) -> 
     assert db.sql("SELECT weight, (weight).amount FROM item").fetchall() == [("(10,g)", 10)]
 
 
-@pytest.mark.parametrize("text", [
-    "CREATE TABLE t (c item)", "CREATE TYPE o AS (c item[]); CREATE TABLE t (c o)", "CREATE DOMAIN d AS weight",
-    "CREATE TYPE o AS (at timestamptz); ALTER TABLE item ADD c o[]", "ALTER TYPE weight ADD ATTRIBUTE at timestamptz",
-    "ALTER TYPE unit RENAME VALUE 'g' TO 'gram'",
-    "CREATE INDEX ON item (((weight).unit)); ALTER TYPE weight DROP ATTRIBUTE amount",
-    "CREATE VIEW v AS SELECT (weight).unit FROM item; ALTER TYPE weight RENAME ATTRIBUTE unit TO u"])
+@pytest.mark.parametrize(
+    "text",
+    [
+        "CREATE TABLE t (c item)",
+        "CREATE TYPE o AS (c item[]); CREATE TABLE t (c o)",
+        "CREATE DOMAIN d AS weight",
+        "CREATE TYPE o AS (at timestamptz); ALTER TABLE item ADD c o[]",
+        "ALTER TYPE weight ADD ATTRIBUTE at timestamptz",
+        "ALTER TYPE unit RENAME VALUE 'g' TO 'gram'",
+        "CREATE INDEX ON item (((weight).unit)); ALTER TYPE weight DROP ATTRIBUTE amount",
+        "CREATE VIEW v AS SELECT (weight).unit FROM item; ALTER TYPE weight RENAME ATTRIBUTE unit TO u",
+    ],
+)
 def test_what_would_make_stored_values_wrong_is_refused(db: phantomdb.Database, text: str) -> None:
     with pytest.raises(FeatureNotSupported):
         db.sql(text)

@@ -1,4 +1,5 @@
 """Materialized views: rows of a query, kept until REFRESH, which nobody else may change."""
+
 from __future__ import annotations
 
 from pathlib import Path
@@ -19,8 +20,11 @@ def test_a_materialized_view_is_changed_only_by_refresh(tmp_path: Path) -> None:
         assert db.sql("SELECT n FROM total").fetchall() == [(3,)]
         db.sql("REFRESH MATERIALIZED VIEW total")
         assert db.sql("SELECT n FROM total WHERE n = 8").fetchall() == [(8,)]
-        for change in (lambda: db.sql("UPDATE total SET n = 1"), lambda: db.collection("total").insert_one({"n": 1}),
-                       lambda: db.sql("COPY total FROM ?", [__file__])):
+        for change in (
+            lambda: db.sql("UPDATE total SET n = 1"),
+            lambda: db.collection("total").insert_one({"n": 1}),
+            lambda: db.sql("COPY total FROM ?", [__file__]),
+        ):
             with pytest.raises(WrongObjectType, match="cannot change materialized view"):
                 change()
         answer = db.graphql('mutation { insertTotal(rows: [{n: "1"}]) { n } }')

@@ -1,4 +1,5 @@
 """Temporary tables: of one session, in its catalog alone, gone after it and after a crash."""
+
 from __future__ import annotations
 
 import subprocess
@@ -33,9 +34,11 @@ def left(db: phantomdb.Database) -> int:
     """Rows and entries of temporary tables, or marks of them."""
     engine = db.store.engine
     tables = db.queries.tables.catalogs.as_of(0).objects
-    return sum(1 for key, _ in KeySpace(engine, ROWS_PREFIX).scan(None, None)
-               if tables.get(int.from_bytes(key[:4], "big")) is None) + sum(
-        1 for _ in KeySpace(engine, CATALOG_PREFIX).scan(UPKEEP, after(UPKEEP)))
+    return sum(
+        1
+        for key, _ in KeySpace(engine, ROWS_PREFIX).scan(None, None)
+        if tables.get(int.from_bytes(key[:4], "big")) is None
+    ) + sum(1 for _ in KeySpace(engine, CATALOG_PREFIX).scan(UPKEEP, after(UPKEEP)))
 
 
 def test_a_temporary_table_works_like_any_table(db: phantomdb.Database) -> None:
@@ -76,7 +79,7 @@ def test_a_temporary_table_is_invisible_to_other_sessions(db: phantomdb.Database
         sql.execute("SELECT * FROM t")
     sql.execute("CREATE TEMP TABLE t AS SELECT 2 AS a")
     assert (rows(db, "SELECT * FROM t"), sql.execute("SELECT * FROM t").fetchall()) == ([(1,)], [(2,)])
-    assert db.queries.tables.catalogs.as_of(0).version == version        # nobody binds anew because of them
+    assert db.queries.tables.catalogs.as_of(0).version == version  # nobody binds anew because of them
     other.close()
     assert rows(db, "SELECT * FROM t") == [(1,)]
 
@@ -97,23 +100,27 @@ def test_rollback_undoes_create_and_drop_of_temporary_tables(db: phantomdb.Datab
     db.sql("BEGIN; CREATE TEMP TABLE t (a integer); ROLLBACK")
     with pytest.raises(e.UndefinedTable):
         db.sql("SELECT * FROM t")
-    db.sql("BEGIN; CREATE TEMP TABLE t (a integer); INSERT INTO t VALUES (1); SAVEPOINT s; DROP TABLE t; "
-           "CREATE TEMP TABLE t (b text); ROLLBACK TO s")
+    db.sql(
+        "BEGIN; CREATE TEMP TABLE t (a integer); INSERT INTO t VALUES (1); SAVEPOINT s; DROP TABLE t; "
+        "CREATE TEMP TABLE t (b text); ROLLBACK TO s"
+    )
     assert rows(db, "SELECT a FROM t") == [(1,)]
     db.sql("COMMIT")
     assert rows(db, "SELECT a FROM t") == [(1,)]
 
 
 def test_on_commit_preserves_deletes_or_drops_a_temporary_table_as_declared(db: phantomdb.Database) -> None:
-    db.sql("BEGIN; CREATE TEMP TABLE gone ON COMMIT DROP AS SELECT 1 AS a; "
-           "CREATE TEMP TABLE emptied (a integer) ON COMMIT DELETE ROWS; INSERT INTO emptied VALUES (1); "
-           "CREATE TEMP TABLE kept (a integer) ON COMMIT PRESERVE ROWS; INSERT INTO kept VALUES (1)")
+    db.sql(
+        "BEGIN; CREATE TEMP TABLE gone ON COMMIT DROP AS SELECT 1 AS a; "
+        "CREATE TEMP TABLE emptied (a integer) ON COMMIT DELETE ROWS; INSERT INTO emptied VALUES (1); "
+        "CREATE TEMP TABLE kept (a integer) ON COMMIT PRESERVE ROWS; INSERT INTO kept VALUES (1)"
+    )
     assert rows(db, "SELECT * FROM gone, emptied, kept") == [(1, 1, 1)]
     db.sql("COMMIT")
     assert (rows(db, "SELECT * FROM emptied"), rows(db, "SELECT * FROM kept")) == ([], [(1,)])
     with pytest.raises(e.UndefinedTable):
         db.sql("SELECT * FROM gone")
-    db.sql("INSERT INTO emptied VALUES (1)")                 # is a transaction, too
+    db.sql("INSERT INTO emptied VALUES (1)")  # is a transaction, too
     assert rows(db, "SELECT * FROM emptied") == []
     with pytest.raises(e.InvalidDefinition):
         db.sql("CREATE TABLE t (a integer) ON COMMIT DROP")
@@ -130,16 +137,20 @@ def test_views_and_sequences_can_be_temporary(db: phantomdb.Database) -> None:
     db.sql("CREATE VIEW v AS SELECT a FROM t")
     assert db.frontend("sql").notices == ['view "v" will be a temporary view']
     assert rows(db, "SELECT a, nextval('s'), five FROM v, named") == [(1, 1, 5)]
-    assert rows(db, "SELECT table_name, table_type FROM information_schema.tables WHERE table_schema = 'pg_temp' "
-                    "ORDER BY 1") == [("named", "VIEW"), ("t", "LOCAL TEMPORARY"), ("v", "VIEW")]
+    assert rows(
+        db, "SELECT table_name, table_type FROM information_schema.tables WHERE table_schema = 'pg_temp' ORDER BY 1"
+    ) == [("named", "VIEW"), ("t", "LOCAL TEMPORARY"), ("v", "VIEW")]
     assert db.queries.tables.catalogs.as_of(0).find((2,), "v") is None
 
 
 def test_permanent_tables_cannot_refer_to_temporary_ones(db: phantomdb.Database) -> None:
     db.sql("CREATE TEMP TABLE t (a integer PRIMARY KEY)")
-    for text in ("CREATE TABLE u (a integer REFERENCES t)", "CREATE TEMP TABLE u (a integer REFERENCES public.item)",
-                 "ALTER TABLE item ADD FOREIGN KEY (id) REFERENCES t NOT ENFORCED",
-                 "CREATE TEMP TABLE public.u (a integer)"):
+    for text in (
+        "CREATE TABLE u (a integer REFERENCES t)",
+        "CREATE TEMP TABLE u (a integer REFERENCES public.item)",
+        "ALTER TABLE item ADD FOREIGN KEY (id) REFERENCES t NOT ENFORCED",
+        "CREATE TEMP TABLE public.u (a integer)",
+    ):
         with pytest.raises(e.InvalidDefinition):
             db.sql(text)
 
@@ -148,20 +159,25 @@ def test_a_writer_may_make_temporary_tables(db: phantomdb.Database) -> None:
     writer, reader = (db.session(role=role).frontend("sql") for role in (Role.WRITER, Role.READER))
     writer.execute("CREATE TEMP TABLE t AS SELECT * FROM item")
     writer.execute("DROP TABLE t")
-    for sql, text in ((writer, "CREATE TABLE t (a integer)"), (writer, "DROP TABLE item"),
-                      (reader, "CREATE TEMP TABLE t (a integer)")):
+    for sql, text in (
+        (writer, "CREATE TABLE t (a integer)"),
+        (writer, "DROP TABLE item"),
+        (reader, "CREATE TEMP TABLE t (a integer)"),
+    ):
         with pytest.raises(e.InsufficientPrivilege):
             sql.execute(text)
 
 
 def test_temporary_tables_end_with_their_session(db: phantomdb.Database) -> None:
     session = db.session()
-    session.frontend("sql").execute("CREATE TEMP TABLE t (a serial, b text UNIQUE); INSERT INTO t (b) VALUES ('x'); "
-                                    "SET default_transaction_read_only TO on")
+    session.frontend("sql").execute(
+        "CREATE TEMP TABLE t (a serial, b text UNIQUE); INSERT INTO t (b) VALUES ('x'); "
+        "SET default_transaction_read_only TO on"
+    )
     assert left(db) > 3
     session.close()
     assert left(db) == 0
-    with db.transaction() as transaction:                    # has a session to itself
+    with db.transaction() as transaction:  # has a session to itself
         transaction.sql("CREATE TEMP TABLE t AS SELECT 1 AS a")
         assert transaction.sql("SELECT a FROM t").fetchall() == [(1,)]
     assert left(db) == 0
@@ -221,10 +237,16 @@ os._exit(9)
         until(lambda: not left(db))
 
 
-@pytest.mark.parametrize("text", [
-    "CREATE TABLE lasting (a int DEFAULT pg_temp.f())", "CREATE VIEW lasting AS SELECT pg_temp.f()",
-    "CREATE TABLE lasting (); CREATE TRIGGER g AFTER INSERT ON lasting EXECUTE FUNCTION pg_temp.g()",
-    "CREATE TYPE pg_temp.e AS ENUM ('a')", "CREATE DOMAIN pg_temp.d AS int"])
+@pytest.mark.parametrize(
+    "text",
+    [
+        "CREATE TABLE lasting (a int DEFAULT pg_temp.f())",
+        "CREATE VIEW lasting AS SELECT pg_temp.f()",
+        "CREATE TABLE lasting (); CREATE TRIGGER g AFTER INSERT ON lasting EXECUTE FUNCTION pg_temp.g()",
+        "CREATE TYPE pg_temp.e AS ENUM ('a')",
+        "CREATE DOMAIN pg_temp.d AS int",
+    ],
+)
 def test_a_temporary_function_belongs_to_its_session(tmp_path: Path, text: str) -> None:
     with phantomdb.open(tmp_path) as db:
         own, other = (db.session().frontend("sql") for _ in range(2))
@@ -239,11 +261,17 @@ def test_a_temporary_function_belongs_to_its_session(tmp_path: Path, text: str) 
 
 
 @pytest.mark.parametrize("level", ["read committed", "repeatable read", "serializable"])
-@pytest.mark.parametrize(("create", "drop"), [
-    ("TEMP TABLE q (a int, b serial) ON COMMIT DROP", ""), ("TEMP TABLE q (a int, b serial)", "DROP TABLE q;"),
-    ("TABLE q (a int, b serial)", "DROP TABLE q;")])
-def test_a_table_that_ends_with_its_transaction_commits(db: phantomdb.Database, level: str, create: str, drop: str
-                                                        ) -> None:
+@pytest.mark.parametrize(
+    ("create", "drop"),
+    [
+        ("TEMP TABLE q (a int, b serial) ON COMMIT DROP", ""),
+        ("TEMP TABLE q (a int, b serial)", "DROP TABLE q;"),
+        ("TABLE q (a int, b serial)", "DROP TABLE q;"),
+    ],
+)
+def test_a_table_that_ends_with_its_transaction_commits(
+    db: phantomdb.Database, level: str, create: str, drop: str
+) -> None:
     def counters() -> list[bytes]:
         return [key for key, _ in KeySpace(db.store.engine, CATALOG_PREFIX).scan(counter_key(1), counter_key(1 << 31))]
 

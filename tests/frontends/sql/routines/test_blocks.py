@@ -1,4 +1,5 @@
 """DO blocks. tests/postgresql/scripts/blocks.sql has what PostgreSQL says of them."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -17,8 +18,9 @@ def sql() -> Iterator[SqlSession]:
 
 
 def test_notices_reach_the_program(sql: SqlSession) -> None:
-    sql.execute("DO $$ BEGIN FOR i IN REVERSE 2..1 LOOP "
-                "RAISE NOTICE '% is %%%, %', '%' || i, i > 1, null; END LOOP; END $$")
+    sql.execute(
+        "DO $$ BEGIN FOR i IN REVERSE 2..1 LOOP RAISE NOTICE '% is %%%, %', '%' || i, i > 1, null; END LOOP; END $$"
+    )
     assert sql.notices == ["%2 is %t, <NULL>", "%1 is %f, <NULL>"]
 
 
@@ -27,9 +29,14 @@ def test_a_loop_without_end_is_refused(sql: SqlSession) -> None:
         sql.execute("DO $$ BEGIN FOR i IN 1..1000000000 LOOP NULL; END LOOP; END $$")
 
 
-@pytest.mark.parametrize("statement", [
-    "COMMIT", "ROLLBACK", "OPEN i FOR SELECT 1",
-])
+@pytest.mark.parametrize(
+    "statement",
+    [
+        "COMMIT",
+        "ROLLBACK",
+        "OPEN i FOR SELECT 1",
+    ],
+)
 def test_commit_rollback_and_cursors_in_a_do_block_are_refused(sql: SqlSession, statement: str) -> None:
     with pytest.raises(FeatureNotSupported):
         sql.execute(f"DO $$ DECLARE i int; BEGIN {statement}; END $$")

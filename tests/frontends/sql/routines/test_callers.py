@@ -1,4 +1,5 @@
 """Functions and triggers for all who call them: each language and way in, subscriptions, the upkeep of indexes."""
+
 from __future__ import annotations
 
 import random
@@ -36,7 +37,7 @@ def test_defaults_and_checks_call_functions_in_each_language(db: phantomdb.Datab
     db.collection("note").insert_one({"id": 4})
     assert db.graphql("mutation { insertNote(rows: [{id: 5}]) { code } }").data == {"insertNote": [{"code": "123"}]}
     assert db.graphql("mutation { insertNote(rows: [{id: 0}]) { code } }").errors
-    for number in (6, 7, 8):                                 # the last ones by a shorter way for other tables
+    for number in (6, 7, 8):  # the last ones by a shorter way for other tables
         db.sql("INSERT INTO note (id) VALUES (?)", [number])
         with pytest.raises(CheckViolation):
             db.sql("INSERT INTO note (id) VALUES (?)", [-number])
@@ -57,26 +58,37 @@ def test_rows_that_a_trigger_keeps_are_not_reported(db: phantomdb.Database) -> N
 
 def test_graphql_takes_extremes_by_the_order_of_labels(db: phantomdb.Database) -> None:
     assert db.graphql("{ noteAggregate { min { priority } max { priority } } }").data == {
-        "noteAggregate": {"min": {"priority": "low"}, "max": {"priority": "high"}}}
+        "noteAggregate": {"min": {"priority": "low"}, "max": {"priority": "high"}}
+    }
     assert db.graphql("{ noteGroups(orderBy: [{max: {priority: DESC}}]) { key {locked} min {priority} } }").data == {
-        "noteGroups": [{"key": {"locked": False}, "min": {"priority": "medium"}},
-                       {"key": {"locked": True}, "min": {"priority": "low"}}]}
+        "noteGroups": [
+            {"key": {"locked": False}, "min": {"priority": "medium"}},
+            {"key": {"locked": True}, "min": {"priority": "low"}},
+        ]
+    }
 
 
 def test_views_with_calls_and_rows_are_read_in_each_language(db: phantomdb.Database) -> None:
-    db.sql("CREATE TYPE pair AS (n int, s text); CREATE VIEW shown AS SELECT id, token(id), ROW(id, 'a b')::pair AS p "
-           "FROM note")
+    db.sql(
+        "CREATE TYPE pair AS (n int, s text); CREATE VIEW shown AS SELECT id, token(id), ROW(id, 'a b')::pair AS p "
+        "FROM note"
+    )
     assert db.graphql("{ shown(where: {id: {eq: 2}}) { token p } }").data == {
-        "shown": [{"token": "12", "p": '(2,"a b")'}]}
+        "shown": [{"token": "12", "p": '(2,"a b")'}]
+    }
     assert db.sql("SELECT p FROM shown WHERE id = 1").arrow().to_pylist() == [{"p": '(1,"a b")'}]
 
 
 def test_functions_and_triggers_work_through_connect(tmp_path: Path) -> None:
     with phantomdb.connect(tmp_path / "db") as db:
-        db.sql(NOTES + """; CREATE TYPE pair AS (n int, s text); CREATE FUNCTION last(VARIADIC ps pair[]) RETURNS pair
-            LANGUAGE plpgsql AS $$ BEGIN RETURN ps[cardinality(ps)]; END $$""")
-        assert db.sql("SELECT last(?, ROW(?, ?)), (last(VARIADIC ?)).s",
-                      ["(1,a)", 2, "b c", ["(3,d)"]]).fetchall() == [('(2,"b c")', "d")]
+        db.sql(
+            NOTES
+            + """; CREATE TYPE pair AS (n int, s text); CREATE FUNCTION last(VARIADIC ps pair[]) RETURNS pair
+            LANGUAGE plpgsql AS $$ BEGIN RETURN ps[cardinality(ps)]; END $$"""
+        )
+        assert db.sql("SELECT last(?, ROW(?, ?)), (last(VARIADIC ?)).s", ["(1,a)", 2, "b c", ["(3,d)"]]).fetchall() == [
+            ('(2,"b c")', "d")
+        ]
         assert db.collection("note").delete_one({"id": 1}).deleted_count == 0
 
 
@@ -94,15 +106,19 @@ def test_an_index_over_a_function_is_built_in_batches(db: phantomdb.Database, mo
     assert "token(id)" in str(db.sql("EXPLAIN SELECT token(id) FROM note").fetchall())
     assert "by_token" in str(db.sql("EXPLAIN SELECT id FROM note WHERE token(id) = '12'").fetchall())
     assert db.sql("SELECT id FROM note WHERE token(id) = '12'").fetchall() == [(2,)]
-    db.sql("CREATE OR REPLACE FUNCTION token(n int) RETURNS text IMMUTABLE LANGUAGE plpgsql "
-           "AS 'BEGIN RETURN n * 4; END'")
+    db.sql(
+        "CREATE OR REPLACE FUNCTION token(n int) RETURNS text IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN n * 4; END'"
+    )
     assert db.sql("SELECT id FROM note WHERE token(id) = '12'").fetchall() == [(3,)]
 
 
 def test_a_query_of_the_past_calls_functions(db: phantomdb.Database) -> None:
     moment = db.sql("SELECT clock_timestamp()").scalar()
     assert db.sql("SELECT token(id) FROM note AS OF SYSTEM TIME ? ORDER BY id", [moment]).fetchall() == [
-        ("1",), ("12",), ("123",)]
+        ("1",),
+        ("12",),
+        ("123",),
+    ]
 
 
 def test_a_body_may_have_our_own_syntax(db: phantomdb.Database) -> None:
@@ -113,14 +129,21 @@ def test_a_body_may_have_our_own_syntax(db: phantomdb.Database) -> None:
     assert db.sql("SELECT code FROM note WHERE id = 2").scalar() == "Ada"
 
 
-@pytest.mark.parametrize(("definition", "named"), [
-    ("(a anyelement) RETURNS int LANGUAGE sql AS 'SELECT 1'", "anyelement"),
-    ("() RETURNS record LANGUAGE sql AS 'SELECT 1'", "record"),
-    ("() RETURNS void LANGUAGE plpgsql AS 'DECLARE c CURSOR FOR SELECT 1; BEGIN END'", "cursors"),
-    ("() RETURNS void LANGUAGE plpgsql AS 'BEGIN IF false THEN COMMIT; END IF; END'", "COMMIT"),
-    ("() RETURNS void LANGUAGE sql AS 'SAVEPOINT a'", "SAVEPOINT"),
-    ("() RETURNS void LANGUAGE plpgsql AS 'DECLARE t text; BEGIN GET DIAGNOSTICS t = PG_CONTEXT; END'", "PG_CONTEXT"),
-    ("() RETURNS void LANGUAGE plpgsql AS 'DECLARE t tsvector; BEGIN END'", "tsvector")])
+@pytest.mark.parametrize(
+    ("definition", "named"),
+    [
+        ("(a anyelement) RETURNS int LANGUAGE sql AS 'SELECT 1'", "anyelement"),
+        ("() RETURNS record LANGUAGE sql AS 'SELECT 1'", "record"),
+        ("() RETURNS void LANGUAGE plpgsql AS 'DECLARE c CURSOR FOR SELECT 1; BEGIN END'", "cursors"),
+        ("() RETURNS void LANGUAGE plpgsql AS 'BEGIN IF false THEN COMMIT; END IF; END'", "COMMIT"),
+        ("() RETURNS void LANGUAGE sql AS 'SAVEPOINT a'", "SAVEPOINT"),
+        (
+            "() RETURNS void LANGUAGE plpgsql AS 'DECLARE t text; BEGIN GET DIAGNOSTICS t = PG_CONTEXT; END'",
+            "PG_CONTEXT",
+        ),
+        ("() RETURNS void LANGUAGE plpgsql AS 'DECLARE t tsvector; BEGIN END'", "tsvector"),
+    ],
+)
 def test_create_function_names_an_unsupported_feature(db: phantomdb.Database, definition: str, named: str) -> None:
     with pytest.raises(FeatureNotSupported, match=named):
         db.sql(f"CREATE FUNCTION f{definition}")
@@ -138,11 +161,14 @@ def test_a_damaged_body_gets_an_error_of_sql(db: phantomdb.Database) -> None:
     for _ in range(600):
         words = list(choose.choice(bodies))
         at = choose.randrange(len(words))
-        words[at:at + choose.randrange(3)] = choose.choices(choose.choice(bodies), k=choose.randrange(3))
+        words[at : at + choose.randrange(3)] = choose.choices(choose.choice(bodies), k=choose.randrange(3))
         body = " ".join(words).replace(": =", ":=").replace(". .", "..").replace("| |", "||").replace("$ ", "$")
         try:
-            db.sql("CREATE OR REPLACE FUNCTION f(n int, id int) RETURNS text LANGUAGE plpgsql AS $body$ "
-                   + body.replace("< <", "<<").replace("> >", ">>") + " $body$")
+            db.sql(
+                "CREATE OR REPLACE FUNCTION f(n int, id int) RETURNS text LANGUAGE plpgsql AS $body$ "
+                + body.replace("< <", "<<").replace("> >", ">>")
+                + " $body$"
+            )
         except QueryError:
             refused += 1
     assert 100 < refused < 590
@@ -150,22 +176,28 @@ def test_a_damaged_body_gets_an_error_of_sql(db: phantomdb.Database) -> None:
 
 @pytest.mark.parametrize(("volatility", "calls"), [("IMMUTABLE", 1), ("STABLE", 1), ("VOLATILE", 5)])
 def test_a_call_with_constant_arguments_is_made_once(db: phantomdb.Database, volatility: str, calls: int) -> None:
-    db.sql(f"CREATE FUNCTION drawn(x int) RETURNS float8 {volatility} LANGUAGE plpgsql "
-           "AS 'BEGIN RETURN x + random(); END'")
-    text = ("SELECT count(DISTINCT drawn($1)), floor(min(drawn($1))), count(DISTINCT drawn(i - i)) "
-            "FROM generate_series(1, 5) AS g(i)")
+    db.sql(
+        f"CREATE FUNCTION drawn(x int) RETURNS float8 {volatility} LANGUAGE plpgsql AS 'BEGIN RETURN x + random(); END'"
+    )
+    text = (
+        "SELECT count(DISTINCT drawn($1)), floor(min(drawn($1))), count(DISTINCT drawn(i - i)) "
+        "FROM generate_series(1, 5) AS g(i)"
+    )
     for number in (1, 2):
         assert db.sql(text, [number]).fetchall() == [(calls, number, 5)]
 
 
 def test_each_run_calls_a_stable_function_anew(db: phantomdb.Database) -> None:
-    db.sql("CREATE TABLE seen (id int PRIMARY KEY, n bigint);"
-           "CREATE FUNCTION so_far() RETURNS bigint STABLE LANGUAGE sql AS 'SELECT count(*) FROM seen'")
+    db.sql(
+        "CREATE TABLE seen (id int PRIMARY KEY, n bigint);"
+        "CREATE FUNCTION so_far() RETURNS bigint STABLE LANGUAGE sql AS 'SELECT count(*) FROM seen'"
+    )
     insert = "INSERT INTO seen VALUES ($1, so_far())"
     for number in range(7):
         assert db.sql("SELECT so_far()").fetchall() == [(number,)]
         db.sql(insert, [number])
     db.sql("DO 'BEGIN FOR i IN 7..9 LOOP INSERT INTO seen VALUES (i, so_far()); END LOOP; END'")
-    db.sql("DO 'DECLARE k bigint; BEGIN FOR i IN 10..12 LOOP k := so_far(); INSERT INTO seen VALUES (i, k); END LOOP; "
-           "END'")
+    db.sql(
+        "DO 'DECLARE k bigint; BEGIN FOR i IN 10..12 LOOP k := so_far(); INSERT INTO seen VALUES (i, k); END LOOP; END'"
+    )
     assert db.sql("SELECT count(*) FROM seen WHERE id = n").fetchall() == [(13,)]

@@ -1,4 +1,5 @@
 """Names in the body of a function that are both a variable and a column."""
+
 from __future__ import annotations
 
 import pytest
@@ -9,11 +10,15 @@ from phantomdb.core.errors.statements import AmbiguousColumn
 ACCOUNTS = "CREATE TABLE account (id int PRIMARY KEY, balance int); INSERT INTO account VALUES (1, 10), (2, 30)"
 
 
-@pytest.mark.parametrize(("body", "rows"), [
-    ("DELETE FROM account WHERE id = $1", [(1, 10)]),
-    ("UPDATE account SET balance = 0 WHERE id = f.id", [(1, 10), (2, 0)]),
-    ("DELETE FROM account WHERE balance IN (SELECT balance FROM account WHERE id = $1)", [(1, 10)]),
-    ("INSERT INTO account VALUES (id + 1, id)", [(1, 10), (2, 30), (3, 2)])])
+@pytest.mark.parametrize(
+    ("body", "rows"),
+    [
+        ("DELETE FROM account WHERE id = $1", [(1, 10)]),
+        ("UPDATE account SET balance = 0 WHERE id = f.id", [(1, 10), (2, 0)]),
+        ("DELETE FROM account WHERE balance IN (SELECT balance FROM account WHERE id = $1)", [(1, 10)]),
+        ("INSERT INTO account VALUES (id + 1, id)", [(1, 10), (2, 30), (3, 2)]),
+    ],
+)
 def test_a_column_shadows_a_parameter_in_a_sql_function(body: str, rows: list[tuple[int, int]]) -> None:
     with phantomdb.open(":memory:") as db:
         db.sql(f"{ACCOUNTS}; CREATE FUNCTION f(id int) RETURNS void LANGUAGE sql AS $$ {body} $$; SELECT f(2)")
@@ -22,8 +27,10 @@ def test_a_column_shadows_a_parameter_in_a_sql_function(body: str, rows: list[tu
 
 def test_plpgsql_refuses_an_ambiguous_name() -> None:
     with phantomdb.open(":memory:") as db:
-        db.sql(f"{ACCOUNTS}; CREATE FUNCTION f(id int) RETURNS void LANGUAGE plpgsql AS $$ BEGIN "
-               "DELETE FROM account WHERE id = $1; END $$")
+        db.sql(
+            f"{ACCOUNTS}; CREATE FUNCTION f(id int) RETURNS void LANGUAGE plpgsql AS $$ BEGIN "
+            "DELETE FROM account WHERE id = $1; END $$"
+        )
         with pytest.raises(AmbiguousColumn):
             db.sql("SELECT f(2)")
         assert db.sql("SELECT count(*) FROM account").scalar() == 2

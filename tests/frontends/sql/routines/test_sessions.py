@@ -1,4 +1,5 @@
 """Functions and triggers share the locks, settings and snapshots of the session that calls them."""
+
 from __future__ import annotations
 
 import gc
@@ -39,12 +40,21 @@ def session() -> Iterator[Callable[..., SqlSession]]:
 
 
 @pytest.mark.parametrize("in_transaction", [True, False])
-@pytest.mark.parametrize("statement", ["INSERT INTO booking (show_id) VALUES (1)", "SELECT book()",
-                                       "SELECT book() FROM show", "DO 'BEGIN PERFORM book(); END'"])
+@pytest.mark.parametrize(
+    "statement",
+    [
+        "INSERT INTO booking (show_id) VALUES (1)",
+        "SELECT book()",
+        "SELECT book() FROM show",
+        "DO 'BEGIN PERFORM book(); END'",
+    ],
+)
 @pytest.mark.parametrize("lock", ["PERFORM FROM show WHERE id = k FOR UPDATE", "PERFORM pg_advisory_xact_lock(k)"])
-def test_what_follows_a_lock_sees_the_previous_holder(session: Callable[[], SqlSession], lock: str, statement: str,
-                                                      in_transaction: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_what_follows_a_lock_sees_the_previous_holder(
+    session: Callable[[], SqlSession], lock: str, statement: str, in_transaction: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
     from phantomdb.core.query.sessions.services import SessionLocks
+
     first, second, is_asking = session(), session(), Event()
     first.execute(BOOKINGS.format(lock=lock))
     for each in (first, second):
@@ -62,12 +72,17 @@ def test_what_follows_a_lock_sees_the_previous_holder(session: Callable[[], SqlS
     assert first.execute("SELECT count(*) FROM booking").scalar() == 1
 
 
-@pytest.mark.parametrize(("level", "volatility", "counts"), [
-    ("read committed", "VOLATILE", [0, 1]), ("read committed", "STABLE", [0, 0]),
-    ("repeatable read", "VOLATILE", [0, 0])])
-def test_volatility_and_isolation_decide_which_commits_a_function_sees(session: Callable[[], SqlSession], level: str,
-                                                                       volatility: str, counts: list[int],
-                                                                       monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize(
+    ("level", "volatility", "counts"),
+    [
+        ("read committed", "VOLATILE", [0, 1]),
+        ("read committed", "STABLE", [0, 0]),
+        ("repeatable read", "VOLATILE", [0, 0]),
+    ],
+)
+def test_volatility_and_isolation_decide_which_commits_a_function_sees(
+    session: Callable[[], SqlSession], level: str, volatility: str, counts: list[int], monkeypatch: pytest.MonkeyPatch
+) -> None:
     first, second = session(), session()
     first.execute(f"""CREATE TABLE t (a int); CREATE FUNCTION f() RETURNS int[] {volatility} LANGUAGE plpgsql AS $$
         DECLARE n int := count(*) FROM t; BEGIN PERFORM pg_try_advisory_lock(1);
@@ -81,8 +96,9 @@ def test_volatility_and_isolation_decide_which_commits_a_function_sees(session: 
 @pytest.mark.parametrize("level", LEVELS)
 def test_an_advisory_lock_taken_in_a_function_ends_at_commit(session: Callable[[], SqlSession], level: str) -> None:
     first, second = session(), session()
-    first.execute("CREATE FUNCTION take() RETURNS void LANGUAGE plpgsql "
-                  "AS 'BEGIN PERFORM pg_advisory_xact_lock(7); END'")
+    first.execute(
+        "CREATE FUNCTION take() RETURNS void LANGUAGE plpgsql AS 'BEGIN PERFORM pg_advisory_xact_lock(7); END'"
+    )
     first.execute(f"BEGIN ISOLATION LEVEL {level}; SELECT take()")
     gc.collect()
     assert second.execute("SELECT pg_try_advisory_xact_lock(7)").scalar() is False
@@ -93,8 +109,10 @@ def test_an_advisory_lock_taken_in_a_function_ends_at_commit(session: Callable[[
 
 def test_a_function_has_no_more_rights_than_its_caller(session: Callable[..., SqlSession]) -> None:
     owner, reader = session(), session(role=Role.READER)
-    owner.execute("CREATE TABLE t (a int); CREATE FUNCTION f() RETURNS void SECURITY DEFINER LANGUAGE sql AS "
-                  "'INSERT INTO t VALUES (1)'; SELECT f()")
+    owner.execute(
+        "CREATE TABLE t (a int); CREATE FUNCTION f() RETURNS void SECURITY DEFINER LANGUAGE sql AS "
+        "'INSERT INTO t VALUES (1)'; SELECT f()"
+    )
     with pytest.raises(phantomdb.PhantomError, match="permission denied"):
         reader.execute("SELECT f()")
     owner.execute("SET default_transaction_read_only = on")
@@ -107,8 +125,10 @@ def test_statement_timeout_covers_a_whole_do_block_and_cannot_be_caught(session:
     sql = session()
     sql.execute("SET statement_timeout = 20")
     with pytest.raises(StatementTimeout):
-        sql.execute("DO $$ BEGIN FOR i IN 1..2000 LOOP BEGIN PERFORM pg_sleep(0.005); EXCEPTION WHEN others THEN NULL; "
-                    "END; END LOOP; END $$")
+        sql.execute(
+            "DO $$ BEGIN FOR i IN 1..2000 LOOP BEGIN PERFORM pg_sleep(0.005); EXCEPTION WHEN others THEN NULL; "
+            "END; END LOOP; END $$"
+        )
 
 
 def test_statements_are_planned_once(session: Callable[[], SqlSession], monkeypatch: pytest.MonkeyPatch) -> None:
@@ -117,7 +137,10 @@ def test_statements_are_planned_once(session: Callable[[], SqlSession], monkeypa
         $$ DECLARE r record; BEGIN INSERT INTO t VALUES (n, CASE WHEN n > 5 THEN 'x' END);
         EXECUTE 'SELECT * FROM t WHERE a = $1' INTO r USING n; RETURN r.b || n; END $$; SELECT f(0)""")
     binder = BaseSqlSession.binder
-    monkeypatch.setattr(BaseSqlSession, "binder", lambda self, statement, *rest: (
-        bound.append(statement.text), binder(self, statement, *rest))[1])
+    monkeypatch.setattr(
+        BaseSqlSession,
+        "binder",
+        lambda self, statement, *rest: (bound.append(statement.text), binder(self, statement, *rest))[1],
+    )
     assert session().execute("SELECT count(f(n)) FROM generate_series(1, 9) n").scalar() == 4
     assert bound == ["SELECT count(f(n)) FROM generate_series(1, 9) n"]

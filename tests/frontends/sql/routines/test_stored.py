@@ -1,4 +1,5 @@
 """The functions and triggers that release 799e944 stored (tests/samples/make_routines.py) open and run."""
+
 from __future__ import annotations
 
 import tarfile
@@ -22,19 +23,24 @@ def db(tmp_path: Path) -> Iterator[phantomdb.Database]:
         yield opened
 
 
-@pytest.mark.parametrize(("text", "rows"), [
-    ("SELECT tax(300), larger(-1), larger(b => 2, a => 3), digits(3)", [(57, 0, 3, "123")]),
-    ("INSERT INTO sale (id, net) VALUES (3, 300) RETURNING tax, fee", [(57, 19)]),
-    ("SELECT id FROM sale WHERE larger(net, 150) = 200", [(2,)]),
-    ("SELECT * FROM sales(150)", [(2, 200, 38, 19)]),
-    ("SELECT * FROM squares(2)", [(1, 1), (2, 4)]),
-    ("TABLE computed", [("1", 1), ("12", 4)]),
-    ("CALL add_fee(5, 2)", [(7,)]),
-    ("SELECT cancel(2)", [(200,)]),
-    ("SELECT cancel(2); SELECT what, (SELECT count(*) FROM sale) FROM log", [("DELETE of 2", 1)]),
-    ("DELETE FROM sale; SELECT clear(); TABLE log", [])])
-def test_released_functions_give_their_results(db: phantomdb.Database, text: str,
-                                               rows: list[tuple[object, ...]]) -> None:
+@pytest.mark.parametrize(
+    ("text", "rows"),
+    [
+        ("SELECT tax(300), larger(-1), larger(b => 2, a => 3), digits(3)", [(57, 0, 3, "123")]),
+        ("INSERT INTO sale (id, net) VALUES (3, 300) RETURNING tax, fee", [(57, 19)]),
+        ("SELECT id FROM sale WHERE larger(net, 150) = 200", [(2,)]),
+        ("SELECT * FROM sales(150)", [(2, 200, 38, 19)]),
+        ("SELECT * FROM squares(2)", [(1, 1), (2, 4)]),
+        ("TABLE computed", [("1", 1), ("12", 4)]),
+        ("CALL add_fee(5, 2)", [(7,)]),
+        ("SELECT cancel(2)", [(200,)]),
+        ("SELECT cancel(2); SELECT what, (SELECT count(*) FROM sale) FROM log", [("DELETE of 2", 1)]),
+        ("DELETE FROM sale; SELECT clear(); TABLE log", []),
+    ],
+)
+def test_released_functions_give_their_results(
+    db: phantomdb.Database, text: str, rows: list[tuple[object, ...]]
+) -> None:
     assert db.sql(text).fetchall() == rows
 
 
@@ -50,7 +56,8 @@ def test_a_replaced_function_is_replaced_where_it_was_inlined(db: phantomdb.Data
 
 def test_released_definitions_can_be_repeated(db: phantomdb.Database) -> None:
     db.sql("CREATE OR REPLACE FUNCTION sales(least_net int) RETURNS SETOF sale LANGUAGE sql AS 'TABLE sale'")
-    db.sql("CREATE OR REPLACE FUNCTION fill() RETURNS trigger LANGUAGE plpgsql "
-           "AS 'BEGIN NEW.tax := 0; RETURN NEW; END'")
+    db.sql(
+        "CREATE OR REPLACE FUNCTION fill() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.tax := 0; RETURN NEW; END'"
+    )
     assert db.sql("UPDATE sale SET net = 1 RETURNING tax").fetchall() == [(0,), (0,)]
     assert db.sql("SELECT count(*) FROM sales(1000)").scalar() == 2

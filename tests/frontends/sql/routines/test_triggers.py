@@ -1,4 +1,5 @@
 """Triggers that change the row before it is written. tests/postgresql/scripts has what PostgreSQL says of them."""
+
 from __future__ import annotations
 
 import io
@@ -21,7 +22,8 @@ STORED = (
     "73696f6e82a474657874a131a5626f756e6492ac706c616e2e4c69746572616c82a47479706592a45479706582a46b696e64"
     "92a44b696e6402a46269747320a576616c75650192ab547269676765725374657083a6636f6c756d6ec0a576616c756592b0"
     "53746f72656445787072657373696f6e82a474657874a566616c7365a5626f756e6492ac706c616e2e4c69746572616c82a4"
-    "7479706592a45479706581a46b696e6492a44b696e6401a576616c7565c2a96f746865727769736502")
+    "7479706592a45479706581a46b696e6492a44b696e6401a576616c7565c2a96f746865727769736502"
+)
 
 
 def test_triggers_run_for_each_way_of_writing() -> None:
@@ -31,7 +33,7 @@ def test_triggers_run_for_each_way_of_writing() -> None:
         db.sql(FUNCTION.format("IF new.a < 0 THEN RAISE EXCEPTION 'a is %', new.a; END IF; new.b = tg_op; RETURN new;"))
         db.sql(TRIGGER.format("BEFORE INSERT OR UPDATE"))
     with phantomdb.open("/x", file_system=files) as db:
-        for number in range(3):                              # the last ones by a shorter way
+        for number in range(3):  # the last ones by a shorter way
             db.sql("INSERT INTO t VALUES (?, ?, ?)", [number, 1, "-"])
             with pytest.raises(RaisedException):
                 db.sql("INSERT INTO t VALUES (?, ?, ?)", [10 + number, -1, "-"])
@@ -40,12 +42,22 @@ def test_triggers_run_for_each_way_of_writing() -> None:
         db.sql("COPY t FROM ?", [io.BytesIO(b"20\t1\t-\n")])
         db.collection("t").insert_one({"id": 21, "a": 1})
         assert db.sql("SELECT id, b FROM t ORDER BY id").fetchall() == [
-            (0, "UPDATE"), (1, "UPDATE"), (2, "INSERT"), (20, "INSERT"), (21, "INSERT")]
+            (0, "UPDATE"),
+            (1, "UPDATE"),
+            (2, "INSERT"),
+            (20, "INSERT"),
+            (21, "INSERT"),
+        ]
 
 
-@pytest.mark.parametrize(("body", "event", "state"), [
-    ("new.a = 1; return new;", "AFTER TRUNCATE", "0A000"), ("return new;", "INSTEAD OF INSERT", "42809"),
-    ("return new;", "BEFORE UPDATE OF b", "42703")])
+@pytest.mark.parametrize(
+    ("body", "event", "state"),
+    [
+        ("new.a = 1; return new;", "AFTER TRUNCATE", "0A000"),
+        ("return new;", "INSTEAD OF INSERT", "42809"),
+        ("return new;", "BEFORE UPDATE OF b", "42703"),
+    ],
+)
 def test_what_is_refused_leaves_the_table_as_it_is(body: str, event: str, state: str) -> None:
     with phantomdb.open("/x", file_system=MemoryFileSystem()) as db:
         db.sql("CREATE TABLE t (a int)")
@@ -61,11 +73,15 @@ def test_triggers_that_run_statements_do_so_for_all_who_write() -> None:
     files = MemoryFileSystem()
     with phantomdb.open("/x", file_system=files) as db:
         db.sql("CREATE TABLE t (id int PRIMARY KEY, a int); CREATE TABLE log (n serial PRIMARY KEY, op text, id int)")
-        db.sql(FUNCTION.format("IF tg_op = 'DELETE' THEN INSERT INTO log (op, id) VALUES (tg_op, old.id); ELSE "
-                               "INSERT INTO log (op, id) VALUES (tg_op, new.id); END IF; RETURN null;"))
+        db.sql(
+            FUNCTION.format(
+                "IF tg_op = 'DELETE' THEN INSERT INTO log (op, id) VALUES (tg_op, old.id); ELSE "
+                "INSERT INTO log (op, id) VALUES (tg_op, new.id); END IF; RETURN null;"
+            )
+        )
         db.sql(TRIGGER.format("AFTER INSERT OR UPDATE OR DELETE"))
     with phantomdb.open("/x", file_system=files) as db:
-        for number in range(3):                              # the last ones by a shorter way for other tables
+        for number in range(3):  # the last ones by a shorter way for other tables
             db.sql("INSERT INTO t VALUES (?, ?)", [number, 1])
             db.sql("UPDATE t SET a = ? WHERE id = ?", [5, number])
         db.sql("COPY t FROM ?", [io.BytesIO(b"20\t1\n")])
@@ -75,8 +91,18 @@ def test_triggers_that_run_statements_do_so_for_all_who_write() -> None:
         documents.delete_one({"id": 20})
         assert db.graphql("mutation { deleteTById(id: 21) { id } }").errors is None
         assert db.sql("SELECT op, id FROM log ORDER BY n").fetchall() == [
-            ("INSERT", 0), ("UPDATE", 0), ("INSERT", 1), ("UPDATE", 1), ("INSERT", 2), ("UPDATE", 2),
-            ("INSERT", 20), ("INSERT", 21), ("UPDATE", 21), ("DELETE", 20), ("DELETE", 21)]
+            ("INSERT", 0),
+            ("UPDATE", 0),
+            ("INSERT", 1),
+            ("UPDATE", 1),
+            ("INSERT", 2),
+            ("UPDATE", 2),
+            ("INSERT", 20),
+            ("INSERT", 21),
+            ("UPDATE", 21),
+            ("DELETE", 20),
+            ("DELETE", 21),
+        ]
 
 
 def test_an_error_in_a_trigger_undoes_the_statement() -> None:
@@ -91,14 +117,19 @@ def test_an_error_in_a_trigger_undoes_the_statement() -> None:
 
 def test_the_stored_bytes_of_a_trigger_stay_the_same() -> None:
     step = TriggerStep(1, StoredExpression("1", plan.Literal(INT, 1)))
-    trigger = Trigger("x", 8, True, False, (
-        step, TriggerStep(None, StoredExpression("false", plan.Literal(BOOL, False)), 2)))
+    trigger = Trigger(
+        "x", 8, True, False, (step, TriggerStep(None, StoredExpression("false", plan.Literal(BOOL, False)), 2))
+    )
     assert decode(bytes.fromhex(STORED), Trigger) == trigger and encode(trigger).hex() == STORED
 
 
-@pytest.mark.parametrize(("start", "clause"), [
-    ("TRIGGER g AFTER INSERT ON t REFERENCING NEW TABLE AS n", "REFERENCING"),
-    ("CONSTRAINT TRIGGER g AFTER INSERT ON t DEFERRABLE INITIALLY DEFERRED", "CREATE CONSTRAINT TRIGGER")])
+@pytest.mark.parametrize(
+    ("start", "clause"),
+    [
+        ("TRIGGER g AFTER INSERT ON t REFERENCING NEW TABLE AS n", "REFERENCING"),
+        ("CONSTRAINT TRIGGER g AFTER INSERT ON t DEFERRABLE INITIALLY DEFERRED", "CREATE CONSTRAINT TRIGGER"),
+    ],
+)
 def test_a_missing_clause_is_named_as_in_sql(start: str, clause: str) -> None:
     with phantomdb.open(":memory:") as db:
         db.sql("CREATE TABLE t (a int)")
@@ -106,8 +137,14 @@ def test_a_missing_clause_is_named_as_in_sql(start: str, clause: str) -> None:
             db.sql(f"CREATE {start} FOR EACH ROW EXECUTE FUNCTION f()")
 
 
-@pytest.mark.parametrize("text", ["SET session_replication_role = replica", "ALTER TABLE one DISABLE TRIGGER x",
-                                  "ALTER TABLE one DISABLE TRIGGER USER"])
+@pytest.mark.parametrize(
+    "text",
+    [
+        "SET session_replication_role = replica",
+        "ALTER TABLE one DISABLE TRIGGER x",
+        "ALTER TABLE one DISABLE TRIGGER USER",
+    ],
+)
 def test_missing_ways_to_switch_triggers_off_are_refused(text: str) -> None:
     with phantomdb.open(":memory:") as db:
         db.sql("CREATE TABLE t (a int) PARTITION BY LIST (a); CREATE TABLE one PARTITION OF t FOR VALUES IN (1)")

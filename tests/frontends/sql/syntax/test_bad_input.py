@@ -3,6 +3,7 @@
 Always an error with a code of its own or, where the text still is a statement, a result; and the session works
 afterwards. A run of 100,000 damaged statements is in tests/frontends/sql/syntax/test_fuzz.py.
 """
+
 from __future__ import annotations
 
 import datetime
@@ -26,7 +27,7 @@ from phantomdb.core.errors.statements import (
 from tests.support.sql.statements import STATEMENTS, Target, damaged, fuzz, tokens_of
 
 FUZZED = 500
-CUTS_SKIPPED = 5                     # in the fast tier one cut of so many is made
+CUTS_SKIPPED = 5  # in the fast tier one cut of so many is made
 
 
 @pytest.fixture(scope="module")
@@ -38,7 +39,7 @@ def shared(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Target]:
 
 @pytest.fixture
 def target(shared: Target, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Target:
-    monkeypatch.chdir(tmp_path)              # COPY writes files
+    monkeypatch.chdir(tmp_path)  # COPY writes files
     shared.reset()
     shared.outcomes.clear()
     return shared
@@ -78,11 +79,13 @@ def test_damaged_statements_do_no_harm(target: Target) -> None:
 
 def test_damage_is_the_same_for_the_same_seed() -> None:
     import random
+
     one, other = ([damaged(random.Random(seed)) for seed in range(20)] for _ in range(2))
     assert one == other and len(set(one)) > 15
 
 
 # ---- deep
+
 
 def wrapped(start: str, middle: str, end: str, count: int) -> str:
     return start * count + middle + end * count
@@ -148,8 +151,10 @@ LARGE = {
     "a power": ("SELECT 10::numeric ^ 100000000", None),
     "a name": ("SELECT " + "x" * 2_000_000, None),
     "a text that its error quotes": ("SELECT repeat('x', 2000000)::integer", None),
-    "a table of 10,000 columns": (f"CREATE TABLE t ({', '.join(f'c{n} integer' for n in range(10_000))})",
-                                  ProgramLimitExceeded),
+    "a table of 10,000 columns": (
+        f"CREATE TABLE t ({', '.join(f'c{n} integer' for n in range(10_000))})",
+        ProgramLimitExceeded,
+    ),
     "a repeated text": ("SELECT length(repeat('x', 2000000000))", ProgramLimitExceeded),
     "a padded text": ("SELECT length(lpad('x', 2000000000, 'y'))", ProgramLimitExceeded),
     "a factorial": ("SELECT factorial(1000000)", None),
@@ -170,7 +175,7 @@ def test_megabyte_strings_and_1600_columns_are_accepted(shared: Target) -> None:
     size = 3_000_000
     assert shared.sql.execute(f"SELECT length('{'x' * size}')").scalar() == size
     assert shared.sql.execute("SELECT length(?)", ["\u00e9" * size]).scalar() == size
-    row, = shared.sql.execute("SELECT " + ", ".join(f"{n} AS c{n}" for n in range(1600))).fetchall()
+    (row,) = shared.sql.execute("SELECT " + ", ".join(f"{n} AS c{n}" for n in range(1600))).fetchall()
     assert row == tuple(range(1600))
 
 
@@ -181,21 +186,46 @@ def test_like_with_many_wildcards_does_not_backtrack_exponentially(shared: Targe
 
 # ---- characters
 
-@pytest.mark.parametrize("text", [
-    "SELECT '\0'", "SELECT 1 \0", "SELECT '\ud800'", 'SELECT 1 AS "\udfff"', "SELECT 'abc",
-    'SELECT "abc', "SELECT $$abc", "SELECT $x$abc$y$", "SELECT 1 /* no end", "SELECT \u2019a\u2019", "SELECT @",
-    "SELECT 1 FROM \U0001f600",
-    "SELECT chr(0)", "SELECT chr(55296)", r"SELECT convert_from('\xff'::bytea, 'UTF8')",
-])
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "SELECT '\0'",
+        "SELECT 1 \0",
+        "SELECT '\ud800'",
+        'SELECT 1 AS "\udfff"',
+        "SELECT 'abc",
+        'SELECT "abc',
+        "SELECT $$abc",
+        "SELECT $x$abc$y$",
+        "SELECT 1 /* no end",
+        "SELECT \u2019a\u2019",
+        "SELECT @",
+        "SELECT 1 FROM \U0001f600",
+        "SELECT chr(0)",
+        "SELECT chr(55296)",
+        r"SELECT convert_from('\xff'::bytea, 'UTF8')",
+    ],
+)
 def test_nul_and_surrogates_are_refused(shared: Target, text: str) -> None:
     assert shared.try_out(text) is not None
 
 
-@pytest.mark.parametrize("frame", [
-    "RANGE 1 PRECEDING", "ORDER BY name RANGE 1 PRECEDING", "ORDER BY id, grp RANGE 1 PRECEDING",
-    "ORDER BY id RANGE 'x' PRECEDING", "ROWS -1 PRECEDING", "ROWS BETWEEN CURRENT ROW AND 1 PRECEDING",
-    "ROWS BETWEEN UNBOUNDED FOLLOWING AND CURRENT ROW", "ROWS BETWEEN 1 AND CURRENT ROW",
-    "ROWS BETWEEN (SELECT -1) PRECEDING AND CURRENT ROW", "ROWS BETWEEN 1 FOLLOWING AND UNBOUNDED PRECEDING"])
+@pytest.mark.parametrize(
+    "frame",
+    [
+        "RANGE 1 PRECEDING",
+        "ORDER BY name RANGE 1 PRECEDING",
+        "ORDER BY id, grp RANGE 1 PRECEDING",
+        "ORDER BY id RANGE 'x' PRECEDING",
+        "ROWS -1 PRECEDING",
+        "ROWS BETWEEN CURRENT ROW AND 1 PRECEDING",
+        "ROWS BETWEEN UNBOUNDED FOLLOWING AND CURRENT ROW",
+        "ROWS BETWEEN 1 AND CURRENT ROW",
+        "ROWS BETWEEN (SELECT -1) PRECEDING AND CURRENT ROW",
+        "ROWS BETWEEN 1 FOLLOWING AND UNBOUNDED PRECEDING",
+    ],
+)
 def test_impossible_frames_are_refused(shared: Target, frame: str) -> None:
     assert shared.try_out(f"SELECT sum(id) OVER ({frame}) FROM item") is not None
 
@@ -206,6 +236,7 @@ def test_an_empty_text_is_no_error(shared: Target, text: str) -> None:
 
 
 # ---- parameters
+
 
 class Odd:
     pass
@@ -223,42 +254,72 @@ ENDLESS.append(ENDLESS)
 INSERT, INTO_JSON = "INSERT INTO item (id, name) VALUES (50, ?)", "INSERT INTO sale (note) VALUES (?)"
 KEY = "SELECT * FROM item WHERE id = ?"
 PARAMETERS: list[tuple[str, Any, type[PhantomError] | None]] = [
-    ("SELECT ?", [Odd()], FeatureNotSupported), ("SELECT ?", [{1}], FeatureNotSupported),
-    ("SELECT ?", [1j], FeatureNotSupported), ("SELECT ?", [[Odd()]], FeatureNotSupported),
+    ("SELECT ?", [Odd()], FeatureNotSupported),
+    ("SELECT ?", [{1}], FeatureNotSupported),
+    ("SELECT ?", [1j], FeatureNotSupported),
+    ("SELECT ?", [[Odd()]], FeatureNotSupported),
     ("SELECT ?", [ENDLESS], StatementTooComplex),
     ("SELECT ?", [nested(lambda item: [item], DEEP)], StatementTooComplex),
-    (INTO_JSON, [nested(lambda item: {"a": item}, DEEP)], LimitExceeded), (INTO_JSON, [{1: 2}], None),
-    (INTO_JSON, [{"a": Odd()}], None), (INTO_JSON, [{"a": "\ud800"}], None), (INTO_JSON, [Odd()], None),
-    (INSERT, ["\ud800"], CharacterNotInRepertoire), (INSERT, [Odd()], FeatureNotSupported),
-    ("INSERT INTO item (id) VALUES (?)", [10**30], None), ("INSERT INTO item (id) VALUES (?)", ["x"], None),
-    ("INSERT INTO item (id) VALUES (?)", [b"1"], None), ("INSERT INTO item (id) VALUES (?)", [10**5000], None),
+    (INTO_JSON, [nested(lambda item: {"a": item}, DEEP)], LimitExceeded),
+    (INTO_JSON, [{1: 2}], None),
+    (INTO_JSON, [{"a": Odd()}], None),
+    (INTO_JSON, [{"a": "\ud800"}], None),
+    (INTO_JSON, [Odd()], None),
+    (INSERT, ["\ud800"], CharacterNotInRepertoire),
+    (INSERT, [Odd()], FeatureNotSupported),
+    ("INSERT INTO item (id) VALUES (?)", [10**30], None),
+    ("INSERT INTO item (id) VALUES (?)", ["x"], None),
+    ("INSERT INTO item (id) VALUES (?)", [b"1"], None),
+    ("INSERT INTO item (id) VALUES (?)", [10**5000], None),
     ("INSERT INTO item (id) VALUES (?)", [Decimal("1e1000000")], None),
     ("INSERT INTO item (id) VALUES (?)", [float("nan")], None),
     ("INSERT INTO sale (amount) VALUES (?)", [Decimal("Infinity")], None),
-    ("SELECT ?", [Decimal("-NaN")], FeatureNotSupported), ("INSERT INTO sale (day) VALUES (?)", [5], None),
+    ("SELECT ?", [Decimal("-NaN")], FeatureNotSupported),
+    ("INSERT INTO sale (day) VALUES (?)", [5], None),
     ("INSERT INTO sale (amount) VALUES (?)", [10**20], None),
     ("INSERT INTO sale (day) VALUES (?)", ["2024-02-30"], None),
-    (KEY, ["x"], None), (KEY, [[1]], None), (KEY, [{}], None), (KEY, [True], None),
-    ("SELECT ? + ?", [datetime.date.max, 5], None), ("SELECT * FROM item LIMIT ?", [-1], None),
-    ("SELECT * FROM item LIMIT ?", ["a"], None), ("SELECT * FROM item LIMIT ?", [10**30], None),
-    ("SELECT ?", [], UndefinedParameter), ("SELECT ?", [1, 2], UndefinedParameter),
-    ("SELECT 1", [1], UndefinedParameter), (KEY, [], UndefinedParameter), (KEY, [1, 2], UndefinedParameter),
-    (KEY, {"a": 1}, UndefinedParameter), ("SELECT :a", {}, UndefinedParameter),
-    ("SELECT :a", {"b": 1}, UndefinedParameter), ("SELECT :a", [1], UndefinedParameter),
-    ("SELECT $2", [1], UndefinedParameter), ("SELECT $0", [1], UndefinedParameter),
+    (KEY, ["x"], None),
+    (KEY, [[1]], None),
+    (KEY, [{}], None),
+    (KEY, [True], None),
+    ("SELECT ? + ?", [datetime.date.max, 5], None),
+    ("SELECT * FROM item LIMIT ?", [-1], None),
+    ("SELECT * FROM item LIMIT ?", ["a"], None),
+    ("SELECT * FROM item LIMIT ?", [10**30], None),
+    ("SELECT ?", [], UndefinedParameter),
+    ("SELECT ?", [1, 2], UndefinedParameter),
+    ("SELECT 1", [1], UndefinedParameter),
+    (KEY, [], UndefinedParameter),
+    (KEY, [1, 2], UndefinedParameter),
+    (KEY, {"a": 1}, UndefinedParameter),
+    ("SELECT :a", {}, UndefinedParameter),
+    ("SELECT :a", {"b": 1}, UndefinedParameter),
+    ("SELECT :a", [1], UndefinedParameter),
+    ("SELECT $2", [1], UndefinedParameter),
+    ("SELECT $0", [1], UndefinedParameter),
     ("SELECT $99999999999", [1], UndefinedParameter),
 ]
 
 
 @pytest.mark.parametrize(("text", "parameters", "kind"), PARAMETERS, ids=range(len(PARAMETERS)))
-def test_parameters_that_do_not_fit_are_refused(shared: Target, text: str, parameters: Any,
-                                                kind: type[PhantomError] | None) -> None:
+def test_parameters_that_do_not_fit_are_refused(
+    shared: Target, text: str, parameters: Any, kind: type[PhantomError] | None
+) -> None:
     assert isinstance(shared.try_out(text, parameters), kind or PhantomError)
 
 
-@pytest.mark.parametrize(("text", "parameters"), [
-    (b"SELECT 1", ()), (None, ()), (5, ()), ("SELECT ?", None), ("SELECT ?", 5), ("SELECT ?", "a"), ("SELECT ?", {1}),
-])
+@pytest.mark.parametrize(
+    ("text", "parameters"),
+    [
+        (b"SELECT 1", ()),
+        (None, ()),
+        (5, ()),
+        ("SELECT ?", None),
+        ("SELECT ?", 5),
+        ("SELECT ?", "a"),
+        ("SELECT ?", {1}),
+    ],
+)
 def test_what_is_no_statement_and_no_parameters_is_a_type_error(shared: Target, text: Any, parameters: Any) -> None:
     with pytest.raises(TypeError, match=r"a statement is a str|parameters are a sequence or a mapping"):
         shared.sql.execute(text, parameters)
@@ -279,12 +340,18 @@ def test_documents_nested_too_deep_are_refused(count: int) -> None:
         added = nested(count, lambda inner: {"$add": [inner, 1]}, "$n")
         calls: list[Callable[[], Any]] = [
             lambda: list(c.find({"a": nested(count, lambda inner: {"$elemMatch": inner}, {"$eq": 7})})),
-            lambda: list(c.find({"$expr": added})), lambda: c.find_one({}, {"x": added}),
+            lambda: list(c.find({"$expr": added})),
+            lambda: c.find_one({}, {"x": added}),
             lambda: list(c.aggregate([{"$project": {"x": added}}])),
             lambda: list(c.aggregate([{"$group": {"_id": None, "x": {"$sum": added}}}])),
             lambda: c.update_one({}, [{"$set": {"x": added}}]),
-            lambda: db.create_collection("d", validator={"$jsonSchema": nested(
-                count, lambda inner: {"properties": {"a": inner}}, {"bsonType": "int"})})]
+            lambda: db.create_collection(
+                "d",
+                validator={
+                    "$jsonSchema": nested(count, lambda inner: {"properties": {"a": inner}}, {"bsonType": "int"})
+                },
+            ),
+        ]
         for call in calls:
             with pytest.raises(phantomdb.PhantomError, match="nested"):
                 call()

@@ -1,4 +1,5 @@
 """The parser never ends the process: not by a deep statement, and not by the number of threads that call it."""
+
 from __future__ import annotations
 
 import subprocess
@@ -45,11 +46,14 @@ def test_long_chains_get_an_answer_or_an_error() -> None:
     assert output_of(PROGRAM) == "alive\n"
 
 
-@pytest.mark.parametrize("statement", [
-    "thread = threading.Thread(target=ask, args=(n, '')); thread.start(); thread.join()",
-    "ask(n, 'x' * (5000 + n))"], ids=["a thread for each", "long texts"])
+@pytest.mark.parametrize(
+    "statement",
+    ["thread = threading.Thread(target=ask, args=(n, '')); thread.start(); thread.join()", "ask(n, 'x' * (5000 + n))"],
+    ids=["a thread for each", "long texts"],
+)
 def test_many_new_statements_leave_keys_for_thread_local_data(statement: str) -> None:
-    assert output_of(f"""
+    assert (
+        output_of(f"""
 import ctypes, threading, phantomdb
 answers = []
 def ask(n, comment):
@@ -59,11 +63,14 @@ with phantomdb.open(":memory:") as db:
         {statement}
 create, key = ctypes.CDLL(None).pthread_key_create, ctypes.c_ulong()
 print(answers == list(range(1100)), all(create(ctypes.byref(key), None) == 0 for _ in range(200)))
-""") == "True True\n"
+""")
+        == "True True\n"
+    )
 
 
 def test_a_forked_child_and_an_ending_process_do_not_wait_for_the_worker() -> None:
-    assert output_of("""
+    assert (
+        output_of("""
 import os
 from phantomdb.core._ext.text.deep_calls import call_on_stack
 class Last:
@@ -77,7 +84,9 @@ if (child := os.fork()) == 0:
     os._exit(call_on_stack(1 << 20, int, "2"))
 print(os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]), flush=True)
 last = Last()
-""") == "2\nrefused"
+""")
+        == "2\nrefused"
+    )
 
 
 def test_a_long_statement_that_is_flat_runs() -> None:

@@ -1,4 +1,5 @@
 """100,000 damaged statements, the same in each run: see tests/support/sql/statements.py."""
+
 from __future__ import annotations
 
 from pathlib import Path
@@ -12,8 +13,9 @@ pytestmark = pytest.mark.long
 RUNS, STATEMENTS_PER_RUN = 20, 5000
 
 
-@pytest.mark.parametrize("seed", [pytest.param(seed, marks=[pytest.mark.sample] if seed == 2 else [])
-                                  for seed in range(2, RUNS + 2)])
+@pytest.mark.parametrize(
+    "seed", [pytest.param(seed, marks=[pytest.mark.sample] if seed == 2 else []) for seed in range(2, RUNS + 2)]
+)
 def test_many_damaged_statements_do_no_harm(seed: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     target = Target()

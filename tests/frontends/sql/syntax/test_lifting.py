@@ -1,4 +1,5 @@
 """Statements with their values in the text: those that differ in their values alone share a plan, and answer right."""
+
 from __future__ import annotations
 
 import datetime
@@ -24,35 +25,56 @@ NAMES = ("open", "it''s")
 def sql() -> Iterator[SqlSession]:
     with sql_database(SETUP) as session:
         for start in (1, 101):
-            session.execute("INSERT INTO item VALUES " + ", ".join(
-                f"({i}, {i % 7}, '{NAMES[i % 2]} {i}', {i}.50, '2024-01-{i % 28 + 1:02}', "
-                f"'2024-01-01 10:{i % 60:02}+01')" for i in range(start, start + 100)))
+            session.execute(
+                "INSERT INTO item VALUES "
+                + ", ".join(
+                    f"({i}, {i % 7}, '{NAMES[i % 2]} {i}', {i}.50, '2024-01-{i % 28 + 1:02}', "
+                    f"'2024-01-01 10:{i % 60:02}+01')"
+                    for i in range(start, start + 100)
+                )
+            )
         yield session
 
 
 def test_rows_come_as_they_were_written(sql: SqlSession) -> None:
     assert sql.execute("SELECT count(*), sum(n), sum(price) FROM item").fetchall() == [
-        (200, sum(i % 7 for i in range(1, 201)), Decimal("20200.00"))]
+        (200, sum(i % 7 for i in range(1, 201)), Decimal("20200.00"))
+    ]
     assert sql.execute("SELECT * FROM item WHERE id = 103").fetchall() == [
-        (103, 5, "it's 103", Decimal("103.50"), datetime.date(2024, 1, 20),
-         datetime.datetime(2024, 1, 1, 9, 43, tzinfo=datetime.UTC))]
+        (
+            103,
+            5,
+            "it's 103",
+            Decimal("103.50"),
+            datetime.date(2024, 1, 20),
+            datetime.datetime(2024, 1, 1, 9, 43, tzinfo=datetime.UTC),
+        )
+    ]
 
 
-@pytest.mark.parametrize("text, answer", [
-    ("SELECT id FROM item WHERE id = {0}", lambda i: [(i,)]),
-    ("SELECT id FROM item WHERE id = {0} OR name = 'it''s {0}' ORDER BY 1", lambda i: [(i,)]),
-    ("SELECT id, {0} FROM item WHERE id = 5", lambda i: [(5, i)]),
-    ("SELECT id FROM item WHERE id > -{0} ORDER BY id LIMIT {0}", lambda i: [(k,) for k in range(1, i + 1)]),
-    ("SELECT id FROM item ORDER BY id LIMIT 2 OFFSET {0}", lambda i: [(i + 1,), (i + 2,)]),
-    ("SELECT count(*) FROM item WHERE id IN ({0}, {0} + 1, {0} * 1000)", lambda _: [(2,)]),
-    ("SELECT count(*) FROM item WHERE price BETWEEN {0} AND {0}.50", lambda _: [(1,)]),
-    ("SELECT date '2024-01-31' + interval '{0} day'", lambda i: [
-        (datetime.datetime(2024, 1, 31) + datetime.timedelta(i),)]),
-    ("SELECT n + {0}, count(*) FROM item WHERE id < 3 GROUP BY n + {0} ORDER BY 1", lambda i: [(i + 1, 1), (i + 2, 1)]),
-    ("SELECT '{0}' || 'x', '{0}'::integer + 1, {0}.5", lambda i: [(f"{i}x", i + 1, Decimal(f"{i}.5"))]),
-    ("SELECT id FROM item WHERE day = '2024-01-{0:02}' AND id < 28", lambda i: [(i - 1,)]),
-    ("SELECT id FROM item WHERE id = (SELECT max(id) FROM item WHERE id <= {0})", lambda i: [(i,)]),
-])
+@pytest.mark.parametrize(
+    "text, answer",
+    [
+        ("SELECT id FROM item WHERE id = {0}", lambda i: [(i,)]),
+        ("SELECT id FROM item WHERE id = {0} OR name = 'it''s {0}' ORDER BY 1", lambda i: [(i,)]),
+        ("SELECT id, {0} FROM item WHERE id = 5", lambda i: [(5, i)]),
+        ("SELECT id FROM item WHERE id > -{0} ORDER BY id LIMIT {0}", lambda i: [(k,) for k in range(1, i + 1)]),
+        ("SELECT id FROM item ORDER BY id LIMIT 2 OFFSET {0}", lambda i: [(i + 1,), (i + 2,)]),
+        ("SELECT count(*) FROM item WHERE id IN ({0}, {0} + 1, {0} * 1000)", lambda _: [(2,)]),
+        ("SELECT count(*) FROM item WHERE price BETWEEN {0} AND {0}.50", lambda _: [(1,)]),
+        (
+            "SELECT date '2024-01-31' + interval '{0} day'",
+            lambda i: [(datetime.datetime(2024, 1, 31) + datetime.timedelta(i),)],
+        ),
+        (
+            "SELECT n + {0}, count(*) FROM item WHERE id < 3 GROUP BY n + {0} ORDER BY 1",
+            lambda i: [(i + 1, 1), (i + 2, 1)],
+        ),
+        ("SELECT '{0}' || 'x', '{0}'::integer + 1, {0}.5", lambda i: [(f"{i}x", i + 1, Decimal(f"{i}.5"))]),
+        ("SELECT id FROM item WHERE day = '2024-01-{0:02}' AND id < 28", lambda i: [(i - 1,)]),
+        ("SELECT id FROM item WHERE id = (SELECT max(id) FROM item WHERE id <= {0})", lambda i: [(i,)]),
+    ],
+)
 def test_texts_that_differ_in_literals_give_their_own_rows(sql: SqlSession, text: str, answer: object) -> None:
     assert callable(answer)
     for value in (2, 3, 5, 11, 4, 2):
@@ -62,6 +84,7 @@ def test_texts_that_differ_in_literals_give_their_own_rows(sql: SqlSession, text
 
 def test_texts_that_differ_in_literals_share_a_plan(sql: SqlSession) -> None:
     """What HTTP runs."""
+
     def run(value: int) -> list[tuple[object, ...]]:
         return sql.run_with(f"SELECT id FROM item WHERE id = {value} AND n < 9", (), lambda rows: rows.fetchmany(9))
 
@@ -81,7 +104,9 @@ def test_changes_with_literals_write_their_own_values(sql: SqlSession) -> None:
         assert sql.execute(f"DELETE FROM item WHERE id = {value + 100}").row_count == 1
         assert sql.execute(f"INSERT INTO item (id, price) VALUES ({value + 1000}, -{value}.25)").row_count == 1
     assert sql.execute("SELECT id, name, n, price FROM item WHERE id IN (4, 104, 1004) ORDER BY id").fetchall() == [
-        (4, "new 4", 8, Decimal("4.50")), (1004, None, None, Decimal("-4.25"))]
+        (4, "new 4", 8, Decimal("4.50")),
+        (1004, None, None, Decimal("-4.25")),
+    ]
 
 
 def test_a_partial_index_is_used_for_its_own_value(sql: SqlSession) -> None:
@@ -121,6 +146,9 @@ def test_texts_that_differ_only_in_values_have_one_shape() -> None:
     assert shape("SELECT a  FROM t /* 1 */ WHERE b='x''y'") == shape("SELECT a\nFROM t WHERE b='' -- 7")
     assert shape("SELECT a FROM t WHERE b = 1") != shape("SELECT a FROM t WHERE b = 1.0")
     assert shape("SELECT 1") != shape("SELECT 3000000000")
-    assert sql_text.lift("SELECT 'a'\n'b'") is None          # one text over two lines
+    assert sql_text.lift("SELECT 'a'\n'b'") is None  # one text over two lines
     assert sql_text.lift("SELECT E'\\'', \"a 1\", $$1$$, x1, $1, 0x1F") == (
-        "SELECT E'\\'', \"a 1\", $$1$$, x1, $1, 0x1F", [], None)
+        "SELECT E'\\'', \"a 1\", $$1$$, x1, $1, 0x1F",
+        [],
+        None,
+    )

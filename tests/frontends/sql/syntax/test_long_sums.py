@@ -1,4 +1,5 @@
 """Sums of hundreds of terms are computed, and errors in them are where they were written."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -15,17 +16,27 @@ WIDTH = 600
 
 @pytest.fixture(scope="module")
 def sql() -> Iterator[SqlSession]:
-    with sql_database(f"CREATE TABLE t ({', '.join(f'c{n} integer' for n in range(WIDTH))}); "
-                      f"INSERT INTO t VALUES ({', '.join(map(str, range(WIDTH)))})") as session:
+    with sql_database(
+        f"CREATE TABLE t ({', '.join(f'c{n} integer' for n in range(WIDTH))}); "
+        f"INSERT INTO t VALUES ({', '.join(map(str, range(WIDTH)))})"
+    ) as session:
         yield session
 
 
-@pytest.mark.parametrize(("term", "value"), [
-    ("c{0}", lambda n: n), ("{0} * c{0}", lambda n: n * n), ("coalesce(t.c{0}, 0)", lambda n: n),
-    ("c{0} / 2 - 1", lambda n: n // 2 - 1), ("-c{0}", lambda n: -n), ("(c{0} + 1)", lambda n: n + 1),
-    ("CASE WHEN c{0} > 5 AND c0 + 1 = 1 THEN 1 ELSE 2 END", lambda n: 1 if n > 5 else 2),
-    ("c{0}::text::integer", lambda n: n), ("length('a, + (' || c{0})", lambda n: 6 + len(str(n))),
-])
+@pytest.mark.parametrize(
+    ("term", "value"),
+    [
+        ("c{0}", lambda n: n),
+        ("{0} * c{0}", lambda n: n * n),
+        ("coalesce(t.c{0}, 0)", lambda n: n),
+        ("c{0} / 2 - 1", lambda n: n // 2 - 1),
+        ("-c{0}", lambda n: -n),
+        ("(c{0} + 1)", lambda n: n + 1),
+        ("CASE WHEN c{0} > 5 AND c0 + 1 = 1 THEN 1 ELSE 2 END", lambda n: 1 if n > 5 else 2),
+        ("c{0}::text::integer", lambda n: n),
+        ("length('a, + (' || c{0})", lambda n: 6 + len(str(n))),
+    ],
+)
 def test_long_sums_give_the_right_total(sql: SqlSession, term: str, value: object) -> None:
     assert callable(value)
     text = " + ".join(term.format(n) for n in range(WIDTH))

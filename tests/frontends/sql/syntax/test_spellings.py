@@ -1,4 +1,5 @@
 """Statements as people and libraries write them: parameters without blanks, slices, long lists, parts of columns."""
+
 from __future__ import annotations
 
 from collections.abc import Iterator
@@ -19,22 +20,26 @@ def db() -> Iterator[phantomdb.Database]:
         yield db
 
 
-@pytest.mark.parametrize(("text", "parameters", "row"), [
-    ("?||?||?", ["a", "b", "c"], ("abc",)),
-    ("tags[1]||?||'z'", ["y"], ("ayz",)),
-    ("?*?-?, n=-?, ?<?", [2, 3, 1, 2, 1, 2], (5, False, True)),
-    ("meta?'k', meta??, meta?|?, meta?&?", ["k", ["k", "x"], ["k", "x"]], (True, True, True, False)),
-    ("meta@?'$.k', meta->>?||?", ["k", "!"], (True, "1!")),
-    ("tags[:n], tags[ :n-1], tags[:1]", (), (["a", "b"], ["a"], ["a"])),
-    ("tags[:n], :other", {"other": 1}, (["a", "b"], 1)),
-    ("tags[:n], '[:n]'", {"n": 3}, ("c", "[:n]")),
-    ("tags[:a::int::int], tags[:a + :a], tags[1:n]", {"a": 1}, ("a", "b", ["a", "b"])),
-    ("ARRAY[:a, :b], ARRAY[[:a]]", {"a": 1, "b": 2}, ([1, 2], [[1]])),
-    ("ARRAY[:1, :2]", [1, 2], ([1, 2],)),
-    ("'a' -- why\n 'b'\n-- and\n  -- more\n'c', e'\\t' -- tab\n'\\t'", (), ("abc", "\t\t")),
-])
-def test_each_spelling_gives_its_value(db: phantomdb.Database, text: str, parameters: Any,
-                                       row: tuple[Any, ...]) -> None:
+@pytest.mark.parametrize(
+    ("text", "parameters", "row"),
+    [
+        ("?||?||?", ["a", "b", "c"], ("abc",)),
+        ("tags[1]||?||'z'", ["y"], ("ayz",)),
+        ("?*?-?, n=-?, ?<?", [2, 3, 1, 2, 1, 2], (5, False, True)),
+        ("meta?'k', meta??, meta?|?, meta?&?", ["k", ["k", "x"], ["k", "x"]], (True, True, True, False)),
+        ("meta@?'$.k', meta->>?||?", ["k", "!"], (True, "1!")),
+        ("tags[:n], tags[ :n-1], tags[:1]", (), (["a", "b"], ["a"], ["a"])),
+        ("tags[:n], :other", {"other": 1}, (["a", "b"], 1)),
+        ("tags[:n], '[:n]'", {"n": 3}, ("c", "[:n]")),
+        ("tags[:a::int::int], tags[:a + :a], tags[1:n]", {"a": 1}, ("a", "b", ["a", "b"])),
+        ("ARRAY[:a, :b], ARRAY[[:a]]", {"a": 1, "b": 2}, ([1, 2], [[1]])),
+        ("ARRAY[:1, :2]", [1, 2], ([1, 2],)),
+        ("'a' -- why\n 'b'\n-- and\n  -- more\n'c', e'\\t' -- tab\n'\\t'", (), ("abc", "\t\t")),
+    ],
+)
+def test_each_spelling_gives_its_value(
+    db: phantomdb.Database, text: str, parameters: Any, row: tuple[Any, ...]
+) -> None:
     assert db.sql(f"SELECT {text} FROM t WHERE id = 1", parameters).fetchall() == [row]
 
 
@@ -65,17 +70,27 @@ def test_insert_fills_parts_of_columns(db: phantomdb.Database) -> None:
     db.sql("INSERT INTO t (id, tags[1], meta['a'], tags[2], meta['b']) VALUES (3, 'x', '1', ?, 'true')", ["y"])
     db.sql("INSERT INTO t (id, tags[1:2]) SELECT 4, tags[2:3] FROM t WHERE id = 1")
     assert db.sql("SELECT tags, meta FROM t WHERE id > 2 ORDER BY id").fetchall() == [
-        (["x", "y"], {"a": 1, "b": True}), (["b", "c"], None)]
-    for columns, values, message in (("tags, tags[1]", "'{}', 'a'", "more than once"),
-                                     ("tags[1]", "DEFAULT", "DEFAULT")):
+        (["x", "y"], {"a": 1, "b": True}),
+        (["b", "c"], None),
+    ]
+    for columns, values, message in (
+        ("tags, tags[1]", "'{}', 'a'", "more than once"),
+        ("tags[1]", "DEFAULT", "DEFAULT"),
+    ):
         with pytest.raises(QueryError, match=message):
             db.sql(f"INSERT INTO t (id, {columns}) VALUES (5, {values})")
 
 
-@pytest.mark.parametrize("value", [
-    "format('%2000000000s', 'a')", "format('%*s', 2000000000, 'a')",
-    "replace(repeat('a', 100000), 'a', repeat('b', 100000))", "concat_ws(repeat('a', 20000000){})".format(", 1" * 60),
-    "array_to_string(array_fill(1, ARRAY[100000]), repeat('b', 100000))"])
+@pytest.mark.parametrize(
+    "value",
+    [
+        "format('%2000000000s', 'a')",
+        "format('%*s', 2000000000, 'a')",
+        "replace(repeat('a', 100000), 'a', repeat('b', 100000))",
+        "concat_ws(repeat('a', 20000000){})".format(", 1" * 60),
+        "array_to_string(array_fill(1, ARRAY[100000]), repeat('b', 100000))",
+    ],
+)
 def test_no_function_makes_a_text_beyond_the_limit(db: phantomdb.Database, value: str) -> None:
     with pytest.raises(ProgramLimitExceeded):
         db.sql(f"SELECT length({value})")

@@ -1,4 +1,5 @@
 """A Django project in one file: migrations, the admin's pages, inspectdb and dumpdata. The argument is the port."""
+
 import io
 import sys
 
@@ -7,18 +8,40 @@ from django.conf import settings
 from django.core.management import call_command
 
 settings.configure(
-    DATABASES={"default": {"ENGINE": "django.db.backends.postgresql", "NAME": "main", "USER": "django",
-                           "HOST": "127.0.0.1", "PORT": sys.argv[1]}},
+    DATABASES={
+        "default": {
+            "ENGINE": "django.db.backends.postgresql",
+            "NAME": "main",
+            "USER": "django",
+            "HOST": "127.0.0.1",
+            "PORT": sys.argv[1],
+        }
+    },
     INSTALLED_APPS=[f"django.contrib.{name}" for name in ("admin", "auth", "contenttypes", "sessions", "messages")],
-    MIDDLEWARE=["django.contrib.sessions.middleware.SessionMiddleware",
-                "django.contrib.auth.middleware.AuthenticationMiddleware",
-                "django.contrib.messages.middleware.MessageMiddleware"],
-    TEMPLATES=[{"BACKEND": "django.template.backends.django.DjangoTemplates", "APP_DIRS": True, "OPTIONS": {
-        "context_processors": ["django.template.context_processors.request",
-                               "django.contrib.auth.context_processors.auth",
-                               "django.contrib.messages.context_processors.messages"]}}],
+    MIDDLEWARE=[
+        "django.contrib.sessions.middleware.SessionMiddleware",
+        "django.contrib.auth.middleware.AuthenticationMiddleware",
+        "django.contrib.messages.middleware.MessageMiddleware",
+    ],
+    TEMPLATES=[
+        {
+            "BACKEND": "django.template.backends.django.DjangoTemplates",
+            "APP_DIRS": True,
+            "OPTIONS": {
+                "context_processors": [
+                    "django.template.context_processors.request",
+                    "django.contrib.auth.context_processors.auth",
+                    "django.contrib.messages.context_processors.messages",
+                ]
+            },
+        }
+    ],
     PASSWORD_HASHERS=["django.contrib.auth.hashers.MD5PasswordHasher"],
-    ROOT_URLCONF=__name__, SECRET_KEY="tests", ALLOWED_HOSTS=["testserver"], STATIC_URL="/static/")
+    ROOT_URLCONF=__name__,
+    SECRET_KEY="tests",
+    ALLOWED_HOSTS=["testserver"],
+    STATIC_URL="/static/",
+)
 django.setup()
 urlpatterns = []
 
