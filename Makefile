@@ -8,7 +8,7 @@
 #   make bench      asv suite, then PhantomDB beside SQLite, LMDB, LevelDB and RocksDB
 #   make docs       the manual as a site, in build/site; a broken link fails
 #   make wheel      a manylinux wheel for this Python and processor, in dist
-#   make lint       ruff, mypy, import-linter, tidy and stub tests, a strict build
+#   make lint       ruff, mypy, import-linter, tidy and stub tests, a strict build     make format  ruff format
 #   make build      only the extensions     make debug  the invariants build, in build/debug/lib
 #   make lock       requirements/lock.txt after a change of pyproject.toml; make upgrade: with the newest of everything
 #   make clean      remove what was built; the virtual environment stays (make distclean removes it too)
@@ -64,7 +64,7 @@ unexport PYTHONPATH PYTHONHOME PYTHONDONTWRITEBYTECODE
 .DELETE_ON_ERROR:
 .PHONY: help build extensions build-tested demo serve cluster test test-fast test-long test-long-sample test-debug \
         test-shortcuts test-spread test-portable test-address test-lowest test-newest test-python engines lint \
-        bench docs wheel debug lock upgrade clean distclean
+        format bench docs wheel debug lock upgrade clean distclean
 
 help:
 	@sed -n '3,15s/^# *//p' Makefile
@@ -112,9 +112,12 @@ serve: build
 cluster: build
 	@$(BIN)/python docs/examples/cluster.py build/cluster
 
+format: build-tested
+	@$(BIN)/ruff check -q --select I --fix . && $(BIN)/ruff format -q .
+
 lint: build-tested
 	@echo "== strict build"; PHANTOMDB_STRICT=1 $(BIN)/python setup.py -q build_ext --inplace
-	@echo "== ruff";          $(BIN)/ruff check -q .
+	@echo "== ruff";          $(BIN)/ruff check -q . && $(BIN)/ruff format -q --check .
 	@echo "== mypy";          $(BIN)/mypy
 	@echo "== import-linter"; $(BIN)/lint-imports
 	@echo "== tidy, stubs";   $(BIN)/pytest -q tests/test_tidy.py tests/test_stubs.py

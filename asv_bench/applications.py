@@ -63,7 +63,10 @@ KINDS: dict[str, tuple[Text, Text]] = {
         "",
         (
             "CREATE TABLE log (t integer);" + TRIGGER.format("INSERT INTO log VALUES (NEW.id); RETURN NULL;", "AFTER"),
-            "CREATE TABLE log (t integer); CREATE TRIGGER g AFTER UPDATE ON t BEGIN INSERT INTO log VALUES (NEW.id); END",
+            (
+                "CREATE TABLE log (t integer); CREATE TRIGGER g AFTER UPDATE ON t "
+                "BEGIN INSERT INTO log VALUES (NEW.id); END"
+            ),
         ),
     ),
     "trigger that sets a time": (

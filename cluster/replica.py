@@ -296,7 +296,8 @@ class LocalReplica:
                     "facts": {
                         **facts,
                         "is": (
-                            "missing commits that it had acknowledged, as if its folder was put back from a copy; it gets them "
+                            "missing commits that it had acknowledged, "
+                            "as if its folder was put back from a copy; it gets them "
                             "again"
                             if self._is_recovering
                             else "whole again"

@@ -164,7 +164,10 @@ def page() -> str:
             HEAD,
             "| function | arguments | result | kind | DuckDB | |\n|---|---|---|---|---|---|\n",
             "\n".join(rows()),
-            "\n\n## Not there\n\nOf the functions that the manual's chapters name:\n\n| chapter | not there |\n|---|---|\n",
+            (
+                "\n\n## Not there\n\nOf the functions that the manual's chapters "
+                "name:\n\n| chapter | not there |\n|---|---|\n"
+            ),
             "\n".join(missing()),
             "\n\n",
             WHOLE,

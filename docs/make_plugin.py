@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import textwrap
 from importlib import import_module
 from pathlib import Path
 
@@ -11,9 +10,9 @@ TOPICS = sorted(path.stem for path in FOLDER.glob("[a-z]*.py"))
 
 
 def _listed(start: str, items: list[str], brackets: str) -> str:
-    text = ", ".join(item.replace(" ", "~") for item in items)
-    lines = textwrap.fill(text, 119, initial_indent="    ", subsequent_indent="    ")
-    return f"{start}{brackets[0]}\n{lines}{brackets[1]}\n".replace("~", " ")
+    """Return the items one to a line, as `ruff format` leaves them."""
+    lines = "".join(f"    {item},\n" for item in items)
+    return f"{start}{brackets[0]}\n{lines}{brackets[1]}\n"
 
 
 def stub(topic: str) -> str:
@@ -21,7 +20,7 @@ def stub(topic: str) -> str:
     by_origin: dict[str, list[str]] = {}
     for name, (origin, original) in module._ORIGINS.items():
         by_origin.setdefault(origin, []).append(name if name == original else f"{original} as {name}")
-    text = f'# Made by docs/make_plugin.py.\n# ruff: noqa: I001\n"""{module.__doc__}"""\n'
+    text = f'# Made by docs/make_plugin.py.\n"""{module.__doc__}"""\n\n'
     for origin, names in by_origin.items():
         line = f"from {origin} import {', '.join(names)}"
         text += f"{line}\n" if len(line) <= 120 else _listed(f"from {origin} import ", names, "()")

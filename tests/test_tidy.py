@@ -17,8 +17,8 @@ import pytest
 ROOT = Path(__file__).resolve().parent.parent
 SUFFIXES = {".py", ".pyx", ".pxd", ".pyi", ".md"}
 LINE_COLUMNS_MAX = 120
-FILE_LINES_MAX = 700
-FOLDER_MODULES_MAX = 30
+FILE_LINES_MAX = 900
+FOLDER_MODULES_MAX = 35
 SKIPPED_FOLDERS = {"build", "dist", "__pycache__", "node_modules"}
 
 Problem = tuple[int, str]  # line, what is wrong

@@ -497,7 +497,8 @@ def _equal_any_form(arguments: Sequence[str], types: Sequence[Type], _result: Ty
     return once(
         arguments,
         lambda names: (
-            f"CASE WHEN {names[1]} IS NULL THEN NULL WHEN len({names[1]}) = 0 THEN FALSE WHEN {names[0]} IS NULL THEN NULL "
+            f"CASE WHEN {names[1]} IS NULL THEN NULL WHEN len({names[1]}) = 0 THEN FALSE "
+            f"WHEN {names[0]} IS NULL THEN NULL "
             f"WHEN list_contains({names[1]}, {names[0]}) THEN TRUE "
             f"WHEN len({names[1]}) <> list_count({names[1]}) THEN NULL "
             f"ELSE FALSE END"

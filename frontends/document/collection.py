@@ -188,8 +188,8 @@ class Collection:
         limit: int = 0,
         hint: Any = None,
         collation: Any = None,
-        maxTimeMS: int | None = None,
-    ) -> int:  # noqa: N803
+        maxTimeMS: int | None = None,  # noqa: N803
+    ) -> int:
         compiled, compared = compile_filter(filter), collation_of(collation)
         with self._runner.read(session, maxTimeMS) as documents:
             if documents is None:
@@ -248,9 +248,9 @@ class Collection:
         *,
         hint: Any = None,
         collation: Any = None,
-        maxTimeMS: int | None = None,
+        maxTimeMS: int | None = None,  # noqa: N803
         **others: Any,
-    ) -> CommandCursor:  # noqa: N803
+    ) -> CommandCursor:
         """Runs a pipeline. It returns when the first documents are computed, or $out or $merge has written all."""
         refuse_collation("aggregate", collation)
         refuse_others("aggregate", others)
@@ -689,8 +689,13 @@ class Collection:
 
     @_statement
     def rename(
-        self, new_name: str, session: Transaction | None = None, comment: Any = None, *, dropTarget: bool = False
-    ) -> dict[str, Any]:  # noqa: N803
+        self,
+        new_name: str,
+        session: Transaction | None = None,
+        comment: Any = None,
+        *,
+        dropTarget: bool = False,  # noqa: N803
+    ) -> dict[str, Any]:
         """Renames the collection. OperationFailure: it does not exist, or the name is taken."""
         check_name(new_name)
 

@@ -309,10 +309,8 @@ def row_batch_of(message: list[Any]) -> RowBatch:
         tuple(
             [
                 RowChange(
-                    by_id[table],
-                    *(  # type: ignore[arg-type]
-                        None if part is None else tuple(part) for part in (key, old, new)
-                    ),
+                    by_id[table],  # type: ignore[arg-type]
+                    *(None if part is None else tuple(part) for part in (key, old, new)),
                 )
                 for table, key, old, new in changes
             ]

@@ -1,5 +1,4 @@
 # Made by docs/make_plugin.py.
-# ruff: noqa: I001
 """Roles and grants. Plans and `session.rows` obey them without a frontend's help."""
 
 from phantomdb.core.roles import OWNER, PUBLIC, AnyRole, Role

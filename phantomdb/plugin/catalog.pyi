@@ -1,5 +1,4 @@
 # Made by docs/make_plugin.py.
-# ruff: noqa: I001
 """The catalog and its objects, and what can be asked of them. Nothing here changes anything."""
 
 from phantomdb.core.catalog.catalog import Catalog, Relation, relation_named

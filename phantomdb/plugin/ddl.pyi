@@ -1,5 +1,4 @@
 # Made by docs/make_plugin.py.
-# ruff: noqa: I001
 """Changes of definitions, as functions from catalog to catalog. `Session.define` commits one."""
 
 from phantomdb.core.catalog.work import (

@@ -1,5 +1,4 @@
 # Made by docs/make_plugin.py.
-# ruff: noqa: I001
 """Documents: stored form and order, compiled filters, groupings, scans and writes, and the fields of collections."""
 
 from phantomdb.core._ext.values.document import decode as decode_document, encode as encode_document

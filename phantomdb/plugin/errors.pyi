@@ -1,5 +1,4 @@
 # Made by docs/make_plugin.py.
-# ruff: noqa: I001
 """The errors of the store and of statements, each with a stable code and a SQLSTATE."""
 
 from phantomdb.core.errors import (

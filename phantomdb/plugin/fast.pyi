@@ -1,5 +1,4 @@
 # Made by docs/make_plugin.py.
-# ruff: noqa: I001
 """Statements that are ready to run, for a frontend that caches its plans. A frontend is correct without them."""
 
 from phantomdb.core.query.fast.plans import prepare as prepare_fast

@@ -1,5 +1,4 @@
 # Made by docs/make_plugin.py.
-# ruff: noqa: I001
 """Import and export of files."""
 
 from phantomdb.core.files.files import FileFormat, encoding_named, nesting_checked, spooled

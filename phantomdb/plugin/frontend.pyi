@@ -1,5 +1,4 @@
 # Made by docs/make_plugin.py.
-# ruff: noqa: I001
 """What a frontend is, how it finds others, and what a server gives to one that has a protocol."""
 
 from phantomdb.core.frontends import frontend, installed

@@ -1,5 +1,4 @@
 # Made by docs/make_plugin.py.
-# ruff: noqa: I001
 """Indexes, for a frontend that reads them without a plan: the planner's choice and costs, and ranges of keys."""
 
 from phantomdb.core.query.planning.access import ENTRY_COST, START_COST, Access, Figures, candidates_for_terms

@@ -1,5 +1,4 @@
 # Made by docs/make_plugin.py.
-# ruff: noqa: I001
 """Plans: their nodes (`plan`), the builder, functions, rewriting, evaluation of expressions, and EXPLAIN."""
 
 from phantomdb.core.plans import plan

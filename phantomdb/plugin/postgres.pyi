@@ -1,5 +1,4 @@
 # Made by docs/make_plugin.py.
-# ruff: noqa: I001
 """The database as PostgreSQL's clients see it: oids, binary formats, the system's tables, SQL for a protocol."""
 
 from phantomdb.core.context import POSTGRESQL_VERSION

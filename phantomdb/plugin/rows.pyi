@@ -1,5 +1,4 @@
 # Made by docs/make_plugin.py.
-# ruff: noqa: I001
 """Rows without a plan, their changes, and subscriptions."""
 
 from phantomdb.core.tables.rows import DEFAULT, HIDDEN, RowTransaction, utc_now

@@ -1,5 +1,4 @@
 # Made by docs/make_plugin.py.
-# ruff: noqa: I001
 """Sessions and their transactions, results, notices and notifications, and the context of a statement."""
 
 from phantomdb.core.query.sessions.session import RETRY_TIMEOUT_S, Session, StalePlan

@@ -1,5 +1,4 @@
 # Made by docs/make_plugin.py.
-# ruff: noqa: I001
 """Scanners of SQL and GraphQL and a writer of JSON, in Cython, and the quoting of names."""
 
 from phantomdb.core._ext.text import graphql_text, sql_text

@@ -1,5 +1,4 @@
 # Made by docs/make_plugin.py.
-# ruff: noqa: I001
 """The types of values, the casts between them, and values as texts."""
 
 from phantomdb.core.values import (

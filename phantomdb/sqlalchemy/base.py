@@ -236,7 +236,9 @@ class BaseDialect(ReflectingDialect):
         json_deserializer: Callable[[str], Any] | None = None,
         **options: Any,
     ) -> None:
-        super().__init__(json_serializer=json_serializer, json_deserializer=json_deserializer, **options)  # type: ignore[no-untyped-call]
+        super().__init__(  # type: ignore[no-untyped-call]
+            json_serializer=json_serializer, json_deserializer=json_deserializer, **options
+        )
         # Programs ask an engine which SQL it speaks: Alembic, Great Expectations, @compiles(..., "postgresql"),
         # with_variant(..., "postgresql"). The class keeps its own name for code that asks a URL for its kind of server.
         self.name = PGDialect.name

@@ -56,8 +56,14 @@ def test_each_error_arrives_with_all_its_fields(kind: Any) -> None:
 @pytest.mark.parametrize(
     "text",
     [
-        "DO $$ BEGIN RAISE EXCEPTION 'sold out' USING ERRCODE = 'P0099', DETAIL = 'of cups', HINT = 'take a pot'; END $$",
-        "DO $$ BEGIN RAISE unique_violation USING MESSAGE = 'twice', CONSTRAINT = 'k', TABLE = 't', COLUMN = 'c'; END $$",
+        (
+            "DO $$ BEGIN RAISE EXCEPTION 'sold out' "
+            "USING ERRCODE = 'P0099', DETAIL = 'of cups', HINT = 'take a pot'; END $$"
+        ),
+        (
+            "DO $$ BEGIN RAISE unique_violation "
+            "USING MESSAGE = 'twice', CONSTRAINT = 'k', TABLE = 't', COLUMN = 'c'; END $$"
+        ),
         "INSERT INTO item VALUES (1, 0), (1, 0)",
         "SELECT nothing FROM item",
     ],

@@ -94,7 +94,8 @@ SCENARIOS: dict[str, tuple[str, list[str]]] = {
         STOCK,
         [
             (
-                "BEGIN; CREATE TABLE a (id integer PRIMARY KEY); INSERT INTO a SELECT id FROM item; CREATE INDEX ON a (id);"
+                "BEGIN; CREATE TABLE a (id integer PRIMARY KEY); INSERT INTO a SELECT id "
+                "FROM item; CREATE INDEX ON a (id);"
                 "ALTER TABLE item DROP COLUMN price; DROP TABLE IF EXISTS nosuch; COMMIT"
             )
         ],

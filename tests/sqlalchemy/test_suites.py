@@ -34,7 +34,9 @@ OTHERWISE = {
         "there are no functions and triggers": "TriggerDefaultsTest.test_insert TriggerDefaultsTest.test_update",
         "all text has one order, by code point": "CompareMetadataToInspectorTest.test_string_comparisons",
         "reflection sends no statements that could be counted": "AutogenInspectorCacheTest.test_run_compare",
-        "rows of a query without ORDER BY are expected in the order of PostgreSQL's sort": "WindowFunctionTest.test_window_range WindowFunctionTest.test_window_range_numeric",
+        "rows of a query without ORDER BY are expected in the order of PostgreSQL's sort": (
+            "WindowFunctionTest.test_window_range WindowFunctionTest.test_window_range_numeric"
+        ),
         "what works is expected to fail, but for drivers that are named": "NumericTest.test_infinity_floats",
         "MATCH FULL over one column is what every foreign key is": "ReflectionTest.test_fk_options",
         "types are made without asking the dialect's table of names": "ReflectionTest.test_unknown_types",

@@ -24,8 +24,8 @@ MUTATIONS = {
     ),
     "an option's default is not that of the manual": Mutation(
         "core/options/__init__.py",
-        "4 * _KIB, limits.MIN_BLOCK_BYTES",
-        "8 * _KIB, limits.MIN_BLOCK_BYTES",
+        "4 * _KIB,\n            limits.MIN_BLOCK_BYTES",
+        "8 * _KIB,\n            limits.MIN_BLOCK_BYTES",
         "tests/docs/test_docs.py::test_made_page_is_up_to_date",
     ),
     "a feed yields plain tuples": Mutation(

@@ -11,7 +11,8 @@ class Extension:
     def __init__(self, code: int, data: bytes) -> None: ...
 
 class Codec:
-    """`extend`: value -> Extension, or what is to be written in its place; TypeError. `restore`: code, bytes -> value."""
+    """`extend`: value -> Extension, or what is to be written in its place; TypeError.
+    `restore`: code, bytes -> value."""
 
     def __init__(self, extend: Callable[[Any], Any], restore: Callable[[int, bytes], Any]) -> None: ...
     def pack(self, value: Any) -> bytes:

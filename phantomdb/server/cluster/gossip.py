@@ -117,7 +117,8 @@ class Gossip:
                             "node": self._identity.replica,
                             "refused_by": address,
                             "is": (
-                                "not known there. If the cluster's keys were renewed without this folder, --join with a new one"
+                                "not known there. If the cluster's keys were renewed without this folder, "
+                                "--join with a new one"
                             ),
                         }
                     },

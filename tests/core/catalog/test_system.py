@@ -343,7 +343,8 @@ def test_definitions_are_shown_as_sql(sql: Sql) -> None:
         "item_pkey": "PRIMARY KEY (name, id)",
         "item_price_check": "CHECK (price > 0::numeric)",
         "note_pkey": "PRIMARY KEY (_id)",
-        "item_owner_fkey": "FOREIGN KEY (owner) REFERENCES s.customer(id) ON DELETE CASCADE DEFERRABLE INITIALLY DEFERRED",
+        "item_owner_fkey": "FOREIGN KEY (owner) REFERENCES s.customer(id) "
+        "ON DELETE CASCADE DEFERRABLE INITIALLY DEFERRED",
         "customer_pkey": "PRIMARY KEY (id)",
         "customer_code_key": "UNIQUE (code)",
     }

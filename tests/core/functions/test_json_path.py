@@ -85,11 +85,11 @@ def test_a_path_that_finds_too_much_is_refused(sql: SqlSession, monkeypatch: pyt
 
 
 def test_path_functions_and_operators_give_postgresqls_answers(sql: SqlSession) -> None:
-    assert (
-        sql.execute("""SELECT j @? '$.a[*] ? (@ > 1)', j @@ '$.a[*] > 5', j @? 'strict $.b', j @@ '$.a',
+    assert sql.execute("""SELECT j @? '$.a[*] ? (@ > 1)', j @@ '$.a[*] > 5', j @? 'strict $.b', j @@ '$.a',
         jsonb_path_first, jsonb_path_exists(j, '$.b'), jsonb_path_match(j, 'exists($.a)')
-        FROM (VALUES ('{"a": [1, 2]}'::jsonb)) v(j), jsonb_path_query_first(j, '$.a[1]') AS jsonb_path_first""").fetchall()
-        == [(True, False, None, None, 2, False, True)]
-    )
+        FROM (VALUES ('{"a": [1, 2]}'::jsonb)) v(j),
+        jsonb_path_query_first(j, '$.a[1]') AS jsonb_path_first""").fetchall() == [
+        (True, False, None, None, 2, False, True)
+    ]
     assert sql.execute("SELECT * FROM jsonb_path_query('[1, null]', '$[*]')").fetchall()[0] == (1,)
     assert sql.execute("SELECT count(*) FROM jsonb_path_query('[1]', 'strict $.a', '{}', true)").scalar() == 0

@@ -262,7 +262,8 @@ WIDENED: list[tuple[str, dict[str, Any]]] = [
     ),
     (
         (
-            "mutation ($code: String) { updateFlightById(id: 1, set: {airlineByAirlineCode: {connect: {code: {eq: $code}}}}) "
+            "mutation ($code: String) { updateFlightById(id: 1, set: "
+            "{airlineByAirlineCode: {connect: {code: {eq: $code}}}}) "
             "{ id } }"
         ),
         {},

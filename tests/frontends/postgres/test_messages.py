@@ -373,7 +373,8 @@ SCRIPTS: dict[str, list[bytes | tuple[bytes, str]]] = {
     ],
     "ANY of several dimensions": [
         query(
-            "SELECT 1 = ANY (ARRAY[ARRAY[]]::int[]), 3 = ANY ('{{1,2},{4,3}}'::int[]), 9 > ALL (ARRAY[[1, 2], [3, NULL]]), "
+            "SELECT 1 = ANY (ARRAY[ARRAY[]]::int[]), 3 = ANY ('{{1,2},{4,3}}'::int[]), "
+            "9 > ALL (ARRAY[[1, 2], [3, NULL]]), "
             "'3' = ANY (ARRAY[[1], [3]]), 'a' LIKE ANY (ARRAY[['b'], ['a%']]), 1 = ANY (NULL::int[][])"
         )
     ],

@@ -27,7 +27,10 @@ def sql() -> Iterator[SqlSession]:
     [
         # DISTINCT inside an aggregate sorts its values
         (
-            "SELECT array_agg(DISTINCT x), string_agg(DISTINCT x, ',') FROM (VALUES ('b'), ('a'), (NULL), ('c'), ('a')) v(x)",
+            (
+                "SELECT array_agg(DISTINCT x), string_agg(DISTINCT x, ',') "
+                "FROM (VALUES ('b'), ('a'), (NULL), ('c'), ('a')) v(x)"
+            ),
             [(["a", "b", "c", None], "a,b,c")],
         ),
         (
@@ -36,8 +39,8 @@ def sql() -> Iterator[SqlSession]:
         ),
         # jsonb: a document [] before all others; names of the same number by their letters
         (
-            """SELECT x::text AS shown FROM (VALUES ('{"b": 1}'::jsonb), ('{"aa": 1}'), ('null'), ('[]'), ('[[]]'), ('{}'))
-        v(x) ORDER BY x""",
+            """SELECT x::text AS shown FROM (VALUES ('{"b": 1}'::jsonb), ('{"aa": 1}'), ('null'), ('[]'), ('[[]]'),
+        ('{}')) v(x) ORDER BY x""",
             [("[]",), ("null",), ("[[]]",), ("{}",), ('{"aa": 1}',), ('{"b": 1}',)],
         ),
         # FILTER comes before the arguments, beside OVER too
@@ -49,7 +52,8 @@ def sql() -> Iterator[SqlSession]:
             [(True, "abcdef", False)],
         ),
         (
-            """SELECT sum(t::int) FILTER (WHERE t ~ '^[0-9]+$'), array_agg(DISTINCT t::int) FILTER (WHERE t ~ '^[0-9]+$'),
+            """SELECT sum(t::int) FILTER (WHERE t ~ '^[0-9]+$'),
+               array_agg(DISTINCT t::int) FILTER (WHERE t ~ '^[0-9]+$'),
                percentile_disc(0.5) WITHIN GROUP (ORDER BY t::int) FILTER (WHERE t ~ '^[0-9]+$')
         FROM (VALUES ('12'), ('x'), ('3')) v(t)""",
             [(15, [3, 12], 3)],
@@ -111,7 +115,10 @@ def sql() -> Iterator[SqlSession]:
             [(True, True, False)],
         ),
         (
-            "SELECT avg(x)::text FROM (VALUES (interval '1 mon'), ('1 day 02:03:04'), ('-3 mons 4 days'), ('1 us')) v(x)",
+            (
+                "SELECT avg(x)::text "
+                "FROM (VALUES (interval '1 mon'), ('1 day 02:03:04'), ('-3 mons 4 days'), ('1 us')) v(x)"
+            ),
             [("-14 days +06:30:46",)],
         ),
         # windows over what only Python computes, or what is random

@@ -70,7 +70,10 @@ def test_fields_are_read_as_columns(sql: SqlSession) -> None:
             {"_id": 1, "new": True},
         ),
         (
-            "INSERT INTO people (_id, n) VALUES (1, 5) ON CONFLICT (_id) DO UPDATE SET age = 36 + excluded.n RETURNING _doc",
+            (
+                "INSERT INTO people (_id, n) VALUES (1, 5) "
+                "ON CONFLICT (_id) DO UPDATE SET age = 36 + excluded.n RETURNING _doc"
+            ),
             {"_id": 1, "name": "Ada", "age": 41, "at": {"zip": "1"}},
         ),
         (

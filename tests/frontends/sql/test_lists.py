@@ -166,8 +166,8 @@ def test_overlap_with_a_long_array_is_looked_up(sql: SqlSession, type_: str) -> 
             ("? && a", lambda array: any(item in there for item in array)),  # noqa: B023
             ("a <@ ?", lambda array: all(item in there for item in array)),  # noqa: B023
             ("? @> a", lambda array: all(item in there for item in array)),  # noqa: B023
-            ("a @> ?", lambda array: None not in items and there <= set(array)),
-        ):  # noqa: B023
+            ("a @> ?", lambda array: None not in items and there <= set(array)),  # noqa: B023
+        ):
             expected = [(n, None if array is None else holds(array)) for n, array in enumerate(given)]
             for executor in ("rows", "vector"):
                 sql.session.only_executor = executor

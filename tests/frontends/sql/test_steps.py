@@ -62,11 +62,13 @@ def test_an_error_undoes_all_steps(sql: SqlSession) -> None:
     "take",
     [
         (
-            "UPDATE item SET n = ? WHERE id = (SELECT id FROM item WHERE n < 5 ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED) "
+            "UPDATE item SET n = ? WHERE id = (SELECT id FROM item WHERE n < 5 "
+            "ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED) "
             "RETURNING id"
         ),
         (
-            "UPDATE item SET n = ? WHERE id IN (SELECT id FROM item WHERE n < 5 ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED) "
+            "UPDATE item SET n = ? WHERE id IN (SELECT id FROM item WHERE n < 5 "
+            "ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED) "
             "RETURNING id"
         ),
         (

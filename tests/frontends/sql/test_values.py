@@ -46,7 +46,10 @@ def sql() -> Iterator[SqlSession]:
             (True,),
         ),
         (
-            "SELECT jsonb_exists(data, 'a'), jsonb_exists_any(data, '{q}'), jsonb_exists_all(data, '{b}') FROM j LIMIT 1",
+            (
+                "SELECT jsonb_exists(data, 'a'), jsonb_exists_any(data, '{q}'), "
+                "jsonb_exists_all(data, '{b}') FROM j LIMIT 1"
+            ),
             [],
             (True, False, True),
         ),
@@ -79,7 +82,10 @@ def sql() -> Iterator[SqlSession]:
             (True, True, True, True),
         ),
         (
-            "SELECT (1, 2) = (SELECT 1, 2), (1, 2) < (SELECT 1, 1), (1, NULL) = (SELECT 1, 2), (1, 2) = (SELECT 1, 2 LIMIT 0)",
+            (
+                "SELECT (1, 2) = (SELECT 1, 2), (1, 2) < (SELECT 1, 1), "
+                "(1, NULL) = (SELECT 1, 2), (1, 2) = (SELECT 1, 2 LIMIT 0)"
+            ),
             [],
             (True, False, None, None),
         ),

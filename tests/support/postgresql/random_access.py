@@ -158,7 +158,10 @@ def statement(random: Random) -> str:
             f"SELECT id FROM {table} {where} ORDER BY id DESC LIMIT 3",
             f"SELECT {column} FROM {base} {where} FOR UPDATE",
             f"SELECT owner, sum(n) FROM {table} {where} GROUP BY owner",
-            f"SELECT a.id, b.{column} FROM {table} a {random.choice(['', 'LEFT', 'FULL'])} JOIN {other} b ON b.id = a.n",
+            (
+                f"SELECT a.id, b.{column} FROM {table} a {random.choice(['', 'LEFT', 'FULL'])} "
+                f"JOIN {other} b ON b.id = a.n"
+            ),
             f"SELECT id, (SELECT max(n) FROM {other} b WHERE b.owner = a.owner) FROM {table} a",
             f"WITH c AS (SELECT id FROM {table}) SELECT * FROM c EXCEPT SELECT n FROM {other}",
             "SELECT count_t(), current_user",
@@ -179,7 +182,8 @@ def statement(random: Random) -> str:
             f"WITH gone AS (DELETE FROM {base} {where} RETURNING id) SELECT count(*) FROM gone",
             (
                 f"MERGE INTO {base} a USING (VALUES ({number + 2})) s (k) ON a.id = s.k WHEN MATCHED THEN "
-                f"{random.choice(['DELETE', 'UPDATE SET n = 3'])} WHEN NOT MATCHED THEN INSERT VALUES (k, 'ada', 1, 'y')"
+                f"{random.choice(['DELETE', 'UPDATE SET n = 3'])} "
+                "WHEN NOT MATCHED THEN INSERT VALUES (k, 'ada', 1, 'y')"
             ),
             f"TRUNCATE {base}",
         ]

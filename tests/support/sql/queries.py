@@ -69,7 +69,10 @@ QUERIES: list[tuple[str, list[tuple[Any, ...]]]] = [
     ("SELECT grp FROM item GROUP BY GROUPING SETS ((grp), (grp)) ORDER BY 1", [(10,), (10,), (20,), (20,)]),
     # windows
     (
-        "SELECT id, rank() OVER (PARTITION BY grp ORDER BY id DESC), sum(id) OVER w FROM item WINDOW w AS (ORDER BY id)",
+        (
+            "SELECT id, rank() OVER (PARTITION BY grp ORDER BY id DESC), sum(id) OVER w "
+            "FROM item WINDOW w AS (ORDER BY id)"
+        ),
         [(1, 2, 1), (2, 1, 3), (3, 1, 6)],
     ),
     (
@@ -101,7 +104,10 @@ QUERIES: list[tuple[str, list[tuple[Any, ...]]]] = [
     ),
     # values DuckDB knows otherwise than we do
     (
-        "SELECT v FROM (VALUES (array[1]), (array[]::int[]), (NULL)) t (v) WHERE v BETWEEN array[]::int[] AND array[0, 9]",
+        (
+            "SELECT v FROM (VALUES (array[1]), (array[]::int[]), (NULL)) t (v) "
+            "WHERE v BETWEEN array[]::int[] AND array[0, 9]"
+        ),
         [([],)],
     ),
     (

@@ -121,7 +121,10 @@ def explained(sql: SqlSession, query: str, parameters: tuple[Any, ...] = ()) -> 
             "Either",
         ),
         (
-            "SELECT o.id, c.name FROM orders o JOIN customer c ON c.id = o.customer_id OR c.id = o.day WHERE o.id IN (5, 6)",
+            (
+                "SELECT o.id, c.name FROM orders o JOIN customer c "
+                "ON c.id = o.customer_id OR c.id = o.day WHERE o.id IN (5, 6)"
+            ),
             "Either",
         ),
     ],

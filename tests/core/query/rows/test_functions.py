@@ -15,7 +15,8 @@ QUERIES = [
     "SELECT i.id, x FROM item i LEFT JOIN LATERAL generate_series(2, i.id) AS s (x) ON true ORDER BY id, x",
     "SELECT v, n FROM unnest(ARRAY['a', NULL, 'b']) WITH ORDINALITY AS u (v, n)",
     (
-        "SELECT d::date, count(id) FROM generate_series(date '2024-01-01', date '2024-01-03', interval '1 day') AS s (d) "
+        "SELECT d::date, count(id) "
+        "FROM generate_series(date '2024-01-01', date '2024-01-03', interval '1 day') AS s (d) "
         "LEFT JOIN item ON id = extract(day FROM d) GROUP BY d ORDER BY d"
     ),
     (

@@ -68,7 +68,10 @@ def run_undone(database: phantomdb.Database, text: str, isolation: str = "serial
         ("SELECT id FROM wanted w WHERE NOT EXISTS (SELECT FROM orders WHERE customer = w.id)", 4),
         ("SELECT id, (SELECT sum(total) FROM orders WHERE customer = w.id) FROM wanted w", 4),
         (
-            "SELECT id, CASE WHEN id > 21 THEN (SELECT town FROM customer WHERE id = 99999 / (w.id - 21)) END FROM wanted w",
+            (
+                "SELECT id, CASE WHEN id > 21 THEN (SELECT town FROM customer "
+                "WHERE id = 99999 / (w.id - 21)) END FROM wanted w"
+            ),
             4,
         ),
         ("INSERT INTO customer SELECT 50000 - id, 'n' || id FROM wanted RETURNING id", 4),
