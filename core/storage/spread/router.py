@@ -83,7 +83,7 @@ class NotNow(Exception):
 
 
 class WouldBlock(NotNow):
-    """The call needs the disk or much time: repeat it with `may_block`, in a thread."""
+    """The call needs the disk, another node or much time: repeat it with `may_block`, in a thread."""
 
 
 class MustWait(NotNow):

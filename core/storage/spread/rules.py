@@ -19,7 +19,8 @@ from phantomdb.core._ext.storage.engine import Engine
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
 from phantomdb.core.errors import RetryableConflict
-from phantomdb.core.storage.spread.router import ALL_TREES, TREE_COUNT
+from phantomdb.core.storage.spread.router import ALL_TREES, TREE_COUNT, WouldBlock
+from phantomdb.core.support.stopping import thread
 
 PREFIX: Final = 0x68  # b"h"
 HAS_GROUPS: Final = b""  # the key of that row
@@ -107,6 +108,8 @@ class Rules:
     def _wait_at_gate(self, number: int, transaction: bytes) -> None:
         key, deadline = number.to_bytes(ID_BYTES, "big") + GATE, time.monotonic() + GATE_WAIT_S
         while self._rows.get(key) == transaction:
+            if not thread.may_wait:
+                raise WouldBlock
             if time.monotonic() > deadline:
                 raise RetryableConflict("a large transaction is still being written to this table; try again later")
             time.sleep(GATE_PAUSE_S)

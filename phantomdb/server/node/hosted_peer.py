@@ -12,6 +12,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from phantomdb.core.errors import CommitUnknown
+from phantomdb.core.storage.spread.router import WouldBlock
 from phantomdb.server.node.mongo.peer import Conversation, WirePeer
 
 if TYPE_CHECKING:
@@ -102,6 +103,8 @@ class HostedPeer(WirePeer):
         try:
             if self._host.may_answer_at_once():
                 answer = self._own_answer(self._blocked)
+        except WouldBlock:  # it needs another node, and so a thread
+            pass
         except Exception:  # noqa: BLE001 - as in NodeServer: keep serving the others
             self._blocked = b""
             self.hang_up()

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import logging
 import threading
+from contextlib import suppress
 from typing import TYPE_CHECKING, Protocol, cast
 
 from phantomdb.core.errors import LimitExceeded, PhantomError
 from phantomdb.core.errors.statements import StatementCancelled
+from phantomdb.core.storage.spread.router import WouldBlock
 from phantomdb.core.support.stopping import waiting
 from phantomdb.server.admission.client import Client
 from phantomdb.server.node.sending import RECEIVED_BYTES, STRANGER_BYTES_MAX, UNREAD_BYTES, Sender
@@ -104,8 +106,9 @@ class WirePeer(Sender):
                     self._set_paused(True)
                 return awaits_answer
             conversation = None if self._is_busy or self._unsent or self._is_ending else self._conversation
-            if conversation is not None and self._answer_at_once(conversation, data):
-                return True
+            with suppress(WouldBlock):  # the request needs another node, and so a thread
+                if conversation is not None and self._answer_at_once(conversation, data):
+                    return True
         self.receive(data)
         return True
 

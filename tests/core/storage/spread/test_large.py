@@ -13,9 +13,11 @@ from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.catalog.keys import ROWS_PREFIX
 from phantomdb.core.errors import LimitExceeded, RetryableConflict
 from phantomdb.core.query.planning.foreign_changes import ForeignChanges
+from phantomdb.core.storage.spread import rules
 from phantomdb.core.storage.spread.participant import Participant
-from phantomdb.core.storage.spread.router import ROOT
+from phantomdb.core.storage.spread.router import ROOT, WouldBlock
 from phantomdb.core.storage.spread.rules import Rules
+from phantomdb.core.support import stopping
 from phantomdb.testing.local_groups import LocalGroups
 
 ROWS = 3000  # 3 MB, and a transaction keeps 2.5 MB in memory
@@ -123,3 +125,14 @@ def test_estimates_follow_what_other_nodes_write(db: phantomdb.Database, clause:
     rows.write(layout.encode((i,)) for i in range(700))
     assert db.timestamp and figures.foreign.look()
     assert figures.of(table).row_count == 700
+
+
+def test_a_thread_that_serves_many_clients_does_not_wait_at_a_gate(
+    db: phantomdb.Database, groups: LocalGroups, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    number = 1000  # of no table
+    KeySpace(db.store.engine, rules.PREFIX).put(number.to_bytes(rules.ID_BYTES, "big") + rules.GATE, b"a commit")
+    monkeypatch.setattr(rules, "GATE_WAIT_S", 0)
+    monkeypatch.setattr(stopping.thread, "may_wait", False)
+    with pytest.raises(WouldBlock):
+        groups.routing.rules.of(number, db.store.now())
