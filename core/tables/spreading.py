@@ -13,6 +13,7 @@ from phantomdb.core.catalog.objects import Table
 from phantomdb.core.catalog.storage import fence_key
 from phantomdb.core.errors import RetryableConflict
 from phantomdb.core.storage.spread import rules
+from phantomdb.core.storage.spread.moved_rows import start_of_move
 from phantomdb.core.storage.transactions import KeyTransaction, run
 from phantomdb.core.support.stopping import check
 from phantomdb.core.tables.rows import RowTransaction, TableStore, cover_validated
@@ -24,7 +25,7 @@ CHECKED_ROWS = 4096
 
 def move_rows(rows: RowTransaction, table: int) -> None:
     """Writes the rows and index entries of a table anew, so that they go where the transaction's rules say. It does
-    nothing if it has changed none of them."""
+    nothing if it has changed none of them. Feeds know the move by its range delete, and do not show it."""
     keys = TransactionKeySpace(rows.transaction.core, rules.PREFIX)
     if not keys.own_writes(id_prefix(table), id_prefix(table) + b"\0"):
         return
@@ -32,7 +33,7 @@ def move_rows(rows: RowTransaction, table: int) -> None:
         start, stop = id_range(number)
         cover_validated(rows.space, start, stop)
         pairs = rows.space.scan(start, stop)  # it does not see the writes that follow
-        rows.space.delete_range(start, stop)
+        rows.space.delete_range(start_of_move(start), stop)
         rows.space.write(_stoppable(pairs))
 
 

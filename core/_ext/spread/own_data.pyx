@@ -16,6 +16,7 @@ from ..storage.status cimport raise_status
 
 cdef enum:
     CHANGE_BYTES = 300               # approximate memory of a change, besides its key and value
+    ID_BYTES = 4                     # of a table or index, at the start of its keys
 
 
 def own_rows(Engine engine not None, uint8_t prefix, bytes start not None, uint64_t snapshot, partitions=None):
@@ -34,6 +35,16 @@ cdef bint is_late(const Operation *operation) noexcept nogil:
             and <uint8_t> operation.key[0] == 0xFF)
 
 
+cdef bint begins_move(const Operation *operation) noexcept nogil:
+    """Whether it is the range delete of a move (core/storage/spread/moved_rows.py)."""
+    return (operation.kind == KIND_RANGE_DELETE and operation.key_size == PREFIX_BYTES + ID_BYTES + 1
+            and operation.key[operation.key_size - 1] == 0)
+
+
+cdef bytes id_of(const Operation *operation):
+    return operation.key[PREFIX_BYTES:min(operation.key_size, <size_t> PREFIX_BYTES + ID_BYTES)]
+
+
 cdef uint64_t oldest_version(const LogRecord *record) noexcept nogil:
     cdef Operation first
     if record.payload_size and operation_get(record.payload, record.payload + record.payload_size, &first) != NULL:
@@ -50,6 +61,7 @@ cdef class _Reading:
     cdef uint64_t segment, lsn           # where the entries after `until` begin; segment 0: not known
     cdef uint64_t size
     cdef dict batches, sizes             # by timestamp
+    cdef set moves                       # (timestamp, id) whose rows are left out; None: all rows are wanted
 
     def __dealloc__(self):
         log_cursor_close(self.cursor)
@@ -101,6 +113,10 @@ cdef class _Reading:
             if is_late(&operation):
                 ts = late_timestamp(operation.value, operation.value_size) or record.commit_ts
             elif self.after < ts <= self.until and operation.key_size and <uint8_t> operation.key[0] == self.prefix:
+                if self.moves is not None and begins_move(&operation):
+                    self.moves.add((ts, id_of(&operation)))
+                elif self.moves and operation.kind != KIND_RANGE_DELETE and (ts, id_of(&operation)) in self.moves:
+                    continue
                 value = stop = None
                 if operation.kind == KIND_RANGE_DELETE:
                     stop = operation.value[PREFIX_BYTES:operation.value_size]
@@ -116,17 +132,19 @@ cdef class _Reading:
 
 
 def logged_changes(Engine engine not None, uint8_t prefix, uint64_t after, uint64_t until, uint64_t last, tuple place,
-                   uint64_t page_bytes, uint64_t batch_bytes_max):
+                   uint64_t page_bytes, uint64_t batch_bytes_max, bint skips_moved_rows):
     """The versions of a keyspace in (after, until] that the entries up to `last` have, late ones at their own time.
 
     Returns (the timestamp up to which they are complete, which is `until` unless they exceed `page_bytes`; the batches
     as FeedCursor gives them; the place in the log from which to go on). `place`: such a one for `after` or an earlier
-    timestamp, or (0, 0). OverflowError: a batch exceeds `batch_bytes_max`."""
+    timestamp, or (0, 0). OverflowError: a batch exceeds `batch_bytes_max`. `skips_moved_rows`: a batch lacks the writes
+    to a table or index that follow the range delete of its move."""
     cdef _Reading reading = _Reading()
     cdef int status
     reading.engine, reading.prefix, reading.batches, reading.sizes = engine, prefix, {}, {}
     reading.after, reading.until, reading.last = after, until, last
     reading.segment, reading.lsn = place
+    reading.moves = set() if skips_moved_rows else None
     while True:
         with nogil:
             status = reading.advance()

@@ -7,7 +7,7 @@
 
 A read at T leaves no commit at or below T to come, so the order is final. Until a table is spread, the root's own
 cursor does all the work. The groups are not asked for a reader that wants only tables of the root, so it goes on while
-one of them is down.
+one of them is down. A commit that moves rows gives only what it has changed (moved_rows.py).
 """
 
 from __future__ import annotations
@@ -25,9 +25,10 @@ import msgspec
 from phantomdb.core._ext.spread.batches import encode_range
 from phantomdb.core._ext.spread.state import rules_state
 from phantomdb.core._ext.storage.keyspace import KeySpace, Snapshot
-from phantomdb.core.errors import DatabaseClosed, SnapshotTooOld
-from phantomdb.core.storage.spread.changes import Changes, Commit, Page, Write, size_of, too_large
+from phantomdb.core.errors import DatabaseClosed, FeedLost, SnapshotTooOld
+from phantomdb.core.storage.spread.changes import UNMOVED_ROWS, Changes, Commit, Page, Write, size_of, too_large
 from phantomdb.core.storage.spread.messages import Read, encode_request
+from phantomdb.core.storage.spread.moved_rows import moved_ids, real_changes
 from phantomdb.core.storage.spread.pages import groups_of
 from phantomdb.core.storage.spread.router import ALL_TREES, ROOT, TreesMoved
 from phantomdb.core.storage.spread.rules import TABLES
@@ -41,6 +42,7 @@ if TYPE_CHECKING:
 
 ROUND_S = 0.005  # from a round with commits to the next: under load each then serves many
 _EVERYTHING = TABLES, bytes((TABLES[0] + 1,))
+_ASKED = encode_range(UNMOVED_ROWS, _EVERYTHING[1])
 _decode_page = msgspec.msgpack.Decoder(Page).decode
 
 
@@ -69,6 +71,7 @@ class SpreadFeed:
         self._root = Changes(store, batch_bytes_max)
         self._sources: dict[int, _Source] = {}
         self._kept: Snapshot | None = None  # keeps the versions that the next round may need
+        self._kept_before: Snapshot | None = None  # the same for this round, until its commits are returned
         self._changed, self._is_watching = threading.Event(), False
         self._next_round_s = 0.0
         self._is_closed = False
@@ -92,10 +95,10 @@ class SpreadFeed:
     def close(self) -> None:
         self._is_closed = True
         self._changed.set()
-        for held in (self._own, self._kept):
+        for held in (self._own, self._kept, self._kept_before):
             if held is not None:
                 held.close()
-        self._own = self._kept = None
+        self._own = self._kept = self._kept_before = None
 
     def wait(self, timeout_ms: int) -> None:
         if self._own is not None:
@@ -141,12 +144,8 @@ class SpreadFeed:
             snapshot.close()
             return
         self._until, began_s = snapshot.timestamp, time.monotonic()
-        kept, self._kept = self._kept, snapshot
-        try:
-            self._fetch()
-        finally:
-            if kept is not None:
-                kept.close()
+        self._kept_before, self._kept = self._kept, snapshot
+        self._fetch()
         if any(source.commits for source in self._sources.values()):
             self._next_round_s = began_s + ROUND_S
 
@@ -156,20 +155,35 @@ class SpreadFeed:
             if not sources or any(not source.commits and source.reached < self._until for source in sources):
                 self._fetch()
             elif timestamp := min([source.commits[0][0] for source in sources if source.commits], default=0):
-                writes = _merged(
-                    [
-                        source.commits.popleft()[1]
-                        for source in sources
-                        if source.commits and source.commits[0][0] == timestamp
-                    ]
-                )
-                if size_of(writes) > self._batch_bytes_max:
-                    raise too_large()
+                parts = [source.commits for source in sources if source.commits and source.commits[0][0] == timestamp]
+                writes = self._changes_of(timestamp, _merged([commits[0][1] for commits in parts]))
+                for commits in parts:  # only now: after an error the next call meets the same commit
+                    commits.popleft()
                 self.position_ts = timestamp
-                return timestamp, writes
+                if writes:
+                    return timestamp, writes
             else:
                 self.position_ts = self._until
+        if self._kept_before is not None:
+            self._kept_before.close()
+            self._kept_before = None
         return None
+
+    def _changes_of(self, timestamp: int, writes: list[Write]) -> list[Write]:
+        """What the reader gets of a commit. Raises FeedLost."""
+        if not moved_ids(writes):
+            if size_of(writes) > self._batch_bytes_max:
+                raise too_large()
+            return writes
+        changes, size = [], 0
+        try:
+            for write in real_changes(self._rows, timestamp, writes, self._wanted(self._until)):
+                changes.append(write)
+                if (size := size + size_of([write])) > self._batch_bytes_max:
+                    raise too_large()
+        except SnapshotTooOld:
+            raise FeedLost from None
+        return changes
 
     def _fetch(self) -> None:
         """Asks all sources whose commits are used up."""
@@ -192,9 +206,7 @@ class SpreadFeed:
                     [
                         (
                             group,
-                            encode_request(
-                                Read.CHANGES, due[group].trees, until, due[group].reached, encode_range(*_EVERYTHING)
-                            ),
+                            encode_request(Read.CHANGES, due[group].trees, until, due[group].reached, _ASKED),
                         )
                         for group in groups
                     ]
@@ -206,7 +218,9 @@ class SpreadFeed:
             return
         pages = dict(zip(groups, map(_decode_page, answers), strict=True))
         if ROOT in due:
-            pages[ROOT] = self._root.between(TABLES[0], due[ROOT].reached, until, self._engine.visible_timestamp)
+            pages[ROOT] = self._root.between(
+                TABLES[0], due[ROOT].reached, until, self._engine.visible_timestamp, skips_moved_rows=True
+            )
         for group, page in pages.items():
             due[group].reached = page.reached
             due[group].commits.extend(page.commits)

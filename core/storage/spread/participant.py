@@ -23,7 +23,7 @@ from phantomdb.core._ext.storage.engine import Engine
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.errors import CorruptionError, InvalidArgument, RetryableConflict
 from phantomdb.core.storage.spread import rules, splits
-from phantomdb.core.storage.spread.changes import Changes
+from phantomdb.core.storage.spread.changes import UNMOVED_ROWS, Changes
 from phantomdb.core.storage.spread.messages import (
     BY_RANGES,
     HAS_CLAIMS,
@@ -139,7 +139,7 @@ class Participant:
         if kind == Read.CHANGED:
             return b"\1" * self._has_changed(batch, start, stop, snapshot, number)
         if kind == Read.CHANGES:
-            return self._changes_between(batch, start[0], number, snapshot, may_block)
+            return self._changes_between(batch, start, number, snapshot, may_block)
         if number > FAST_ROWS and not may_block:
             raise WouldBlock
         leading.close_past(batch, snapshot)
@@ -164,11 +164,11 @@ class Participant:
             size += len(answers[-1])
         return join(answers)
 
-    def _changes_between(self, batch: bytes, prefix: int, after: int, until: int, may_block: bool) -> bytes:
+    def _changes_between(self, batch: bytes, start: bytes, after: int, until: int, may_block: bool) -> bytes:
         self._leading.close_past(batch, until)
         if (last := self.last) > after and not may_block:
             raise WouldBlock
-        page = self._changes.between(prefix, after, until, last)
+        page = self._changes.between(start[0], after, until, last, skips_moved_rows=start == UNMOVED_ROWS)
         if last > after:
             self._leading.close_past(b"", until)  # the term has lasted, so the log was not cut
         return msgspec.msgpack.encode(page)

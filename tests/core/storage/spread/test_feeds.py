@@ -76,8 +76,6 @@ def test_a_subscriber_goes_on_while_its_table_is_spread(plain: phantomdb.Databas
         assert is_spread(counts(plain, groups, "account"), plain.sql("SELECT count(*) FROM account").fetchone()[0])
         after = history(plain, 3)
         assert seen([next(stream) for _ in before]) == before
-        moved = next(stream)  # as after any rewrite: all rows go, and come again
-        assert [change.key for change in moved.changes].index(None) == 0
         assert seen([next(stream) for _ in after]) == after
 
 
