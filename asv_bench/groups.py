@@ -1,8 +1,13 @@
 """What groups cost a node of five: processor time when idle, bytes, and the pause after a kill -9.
 
     python asv_bench/groups.py [--megabytes 1000] [--rest 80] [--idle 10] [--kills 3] [--folder DIR]
+    python asv_bench/groups.py --grow --megabytes 60 [--row-bytes 5000] [--commit-bytes 2000000]
 
-Rows have 1,000 random bytes, so that nothing is saved by compression. Bytes are those of whole folders, logs included.
+Rows have random bytes, so that nothing is saved by compression. Bytes are those that whole folders take on the disk,
+logs included. A copy is what one closed database with the same rows takes.
+
+With --grow three nodes are loaded and then become five. The exit status is 1 if these hold more than 3.5 copies at
+rest, or if the fullest node has not become lighter.
 """
 
 from __future__ import annotations
@@ -23,7 +28,7 @@ from phantomdb.client.cluster import ask_once, nodes_at
 from phantomdb.core.errors import PhantomError
 
 KINDS = (".table", ".values", ".log")
-ROWS_A_COMMIT = 2000
+COPIES_MAX = 3.5  # on five nodes at rest, with three replicas of each group
 SETTLE_S = 6.0  # until groups are quiet, or have the leaders of the map again
 
 
@@ -35,24 +40,50 @@ def bytes_by_kind(folder: Path) -> Counter[str]:
     return sizes
 
 
-def print_bytes(when: str, nodes: Path, one: int) -> None:
-    fullest = max(map(bytes_by_kind, nodes.iterdir()), key=Counter.total)
-    parts = ", ".join(f"{fullest[kind] / 1e6:,.0f} MB {kind}" for kind in KINDS)
-    print(
-        f"the fullest node {when}: {parts}; against one closed database {fullest.total() / one:.2f} x, "
-        f"without logs {(fullest.total() - fullest['.log']) / one:.2f} x"
-    )
+def print_copies(when: str, nodes: Path, copy_bytes: int) -> tuple[float, float]:
+    """Returns the copies on the fullest node, and on all nodes."""
+    sizes = [*map(bytes_by_kind, nodes.iterdir())]
+    total = sum(sizes, Counter[str]())
+    fullest, copies = max(map(Counter.total, sizes)) / copy_bytes, total.total() / copy_bytes
+    parts = ", ".join(f"{total[kind] / 1e6:,.1f} MB {kind}" for kind in (*KINDS, "other"))
+    print(f"{when}: {fullest:.2f} copies on the fullest node, {copies:.2f} on all {len(sizes)} ({parts})", flush=True)
+    return fullest, copies
 
 
-def load(target: str, megabytes: int) -> None:
+def load(target: str, options: argparse.Namespace) -> None:
+    rows, rows_a_commit = options.megabytes * 10**6 // options.row_bytes, options.commit_bytes // options.row_bytes
     with phantomdb.connect(target) if "://" in target else phantomdb.open(target) as db:
         db.sql("CREATE TABLE blob (id bigint PRIMARY KEY, data bytea) PARTITION BY HASH (id)")
-        for first in range(0, megabytes * 1000, ROWS_A_COMMIT):
-            keys = list(range(first, first + ROWS_A_COMMIT))
+        for first in range(0, rows, rows_a_commit):
+            keys = list(range(first, min(rows, first + rows_a_commit)))
             db.sql(
                 "INSERT INTO blob SELECT * FROM unnest(?::bigint[], ?::bytea[])",
-                [keys, [os.urandom(1000) for _ in keys]],
+                [keys, [os.urandom(options.row_bytes) for _ in keys]],
             )
+
+
+def load_and_rest(folder: Path, cluster: Cluster, options: argparse.Namespace) -> tuple[int, float]:
+    """Returns the bytes of one copy, and the copies on the fullest node at rest."""
+    load(f"{folder}/one", options)
+    copy_bytes = bytes_by_kind(folder / "one").total()
+    load(f"phantomdb://{cluster.leader}", options)
+    print_copies("after the load", folder / "nodes", copy_bytes)
+    time.sleep(options.rest)
+    return copy_bytes, print_copies(f"{options.rest:g} s later", folder / "nodes", copy_bytes)[0]
+
+
+def grow(folder: Path, options: argparse.Namespace) -> bool:
+    """Returns whether growing has given room."""
+    with started(folder / "nodes", 3, is_spread=True) as cluster:
+        copy_bytes, fullest_before = load_and_rest(folder, cluster, options)
+        for _ in range(2):
+            cluster.add_node()
+        cluster.until(lambda status: len(status["spread"]["groups"]) == 8, "status")
+        cluster.change("balance", False, None)
+        print_copies("after the last move", folder / "nodes", copy_bytes)
+        time.sleep(options.rest)
+        fullest, copies = print_copies(f"{options.rest:g} s later", folder / "nodes", copy_bytes)
+    return copies <= COPIES_MAX and fullest < fullest_before
 
 
 def idle_shares(cluster: Cluster, seconds: float) -> list[float]:
@@ -88,25 +119,26 @@ def pause_after_kill(cluster: Cluster, addresses: list[str], index: int) -> floa
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--megabytes", type=int, default=1000)
+    parser.add_argument("--row-bytes", type=int, default=1000)
+    parser.add_argument("--commit-bytes", type=int, default=2_000_000)
+    parser.add_argument("--grow", action="store_true", help="from three nodes to five")
     parser.add_argument("--rest", type=float, default=80, help="seconds after the load: longer than retention_s")
     parser.add_argument("--idle", type=float, default=10, help="seconds")
     parser.add_argument("--kills", type=int, default=3, choices=range(6), help="the first is the root's leader")
     parser.add_argument("--folder", help="for the data; the folder of temporary files")
     options = parser.parse_args()
+    if options.grow:
+        with tempfile.TemporaryDirectory(dir=options.folder) as name:
+            raise SystemExit(0 if grow(Path(name), options) else 1)
     with (
         tempfile.TemporaryDirectory(dir=options.folder) as name,
-        started(Path(name, "five"), 5, is_spread=True) as cluster,
+        started(Path(name, "nodes"), 5, is_spread=True) as cluster,
     ):
         addresses = [node["address"] for node in ask_once(nodes_at(cluster.leader), "status")["nodes"]]
         if options.idle:
             print("idle, of a core:", ", ".join(f"{share:.1%}" for share in idle_shares(cluster, options.idle)))
         if options.megabytes:
-            load(f"phantomdb://{cluster.leader}", options.megabytes)
-            load(f"{name}/one", options.megabytes)
-            one = bytes_by_kind(Path(name, "one")).total()
-            print_bytes("after the load", Path(name, "five"), one)
-            time.sleep(options.rest)
-            print_bytes(f"{options.rest:g} s later", Path(name, "five"), one)
+            load_and_rest(Path(name), cluster, options)
         pauses = [pause_after_kill(cluster, addresses, index) for index in range(options.kills)]
         if pauses:
             print("new leaders after kill -9:", ", ".join(f"{pause_s:.2f} s" for pause_s in pauses))
