@@ -5,7 +5,6 @@ SIGTERM, SIGINT, SIGHUP --> no new connections --> what runs is answered --> tra
 
 from __future__ import annotations
 
-import gc
 import os
 from collections.abc import Callable, Mapping
 from contextlib import ExitStack, closing, suppress
@@ -21,14 +20,11 @@ from phantomdb.server.certificates import renewing, tls_context
 from phantomdb.server.cluster.database_host import Addresses, DatabaseHost
 from phantomdb.server.connections import http_config
 from phantomdb.server.ending import GRACE_S, Ending, Server
+from phantomdb.server.interpreter import tune_for_serving
 from phantomdb.server.listening import listen, reserve, take_all_files
 from phantomdb.server.options import ServerOptions
 from phantomdb.server.parts import application
 from phantomdb.server.wires import scheme_of, wire_frontend
-
-# With a thousand clients a full garbage collection stops everything for 0.1 s and finds next to nothing. Python's own
-# thresholds cause 7 of them while the clients connect, these cause 1 (docs/benchmarks.md, Subscriptions).
-GARBAGE_THRESHOLDS = 10_000, 5, 5
 
 
 def serve(
@@ -59,7 +55,7 @@ def serve(
         require_keys(host, keys_file)
     require_usable(options)
     tls = tls_context(certificate, certificate_key)
-    gc.set_threshold(*GARBAGE_THRESHOLDS)
+    tune_for_serving()
     ending = Ending(options.shutdown_timeout_s + GRACE_S)
     take_all_files()
     logs.begin(log_level)

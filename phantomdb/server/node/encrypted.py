@@ -1,7 +1,8 @@
-"""TLS connections, as PyMongo's clients use them. To the loop they look like non-blocking sockets."""
+"""TLS connections of the clients of PostgreSQL and MongoDB. To the loop they look like non-blocking sockets."""
 
 from __future__ import annotations
 
+import contextlib
 import socket
 import ssl
 import threading
@@ -18,6 +19,7 @@ class EncryptedSocket(ssl.SSLSocket):
     """Locks around each call, because OpenSSL's connections are not thread-safe."""
 
     _mutex: threading.Lock
+    _has_ended = False  # close_notify has been sent, or could not be
 
     def __new__(cls, *arguments: Any, **named: Any) -> Self:
         connection = super().__new__(cls, *arguments, **named)
@@ -25,8 +27,10 @@ class EncryptedSocket(ssl.SSLSocket):
         return connection
 
     def recv(self, size: int = 1024, flags: int = 0) -> bytes:
-        """Raises BlockingIOError if no complete record has arrived."""
+        """Raises BlockingIOError if no complete record has arrived. After shutdown() it returns bytes to drop."""
         with self._mutex:
+            if self._has_ended:
+                return socket.socket.recv(self, size, flags)
             try:
                 data = super().recv(size, flags)
                 while waiting := self.pending():  # the poller does not see OpenSSL's buffer
@@ -38,7 +42,26 @@ class EncryptedSocket(ssl.SSLSocket):
     def send(self, data: Any, flags: int = 0) -> int:
         """Return how much was sent; the next call must pass the rest unchanged. Raises BlockingIOError."""
         with self._mutex:
+            if self._has_ended:
+                raise BrokenPipeError
             try:
                 return super().send(data, flags)
             except (ssl.SSLWantReadError, ssl.SSLWantWriteError):
                 raise BlockingIOError from None
+
+    def shutdown(self, how: int) -> None:
+        """End TLS, and then the socket's output or both its directions. Any thread may call this."""
+        self._send_close_notify()
+        socket.socket.shutdown(self, how)
+
+    def close(self) -> None:
+        self._send_close_notify()
+        super().close()
+
+    def _send_close_notify(self) -> None:
+        """Tell the client that the end is meant (RFC 8446, 6.1), or libpq reports an error. Waits for no reply."""
+        with self._mutex:
+            if not self._has_ended:
+                self._has_ended = True
+                with contextlib.suppress(OSError, ValueError):  # no reply yet, no handshake, or the client is gone
+                    self.unwrap()

@@ -5,7 +5,11 @@ from __future__ import annotations
 import contextlib
 import socket
 import threading
+from collections.abc import Callable
+from functools import partial
 from typing import TYPE_CHECKING
+
+from phantomdb.protocol._ext import nonblocking
 
 if TYPE_CHECKING:
     from phantomdb.server.node.server_state import ServerState
@@ -21,6 +25,9 @@ class Sender:
 
     def __init__(self, server: ServerState, connection: socket.socket) -> None:
         self._server, self.connection = server, connection
+        is_plain = type(connection) is socket.socket
+        self._recv: Callable[[int], bytes] = partial(nonblocking.recv, connection) if is_plain else connection.recv
+        self._send: Callable[[bytes], int] = partial(nonblocking.send, connection) if is_plain else connection.send
         self._mutex = threading.Lock()  # guards what is below
         self._unsent = bytearray()
         self._is_gone = False
@@ -35,7 +42,7 @@ class Sender:
 
     def read(self) -> bool:
         """Read what has arrived; False if the client is gone. Raises BlockingIOError and the errors of receive()."""
-        data = self.connection.recv(RECEIVED_BYTES)
+        data = self._recv(RECEIVED_BYTES)
         if data:
             self.receive(data)
         return bool(data)
@@ -46,14 +53,14 @@ class Sender:
         self._server.watch(self.connection, reads=not is_paused, writes=self.has_unsent)
 
     def hang_up(self) -> None:
-        """Ends the connection; the loop notices. TLS is bypassed, whose shutdown() is for the reading thread."""
+        """Ends the connection; the loop notices."""
         with contextlib.suppress(OSError):  # it has ended already
-            socket.socket.shutdown(self.connection, socket.SHUT_RDWR)
+            self.connection.shutdown(socket.SHUT_RDWR)
 
     def end_output(self) -> None:
         """Tells the client that nothing more will come."""
         with contextlib.suppress(OSError):
-            socket.socket.shutdown(self.connection, socket.SHUT_WR)
+            self.connection.shutdown(socket.SHUT_WR)
 
     def send_bytes(self, data: bytes) -> None:
         with self._mutex:
@@ -66,7 +73,7 @@ class Sender:
         sent = 0
         if not self._unsent:
             try:
-                sent = self.connection.send(data)
+                sent = self._send(data)
             except OSError:  # the loop notices if the client is gone
                 sent = 0
             if sent == len(data):

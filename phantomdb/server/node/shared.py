@@ -31,12 +31,14 @@ WATCH_S = 0.1  # between looks at the folder and the installation
 
 
 def main() -> None:
+    from phantomdb.server.interpreter import tune_for_serving
     from phantomdb.server.listening import take_all_files
 
     folder, request = sys.argv[1], sys.argv[2] if len(sys.argv) > 2 else "create"
     starter, installation = _Starter(), _Installation()
     sys.meta_path.insert(0, installation)
     take_all_files()
+    tune_for_serving()
     os.umask(0o077)
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C is for the program that started it
     while request and _serve(folder, request == "create", starter, installation):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import socket
+import ssl
 import struct
 import subprocess
 import sys
@@ -260,3 +261,26 @@ def test_a_user_ends_only_sessions_of_its_own(db: phantomdb.Database, tmp_path: 
         assert admin.execute(text, number).fetchall() == [(False,)]
         for client in clients:
             client.close()
+
+
+@pytest.mark.parametrize(
+    "last_message",
+    [struct.pack(">IIII", 16, 80877102, 1, 1), startup() + message(b"X"), startup() + message(b"?") + bytes(100_000)],
+    ids=["a request to cancel", "Terminate", "garbage"],
+)
+def test_the_server_ends_tls_before_it_closes(
+    db: phantomdb.Database, certificate: tuple[Path, Path], last_message: bytes
+) -> None:
+    with (
+        served(db, tls=tls_context(*certificate)) as port,
+        socket.create_connection(("127.0.0.1", port), PATIENCE_S) as plain,
+    ):
+        plain.sendall(struct.pack(">II", 8, 80877103))
+        assert plain.recv(1) == b"S"
+        context = ssl.create_default_context(cafile=certificate[0])
+        context.options &= ~ssl.OP_IGNORE_UNEXPECTED_EOF
+        with context.wrap_socket(plain, server_hostname="127.0.0.1", suppress_ragged_eofs=False) as encrypted:
+            encrypted.sendall(last_message)
+            while data := encrypted.recv(1 << 16):  # without close_notify: SSLEOFError
+                pass
+            assert data == b""

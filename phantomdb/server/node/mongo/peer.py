@@ -91,7 +91,7 @@ class WirePeer(Sender):
 
     def read(self) -> bool:
         """Also answers heartbeats."""
-        data = self.connection.recv(RECEIVED_BYTES)
+        data = self._recv(RECEIVED_BYTES)
         with self._mutex:
             if not data:
                 # A plug-in's client may close its output and then read, as netcat does. If it is gone altogether, the
