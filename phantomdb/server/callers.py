@@ -29,11 +29,13 @@ from phantomdb.core.roles import Role, role_named
 from phantomdb.protocol.errors import Unauthorized
 from phantomdb.server.admission.authentication import LOCAL, NO_KEYS_LEFT, Caller
 from phantomdb.server.failures import Forbidden
+from phantomdb.server.users.exposure import Exposure
 from phantomdb.server.users.user import anonymous, is_users_role
 
 if TYPE_CHECKING:
     from concurrent.futures import Executor
 
+    from phantomdb.core.catalog.storage import CatalogCache
     from phantomdb.server.admission.admission import Admission
     from phantomdb.server.options import ServerOptions
     from phantomdb.server.users.tokens import Tokens
@@ -92,11 +94,13 @@ def local_caller(
 
 def tokens_of(options: ServerOptions) -> Tokens | None:
     """What verifies users' tokens, if the server takes any. Raises InvalidArgument for the options about users."""
-    if options.anonymous_role is not None and not is_users_role(options.anonymous_role):
-        raise InvalidArgument(f"--anonymous-role takes a name from CREATE ROLE, not {options.anonymous_role!r}")
+    Exposure.of(options)
+    for option, role in (("anonymous-role", options.anonymous_role), ("jwt-default-role", options.jwt_default_role)):
+        if role is not None and not is_users_role(role):
+            raise InvalidArgument(f"--{option} takes a name from CREATE ROLE, not {role!r}")
     if options.jwt_keys is None:
-        if options.jwt_audience or options.jwt_issuer:
-            raise InvalidArgument("--jwt-audience and --jwt-issuer need --jwt-keys")
+        if options.jwt_audience or options.jwt_issuer or options.jwt_role_claim or options.jwt_default_role:
+            raise InvalidArgument("the other options that begin with --jwt need --jwt-keys")
         return None
     if find_spec("jwt") is None or find_spec("cryptography") is None:
         raise InvalidArgument("--jwt-keys needs PyJWT: pip install 'phantomdb[jwt]'")
@@ -124,9 +128,10 @@ def run_as(caller: Caller, headers: Mapping[str, str]) -> Caller | PhantomError:
 
 
 class Callers:
-    """The admission's keys, for the event loop. Keys are checked in `pool`."""
+    """The admission's keys, for the event loop. Keys are checked in `pool`. `catalogs` has the roles of tokens."""
 
-    def __init__(self, admission: Admission, pool: Executor) -> None:
+    def __init__(self, admission: Admission, pool: Executor, catalogs: CatalogCache) -> None:
+        self._catalogs = catalogs
         self._admission, self._keys, self._pool = admission, admission.keys, pool
         self.knows, self.require = self._keys.knows, self._keys.require
         self._tokens, self._anonymous_role = tokens_of(admission.options), admission.options.anonymous_role
@@ -160,9 +165,9 @@ class Callers:
         from phantomdb.server.users.tokens import UnknownKey
 
         try:
-            return self._tokens.caller(text)
+            return self._tokens.caller(text, self._catalogs)
         except UnknownKey:  # not in the pool, which has no limit of threads
-            return await asyncio.to_thread(self._tokens.renewed_caller, text)
+            return await asyncio.to_thread(self._tokens.renewed_caller, text, self._catalogs)
 
     async def by_key(self, text: str) -> Caller:
         """Raises the errors of Authenticator.by_key()."""

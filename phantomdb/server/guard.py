@@ -4,8 +4,9 @@ An ASGI middleware. It leaves in the scope's state
 
     caller      Caller, or the error for a route that needs one; pages and /health need none
 
-Limits count for each anonymous caller's address. A node of a cluster notes that address in a header, signed with the
-cluster's secret, for the case that it passes the request on to another node.
+A node of a cluster notes two things in headers, for the case that it passes the request on to another node: the address
+of the client, by which anonymous callers are limited, and what it offers to users (users/exposure.py). Both are signed
+with the cluster's secret.
 """
 
 from __future__ import annotations
@@ -16,6 +17,7 @@ import logging
 import time
 from typing import TYPE_CHECKING
 
+import msgspec
 from starlette.datastructures import Headers
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
@@ -24,12 +26,14 @@ from phantomdb.protocol.errors import Overloaded
 from phantomdb.server import failures
 from phantomdb.server.admission.authentication import Caller
 from phantomdb.server.callers import ADDRESS, TRACE_PARENT
+from phantomdb.server.routes.declared import route_of
+from phantomdb.server.users.exposure import EVERYTHING, EXPOSURE, NOTHING, Exposure
 
 if TYPE_CHECKING:
     from phantomdb.server.service import Service
 
 METHODS = {"GET", "HEAD", "POST", "PUT", "DELETE", "OPTIONS", "PATCH"}
-CLIENT = b"phantomdb-client"
+CLIENT, EXPOSED = "phantomdb-client", "phantomdb-exposure"
 log = logging.getLogger("phantomdb.server")
 
 
@@ -50,6 +54,7 @@ class Guard:
         caller = await self._service.callers.of(self._address(scope, headers), headers)
         scope.setdefault("state", {})["caller"] = caller
         ADDRESS.set(client[0] if client else "")
+        EXPOSURE.set(self._exposure(scope, headers))
         if self._service.options.traces is not None:
             TRACE_PARENT.set(headers.get("traceparent", ""))
         if scope["type"] != "http":
@@ -96,21 +101,46 @@ class Guard:
     def _address(self, scope: Scope, headers: Headers) -> str | None:
         """The client's address. Only the limits of anonymous callers depend on one that another node has noted."""
         address: str | None = (scope.get("client") or [None])[0]
-        host = self._service.host
-        if address is None or self._service.options.anonymous_role is None or host is None or host.member is None:
+        if address is None or self._service.options.anonymous_role is None or not self._is_node:
             return address
+        if (noted := self._noted(headers, CLIENT)) is not None:
+            return noted
+        self._note(scope, CLIENT, address)
+        return address
+
+    def _exposure(self, scope: Scope, headers: Headers) -> Exposure:
+        """What this server and the node before it both offer. A note that cannot be verified closes everything."""
+        exposure = self._service.exposure
+        if not self._is_node:
+            return exposure
+        if EXPOSED in headers:
+            noted = self._noted(headers, EXPOSED)
+            exposure &= NOTHING if noted is None else msgspec.json.decode(bytes.fromhex(noted), type=Exposure)
+        if exposure != EVERYTHING:
+            self._note(scope, EXPOSED, msgspec.json.encode(exposure).hex())
+        return exposure
+
+    @property
+    def _is_node(self) -> bool:
+        return self._service.host is not None and self._service.host.member is not None
+
+    def _noted(self, headers: Headers, name: str) -> str | None:
+        """The text that a node of this cluster has put into a header."""
+        value = headers.get(name, "")
+        text = value.partition(" ")[0]
+        return text if hmac.compare_digest(value.encode(), self._signed(name, text)) else None
+
+    def _note(self, scope: Scope, name: str, text: str) -> None:
+        others = [header for header in scope["headers"] if header[0] != name.encode()]
+        scope["headers"] = [*others, (name.encode(), self._signed(name, text))]
+
+    def _signed(self, name: str, text: str) -> bytes:
         if not self._secret:
             from phantomdb.server.node.gate import SECRET_FILE, secret_of
 
-            self._secret = secret_of(host.secrets / SECRET_FILE)
-        noted = headers.get(CLIENT.decode(), "")
-        if hmac.compare_digest(noted.encode(), self._signed(noted.partition(" ")[0])):
-            return noted.partition(" ")[0]
-        scope["headers"] = [*(one for one in scope["headers"] if one[0] != CLIENT), (CLIENT, self._signed(address))]
-        return address
-
-    def _signed(self, address: str) -> bytes:
-        return f"{address} {hmac.digest(self._secret, CLIENT + address.encode(), 'sha256').hex()}".encode()
+            assert self._service.host is not None
+            self._secret = secret_of(self._service.host.secrets / SECRET_FILE)
+        return f"{text} {hmac.digest(self._secret, (name + text).encode(), 'sha256').hex()}".encode()
 
     def _limits(self, scope: Scope, caller: Caller | PhantomError) -> tuple[int, float]:
         """The most bytes and seconds that the body may take."""
@@ -126,21 +156,6 @@ def _is_file(scope: Scope, caller: Caller | PhantomError) -> bool:
     """Whether the body may be a file for /import, wherever the server is mounted."""
     is_import: bool = scope["method"] == "POST" and scope["path"].endswith("/import")
     return is_import and isinstance(caller, Caller) and not caller.is_reader
-
-
-def route_of(scope: Scope) -> str:
-    """The route's path as it is declared, so that no name or key of the data gets into logs and metrics."""
-    route, endpoint = scope.get("route"), scope.get("endpoint")
-    if route is None and endpoint is not None:  # Starlette before 1.7 names the endpoint only
-        route = next(
-            (
-                one
-                for one in scope["app"].routes
-                if endpoint in (getattr(one, "endpoint", None), getattr(one, "app", None))
-            ),
-            None,
-        )
-    return getattr(route, "path", "") or "none"
 
 
 class _Body:

@@ -29,7 +29,14 @@ class ServerOptions(Declared):
     jwt_keys: str | None = text("file or URL", "a JWK set with the keys that sign the tokens of users")
     jwt_audience: tuple[str, ...] = texts("audiences, of which the claim `aud` of a token must name one")
     jwt_issuer: tuple[str, ...] = texts("issuers, of which the claim `iss` of a token must be one")
+    jwt_keys_stale_s: float = number(
+        3600.0, 0.0, 366 * _DAY_S, "seconds", "how long the keys of a provider that does not answer stay in use"
+    )
+    jwt_role_claim: str | None = text("path", "the claim with a token's role, or list of roles; by default `role`")
+    jwt_default_role: str | None = text("role", "the role of tokens that name none; by default the anonymous one")
     anonymous_role: str | None = text("role", "the role of HTTP requests without a key or a token")
+    user_schema: tuple[str, ...] = texts("the only schemas whose tables and functions users get; by default all")
+    user_route: tuple[str, ...] = texts("the only routes that users get: graphql, collections; by default both")
     user_requests_per_minute: int = number(12_000, 1, 1 << 30, "", "requests of one user, who may send them at once")
     user_seconds_per_minute: float = number(
         30.0, 0.01, _DAY_S, "seconds", "that the requests and subscriptions of one user may work in a minute"

@@ -37,8 +37,10 @@ from phantomdb.server.admission.turns import Turn
 from phantomdb.server.callers import ADDRESS, TRACE_PARENT, Callers
 from phantomdb.server.cluster.request_term import OnlyReads, in_term
 from phantomdb.server.failures import Forbidden
+from phantomdb.server.routes.declared import route_of
 from phantomdb.server.routes.leases import Lease, Leases
 from phantomdb.server.users.allowances import Allowance, Allowances
+from phantomdb.server.users.exposure import EXPOSURE, Exposure
 
 if TYPE_CHECKING:
     from phantomdb.core.database import Database
@@ -84,7 +86,8 @@ class Service:
             self._traces = provider_for(self.options.traces)
             database.trace(self._traces)
         self.pool = ThreadPoolExecutor(THREADS_MAX, "phantomdb-request")
-        self.callers = Callers(admission, self.pool)
+        self.callers = Callers(admission, self.pool, database.queries.tables.catalogs)
+        self.exposure = Exposure.of(self.options)
         self._allowances = Allowances(self.options)
         self.leases = Leases(self.limits.transactions, self.callers, self._roll_back)
         self.streams = Quota(Capacity(self.options.results_max), "streams", "--results-max")
@@ -111,13 +114,15 @@ class Service:
         caller: Caller | PhantomError = connection.state.caller
         if isinstance(caller, PhantomError):
             raise caller
-        if caller.user is not None and not connection.scope["state"].get("admits_users"):
-            raise (
-                Forbidden("this route takes a key; users reach /graphql and /collections")
-                if caller.user.signer
-                else Unauthorized("this route requires a key: Authorization: Bearer KEY")
-            )
-        return caller
+        if caller.user is None:
+            return caller
+        exposure = EXPOSURE.get()
+        if connection.scope["state"].get("admits_users") and exposure.has_path(route_of(connection.scope)):
+            return caller
+        if not caller.user.signer:
+            raise Unauthorized("this route requires a key: Authorization: Bearer KEY")
+        reached = " and ".join(f"/{name}" for name in exposure.open_routes)
+        raise Forbidden(f"this route takes a key; users reach {reached or 'none'}")
 
     def allowance(self, caller: Caller) -> Allowance | None:
         """The limits of a user; None for a key."""
@@ -283,6 +288,7 @@ class RequestSession:
         self._service, self._caller, self._lease = service, caller, lease
         self._cancellation, self._address, self._trace_parent = cancellation, ADDRESS.get(), TRACE_PARENT.get()
         self._max_staleness_s, self._term = MAX_STALENESS_S.get(), TERM.get()  # read in the request's task
+        self._schemas = None if caller.user is None else EXPOSURE.get().schemas
         if lease is not None:
             service.leases.take(lease)
 
@@ -301,7 +307,7 @@ class RequestSession:
                 user=caller.name, role=caller.role, claims=caller.claims if caller.user is None else caller.user.claims
             )
         )
-        session.within = self._cancellation
+        session.within, session.exposed_schemas = self._cancellation, self._schemas
         if near is not None:
             session.commits = OnlyReads()
         session.backend.protocol, session.backend.address = "http", self._address

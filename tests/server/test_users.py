@@ -9,19 +9,15 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 from typing import Any
 
-import httpx
 import jwt
 import pytest
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
-from websockets.exceptions import ConnectionClosed
-from websockets.sync.client import ClientConnection, connect
-from websockets.typing import Subprotocol
 
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.roles import Role
@@ -30,8 +26,20 @@ from phantomdb.server.callers import tokens_of
 from phantomdb.server.parts import OPERATIONS
 from phantomdb.server.users import allowances, key_set, tokens, user
 from tests.support.server.served import Client, served
-from tests.support.server.tokens import JWK, NOTES, SECRET, bearer, key_file, token
-from tests.support.waiting import PATIENCE_S, until
+from tests.support.server.tokens import (
+    JWK,
+    NOTES,
+    SECRET,
+    ask,
+    bearer,
+    heard,
+    key_file,
+    notes,
+    socket_of,
+    subscribe,
+    token,
+)
+from tests.support.waiting import until
 
 SETUP = (
     NOTES
@@ -57,40 +65,6 @@ def serve(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Serve]:
 def client(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Client]:
     with served(SETUP, jwt_keys=key_file(tmp_path_factory.mktemp("keys")), anonymous_role="visitor") as found:
         yield found
-
-
-def ask(client: httpx.Client, text: str | None, query: str = LIST) -> Any:
-    """The data; else the code of the first error, or the status if that is not 200."""
-    answer = client.post("/graphql", json={"query": query}, headers={} if text is None else bearer(text))
-    if answer.status_code != 200:
-        return answer.status_code
-    return answer.json()["errors"][0]["extensions"]["code"] if "errors" in answer.json() else answer.json()["data"]
-
-
-def notes(*ids: int) -> dict[str, Any]:
-    return {"note": [{"id": number} for number in ids]}
-
-
-@contextmanager
-def socket_of(client: Client, payload: dict[str, Any]) -> Iterator[ClientConnection]:
-    with connect(
-        f"ws://127.0.0.1:{client.base_url.port}/graphql", subprotocols=[Subprotocol("graphql-transport-ws")]
-    ) as socket:
-        socket.send(json.dumps({"type": "connection_init", "payload": payload}))
-        yield socket
-
-
-def heard(socket: ClientConnection) -> Any:
-    """The next message, or the code with which the socket closes."""
-    try:
-        return json.loads(socket.recv(PATIENCE_S))
-    except ConnectionClosed as closed:
-        return closed.rcvd and closed.rcvd.code
-
-
-def subscribe(socket: ClientConnection, id_: str = "1") -> Any:
-    socket.send(json.dumps({"type": "subscribe", "id": id_, "payload": {"query": LIVE}}))
-    return heard(socket)["payload"]
 
 
 # -------------------------------------------------------------------- tokens

@@ -111,6 +111,8 @@ class SessionState(SessionFields):
     """What a statement may ask of its session, and change in it. Session (session.py) adds running statements."""
 
     has_ended = False  # with the transaction that it was made for
+    # The only schemas whose objects GraphQL and documents offer by name; None: all. A server sets it for its users.
+    exposed_schemas: frozenset[str] | None = None
 
     def __init__(
         self, database: OpenDatabase, name: str = "main", user: str = OWNER, role: AnyRole = Role.ADMIN
@@ -290,6 +292,7 @@ class SessionState(SessionFields):
         """Makes a new session see what `other` sees."""
         self.login, self.is_in_definer, self.settings = other.login, other.is_in_definer, dict(other.settings)
         self._search_path, self.backend.is_user = other.search_path, other.backend.is_user
+        self.exposed_schemas = other.exposed_schemas
         self.backend.protocol, self.backend.address = other.backend.protocol, other.backend.address
         self.note_role()
 

@@ -24,7 +24,9 @@ def schemas(session: Session, catalog: Catalog) -> list[int]:
     database = catalog.database(session.name)
     if database is None:
         return []
-    known = (catalog.schema(database.id, name) for name in session.search_path if name != TEMPORARY_SCHEMA)
+    exposed = session.exposed_schemas
+    path = [name for name in session.search_path if name != TEMPORARY_SCHEMA and (exposed is None or name in exposed)]
+    known = (catalog.schema(database.id, name) for name in path)
     return [schema.id for schema in known if schema is not None]
 
 

@@ -23,12 +23,17 @@ CACHED_SEARCHES = 100  # queries that mutations use to look up rows
 
 
 class Audience(NamedTuple):
-    """What a schema depends on, besides the catalog. `search_path`: for the bodies of functions."""
+    """What a schema depends on, besides the catalog. `search_path`: for the bodies of functions. `schemas`: the only
+    ones whose objects it has; None: all."""
 
     database: str
     role: AnyRole
     search_path: tuple[str, ...]
     limits: Limits
+    schemas: frozenset[str] | None = None
+
+    def exposes(self, catalog: Catalog, schema: int) -> bool:
+        return self.schemas is None or catalog.schema_by_id(schema).name in self.schemas
 
 
 class SchemaBase(ABC):

@@ -21,6 +21,7 @@ compiles it (compiler.py). graphql-core uses the same schema to parse, validate 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from functools import partial
 
 from graphql import (
     GraphQLArgument,
@@ -59,7 +60,7 @@ from phantomdb.frontends.graphql.schema.model import (
     renewed_entities,
 )
 from phantomdb.frontends.graphql.schema.names import Names
-from phantomdb.frontends.graphql.schema.rights import entities_of
+from phantomdb.frontends.graphql.schema.rights import entities_of, is_hidden
 from phantomdb.frontends.graphql.schema.routines import Routine, functions_of, routines
 from phantomdb.frontends.graphql.schema.scalars import JSON_SCALAR, scalar_of
 from phantomdb.plugin.access import rights_of
@@ -112,11 +113,13 @@ class _RootNames:
         functions = [
             function
             for function in functions_of(catalog, audience.database)
-            if rights.may("execute", function) and rights.may_use(function)
+            if rights.may("execute", function)
+            and rights.may_use(function)
+            and audience.exposes(catalog, function.schema)
         ]
         readable = {number: entity for number, entity in entities.items() if entity.attributes}
-        for routine in (
-            routines(catalog, functions, readable, types, queries, self._taken_mutations) if functions else ()
+        for routine in routines(
+            catalog, functions, readable, types, queries, self._taken_mutations, partial(is_hidden, catalog, audience)
         ):
             number = routine.function.id
             if routine.entity is not None:
@@ -161,11 +164,11 @@ class Schema(SchemaBase):
             by_id = entities(
                 catalog, audience.database, remembered, types, queries, None if previous is None else previous._all
             )
-            granted = entities_of(rights, by_id)
+            granted = entities_of(catalog, audience, by_id)
             self._names = _RootNames(granted, self._resolver_fields("Mutation"))
             self._names.add_objects(catalog, audience, granted, types, queries)
         else:
-            self._names, types, granted = previous._names, previous.types, entities_of(rights, by_id)
+            self._names, types, granted = previous._names, previous.types, entities_of(catalog, audience, by_id)
         self._all: dict[int, Entity] = by_id  # whatever the role
         super().__init__(
             catalog, audience, granted, types, LazySchema([*specified_directives, EXPLAIN], types.owner, common_types)

@@ -1,7 +1,8 @@
-"""The entities of one role: only what it is granted, under the names that they have for everybody.
+"""The entities of one role: what it is granted in the exposed schemas, under the names that they have for everybody.
 
-This makes the schema, its hints and its errors tell nothing of the rest. It is not what enforces the rules: every plan
-and every write passes the core's checks (core/access).
+This makes the schema, its hints and its errors tell nothing of the rest. It is not what enforces the grants: every plan
+and every write passes the core's checks (core/access). But it is what closes a schema that is not exposed, since the
+core lets the role's functions and policies use that schema.
 """
 
 from __future__ import annotations
@@ -10,16 +11,22 @@ from collections.abc import Mapping
 
 from msgspec.structs import replace
 
+from phantomdb.frontends.graphql.schema.base import Audience
 from phantomdb.frontends.graphql.schema.model import Attribute, Entity, Grants, Relation
-from phantomdb.plugin.access import Rights
-from phantomdb.plugin.catalog import Table, View
+from phantomdb.plugin.access import Rights, column_ids, rights_of
+from phantomdb.plugin.catalog import Catalog, Table, View
 
 
-def entities_of(rights: Rights, entities: dict[int, Entity]) -> dict[int, Entity]:
+def entities_of(catalog: Catalog, audience: Audience, entities: dict[int, Entity]) -> dict[int, Entity]:
     """Copies, unless no rule concerns the role. An entity without attributes takes new rows, and shows none."""
-    if not rights.is_limited:
+    rights = rights_of(catalog, audience.role)
+    if not rights.is_limited and audience.schemas is None:
         return entities
-    granted = {number: own for number, entity in entities.items() if (own := _granted(rights, entity)) is not None}
+    granted = {
+        number: own
+        for number, entity in entities.items()
+        if audience.exposes(catalog, catalog.relation(number).schema) and (own := _granted(rights, entity)) is not None
+    }
     for number, own in granted.items():
         own.relations = {
             name: _relation(rights, relation, granted[relation.target])
@@ -27,6 +34,17 @@ def entities_of(rights: Rights, entities: dict[int, Entity]) -> dict[int, Entity
             if _is_shown(own, relation, granted)
         }
     return granted
+
+
+def is_hidden(catalog: Catalog, audience: Audience, number: int) -> bool:
+    """Whether this is a table or view whose columns the role may all read, but whose schema is not exposed."""
+    relation, rights = catalog.get(number), rights_of(catalog, audience.role)
+    return (
+        isinstance(relation, Table | View)
+        and not (isinstance(relation, Table) and relation.is_flexible)
+        and not audience.exposes(catalog, relation.schema)
+        and all(rights.may("select", relation, column) for column in column_ids(relation))
+    )
 
 
 def _granted(rights: Rights, entity: Entity) -> Entity | None:

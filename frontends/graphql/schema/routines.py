@@ -9,7 +9,7 @@ Functions are named after everything else, so a new one never takes a name from 
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 
 from msgspec import Struct
 
@@ -76,9 +76,10 @@ def routines(
     types: TypeNames,
     queries: Names,
     mutations: Names,
+    is_hidden: Callable[[int], bool],
 ) -> Iterator[Routine]:
     """`queries`, `mutations`: the names of the root fields so far. A function is left out if it takes or returns rows
-    that have no type here."""
+    that have no type here. The rows of a table that `is_hidden` get a type with the name of the function."""
     records: dict[int, Entity] = {}
     members: dict[int, Names] = {}
     for function in functions:
@@ -98,12 +99,12 @@ def routines(
             continue
         entity, row = None, signature.result.composite
         if row is not None:
-            is_relation = bool(row.id) and not isinstance(catalog.get(row.id), Composite)
-            entity = (
-                entities.get(row.id)
-                if is_relation
-                else records.setdefault(row.id or function.id, _record(catalog, function, row, types))
-            )
+            if not row.id or is_hidden(row.id):
+                entity = _record(function.id, f"{full_name(catalog, function)}_record", row, types)
+            elif isinstance(catalog.get(row.id), Composite):
+                entity = records.setdefault(row.id, _record(row.id, full_name(catalog, row), row, types))
+            else:
+                entity = entities.get(row.id)
             if entity is None or entity.is_collection:
                 continue
         wanted = full_name(catalog, function)
@@ -130,10 +131,9 @@ def _has_rows(type_: Type) -> bool:
     return type_.composite is not None or (type_.element is not None and _has_rows(type_.element))
 
 
-def _record(catalog: Catalog, function: Function, row: Composite, types: TypeNames) -> Entity:
-    """The entity of a composite type, or of a function's OUT parameters."""
-    name = full_name(catalog, row) if row.id else f"{full_name(catalog, function)}_record"
-    record = Record(row.id or function.id, name, row.names, row.types)
+def _record(number: int, name: str, row: Composite, types: TypeNames) -> Entity:
+    """The entity of a composite type, or of the rows of one function. `number`: the id of either."""
+    record = Record(number, name, row.names, row.types)
     entity = Entity(record, name, types)
     entity.fields[""] = entity.base_name
     add_view_columns(entity, record)

@@ -136,7 +136,8 @@ class GraphqlSocket:
         authorization = next((value for name, value in members.items() if name.lower() == "authorization"), None)
         try:
             if isinstance(authorization, str):
-                return await self._service.callers.by_bearer(authorization.removeprefix("Bearer").strip())
+                bearer = authorization.removeprefix("Bearer").strip()
+                self._socket.state.caller = await self._service.callers.by_bearer(bearer)
             return self._service.caller(self._socket)
         except PhantomError as error:
             self._note("login", code_of(error), time.perf_counter())

@@ -16,12 +16,15 @@ from typing import Any, NamedTuple, Protocol
 
 import jwt
 import msgspec
+from cryptography.hazmat.primitives.asymmetric.rsa import RSAPublicKey
 
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.server.watched_files import WatchedFiles
 
 SECRET_BYTES_MIN = 32  # of HS256, as RFC 7518 demands; a shorter one can be guessed from any token
-FRESH_S = 300.0  # a provider's keys are fetched again after this
+RSA_BITS_MIN = 2048  # as RFC 7518 demands
+FRESH_S = 300.0  # no token is judged by older keys of a provider, unless the provider fails
+EARLY = 0.8  # of FRESH_S: then a server in use fetches them in the background, so that no token has to wait
 PAUSE_S = 5.0  # between two fetches, whatever key ids the tokens name
 FETCH_TIMEOUT_S = 5.0
 log = logging.getLogger("phantomdb.server")
@@ -36,25 +39,33 @@ class SigningKey(NamedTuple):
 SigningKeys = dict[bytes, SigningKey]  # by their JWK, which tells whether a key is still the same
 
 
+class NoSigningKey(InvalidArgument):
+    """A well-formed set has keys, but none that may verify a token."""
+
+
 class KeySet(Protocol):
     """Thread-safe."""
 
     @property
     def keys(self) -> SigningKeys | None:
-        """Without waiting. None: they could not be fetched yet."""
+        """Without waiting. None: they could not be fetched yet, or not for too long."""
+
+    @property
+    def is_outdated(self) -> bool:
+        """Whether renew() must come before a token is admitted."""
 
     def renew(self) -> None:
-        """Called for a token of an unknown key. It may wait for the network."""
+        """Also called for a token of an unknown key. It may wait for the network."""
 
 
-def key_set(source: str) -> KeySet:
+def key_set(source: str, stale_s: float) -> KeySet:
     """Raises InvalidArgument for a file; a provider that is down does not keep the server from starting."""
-    return _Provider(source) if source.lower().startswith(("https://", "http://")) else _File(Path(source))
+    return _Provider(source, stale_s) if source.lower().startswith(("https://", "http://")) else _File(Path(source))
 
 
 def signing_keys(document: object, source: object) -> SigningKeys:
-    """The keys of a set, or a single one. Those for encryption and of unknown kinds are skipped, as the RFC asks.
-    Raises InvalidArgument if there are only such."""
+    """The keys of a set, or a single one. Those for encryption and of unknown kinds are skipped, as the RFC asks,
+    and so are weak ones. Raises NoSigningKey if none is left, and InvalidArgument for what is no set."""
     listed = document.get("keys", [document]) if isinstance(document, dict) else None
     if not isinstance(listed, list) or not all(isinstance(one, dict) and "kty" in one for one in listed):
         raise InvalidArgument(f'{source} is not a JWK set: {{"keys": [{{"kty": ...}}]}}')
@@ -69,30 +80,46 @@ def signing_keys(document: object, source: object) -> SigningKeys:
         except (ValueError, TypeError, NotImplementedError) as error:
             reasons.append(str(error))
     if reasons and not keys:
-        raise InvalidArgument(f"{source} has no key for signatures: {reasons[0]}")
+        raise NoSigningKey(f"{source} has no key for signatures: {reasons[0]}")
     return keys
 
 
 def _signing_key(described: dict[str, Any]) -> SigningKey:
-    if described.get("use", "sig") != "sig" or described.get("alg") == "none":
-        raise ValueError("one is for another use")
+    operations = described.get("key_ops", ["verify"])
+    may_verify = described.get("use", "sig") == "sig" and isinstance(operations, list) and "verify" in operations
+    if not may_verify or described.get("alg") == "none":
+        raise ValueError("the use, key_ops or alg of one does not allow verifying")
     parsed = jwt.PyJWK(described)
     key = parsed.key.public_key() if hasattr(parsed.key, "private_bytes") else parsed.key
     if isinstance(key, bytes) and len(key) < (least := max(SECRET_BYTES_MIN, int(parsed.algorithm_name[2:]) // 8)):
         raise ValueError(f"a secret for {parsed.algorithm_name} needs {least} bytes, not {len(key)}")
+    if isinstance(key, RSAPublicKey) and key.key_size < RSA_BITS_MIN:
+        raise ValueError(f"an RSA key needs {RSA_BITS_MIN:,} bits, not {key.key_size:,}")
     return SigningKey(parsed.key_id, parsed.algorithm_name, key)
 
 
-class _File:
-    def __init__(self, path: Path) -> None:
-        self._watched = WatchedFiles("jwt_keys", lambda: [path], self._read)
+def _log_failure(error: Exception) -> None:
+    log.error("jwt_keys", extra={"facts": {"error": str(error)}})
 
-    @staticmethod
-    def _read(files: Sequence[Path]) -> SigningKeys:
+
+class _File:
+    is_outdated = False
+
+    def __init__(self, path: Path) -> None:
+        self._is_in_use = False
+        self._watched = WatchedFiles("jwt_keys", lambda: [path], self._read)
+        self._is_in_use = True
+
+    def _read(self, files: Sequence[Path]) -> SigningKeys:
         try:
             return signing_keys(msgspec.json.decode(files[0].read_bytes().decode("utf-8-sig")), files[0])
         except (msgspec.DecodeError, UnicodeDecodeError):
             raise InvalidArgument(f'{files[0]} is not JSON; a JWK set is {{"keys": [{{"kty": ...}}]}}') from None
+        except NoSigningKey as error:
+            if not self._is_in_use:
+                raise
+            _log_failure(error)
+            return {}  # the keys before have left the set all the same
 
     @property
     def keys(self) -> SigningKeys:
@@ -103,30 +130,52 @@ class _File:
 
 
 class _Provider:
-    """The first token has the keys fetched. While the provider cannot be reached, those that it gave last stay."""
+    """Keys are fetched only while tokens are in use, so the first token after a quiet time waits for them. While the
+    provider fails, the keys that it gave last stay for `stale_s` beyond FRESH_S."""
 
-    def __init__(self, url: str) -> None:
+    def __init__(self, url: str, stale_s: float) -> None:
         self._client = jwt.PyJWKClient(
             url, cache_jwk_set=False, timeout=FETCH_TIMEOUT_S, headers={"User-Agent": "phantomdb"}
         )
+        self._stale_s = stale_s
         self._keys: SigningKeys | None = None
         self._fetching = threading.Lock()
-        self._tried_s = self._due_s = -math.inf
+        # By time.monotonic(): when the last fetch ended, whatever its outcome; when the next begins in the background;
+        # from when on tokens wait for one; and when the keys are given up.
+        self._tried_s = self._due_s = self._outdated_s = self._expired_s = -math.inf
 
     @property
     def keys(self) -> SigningKeys | None:
-        if time.monotonic() > self._due_s:
-            self._due_s = time.monotonic() + FETCH_TIMEOUT_S + PAUSE_S
+        now_s = time.monotonic()
+        if now_s > self._due_s:
+            self._due_s = now_s + FETCH_TIMEOUT_S + PAUSE_S
             threading.Thread(target=self.renew, name="phantomdb-jwt-keys", daemon=True).start()
-        return self._keys
+        return self._keys if now_s < self._expired_s else None
+
+    @property
+    def is_outdated(self) -> bool:
+        return time.monotonic() > self._outdated_s
 
     def renew(self) -> None:
         with self._fetching:
-            if time.monotonic() - self._tried_s < PAUSE_S:
+            began_s = time.monotonic()
+            if began_s - self._tried_s < PAUSE_S:
                 return
             try:
-                self._keys = signing_keys(self._client.fetch_data(), self._client.uri)
-                self._due_s = time.monotonic() + FRESH_S
+                self._keys = self._fetched()
             except (jwt.PyJWTError, InvalidArgument, OSError, ValueError, HTTPException) as error:
-                log.error("jwt_keys", extra={"facts": {"error": str(error)}})
+                _log_failure(error)
+                self._due_s = time.monotonic() + PAUSE_S
+                # Tokens do not wait for a provider that has just failed: the next attempt runs in the background.
+                self._outdated_s = max(self._outdated_s, self._due_s + 2 * FETCH_TIMEOUT_S)
+            else:
+                self._expired_s = began_s + FRESH_S + self._stale_s
+                self._due_s, self._outdated_s = began_s + EARLY * FRESH_S, began_s + FRESH_S
             self._tried_s = time.monotonic()
+
+    def _fetched(self) -> SigningKeys:
+        try:
+            return signing_keys(self._client.fetch_data(), self._client.uri)
+        except NoSigningKey as error:
+            _log_failure(error)
+            return {}  # the keys before have left the set all the same

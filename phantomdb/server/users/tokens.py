@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import time
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import jwt
 import msgspec
@@ -13,9 +13,11 @@ from phantomdb.core.support.bounded import Bounded
 from phantomdb.protocol.errors import Overloaded, Unauthorized
 from phantomdb.server.admission.authentication import Caller
 from phantomdb.server.users.key_set import SigningKey, key_set
-from phantomdb.server.users.user import User, is_users_role
+from phantomdb.server.users.role_claim import RoleClaim
+from phantomdb.server.users.user import User
 
 if TYPE_CHECKING:
+    from phantomdb.core.catalog.storage import CatalogCache
     from phantomdb.server.options import ServerOptions
 
 TOKEN_CHARACTERS_MAX = 32_768
@@ -28,31 +30,45 @@ class UnknownKey(Unauthorized):
     """The key set may have changed since it was read."""
 
 
+class _Verified(NamedTuple):
+    user: User
+    role: str | tuple[str, ...]  # as RoleClaim.named() gives it
+
+
 class Tokens:
     """Thread-safe. Raises InvalidArgument if the file of keys cannot be used."""
 
     def __init__(self, source: str, options: ServerOptions) -> None:
-        self._key_set, self._options = key_set(source), options
-        self._verified: Bounded[str, Caller] = Bounded(CACHED_TOKENS)
+        self._key_set, self._options = key_set(source, options.jwt_keys_stale_s), options
+        self._role_claim = RoleClaim(options)
+        self._verified: Bounded[str, _Verified] = Bounded(CACHED_TOKENS)
 
-    def caller(self, token: str) -> Caller:
+    def caller(self, token: str, catalogs: CatalogCache) -> Caller:
         """Does not wait. Raises Unauthorized; after UnknownKey, try renewed_caller()."""
-        caller = self._verified.get(token)
-        if caller is None or caller.user is None or caller.user.refusal is not None:
-            caller = self._verified.put(token, self._verify(token))
-        return caller
+        if self._key_set.is_outdated:
+            raise UnknownKey("the keys of the identity provider must be fetched again")
+        return self._caller(token, catalogs)
 
-    def renewed_caller(self, token: str) -> Caller:
+    def renewed_caller(self, token: str, catalogs: CatalogCache) -> Caller:
         """caller(), after waiting for the provider's newest keys. Raises Unauthorized or Overloaded."""
         self._key_set.renew()
         if self._key_set.keys is None:
             raise Overloaded("the keys of the identity provider cannot be fetched; the server's log says why")
         try:
-            return self.caller(token)
+            return self._caller(token, catalogs)
         except UnknownKey as error:
             raise Unauthorized(str(error)) from None
 
-    def _verify(self, token: str) -> Caller:
+    def _caller(self, token: str, catalogs: CatalogCache) -> Caller:
+        verified = self._verified.get(token)
+        if verified is None or verified.user.refusal is not None:
+            verified = self._verified.put(token, self._verify(token))
+        role = verified.role
+        if not isinstance(role, str):  # chosen each time, since roles are created and dropped
+            role = self._role_claim.chosen(role, catalogs.as_of(0))
+        return Caller(role, role, None, verified.user)
+
+    def _verify(self, token: str) -> _Verified:
         if len(token) > TOKEN_CHARACTERS_MAX:
             raise Unauthorized(f"a token has at most {TOKEN_CHARACTERS_MAX:,} characters")
         try:
@@ -68,17 +84,13 @@ class Tokens:
             ) from None
         except (jwt.PyJWTError, ValueError, TypeError, OverflowError, RecursionError) as error:
             raise Unauthorized(f"the token is not valid: {error}") from None
-        expires_at, role = claims["exp"], claims.get("role", self._options.anonymous_role)
+        expires_at = claims["exp"]
         if not isinstance(expires_at, int | float) or not math.isfinite(min(expires_at, 1e300)):
             raise Unauthorized("the token is not valid: exp is not a number")
         if expires_at <= time.time():
             raise Unauthorized(_EXPIRED)
-        if not is_users_role(role):
-            raise Unauthorized(
-                "the token needs the claim role, with a name from CREATE ROLE; it cannot be reader, writer or admin"
-            )
         subject = f"sub {claims['sub']}" if claims.get("sub") is not None else f"token {token.rpartition('.')[0]}"
-        return Caller(role, role, None, User(subject, text, expires_at, signer, self._has))
+        return _Verified(User(subject, text, expires_at, signer, self._has), self._role_claim.named(claims))
 
     def _signed(self, token: str) -> tuple[bytes, dict[str, Any]]:
         """(the key that has signed it, its claims)"""

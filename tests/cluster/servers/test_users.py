@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator
+from contextlib import ExitStack
+from pathlib import Path
 
 import httpx
 import pytest
@@ -12,7 +14,8 @@ from websockets.typing import Subprotocol
 
 import phantomdb
 from tests.support.cluster.servers import Server, are_equal, eventually
-from tests.support.server.tokens import NOTES, bearer, key_file, token
+from tests.support.server.tokens import NOTES, ask, bearer, heard, key_file, socket_of, subscribe, token
+from tests.support.server.wallets import WALLETS
 from tests.support.waiting import PATIENCE_S
 
 LIST = {"query": "{ note { id } }"}
@@ -78,3 +81,26 @@ def test_anonymous_callers_behind_a_follower_have_limits_of_their_own(servers: l
             for number in range(10 * REQUESTS)
         )
         assert other.post("/graphql", json=LIST).status_code == 200
+
+
+def test_what_a_follower_closes_stays_closed_at_a_leader_that_offers_it(tmp_path: Path) -> None:
+    options = "--jwt-keys", key_file(tmp_path), "--anonymous-role", "visitor"
+    private = "{ privatePlan { id } }"
+    with ExitStack() as stack:
+        stack.callback((leader := Server(tmp_path / "1", *options)).kill)
+        with phantomdb.connect(leader.url) as db:
+            db.sql(WALLETS)
+        closing = "--user-schema", "public", "--user-route", "graphql"
+        stack.callback((follower := Server(tmp_path / "2", "--join", leader.address, *options, *closing)).kill)
+        inner, outer = (
+            stack.enter_context(httpx.Client(base_url=one.http, timeout=PATIENCE_S)) for one in (leader, follower)
+        )
+        eventually(lambda: ask(outer, None, "{ plans }") == {"plans": 1})
+        assert ask(inner, token(), private) == {"privatePlan": [{"id": 1}]}
+        assert ask(outer, token(), private) == ask(outer, None, private) == "GRAPHQL_VALIDATION_FAILED"
+        assert [one.get("/collections/wallet").status_code for one in (inner, outer)] == [200, 401]
+        with socket_of(outer, bearer(token())) as socket:
+            assert heard(socket)["type"] == "connection_ack"
+            assert "message" in subscribe(socket, query=f"subscription {private}")[0]
+        forged = {"phantomdb-exposure": b"{}".hex() + " 00"}
+        assert outer.post("/graphql", json={"query": private}, headers=forged).status_code == 401

@@ -1,13 +1,21 @@
-"""Tokens of users, the key set that verifies them, and a table whose rows depend on them."""
+"""Tokens of users, the key set that verifies them, a table whose rows depend on them, and requests with them."""
 
 from __future__ import annotations
 
 import base64
 import json
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
+import httpx
 import jwt
+from websockets.exceptions import ConnectionClosed
+from websockets.sync.client import ClientConnection, connect
+from websockets.typing import Subprotocol
+
+from tests.support.waiting import PATIENCE_S
 
 SECRET = b"s" * 32
 JWK = {"kty": "oct", "kid": "one", "k": base64.urlsafe_b64encode(SECRET).decode().rstrip("=")}
@@ -40,3 +48,36 @@ def token(sub: str = "a", *, key: Any = SECRET, algorithm: str = "HS256", kid: s
 
 def bearer(text: str) -> dict[str, str]:
     return {"authorization": f"Bearer {text}"}
+
+
+def ask(client: httpx.Client, text: str | None, query: str = "{ note { id } }") -> Any:
+    """The data; else the code of the first error, or the status if that is not 200."""
+    answer = client.post("/graphql", json={"query": query}, headers={} if text is None else bearer(text))
+    if answer.status_code != 200:
+        return answer.status_code
+    return answer.json()["errors"][0]["extensions"]["code"] if "errors" in answer.json() else answer.json()["data"]
+
+
+def notes(*ids: int) -> dict[str, Any]:
+    return {"note": [{"id": number} for number in ids]}
+
+
+@contextmanager
+def socket_of(client: httpx.Client, payload: dict[str, Any]) -> Iterator[ClientConnection]:
+    address = str(client.base_url).replace("http", "ws", 1).rstrip("/")
+    with connect(f"{address}/graphql", subprotocols=[Subprotocol("graphql-transport-ws")]) as socket:
+        socket.send(json.dumps({"type": "connection_init", "payload": payload}))
+        yield socket
+
+
+def heard(socket: ClientConnection) -> Any:
+    """The next message, or the code with which the socket closes."""
+    try:
+        return json.loads(socket.recv(PATIENCE_S))
+    except ConnectionClosed as closed:
+        return closed.rcvd and closed.rcvd.code
+
+
+def subscribe(socket: ClientConnection, id_: str = "1", query: str = "subscription { note { id } }") -> Any:
+    socket.send(json.dumps({"type": "subscribe", "id": id_, "payload": {"query": query}}))
+    return heard(socket)["payload"]
