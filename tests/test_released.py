@@ -1,22 +1,128 @@
-"""Every name that a release has documented can still be imported from the same module, with the same parameters."""
+"""What a release has offered to programs is still there: tests/samples/interfaces/ has the record of each release."""
 
 from __future__ import annotations
 
 import inspect
-from functools import reduce
-from importlib import import_module
-from pathlib import Path
+from collections.abc import Iterator
+from inspect import Parameter
+from unittest.mock import Mock
 
 import pytest
 
-_, *SECTIONS = (Path(__file__).parent / "samples" / "released-names.txt").read_text("utf-8").split("\n[")
-NAMES = dict(section.split("]\n") for section in SECTIONS)
+import phantomdb
+from phantomdb.server.cluster.database_host import DatabaseHost
+from tests.support.interface import LISTS, RECORDS, has_member, held_objects, module_named, read, signature_of
+
+# Internals of 0.1.0 that lacked an underscore, and constructors of objects that only the database makes. No manual
+# has had them, and `f251e1f` was released without them. Nothing that a later release has offered may be added here.
+NEVER_OFFERED = {
+    "phantomdb": "Database.thread_session Transaction(store,prefix,isolation=,age=,database=)",
+    "phantomdb.dbapi": "Connection(database,path,autocommit,isolation,name)",
+    "phantomdb.core.catalog.constraints": "columns_named(table,given,what,*,may_repeat=)",
+    "phantomdb.core.query.session": "Session.has_work_at_commit Session.inside",
+    "open()": "thread_session",
+    "open().documents": "core_session shared",
+    "open().live()": "fail hub on_ready take timeout_s wake",
+    "open().changes()": "fail hub on_ready outdated put take timeout_s token wake wanted",
+    "open().collection()": "few open reading rows writing",
+}
+RELEASED: dict[str, list[str]] = {}
+for record in sorted(RECORDS.glob("*.txt")):
+    for section, recorded in read(record).items():
+        exempt = set(NEVER_OFFERED.get(section, "").split())
+        RELEASED.setdefault(section, []).extend(
+            line for line in recorded if exempt.isdisjoint((line.partition("(")[0], line.replace(" ", "")))
+        )
+MODULES = [title for title in RELEASED if title.startswith("phantomdb")]
+OBJECTS = [title for title in RELEASED if title not in MODULES and title not in LISTS]
 
 
-@pytest.mark.parametrize("module", NAMES)
-def test_released_names_and_parameters_still_exist(module: str) -> None:
-    for line in NAMES[module].splitlines():
-        path, *parameters = line.split()
-        thing = reduce(getattr, path.split("."), import_module(module))
-        if parameters:
-            assert set(parameters) <= inspect.signature(thing).parameters.keys(), path
+def refusal_of_old_calls(function: object, old_signature: str) -> str | None:
+    """Return why a call that fitted `old_signature`, as `signature_of` writes it, does not fit `function`."""
+    new = inspect.signature(function)
+    words = [word for word in old_signature.strip("()").split(", ") if word]
+    star = next((index for index, word in enumerate(words) if word.startswith("*")), len(words))
+    positional = [word for word in words[:star] if word != "/"]
+    keywords = [word for word in words[star:] if not word.startswith("*")]
+    unnamed_count = words.index("/") if "/" in words else 0
+
+    def required(some: list[str]) -> list[str]:
+        return [word for word in some if not word.endswith("=")]
+
+    def named(some: list[str]) -> dict[str, None]:
+        return dict.fromkeys(word.rstrip("=") for word in some)
+
+    try:
+        new.bind(*required(positional), **named(required(keywords)))
+        new.bind(*positional, *["one more"] * words.count("*more"), **named(required(keywords)))
+        new.bind(*positional[:unnamed_count], **named(positional[unnamed_count:] + keywords))
+    except TypeError as error:
+        return str(error)
+    old_places = {name: place for place, name in enumerate(named(positional)) if place >= unnamed_count}
+    for place, (name, parameter) in enumerate(new.parameters.items()):
+        if name in old_places and parameter.kind is Parameter.POSITIONAL_OR_KEYWORD and place != old_places[name]:
+            return f"{name} has changed its place"
+    return None
+
+
+def losses(owner: object, lines: list[str]) -> list[str]:
+    found = []
+    for line in lines:
+        path, bracket, parameters = line.partition("(")
+        class_name, _, name = path.rpartition(".")
+        holder = getattr(owner, class_name, None) if class_name else owner
+        if not has_member(holder, name):
+            found.append(f"{line}: it is gone")
+        elif bracket and (refusal := refusal_of_old_calls(getattr(holder, name), bracket + parameters)):
+            found.append(f"{line}: {refusal} in {signature_of(getattr(holder, name))}")
+    return found
+
+
+@pytest.fixture(scope="module")
+def held() -> Iterator[dict[str, object]]:
+    with held_objects() as objects:
+        yield objects
+
+
+@pytest.mark.parametrize("module", MODULES)
+def test_released_names_take_their_released_calls(module: str) -> None:
+    assert losses(module_named(module), RELEASED[module]) == []
+
+
+def test_errors_lists_its_released_names() -> None:
+    """The module makes its own list, for `import *` and dir()."""
+    assert {line.partition("(")[0] for line in RELEASED["phantomdb.errors"]} <= set(phantomdb.errors.__all__)
+
+
+def test_an_application_takes_its_host_by_the_released_name(db: phantomdb.Database) -> None:
+    host = Mock(DatabaseHost, member=None)
+    assert phantomdb.server.application(db, home=host).state.service.host is host
+
+
+def test_the_objects_that_programs_hold_have_their_released_members(held: dict[str, object]) -> None:
+    assert [f"{title}.{loss}" for title in OBJECTS for loss in losses(held[title], RELEASED[title])] == []
+
+
+@pytest.mark.parametrize("title", LISTS)
+def test_released_codes_commands_routes_and_metrics_are_still_there(title: str) -> None:
+    assert sorted(set(RELEASED[title]) - set(LISTS[title]())) == []
+
+
+@pytest.mark.parametrize(
+    ("new", "fits"),
+    [
+        (lambda path, mode=0, *, sync=0: 0, True),
+        (lambda path, mode=0, size=0, sync=0: 0, True),
+        (lambda path, kind=0, *, mode=0, sync=0: 0, True),
+        (lambda path, kind=0, *, sync=0: 0, False),
+        (lambda path, mode, *, sync=0: 0, False),
+        (lambda path, *, mode=0, sync=0: 0, False),
+        (lambda path, size=0, mode=0, *, sync=0: 0, False),
+        (lambda mode, path=0, *, sync=0: 0, False),
+        (lambda path, /, mode=0, *, sync=0: 0, False),
+        (lambda path, mode=0: 0, False),
+        (lambda path, mode=0, *, size, sync=0: 0, False),
+    ],
+)
+def test_a_change_of_a_signature_is_judged_by_the_calls_that_it_breaks(new: object, fits: bool) -> None:
+    assert (refusal_of_old_calls(new, "(path, mode=, *, sync=)") is None) == fits
