@@ -63,8 +63,8 @@ unexport PYTHONPATH PYTHONHOME PYTHONDONTWRITEBYTECODE
 .DEFAULT_GOAL := help
 .DELETE_ON_ERROR:
 .PHONY: help build extensions build-tested demo serve cluster test test-fast test-long test-long-sample test-debug \
-        test-shortcuts test-spread test-portable test-address test-lowest test-newest test-python engines lint \
-        format bench docs wheel debug lock upgrade clean distclean
+        test-shortcuts test-spread test-portable test-jitter test-address test-lowest test-newest test-python \
+        engines lint format bench docs wheel debug lock upgrade clean distclean
 
 help:
 	@sed -n '3,15s/^# *//p' Makefile
@@ -147,7 +147,13 @@ test-portable: build-tested
 	@echo "== tests, fast tier, with the portable twins"
 	@PHANTOMDB_PORTABLE=1 $(MAKE) --no-print-directory test-fast
 
-test-long: lint engines $(VENV)/.cross test-shortcuts test-portable test-debug test-address test-newest test-python
+# Finds tests that pass only while threads start in the usual order (tests/support/jitter).
+test-jitter: build-tested
+	@echo "== tests, fast tier, with random delays where threads start"
+	@PYTEST_ADDOPTS=--jitter $(MAKE) --no-print-directory test-fast
+
+test-long: lint engines $(VENV)/.cross test-shortcuts test-portable test-jitter test-debug test-address test-newest \
+           test-python
 	@echo "== tests, with every table spread"
 	@$(BIN)/pytest -q --spread -n logical --dist worksteal $(SPREAD_TESTS)
 	@if $(BIN)/python -c 'import sys; sys.exit(sys.version_info >= (3, 13))'; then $(MAKE) test-lowest; fi

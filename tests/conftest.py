@@ -49,6 +49,7 @@ Opener = Callable[..., phantomdb.Database]
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--spread", action="store_true", help="spread every table over groups in this process")
+    parser.addoption("--jitter", action="store_true", help="delay the start of each thread at random")
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -56,6 +57,10 @@ def pytest_configure(config: pytest.Config) -> None:
         from tests.support.spread_everything import spread_everything
 
         spread_everything(pytest.MonkeyPatch())
+    if config.getoption("--jitter"):
+        from tests.support.jitter import delay_thread_starts
+
+        delay_thread_starts()
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
