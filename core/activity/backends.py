@@ -15,6 +15,7 @@ from phantomdb.core._ext.rows.statement_figures import BackendFields
 from phantomdb.core.activity.history import TEXT_MAX, History, Statement, Watched
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.errors.statements import SessionTerminated, StatementCancelled
+from phantomdb.core.support.budgets import explained
 from phantomdb.core.support.cancellation import Cancellation
 
 if TYPE_CHECKING:
@@ -212,4 +213,5 @@ class Backend(BackendFields):
 
 def code_of(error: BaseException) -> str:
     """What the log says of an error, whose message may quote data."""
+    error = explained(error)
     return error.code if isinstance(error, PhantomError) and isinstance(error.code, str) else type(error).__name__

@@ -490,6 +490,10 @@ class OutOfQueryMemory(QueryError):
     code, sqlstate, advice = "out_of_query_memory", "53200", "over query_memory_bytes, with the temporary space used up"
 
 
+class MemoryBudgetExceeded(OutOfQueryMemory):
+    code, advice = "memory_budget_exceeded", "the request needs more memory than the server gives one request"
+
+
 class TransactionAborted(QueryError):
     code, sqlstate = "transaction_aborted", "25P02"
     advice = (

@@ -3,7 +3,8 @@
     the row executor       when it can, and few rows are expected
     the vector executor    all others, and those of which the row executor has read far more than was expected
 
-The row executor also takes large queries that depend on the digits of numerics (planning/digits.py).
+The row executor also takes large queries that depend on the digits of numerics (planning/digits.py), and those for
+which DuckDB might need more than a request's budget of memory (vector/bounds.py).
 """
 
 from __future__ import annotations
@@ -17,17 +18,19 @@ from msgspec.structs import replace
 
 from phantomdb.core import context
 from phantomdb.core._ext.rows.row_operators import TooManyRows
-from phantomdb.core.errors.statements import FeatureNotSupported, NumericTooWide
+from phantomdb.core.errors.statements import FeatureNotSupported, MemoryBudgetExceeded, NumericTooWide
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import ROUTINE, facts
 from phantomdb.core.query.fast.prepared import EXACT_COST
 from phantomdb.core.query.result import TO_STORE, Result, RowStream, result_of
+from phantomdb.core.support.budgets import charged_to, current_budget, is_spent
 
 if TYPE_CHECKING:
     from phantomdb.core.query.fast.prepared import PreparedQueries, PreparedQuery
     from phantomdb.core.query.rows.executor import RowPlan
     from phantomdb.core.query.rows.parts import NodeSummary
     from phantomdb.core.query.sessions.state import SessionState
+    from phantomdb.core.query.vector.results import VectorResult
     from phantomdb.core.query.vector.sources import TransactionSource, Way
     from phantomdb.core.tables.rows import RowTransaction
 
@@ -104,6 +107,19 @@ class QueryExecutor:
                 result = self._exactly(prepared, rows, parameters)
                 if result is None:
                     raise
+            except MemoryBudgetExceeded:
+                result = self._within_budget(prepared, rows, parameters)
+        return result
+
+    def _within_budget(self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[Any]) -> list[Row]:
+        """Runs the query in the row executor, because DuckDB might need more memory than the request has."""
+        if is_spent():
+            raise MemoryBudgetExceeded
+        row_plan = prepared.row_plan(is_forced=True)
+        if row_plan is None:
+            raise MemoryBudgetExceeded("the memory of this query cannot be kept within the budget of a request")
+        check = None if self.session.cancellation is None else self.session.cancellation.check
+        result: list[Row] = row_plan.run(rows.transaction.core, parameters, rows=rows, check=check, may_give_up=False)
         return result
 
     def _by_rows(
@@ -176,10 +192,27 @@ class QueryExecutor:
 
     def vector(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any], tag: str = "SELECT") -> Result:
         """Runs a query in the vector executor, whatever its size."""
-        source = self._tables(rows, parameters)
-        with self._for_threads(query, rows):
-            batches = self.session.engine.vector.run(query, parameters, source, cancel=self.session.cancellation)
+        batches = self._batches(query, rows, parameters, is_streamed=False)
         return Result(query.names, tuple([column.type for column in query.columns]), None, batches, tag)
+
+    def _batches(
+        self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any], *, is_streamed: bool
+    ) -> VectorResult:
+        """For a request with a budget, bounds stand in for it: DuckDB and the copies of tables are shared by all."""
+        bounds = None
+        if (budget := current_budget()) is not None:
+            from phantomdb.core.query.vector.bounds import bounds_of
+
+            bounds = bounds_of(query, parameters, budget.limit_bytes - budget.used_bytes)
+        with charged_to(None), self._for_threads(query, rows):
+            return self.session.engine.vector.run(
+                query,
+                parameters,
+                self._tables(rows, parameters),
+                cancel=self.session.cancellation,
+                is_streamed=is_streamed,
+                bounds=bounds,
+            )
 
     def _for_threads(self, query: plan.Query, rows: RowTransaction) -> AbstractContextManager[None]:
         """The vector executor calls users' functions in its own threads, which cannot use the transaction.
@@ -204,12 +237,11 @@ class QueryExecutor:
         result = self._by_rows(prepared, rows, parameters)
         if result is not None:
             return use(result_of(query.names, [column.type for column in query.columns], result))
-        source = self._tables(rows, parameters)
         try:
-            with self._for_threads(prepared.query, rows):
-                batches = self.session.engine.vector.run(
-                    prepared.query, parameters, source, cancel=self.session.cancellation, is_streamed=True
-                )
+            batches = self._batches(prepared.query, rows, parameters, is_streamed=True)
+        except MemoryBudgetExceeded:
+            result = self._within_budget(prepared, rows, parameters)
+            return use(result_of(query.names, [column.type for column in query.columns], result))
         except NumericTooWide:
             result = self._exactly(prepared, rows, parameters)
             if result is None:

@@ -16,6 +16,7 @@ from collections.abc import Callable
 
 from phantomdb.core.errors import unless_exiting
 from phantomdb.core.errors.statements import StatementCancelled, StatementTimeout
+from phantomdb.core.support.budgets import is_spent, refusal
 
 
 class Cancellation:
@@ -65,9 +66,12 @@ class Cancellation:
         self.cancel()
 
     def check(self) -> None:
-        """Raises StatementCancelled or StatementTimeout if the statement must stop."""
+        """Raises StatementCancelled or StatementTimeout if the statement must stop, and MemoryBudgetExceeded if the
+        calling thread's budget is spent."""
         if (self.is_cancelled or self.deadline is not None) and (reason := self.reason()) is not None:
             raise reason
+        if is_spent():
+            raise refusal()
 
     def add(self, callback: Callable[[], None]) -> None:
         """Registers `callback`, which the cancelling thread calls. A timeout does not call it."""

@@ -34,6 +34,17 @@ def usable_processors() -> int:
     return (os.cpu_count() or 1) if IS_PORTABLE else len(os.sched_getaffinity(0))
 
 
+def resident_bytes() -> int:
+    """The memory of this process, without mapped files. The twin only knows the most that it has ever been."""
+    if IS_PORTABLE:
+        import resource
+
+        return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss * (1 if sys.platform == "darwin" else 1024)
+    with open("/proc/self/statm", "rb", buffering=0) as file:
+        _, resident, shared, *_ = file.read(200).split()
+    return (int(resident) - int(shared)) * os.sysconf("SC_PAGE_SIZE")
+
+
 def temporary_file(folder: str | None) -> IO[bytes]:
     """A file that is removed when it is closed, and that path_of() can name. On Linux it is in no folder, so even a
     killed program leaves nothing behind."""

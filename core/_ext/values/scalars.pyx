@@ -26,6 +26,7 @@ from libc.stdio cimport snprintf
 from libc.stdlib cimport malloc, realloc
 from libc.string cimport memcpy, memmove
 
+from ..storage.budget cimport budget_admits
 from ..storage.platform cimport get_u64, put_u32, put_u64
 from ..storage.status cimport CORRUPTION, INVALID, NO_MEMORY, NO_OFFSET, fail
 
@@ -39,7 +40,9 @@ cdef enum:
 cdef int buffer_grow(Buffer *buffer, size_t extra) noexcept nogil:
     cdef size_t capacity = (buffer.size + extra) * 2 + 64
     cdef char *grown
-    if buffer.is_borrowed:
+    if not budget_admits(2 * capacity):              # the content will be copied into an object
+        grown = NULL
+    elif buffer.is_borrowed:
         grown = <char *> malloc(capacity)
         if grown != NULL and buffer.size:
             memcpy(grown, buffer.data, buffer.size)

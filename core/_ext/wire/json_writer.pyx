@@ -173,6 +173,8 @@ cdef class ValueShape(JsonShape):
         cdef size_t size = output.buffer.size
         try:
             self.write(value, &output.buffer)
+        except MemoryError:
+            raise
         except Exception as error:
             output.buffer.size = size
             output.errors.append(([], error))
@@ -226,6 +228,8 @@ cdef class ConvertedShape(JsonShape):
         cdef object converted
         try:
             converted = self.function(value)
+        except MemoryError:
+            raise
         except Exception as error:
             output.errors.append(([], error))
             return 0

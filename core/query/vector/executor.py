@@ -19,12 +19,14 @@ import os
 import threading
 import weakref
 from collections.abc import Iterator, Sequence
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core import context
 from phantomdb.core.errors import database_closed, note_exit
 from phantomdb.core.errors.statements import InvalidTextRepresentation, NumericTooWide, NumericValueOutOfRange
 from phantomdb.core.plans.plan import Query
+from phantomdb.core.query.vector.bounds import BoundedTables, Bounds
 from phantomdb.core.query.vector.connections import DuckConnection, TableProvider
 from phantomdb.core.query.vector.functions import StatementFunctions, VectorFunctions
 from phantomdb.core.query.vector.lowering.expressions import Environment
@@ -87,22 +89,25 @@ class VectorExecutor:
         *,
         cancel: Cancellation | None = None,
         is_streamed: bool = False,
+        bounds: Bounds | None = None,
     ) -> VectorResult:
         """Runs a statement to its end. If streamed, runs it up to its first rows; the others are computed on demand,
         and `provider` must give the same rows until then. A result that is not streamed must fit the memory limit.
 
         Errors: those of the functions in the statement; StatementTimeout, StatementCancelled; OutOfQueryMemory;
-        StatementTooComplex; FeatureNotSupported; what `provider` raises; DatabaseClosed."""
+        StatementTooComplex; FeatureNotSupported; what `provider` raises; DatabaseClosed; with `bounds`, OutOfBounds."""
+        tables = provider if bounds is None else BoundedTables(provider, bounds)
+        attempt = partial(self._run, query, parameters, tables, cancel, bounds, is_streamed=is_streamed)
         try:
-            return self._run(query, parameters, provider, cancel, is_streamed=is_streamed, may_be_stored=True)
+            return attempt(may_be_stored=True)
         except StorageFailed as failure:
             self._revive()
-            result = self._run(query, parameters, provider, cancel, is_streamed=is_streamed, may_be_stored=False)
+            result = attempt(may_be_stored=False)
             if not is_streamed:  # a stream may yet come to the same error
                 failure.blame_copies()
             return result
         except _NeedsWidth:
-            return self.run(query, parameters, provider, cancel=cancel)
+            return self.run(query, parameters, provider, cancel=cancel, bounds=bounds)
 
     def _run(
         self,
@@ -110,6 +115,7 @@ class VectorExecutor:
         parameters: Sequence[Value],
         provider: TableProvider,
         cancel: Cancellation | None,
+        bounds: Bounds | None,
         *,
         is_streamed: bool,
         may_be_stored: bool,
@@ -123,6 +129,8 @@ class VectorExecutor:
             )
             sql = narrow or lowered.sql
             try:
+                if bounds is not None:
+                    self._watchdog.limit_growth(result.watch, bounds.total_bytes)
                 bytes_max = 0 if is_streamed else self._memory_limit_bytes
                 result.is_short = lowered.is_linear and result.first_rows <= SHORT_ROWS
                 if result.is_short:

@@ -15,6 +15,7 @@ from phantomdb.core.errors.statements import OutOfQueryMemory
 from phantomdb.core.plans.plan import Query
 from phantomdb.core.query.vector import values
 from phantomdb.core.query.vector.arrow.results import ArrowRows
+from phantomdb.core.query.vector.bounds import OutOfBounds
 from phantomdb.core.query.vector.functions import translate
 from phantomdb.core.support import interruptible
 
@@ -60,7 +61,7 @@ class VectorResult(ArrowRows):
         calls: Calls,
     ) -> None:
         super().__init__(query.names, [column.type for column in query.columns])
-        self._connection, self._watch, self._calls = connection, watch, calls
+        self._connection, self.watch, self._calls = connection, watch, calls
         self._pending: deque[pa.RecordBatch] = deque()
         self._all: list[pa.RecordBatch] | None = None  # of a result that is not streamed
         self._rows: list[tuple[Any, ...]] = []  # converted, not yet fetched
@@ -74,7 +75,7 @@ class VectorResult(ArrowRows):
         `bytes_max`."""
         connection = self._connection
         reader = self._call(lambda: connection.run(sql, parameters, is_streamed=not bytes_max))
-        self._watch.reader = reader
+        self.watch.reader = reader
         self._schema = self._result_schema(reader.schema)
         size = row_count = 0
         while (batch := self._next()) is not None:
@@ -82,6 +83,7 @@ class VectorResult(ArrowRows):
             size += batch.nbytes
             row_count += batch.num_rows
             if not bytes_max:
+                self.watch.resident_bytes_max = None  # it is too late for another executor
                 return
             if size > bytes_max:
                 raise OutOfQueryMemory("the result is larger than query_memory_bytes; stream it, or ask for less")
@@ -98,12 +100,12 @@ class VectorResult(ArrowRows):
     @property
     def is_worth_attempts(self) -> bool:
         """Whether it reads a copy, and calls no function that may have effects."""
-        functions = self._watch.functions
+        functions = self.watch.functions
         return bool(self._connection.stored) and functions is not None and not functions.asks_context
 
     def cancel(self) -> None:
         """From any thread."""
-        self._watch.cancellation.cancel()
+        self.watch.cancellation.cancel()
 
     def profile(self, sql: str, parameters: Sequence[Any]) -> dict[str, Any]:
         """Runs the text and returns DuckDB's profile."""
@@ -132,12 +134,13 @@ class VectorResult(ArrowRows):
             raise
 
     def _translate(self, error: Exception) -> BaseException:
-        if self._watch.is_closing:
+        if self.watch.is_closing:
             return database_closed()
         known = (
             self._connection.failure()
             or (error if isinstance(error, PhantomError) else None)
-            or self._watch.cancellation.reason()
+            or self.watch.cancellation.reason()
+            or (OutOfBounds() if self.watch.has_outgrown else None)
         )
         if known is not None:
             return known
@@ -153,12 +156,14 @@ class VectorResult(ArrowRows):
 
     def _next(self) -> pa.RecordBatch | None:
         """The next batch of DuckDB; None at the end."""
-        reader = self._watch.reader
+        reader = self.watch.reader
         if reader is None:
             return None
 
         def read() -> pa.RecordBatch | None:
-            self._watch.cancellation.check()  # the watchdog may be later than this reader
+            if self.watch.has_outgrown:
+                raise OutOfBounds
+            self.watch.cancellation.check()  # the watchdog may be later than this reader
             try:
                 return reader.read_next_batch()
             except StopIteration:

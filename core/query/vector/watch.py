@@ -1,4 +1,4 @@
-"""Stops DuckDB when a statement is cancelled or times out.
+"""Stops DuckDB when a statement is cancelled, times out, or makes the process grow beyond its bounds (bounds.py).
 
     Cancellation --callback--> Watchdog: one thread, which interrupts the connection
     deadline ----------------^           of a Watch until its statement has ended
@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core.errors import ForkedProcess
 from phantomdb.core.support.cancellation import Cancellation
+from phantomdb.core.support.system import resident_bytes
 
 if TYPE_CHECKING:
     import pyarrow as pa
@@ -25,6 +26,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.vector.functions import StatementFunctions
 
 INTERRUPT_INTERVAL_S = 0.05
+GROWTH_INTERVAL_S = 0.004  # between two looks at the size of the process
 
 
 class Watch:
@@ -34,6 +36,8 @@ class Watch:
         self.connection, self.cancellation = connection, cancellation
         self.is_running = True
         self.is_closing = False  # the database is closing
+        self.resident_bytes_max: int | None = None  # of the process; None: its size is not watched
+        self.has_outgrown = False
         self.reader: pa.RecordBatchReader | None = None
         self.functions: StatementFunctions | None = None
         self._lock = threading.Lock()  # interrupt() only while the statement is running
@@ -42,6 +46,11 @@ class Watch:
     def on_cancel(self, callback: Callable[[], None]) -> None:
         self._on_cancel = callback
         self.cancellation.add(callback)
+
+    def must_stop(self) -> bool:
+        if (most := self.resident_bytes_max) is not None and resident_bytes() > most:
+            self.has_outgrown = True
+        return self.has_outgrown or self.cancellation.reason() is not None
 
     def interrupt(self) -> None:
         with self._lock:
@@ -102,6 +111,10 @@ class Watchdog:
         if watch.cancellation.deadline is not None:
             self._wake(watch, watch.cancellation.deadline)
 
+    def limit_growth(self, watch: Watch, growth_bytes: int) -> None:
+        watch.resident_bytes_max = resident_bytes() + growth_bytes
+        self._wake(watch, time.monotonic() + GROWTH_INTERVAL_S)
+
     def remove(self, watch: Watch) -> None:
         """An ended statement stays in the queue until it is due, so the queue is purged when it gets long."""
         if len(self._queue) > 1000:
@@ -129,9 +142,13 @@ class Watchdog:
                 if self._is_closed:
                     return
                 _, _, watch = heapq.heappop(self._queue)
-            if watch.is_running:
+            if not watch.is_running:
+                continue
+            if watch.must_stop():
                 watch.interrupt()
                 self._wake(watch, time.monotonic() + INTERRUPT_INTERVAL_S)
+            elif watch.resident_bytes_max is not None:
+                self._wake(watch, time.monotonic() + GROWTH_INTERVAL_S)
 
     def close(self) -> None:
         with self._condition:

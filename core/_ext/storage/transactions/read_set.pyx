@@ -20,9 +20,10 @@ space is wasted, but is never larger than the bound.
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 from libc.stdio cimport snprintf
-from libc.stdlib cimport calloc, free, realloc
+from libc.stdlib cimport calloc, free
 from libc.string cimport memcmp, memcpy, memset
 
+from ..budget cimport counted_free, counted_realloc
 from ..census cimport READ_SET, count_birth, count_death
 from ..cursors.cursor cimport compare_keys
 from ..hashing cimport key_hash, slot_of_hash
@@ -53,10 +54,10 @@ cdef ReadSet *read_set_new(size_t limit_bytes, size_t limit_keys) noexcept nogil
 cdef void read_set_free(ReadSet *read_set) noexcept nogil:
     if read_set == NULL:
         return
-    free(read_set.arena)
-    free(read_set.keys)
+    counted_free(read_set.arena)
+    counted_free(read_set.keys)
     free(read_set.table)
-    free(read_set.ranges)
+    counted_free(read_set.ranges)
     free(read_set)
     count_death(READ_SET)
 
@@ -96,7 +97,7 @@ cdef void *_grown(void *array, size_t *capacity, size_t needed, size_t item_byte
         return array
     while larger < needed:
         larger *= 2
-    array = realloc(array, larger * item_bytes)
+    array = counted_realloc(array, larger * item_bytes)
     if array != NULL:
         capacity[0] = larger
     return array
@@ -216,10 +217,10 @@ cdef int _join_keys(ReadSet *read_set) noexcept nogil:
             status = _append_range(read_set, old.arena + areas[i].first.offset, areas[i].first.size, key_after(&stop),
                                    stop.size + 1)
     free(stop.data)
-    free(old.arena)
-    free(old.keys)
+    counted_free(old.arena)
+    counted_free(old.keys)
     free(old.table)
-    free(old.ranges)
+    counted_free(old.ranges)
     return status
 
 

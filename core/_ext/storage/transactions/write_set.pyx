@@ -26,6 +26,7 @@ from libc.stdio cimport snprintf
 from libc.stdlib cimport calloc, free, realloc
 from libc.string cimport memcmp
 
+from ..budget cimport counted_free, counted_realloc
 from ..batch cimport Operation, operation_get, operation_put, operation_size, varint_size
 from ..sstable.block cimport KIND_DELETE, KIND_POINTER, KIND_PUT, KIND_RANGE_DELETE
 from ..census cimport WRITE_SET, count_birth, count_death
@@ -70,7 +71,7 @@ cdef void write_set_free(WriteSet *write_set) noexcept nogil:
     if write_set == NULL:
         return
     _drop_index(write_set)
-    free(write_set.payload)
+    counted_free(write_set.payload)
     free(write_set.steps)
     free(write_set.undone)
     gaps_free(write_set.gaps)
@@ -134,7 +135,7 @@ cdef int _reserve_payload(WriteSet *write_set, size_t more) noexcept nogil:
         capacity = FIRST_PAYLOAD_BYTES
     while capacity - write_set.payload_size < more:
         capacity *= 2
-    payload = <char *> realloc(write_set.payload, capacity)
+    payload = <char *> counted_realloc(write_set.payload, capacity)
     if payload == NULL:
         return _fail_no_memory()
     write_set.payload = payload
@@ -446,7 +447,7 @@ cdef int _forget_spilled(WriteSet *write_set) noexcept nogil:
             status = _append(write_set, &operation)
             if status < 0:
                 break
-    free(old.payload)
+    counted_free(old.payload)
     free(old.steps)
     write_set.last_sequence, write_set.next_step = old.last_sequence, write_set.payload_size
     write_set.spilled_count += old.operation_count - write_set.operation_count

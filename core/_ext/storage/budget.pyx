@@ -1,0 +1,297 @@
+"""Counts the memory that a request holds, where it is allocated, so that no function needs a check of its own.
+
+    Python's objects of up to 512 bytes --> arenas of 1 MiB --.
+    all larger ones ----------------------> raw allocator ----+--> the account of the calling thread, if it has one
+    counted_realloc() ----------------------------------------'
+
+The first Budget wraps these two allocators of Python, as tracemalloc does. Small objects stay as fast as they were,
+since only their arenas pass here. A table remembers the account of each block, so a block is credited to its owner by
+whichever thread frees it, and freeing another's blocks earns nothing.
+
+Beyond its limit a budget is spent, and the next check of a cancellation ends the statement in good order. An allocation
+that would pass the ceiling, a little above the limit, fails with MemoryError. Each such failure raises the ceiling by a
+little, because the handlers of the error need memory, too.
+"""
+from libc.stddef cimport size_t
+from libc.stdint cimport int64_t, uint64_t
+from libc.stdlib cimport calloc, free, realloc
+
+cdef extern from "Python.h" nogil:
+    ctypedef enum PyMemAllocatorDomain:
+        PYMEM_DOMAIN_RAW
+    ctypedef struct PyMemAllocatorEx:
+        void *ctx
+        void *(*malloc)(void *context, size_t size) noexcept nogil
+        void *(*calloc)(void *context, size_t count, size_t size) noexcept nogil
+        void *(*realloc)(void *context, void *address, size_t size) noexcept nogil
+        void (*free)(void *context, void *address) noexcept nogil
+    ctypedef struct PyObjectArenaAllocator:
+        void *ctx
+        void *(*alloc)(void *context, size_t size) noexcept nogil
+        void (*free)(void *context, void *address, size_t size) noexcept nogil
+    void PyMem_GetAllocator(PyMemAllocatorDomain domain, PyMemAllocatorEx *allocator) noexcept
+    void PyMem_SetAllocator(PyMemAllocatorDomain domain, PyMemAllocatorEx *allocator) noexcept
+    void PyObject_GetArenaAllocator(PyObjectArenaAllocator *allocator) noexcept
+    void PyObject_SetArenaAllocator(PyObjectArenaAllocator *allocator) noexcept
+
+cdef extern from "pthread.h" nogil:
+    """
+    static pthread_mutex_t phantom_blocks_mutex = PTHREAD_MUTEX_INITIALIZER;
+    static _Thread_local void *phantom_account;
+    """
+    ctypedef struct pthread_mutex_t:
+        pass
+    int pthread_mutex_lock(pthread_mutex_t *mutex) noexcept
+    int pthread_mutex_unlock(pthread_mutex_t *mutex) noexcept
+    int pthread_atfork(void (*prepare)() noexcept nogil, void (*parent)() noexcept nogil,
+                       void (*child)() noexcept nogil) noexcept
+    pthread_mutex_t _mutex "phantom_blocks_mutex"      # guards the table and all accounts
+    void *_current "phantom_account"                   # the Account of this thread, or NULL
+
+cdef enum:
+    MARGIN_BYTES = 4 << 20           # from the limit to the ceiling
+    RELIEF_BYTES = 256 << 10         # that the handlers of a MemoryError get
+    OVERHEAD_BYTES = 64              # of a block, in malloc and in the table
+    ARENA_BYTES_MIN = 256 << 10      # the same allocator gives smaller blocks for the frames of calls
+    FIRST_SLOTS = 1024
+
+cdef struct Account:
+    int64_t used, limit, ceiling
+    size_t references                # its blocks, and its Budget
+    bint is_spent
+
+cdef struct Block:
+    void *address                    # NULL: the slot is free
+    size_t size
+    Account *account
+
+cdef Block *_slots = NULL            # a hash table with linear probing, at most half full
+cdef size_t _slot_count = 0, _block_count = 0
+cdef PyMemAllocatorEx _raw           # the allocators that are wrapped
+cdef PyObjectArenaAllocator _arenas
+cdef bint _is_installed = False
+
+
+# -------------------------------------------------------------------- the table of blocks
+
+cdef void _lock() noexcept nogil:
+    pthread_mutex_lock(&_mutex)
+
+
+cdef void _unlock() noexcept nogil:
+    pthread_mutex_unlock(&_mutex)
+
+
+cdef inline size_t _home_of(void *address) noexcept nogil:
+    return <size_t> ((<uint64_t> address * 0x9E3779B97F4A7C15ULL) >> 32) & (_slot_count - 1)
+
+
+cdef size_t _slot_of(void *address) noexcept nogil:
+    """The slot that has this address, or else the free one where it belongs."""
+    cdef size_t slot = _home_of(address)
+    while _slots[slot].address != NULL and _slots[slot].address != address:
+        slot = (slot + 1) & (_slot_count - 1)
+    return slot
+
+
+cdef bint _grow_table() noexcept nogil:
+    global _slots, _slot_count
+    cdef Block *old = _slots
+    cdef size_t old_count = _slot_count, count = 2 * _slot_count if _slot_count else <size_t> FIRST_SLOTS, i
+    cdef Block *grown = <Block *> calloc(count, sizeof(Block))
+    if grown == NULL:
+        return False
+    _slots, _slot_count = grown, count
+    for i in range(old_count):
+        if old[i].address != NULL:
+            _slots[_slot_of(old[i].address)] = old[i]
+    free(old)
+    return True
+
+
+cdef void _vacate(size_t slot) noexcept nogil:
+    """Moves later blocks up, so that no search stops at the gap."""
+    cdef size_t mask = _slot_count - 1, later = (slot + 1) & mask
+    while _slots[later].address != NULL:
+        if (later - _home_of(_slots[later].address)) & mask >= (later - slot) & mask:
+            _slots[slot] = _slots[later]
+            slot = later
+        later = (later + 1) & mask
+    _slots[slot].address = NULL
+
+
+cdef void _release(Account *account) noexcept nogil:
+    account.references -= 1
+    if account.references == 0:
+        free(account)
+
+
+cdef void *_charged(void *address, size_t size) noexcept nogil:
+    """Counts a new block for the calling thread, and returns it."""
+    global _block_count
+    cdef Account *account = <Account *> _current
+    if account == NULL or address == NULL:
+        return address
+    _lock()
+    if 2 * _block_count < _slot_count or _grow_table():
+        _slots[_slot_of(address)] = Block(address, size, account)
+        _block_count += 1
+        account.references += 1
+        account.used += size + OVERHEAD_BYTES
+        if account.used > account.limit:
+            account.is_spent = True
+    _unlock()
+    return address
+
+
+cdef size_t _credit(void *address) noexcept nogil:
+    """Stops counting a block. Returns its size if it was one of the calling thread's account, else 0."""
+    global _block_count
+    cdef size_t slot, own_size = 0
+    cdef Block block
+    if address == NULL or _block_count == 0:
+        return 0
+    _lock()
+    slot = _slot_of(address)
+    block = _slots[slot]
+    if block.address != NULL:
+        _vacate(slot)
+        _block_count -= 1
+        block.account.used -= block.size + OVERHEAD_BYTES
+        if block.account == _current:
+            own_size = block.size
+        _release(block.account)
+    _unlock()
+    return own_size
+
+
+# -------------------------------------------------------------------- allocators
+
+cdef bint _admits(size_t size, int64_t relief) noexcept nogil:
+    cdef Account *account = <Account *> _current
+    cdef bint has_room
+    if account == NULL:
+        return True
+    _lock()
+    has_room = account.used <= account.ceiling and size <= <size_t> (account.ceiling - account.used)
+    if not has_room:
+        account.is_spent = True
+        account.ceiling = max(account.ceiling, account.used + relief)
+    _unlock()
+    return has_room
+
+
+cdef bint budget_admits(size_t size) noexcept nogil:
+    return _admits(size, RELIEF_BYTES)
+
+
+ctypedef void *(*Realloc)(void *context, void *address, size_t size) noexcept nogil
+
+
+cdef void *_resized(Realloc resize, void *address, size_t size) noexcept nogil:
+    cdef size_t own_size = _credit(address)          # first: once the block has moved, others may get its address
+    cdef void *moved = NULL
+    if size <= own_size or budget_admits(size):
+        moved = resize(_raw.ctx, address, size)
+    if moved == NULL and own_size:
+        _charged(address, own_size)
+    return _charged(moved, size)
+
+
+cdef void *_system_realloc(void *_, void *address, size_t size) noexcept nogil:
+    return realloc(address, size)
+
+
+cdef void *counted_realloc(void *address, size_t size) noexcept nogil:
+    return _resized(_system_realloc, address, size)
+
+
+cdef void counted_free(void *address) noexcept nogil:
+    _credit(address)
+    free(address)
+
+
+cdef void *_raw_malloc(void *_, size_t size) noexcept nogil:
+    return _charged(_raw.malloc(_raw.ctx, size), size) if budget_admits(size) else NULL
+
+
+cdef void *_raw_calloc(void *_, size_t count, size_t size) noexcept nogil:
+    """Python has checked that the product does not overflow."""
+    return _charged(_raw.calloc(_raw.ctx, count, size), count * size) if budget_admits(count * size) else NULL
+
+
+cdef void *_raw_realloc(void *_, void *address, size_t size) noexcept nogil:
+    return _resized(_raw.realloc, address, size)
+
+
+cdef void _raw_free(void *_, void *address) noexcept nogil:
+    _credit(address)
+    _raw.free(_raw.ctx, address)
+
+
+cdef void *_arena_alloc(void *_, size_t size) noexcept nogil:
+    """Without an arena Python asks the raw allocator for each object, so a refusal here is no error yet."""
+    if size >= ARENA_BYTES_MIN and not _admits(size, 0):
+        return NULL
+    return _charged(_arenas.alloc(_arenas.ctx, size), size)
+
+
+cdef void _arena_free(void *_, void *address, size_t size) noexcept nogil:
+    _credit(address)
+    _arenas.free(_arenas.ctx, address, size)
+
+
+cdef void _install() noexcept:
+    """The wrappers keep the contexts, so a thread that allocates meanwhile may see any mix of old and new fields."""
+    global _is_installed
+    cdef PyMemAllocatorEx raw
+    cdef PyObjectArenaAllocator arenas
+    _is_installed = True
+    PyMem_GetAllocator(PYMEM_DOMAIN_RAW, &_raw)
+    PyObject_GetArenaAllocator(&_arenas)
+    raw = PyMemAllocatorEx(_raw.ctx, _raw_malloc, _raw_calloc, _raw_realloc, _raw_free)
+    arenas = PyObjectArenaAllocator(_arenas.ctx, _arena_alloc, _arena_free)
+    pthread_atfork(_lock, _unlock, _unlock)
+    PyMem_SetAllocator(PYMEM_DOMAIN_RAW, &raw)
+    PyObject_SetArenaAllocator(&arenas)
+
+
+# -------------------------------------------------------------------- for Python
+
+cdef class Budget:
+    cdef Account *_account
+
+    def __cinit__(self, int64_t limit_bytes):
+        if not _is_installed:
+            _install()
+        self._account = <Account *> calloc(1, sizeof(Account))
+        if self._account == NULL:
+            raise MemoryError
+        self._account[0] = Account(0, limit_bytes, limit_bytes + MARGIN_BYTES, 1, False)
+
+    def __dealloc__(self):
+        if self._account != NULL:
+            _lock()
+            _release(self._account)
+            _unlock()
+
+    @property
+    def limit_bytes(self):
+        return self._account.limit
+
+    @property
+    def used_bytes(self):
+        return self._account.used
+
+    @property
+    def is_spent(self):
+        return self._account.is_spent
+
+
+def charge_to(Budget budget):
+    global _current
+    _current = NULL if budget is None else budget._account
+
+
+def is_spent():
+    return _current != NULL and (<Account *> _current).is_spent
