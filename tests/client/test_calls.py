@@ -45,6 +45,7 @@ from phantomdb.server.node.fast_calls import FastCalls
 from phantomdb.server.node.loop import NodeServer
 from phantomdb.server.node.session_calls import SessionCalls
 from tests.support.server.served import shared_database
+from tests.support.waiting import PATIENCE_S
 
 
 @pytest.fixture(params=["open", "connect"])
@@ -270,15 +271,17 @@ def test_live_queries_and_feeds_deliver_changes(db: Any) -> None:
     db.sql("CREATE TABLE item (id integer PRIMARY KEY, name text)")
     db.sql("INSERT INTO item VALUES (1, 'cup')")
     with db.live("SELECT name FROM item ORDER BY name") as live, db.changes(["item"]) as changes:
-        assert live.names == ("name",) and live.next(10).rows == [("cup",)]
+        assert live.names == ("name",) and live.next(PATIENCE_S).rows == [("cup",)]
         db.sql("INSERT INTO item VALUES (2, 'bowl')")
-        assert [step.row for step in live.next(10).steps] == [("bowl",)]
-        (change,) = changes.next(10).changes
+        assert [step.row for step in live.next(PATIENCE_S).steps] == [("bowl",)]
+        (change,) = changes.next(PATIENCE_S).changes
         assert (change.table.name, change.key, change.values(change.new)) == ("item", (2,), {"id": 2, "name": "bowl"})
         assert changes.next(0.01) is None
     start = db.timestamp
     db.kv.put(b"a", b"1")
-    assert [tuple(change) for change in next(iter(db.watch(start, timeout_s=5))).changes] == [(b"a", b"1", None)]
+    assert [tuple(change) for change in next(iter(db.watch(start, timeout_s=PATIENCE_S))).changes] == [
+        (b"a", b"1", None)
+    ]
 
 
 def test_collections_are_watched(db: Any) -> None:

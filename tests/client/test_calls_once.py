@@ -30,7 +30,7 @@ from phantomdb.protocol.servers import Server, Servers, Target
 from phantomdb.protocol.transport import within
 from phantomdb.server.node import receipts, sessions
 from phantomdb.server.node.loop import NodeServer
-from tests.support.waiting import until
+from tests.support.waiting import PATIENCE_S, until
 
 KILLS = 4
 
@@ -377,11 +377,11 @@ def test_subscriptions_resume_after_a_lost_connection(server: Node, db: RemoteDa
         server.start()
 
     with db.live("SELECT id FROM item ORDER BY id") as live, db.changes(["item"]) as changes, db.watch() as watch:
-        first = live.next(10)
+        first = live.next(PATIENCE_S)
         assert first is not None and first.rows == []
         for number in (1, 2):
             restart(number)
-            update, batch, pairs = live.next(10), changes.next(10), watch.next(10)
+            update, batch, pairs = live.next(PATIENCE_S), changes.next(PATIENCE_S), watch.next(PATIENCE_S)
             assert update is not None and update.rows == [(i + 1,) for i in range(number)]
             assert batch is not None and [change.new for change in batch.changes] == [(number, 0)]
             assert pairs is not None and pairs.changes[0].key == b"%d" % number

@@ -21,7 +21,7 @@ import pytest
 import phantomdb
 from phantomdb.client.errors import Unauthorized
 from phantomdb.core.errors import DatabaseLocked, ForkedProcess, PhantomError, StorageError
-from tests.support.waiting import until
+from tests.support.waiting import PATIENCE_S, until
 
 PROGRAM = """
 import sys, phantomdb
@@ -139,7 +139,7 @@ def test_a_child_leaves_its_parents_transaction_alone(folder: Path) -> None:
             assert in_child(leave) == 7
             txn.sql("INSERT INTO item VALUES (2)")
         assert db.sql("SELECT id FROM item ORDER BY id").fetchall() == [(1,), (2,)]
-        assert live.next(10) is not None
+        assert live.next(PATIENCE_S) is not None
 
 
 def test_a_killed_client_is_rolled_back_and_loses_its_locks(folder: Path) -> None:
@@ -278,18 +278,18 @@ def test_ctrl_c_does_not_end_a_subscription(folder: Path) -> None:
     with phantomdb.connect(folder) as db:
         db.sql("CREATE TABLE item (id integer)")
         with db.live("SELECT id FROM item") as live, db.changes() as changes, db.watch() as keys:
-            assert live.next(10).rows == []
+            assert live.next(PATIENCE_S).rows == []
             for subscription in (live, changes, keys):
                 timer = threading.Timer(0.2, os.kill, (os.getpid(), signal.SIGINT))
-                timer.start()
                 with pytest.raises(KeyboardInterrupt):
+                    timer.start()
                     subscription.next()
                 timer.join()
             db.sql("INSERT INTO item VALUES (1)")
             db.kv.put(b"a", b"1")
-            assert live.next(10).rows == [(1,)]
-            assert [change.new for change in changes.next(10).changes] == [(1,)]
-            assert [change.key for change in keys.next(10).changes] == [b"a"]
+            assert live.next(PATIENCE_S).rows == [(1,)]
+            assert [change.new for change in changes.next(PATIENCE_S).changes] == [(1,)]
+            assert [change.key for change in keys.next(PATIENCE_S).changes] == [b"a"]
 
 
 def test_connect_suggests_a_port_when_it_cannot_make_its_socket(tmp_path: Path) -> None:

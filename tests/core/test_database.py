@@ -628,8 +628,8 @@ def test_sigint_interrupts_a_waiting_feed(tmp_path: Path) -> None:
         import phantomdb
         signal.signal(signal.SIGINT, signal.default_int_handler)     # whoever started the tests may ignore it
         with phantomdb.open({str(tmp_path / "db")!r}, durability="none") as db:
-            threading.Timer(0.3, lambda: os.kill(os.getpid(), signal.SIGINT)).start()
             try:
+                threading.Timer(0.3, lambda: os.kill(os.getpid(), signal.SIGINT)).start()
                 next(db.watch())
             except KeyboardInterrupt:
                 print("heard")

@@ -17,6 +17,7 @@ from phantomdb import dbapi
 from phantomdb.core.errors import PhantomError, RetryableConflict
 from phantomdb.core.errors.statements import UniqueViolation
 from phantomdb.core.values import Interval
+from tests.support.waiting import repeating
 
 
 @pytest.fixture
@@ -225,11 +226,8 @@ def test_errors_say_what_psycopg_says(connection: dbapi.Connection) -> None:
 
 
 def test_another_thread_interrupts_a_statement(connection: dbapi.Connection) -> None:
-    timer = threading.Timer(0.2, connection.interrupt)
-    timer.start()
-    with pytest.raises(dbapi.OperationalError) as caught:
+    with repeating(connection.interrupt), pytest.raises(dbapi.OperationalError) as caught:
         connection.execute("SELECT count(*) FROM generate_series(1, 100000) a, generate_series(1, 1000000) b")
-    timer.join()
     assert caught.value.sqlstate == "57014"
     connection.rollback()
     connection.interrupt()  # nothing runs

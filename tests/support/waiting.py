@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from typing import TypeVar
 
 T = TypeVar("T")
@@ -17,3 +19,21 @@ def until(found: Callable[[], T]) -> T:
         assert time.monotonic() < deadline, f"still {value!r}"
         time.sleep(0.002)
     return value
+
+
+@contextmanager
+def repeating(action: Callable[[], object]) -> Iterator[None]:
+    """Call `action` in another thread until the block ends: for an interrupt, which is lost if nothing runs yet."""
+    has_ended = threading.Event()
+
+    def repeat() -> None:
+        while not has_ended.wait(0.05):
+            action()
+
+    thread = threading.Thread(target=repeat)
+    thread.start()
+    try:
+        yield
+    finally:
+        has_ended.set()
+        thread.join()

@@ -88,9 +88,8 @@ def test_checkpoint_pieces_arrive_beside_other_messages(make: Make) -> None:
 
 def test_an_unreachable_replica_is_named(make: Make) -> None:
     transport, gone = make(), make()
-    transport.connect(2, gone.address)
     gone.close()
-    time.sleep(0.05)
+    transport.connect(2, gone.address)
     assert sorted(transport.send([Append(1, 2, 3, 4, 3, 4, 4), Append(1, 9, 3, 4, 3, 4, 4)])) == [2, 9]
 
 

@@ -44,8 +44,8 @@ def alarm() -> Iterator[None]:
 def test_a_signal_ends_a_long_query(sent: signal.Signals) -> None:
     with phantomdb.open(":memory:") as db:
         db.sql("SELECT sum(n) FROM generate_series(1, 100000) a (n)")  # DuckDB is loaded
-        threading.Timer(0.3, os.kill, (os.getpid(), sent)).start()
         with pytest.raises(KeyboardInterrupt if sent == signal.SIGINT else AlarmError):
+            threading.Timer(0.3, os.kill, (os.getpid(), sent)).start()
             db.sql(ENDLESS).fetchall()
         assert db.sql("SELECT count(*) FROM generate_series(1, 100000) a (n)").fetchall() == [(100000,)]
 
@@ -57,8 +57,8 @@ def test_ctrl_c_ends_a_function_over_few_rows() -> None:
         db.sql("INSERT INTO item SELECT n, n % 3 FROM generate_series(1, 3000) a (n)")
         query = "SELECT kind, count({}) FROM item GROUP BY kind"
         db.sql(query.format("id")).fetchall()
-        threading.Timer(0.3, os.kill, (os.getpid(), signal.SIGINT)).start()
         with pytest.raises(KeyboardInterrupt):
+            threading.Timer(0.3, os.kill, (os.getpid(), signal.SIGINT)).start()
             db.sql(query.format("pg_sleep(0.05)")).fetchall()
 
 

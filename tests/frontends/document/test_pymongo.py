@@ -43,7 +43,7 @@ from phantomdb.server.node.loop import NodeServer
 from phantomdb.server.node.mongo.node import WireNode
 from phantomdb.server.node.sending import UNREAD_BYTES
 from phantomdb.server.run import tls_context
-from tests.support.waiting import until
+from tests.support.waiting import repeating, until
 
 SERVERS: dict[str, NodeServer] = {}  # by their addresses
 
@@ -368,27 +368,13 @@ def test_interrupting_a_connection_stops_its_aggregation(client: Any, served: tu
         server, Client(server.admission, server.admission.programs, "mongodb", Origin(), print), is_encrypted=False
     )
     connection = DocumentConnection(node.log_in, node)
-    timer = threading.Timer(0.3, connection.interrupt)
-    timer.start()
-    answer = ask(
-        connection,
-        {
-            "aggregate": "item",
-            "cursor": {},
-            "pipeline": [
-                {
-                    "$lookup": {
-                        "from": "item",
-                        "let": {"a": "$_id"},
-                        "as": "found",
-                        "pipeline": [{"$match": {"$expr": {"$eq": [{"$add": ["$_id", "$$a"]}, -1]}}}],
-                    }
-                },
-                {"$match": {"found.0": 1}},
-            ],
-        },
-    )
-    timer.join()
+    never = {"$match": {"$expr": {"$eq": [{"$add": ["$_id", "$$a"]}, -1]}}}
+    pipeline = [
+        {"$lookup": {"from": "item", "let": {"a": "$_id"}, "as": "found", "pipeline": [never]}},
+        {"$match": {"found.0": 1}},
+    ]
+    with repeating(connection.interrupt):
+        answer = ask(connection, {"aggregate": "item", "cursor": {}, "pipeline": pipeline})
     connection.close()
     assert answer["codeName"] == "Interrupted"
 

@@ -22,6 +22,7 @@ from phantomdb.core.query.planning import figures
 from phantomdb.core.query.rows import executor
 from phantomdb.core.values import BOOL, BYTES
 from phantomdb.frontends.sql.frontend import SqlSession
+from tests.support.waiting import repeating
 
 TABLES = """
 CREATE TABLE customer (id integer PRIMARY KEY, name text NOT NULL, city text, tags text[], info jsonb);
@@ -336,20 +337,8 @@ def test_timeout_and_cancel_stop_the_row_executor(shop: SqlSession, query: str) 
         with pytest.raises(StatementTimeout):
             shop.execute(query)
         shop.execute("SET statement_timeout = 0")
-        has_ended = threading.Event()
-
-        def interrupt() -> None:
-            while not has_ended.wait(0.02):  # again, should the statement not have begun
-                shop.session.interrupt()
-
-        thread = threading.Thread(target=interrupt)
-        thread.start()
-        try:
-            with pytest.raises(StatementCancelled):
-                shop.execute(query)
-        finally:
-            has_ended.set()
-            thread.join()
+        with repeating(shop.session.interrupt), pytest.raises(StatementCancelled):
+            shop.execute(query)
         assert shop.execute("SELECT name FROM customer WHERE id = 1").scalar() == "Name 1"
     finally:
         shop.execute("SET statement_timeout = 0")
