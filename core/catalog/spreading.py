@@ -53,8 +53,3 @@ def require_unused(table: Table, column: int) -> None:
             column=name,
             detail=f"Run ALTER TABLE {table.name} REMOVE PARTITIONING first.",
         )
-
-
-def clause_of(table: Table) -> list[str]:
-    """The names in the table's PARTITION BY HASH."""
-    return [table.column_by_id(number).name for number in table.spread_by]

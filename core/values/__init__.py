@@ -129,12 +129,7 @@ _objects.register_values(Interval, JSON_NULL, _infinite)
 
 def _load_document_classes() -> None:
     """Imports by name, because that module imports this one."""
-    try:
-        import_module("phantomdb.core.values.bson_classes")
-    except ModuleNotFoundError as error:
-        raise TypeError(
-            "object ids and the like are read with the classes of PyMongo: pip install phantomdb[document]"
-        ) from error
+    import_module("phantomdb.core.values.bson_classes")
 
 
 _objects.register_document_loader(_load_document_classes)
