@@ -26,10 +26,11 @@ ROWS_IN_TEXT = 500
 LEAST_S = 0.4  # that a rate is measured for
 Run = Callable[..., Any]  # (text, parameters) -> rows, or None
 Line = tuple[str, Callable[[], float]]  # what is measured, and how often a second it can be done
-START = {
-    "SQLite": "import sqlite3; c = sqlite3.connect({!r}); c.execute('SELECT 1').fetchall()",
-    "PhantomDB": "import phantomdb; db = phantomdb.open({!r}); db.sql('SELECT 1').fetchall(); db.close()",
+START = {  # of a program, up to its function `run`
+    "SQLite": "import sqlite3; db = sqlite3.connect({!r}, isolation_level=None); run = db.execute",
+    "PhantomDB": "import phantomdb; db = phantomdb.open({!r}); run = db.sql",
 }
+ONE_ROW = "; run('CREATE TABLE IF NOT EXISTS note (n integer)'); run('INSERT INTO note VALUES (1)'); db.close()"
 
 
 def processor_time(who: int = resource.RUSAGE_SELF) -> float:
@@ -147,10 +148,11 @@ def lines(run: Run, rows: int) -> Iterator[Line]:
 
 
 def start(engine: str, folder: str) -> float:
-    """Processes a second that start, open a database, ask SELECT 1 and end."""
+    """Processes a second that start, open a database, insert a row and end."""
     began = processor_time(resource.RUSAGE_CHILDREN)
     as_installed = {**os.environ, "PYTHONDONTWRITEBYTECODE": ""}  # SQLite's module has its bytecode, too
-    subprocess.run([sys.executable, "-c", START[engine].format(f"{folder}/{engine}")], check=True, env=as_installed)
+    program = START[engine].format(f"{folder}/{engine}") + ONE_ROW
+    subprocess.run([sys.executable, "-c", program], check=True, env=as_installed)
     return 1 / (processor_time(resource.RUSAGE_CHILDREN) - began)
 
 
@@ -170,7 +172,7 @@ def main() -> None:
                         known = rates.setdefault(name, {})
                         known[engine] = max(known.get(engine, 0.0), measure())
                 close()
-        rates["start, open, SELECT 1, end"] = {engine: max(start(engine, folder) for _ in range(4)) for engine in START}
+        rates["start, open, INSERT, end"] = {engine: max(start(engine, folder) for _ in range(4)) for engine in START}
     print(f"| per second of processor time, {options.rows:,} rows | SQLite | PhantomDB | ratio |\n|---|---|---|---|")
     for name, known in rates.items():
         print(

@@ -1,8 +1,8 @@
 """One snapshot of a query in partitions, by ADBC. The examples beside this file read them in parallel.
 
     phantomdb serve bank --flight-port 8645
-    phantomdb sql bank "CREATE TABLE account (id integer PRIMARY KEY, balance bigint);
-                        INSERT INTO account SELECT n, 100 FROM generate_series(1, 1000) n"
+    phantomdb shell bank -c "CREATE TABLE account (id integer PRIMARY KEY, balance bigint);
+                             INSERT INTO account SELECT n, 100 FROM generate_series(1, 1000) n"
     python with_polars.py grpc://127.0.0.1:8645
 
 A server with keys gets the one in the variable PHANTOMDB_KEY.
