@@ -317,7 +317,8 @@ class Leader:
         peer = self.peers.get(self.transferee)
         if peer is None or now > self.transfer_until:
             self.transferee = 0  # go on, without a lease if the other may still campaign
-        elif not self.has_sent_take_over and peer.match >= self.term_index.newest.last:
+        elif not self.has_sent_take_over and min(peer.match, self.raft.committed) >= self.term_index.newest.last:
+            # All is committed, so nobody who waits here is left without an outcome.
             self.has_sent_take_over = True
             self.transfer_until = now + self.raft.settings.election_min_s
             # The transferee's voters do not wait for this lease to expire.
@@ -328,6 +329,10 @@ class Leader:
         self.raft.send(TakeOver(self.raft.replica, self._best(), self.raft.term))
 
     def _best(self) -> int:
-        """The other voter with the longest log, then the most recent answer; 0: there is none."""
+        """The other voter that is there and fit, then has the longest log, then the most recent answer; 0: none."""
         others = [peer for replica, peer in self.peers.items() if replica in self.raft.members.voters]
-        return max(others, key=lambda peer: (peer.match, peer.answered)).replica if others else 0
+
+        def rank(peer: Peer) -> tuple[bool, int, float]:
+            return not peer.is_lost and self.raft.is_fit(peer.replica), peer.match, peer.answered
+
+        return max(others, key=rank).replica if others else 0

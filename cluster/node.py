@@ -75,7 +75,8 @@ def begin_group(log: StoreLog, *voters: int) -> None:
 
 
 class Node:
-    """Runs from start() to stop(). When consensus or a disk fails it stops by itself, and `failure` says why.
+    """Runs from start() to stop(). When consensus or the root's store fails it stops by itself, and `failure` says
+    why. When a group's store fails, only that replica ends, and goes to `on_failed`.
 
     `number`, `log` and `replace` are those of its replica of the root (replica.py), and so are `raft`, call() and
     catch_up()."""
@@ -89,6 +90,10 @@ class Node:
         self.key_renewal: KeyRenewal | None = None
         self.there: set[int] = set()  # the other nodes that were connected at the last tick
         self.on_report: Callable[[Report], object] = lambda _report: None
+        self.on_failed: Callable[[LocalReplica], object] = lambda _replica: None
+        self.on_store_error: Callable[[], object] = lambda: None
+        self.unfit: frozenset[int] = frozenset()  # see note_unfit()
+        self._store_error: tuple[float, Exception | None] = -inf, None
         self._work = Work(self._fail)
         self.post, self.wake = self._work.post, self._work.wake
         self._lease_reads = lease_reads
@@ -149,8 +154,29 @@ class Node:
     def catch_up(self, timeout_s: float = 10) -> None:
         self.root.catch_up(timeout_s)
 
+    def note_unfit(self, nodes: frozenset[int]) -> None:
+        """These nodes should lead nothing (faults.py)."""
+        self.unfit = nodes
+        self.post(self._spread_unfit)
+
+    def _spread_unfit(self) -> None:
+        for replica in self.replicas.values():
+            replica.raft.unfit = self.unfit
+
+    def note_store_error(self, error: Exception) -> None:
+        """A store of this node could not write, or has found damage. Any thread may call this."""
+        is_news = self.store_error(TICK_S) is None
+        self._store_error = time.monotonic(), error
+        if is_news:
+            self.on_store_error()
+
+    def store_error(self, within_s: float) -> Exception | None:
+        """The last one, if it is so recent."""
+        noted_at, error = self._store_error
+        return error if time.monotonic() < noted_at + within_s else None
+
     def hand_over(self, timeout_s: float = 2) -> bool:
-        """Hand all leadership over before a planned stop, so that the others need not wait for an election timeout.
+        """Hand all leadership over at once, so that the others need not wait for an election timeout.
         Return whether this node has stopped leading."""
         deadline = time.monotonic() + timeout_s
         leaving = []
@@ -200,12 +226,19 @@ class Node:
             call()
 
     def _begin(self, replica: LocalReplica) -> None:
+        def refused(error: Exception) -> None:
+            replica.note_held_back()
+            self.note_store_error(error)
+
+        replica.raft.unfit, replica.log.on_refusal = self.unfit, refused
         replica.start()
         self.replicas = self.replicas | {replica.group: replica}
         self._by_waker[replica.waker.read_fd] = replica
         self._poller.register(replica.waker.read_fd, zmq.POLLIN)
 
     def _end(self, replica: LocalReplica) -> None:
+        if replica.is_stopped:  # its store has failed before
+            return
         self.replicas = {group: other for group, other in self.replicas.items() if other is not replica}
         del self._by_waker[replica.waker.read_fd]
         self._poller.unregister(replica.waker.read_fd)
@@ -325,8 +358,17 @@ class Node:
             for dropped in self.transport.send_of_groups(of_groups):
                 self.replicas[dropped.group].raft.unreachable(dropped.message.to)
         for replica, turn in turns:
-            if replica.sent(turn):
+            if replica.failure is not None and not replica.raft.leading:  # else it resigns in its next turn
+                self._end_failed(replica, replica.failure)
+            elif replica.sent(turn):
                 self._tell_watchers(replica)
+
+    def _end_failed(self, replica: LocalReplica, failure: Exception) -> None:
+        if replica is self.root:
+            raise failure
+        self._end(replica)
+        self.note_store_error(failure)
+        self.on_failed(replica)
 
     def _tell_watchers(self, replica: LocalReplica) -> None:
         for changed in self._watchers:

@@ -22,6 +22,8 @@ A replica has one `Role` at a time; leader.py has what only a leader does. Beyon
   driver has not called `lost` counts as held up, and the others wait for it (`held_up_s`).
 - **Quiet**: so an idle leader whose followers have all entries needs only a heartbeat every `quiet_s`. Its lease
   lapses; the next read or entry, or a lost follower, makes the heartbeats frequent again.
+- **Unfit**: a replica whose node has a fault does not take over, and campaigns only after the others have had their
+  chance.
 - **A log that went back**: a heartbeat says what the follower has acknowledged. If it lacks that, its folder was put
   back from a copy. It is sent the entries again, and until it has them it votes as if it had never lost them.
 """
@@ -55,6 +57,7 @@ from phantomdb.cluster.raft_state import Impossible, RaftState, Settings
 from phantomdb.cluster.term_index import TermIndex
 
 LAST_RESORT = 10  # election timeouts without a leader, after which a learner campaigns
+RELUCTANCE = 2  # longest election timeouts that a replica on an unfit node leaves to the others
 
 
 class Role(Enum):
@@ -128,7 +131,10 @@ class Raft(RaftState):
                 self._become_follower(self.term, now, reason)
         elif now >= self._deadline and (self._is_lost or now >= self._heard + self.settings.held_up_s):
             self._reset_election_timer(now)
-            silent_s = now - self._heard
+            silent_s, settings = now - self._heard, self.settings
+            others_began_s = 0.0 if self._is_lost else settings.held_up_s
+            if self.is_reluctant and silent_s < others_began_s + RELUCTANCE * settings.election_max_s:
+                return
             if self._may_lead() or (silent_s > LAST_RESORT * self.settings.election_max_s and self._is_learner()):
                 self._become_pre_candidate(now, f"it has heard from no leader for {silent_s:.1f} s")
 
@@ -225,6 +231,16 @@ class Raft(RaftState):
         """Hand leadership to another voter as soon as it has all entries; 0 picks the one with the longest log. Commits
         wait meanwhile, and resume here if it takes too long."""
         self._leader().transfer(transferee, now)
+
+    def resign(self) -> list[AnyMessage]:
+        """For a replica that takes no further turn, as its store has failed. Return its last messages: without them
+        the others would wait for a leader whose process is alive."""
+        self._messages = []
+        if self.leading:
+            self.leading.step_down()
+            self.leading = None
+        self.leader, self.role = 0, Role.FOLLOWER
+        return self._messages
 
     def campaign(self, reason: str) -> None:
         """Ask for votes at once. The caller knows that no leader can have a lease."""
@@ -406,7 +422,8 @@ class Raft(RaftState):
         elif isinstance(message, Append):
             self._append_entries(message)
         elif isinstance(message, TakeOver):
-            self.campaign(f"node {node_of(message.sender)} has asked it to take over")
+            if not self.is_reluctant:
+                self.campaign(f"node {node_of(message.sender)} has asked it to take over")
         elif self.committed < message.start:
             self._behind = message.sender
         else:

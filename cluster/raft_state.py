@@ -7,7 +7,7 @@ from collections import deque
 from msgspec import Struct
 
 from phantomdb.cluster.log import Log, State
-from phantomdb.cluster.members import Members
+from phantomdb.cluster.members import Members, node_of
 from phantomdb.cluster.messages import AnyMessage
 from phantomdb.cluster.term_index import TermIndex
 
@@ -53,6 +53,7 @@ class RaftState:
             self.term, self.vote = self.term_index.newest.term, 0
         self.committed = log.start
         self.is_gone = False  # removed from the group for ever
+        self.unfit: frozenset[int] = frozenset()  # the nodes that should not lead (faults.py); the driver sets it
         self.reads: list[tuple[int, int | None]] = []
         self._messages: list[AnyMessage] = []
         self._promises: deque[tuple[int, AnyMessage]] = deque()  # sent once `synced` has reached the number
@@ -61,6 +62,14 @@ class RaftState:
     def members(self) -> Members:
         """As the newest mark of the log says, committed or not."""
         return self.term_index.newest.members
+
+    def is_fit(self, replica: int) -> bool:
+        return node_of(replica) not in self.unfit
+
+    @property
+    def is_reluctant(self) -> bool:
+        """Whether another voter should rather lead than this replica."""
+        return not self.is_fit(self.replica) and any(map(self.is_fit, self.members.voters))
 
     def has_removed(self, replica: int) -> bool:
         """Whether the group has removed it for ever. `members` may say so too early: a change that is not committed may

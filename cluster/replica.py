@@ -20,6 +20,8 @@ from typing import TypeVar
 from phantomdb.cluster.checkpoints import Checkpoint, CheckpointMessage
 from phantomdb.cluster.commit_times import CommitTimes
 from phantomdb.cluster.copying import Copying
+from phantomdb.cluster.faults import STORE_ERRORS
+from phantomdb.cluster.log import LogFull
 from phantomdb.cluster.members import node_of
 from phantomdb.cluster.messages import AnyMessage, Append
 from phantomdb.cluster.raft import Raft, Turn
@@ -27,7 +29,7 @@ from phantomdb.cluster.raft_state import Settings
 from phantomdb.cluster.store_checkpoints import IncomingCheckpoint, OutgoingCheckpoints
 from phantomdb.cluster.store_log import StoreLog
 from phantomdb.cluster.work import Call, Work
-from phantomdb.core.errors import NotLeader
+from phantomdb.core.errors import NotLeader, PhantomError, StorageError
 from phantomdb.core.storage.store import LocalStore
 from phantomdb.core.support.events import Waker
 
@@ -37,6 +39,8 @@ ANSWER_S = 0.5  # how long a read waits for the leader's read index
 PAUSE_S = 0.05  # before it asks again
 SETTLE_S = 1.0  # after a step-down, in which the commits that waited get their outcome
 PROLONG_S = 1.0  # between two extensions of the time that commits wait for a majority
+RETRY_S = 0.25  # between two attempts to save term and vote on a disk that refuses them
+HELD_BACK_S = 2.0  # a leader tries again more often than this
 logger = logging.getLogger("phantomdb.cluster")
 
 Replace = Callable[[IncomingCheckpoint], LocalStore]
@@ -69,6 +73,11 @@ class LocalReplica:
         self.is_frozen = False  # see freeze()
         self.is_due = True  # whether it needs a turn
         self.is_syncing = self.is_installing = self.is_stopped = False
+        self.sync_began = -inf
+        self.failure: PhantomError | None = None  # of its store; the node then ends the replica
+        self.paused_at = -inf  # see pause()
+        self._pause = 0, -inf  # the term, and the time at which it ends
+        self._held_back_at = -inf
         self.waker = Waker()  # signalled by commits, from start() to close()
         self._work, self._replace = work, replace
         self._deferred: list[Call] = []  # calls that wait for the end of an installation
@@ -96,6 +105,19 @@ class LocalReplica:
     def store(self) -> LocalStore:
         """A checkpoint may replace it while this replica does not lead."""
         return self.log.store
+
+    @property
+    def is_held_back(self) -> bool:
+        """Whether it cannot follow its leader at present: its disk refuses entries, or it needs a checkpoint."""
+        return self.is_installing or time.monotonic() < self._held_back_at + HELD_BACK_S
+
+    def note_held_back(self) -> None:
+        self._held_back_at = time.monotonic()
+
+    @property
+    def is_paused(self) -> bool:
+        term, until = self._pause
+        return term == self.raft.term and time.monotonic() < until
 
     def post(self, call: Call) -> None:
         """Have the loop call this before the replica's next turn."""
@@ -166,6 +188,15 @@ class LocalReplica:
         self.is_stopped, self.is_leading = True, False
         self.log.follow()
         self._refuse_reads(inf)
+        while self._deferred and not self.is_installing:
+            self._deferred.pop(0)()
+
+    def pause(self, until: float) -> None:
+        """Be `is_paused` until then, or until the next term. A leader's store has no lease meanwhile, so that every
+        call of a client takes the path on which it can be made to wait."""
+        if not self.is_paused:
+            self.paused_at = time.monotonic()
+        self._pause = self.raft.term, until
 
     def confirm(self, confirmed: Confirmed) -> None:
         """Have `confirmed` called with True once all that was committed before this call is visible here, or with
@@ -182,14 +213,17 @@ class LocalReplica:
             self._work.wake()
 
     def step(self, message: AnyMessage) -> None:
-        if not (self.is_installing or (self.is_frozen and type(message) is Append)):
-            # Read the clock after receiving: the leader lease must not start before the leader sent the message.
-            self.raft.step(message, time.monotonic())
+        if not (self.is_installing or self.failure or (self.is_frozen and type(message) is Append)):
+            try:
+                # Read the clock after receiving: the leader lease must not start before the leader sent the message.
+                self.raft.step(message, time.monotonic())
+            except STORE_ERRORS as error:
+                self.failure = error
             self.is_due = True
 
     def tick(self, there: set[int], arriving: dict[int, int], now: float) -> None:
         """`there` and `arriving` are the transport's, by node."""
-        if self.is_installing:
+        if self.is_installing or self.failure:
             return
         raft = self.raft
         for replica in raft.members.all:
@@ -222,16 +256,24 @@ class LocalReplica:
         return self.raft.idle_until
 
     def turn(self) -> Turn:
-        """The caller sends the messages, and then calls sent()."""
+        """The caller sends the messages, and then calls sent(), or ends the replica if it has a `failure`."""
+        try:
+            if self.failure is None:
+                return self._turn()
+        except STORE_ERRORS as error:
+            self.failure = error
+        return Turn(self.raft.resign(), self.visible, [], 0, [])
+
+    def _turn(self) -> Turn:
         raft, log = self.raft, self.log
         self.is_due = False
         log.replica.rearm_wake_fd()  # commits from now on wake the loop again
         log.replica.set_paused(not raft.accepts)  # before a transferee is told that it has all
         turn = raft.turn(time.monotonic())
         if not self.is_syncing and log.written > log.synced:
-            self.is_syncing = True
-            self._work.in_thread(log.sync, self._note_synced)
-        if not raft.lease_until:
+            self.is_syncing, self.sync_began = True, time.monotonic()
+            self._work.in_thread(self._sync, self._note_synced)
+        if not raft.lease_until or self.is_paused:
             log.replica.lease(0)  # before a message gives it away
         # Commit before others hear of it: a client that reads it there must also find it here, under the lease.
         if turn.committed > self.visible:
@@ -246,11 +288,12 @@ class LocalReplica:
     def sent(self, turn: Turn) -> bool:
         """Return whether `is_leading` has changed."""
         raft = self.raft
-        if lease_until := raft.lease_until:
+        if (lease_until := raft.lease_until) and not self.is_paused:
             self.log.replica.lease(lease_until)  # after all that was committed is visible
         if turn.role_changes or raft.is_recovering != self._is_recovering:
             self._log_changes(turn)
         if turn.behind:
+            self.note_held_back()
             self.copying.fetch_from(turn.behind)
         if turn.reads or self._ready:
             self._answer_reads(turn)
@@ -266,6 +309,14 @@ class LocalReplica:
         else:
             self.is_due = True
             call()
+
+    def _sync(self) -> None:
+        try:
+            self.log.sync()
+        except LogFull:  # its messages wait, and the next turn tries again
+            time.sleep(RETRY_S)
+        except STORE_ERRORS as error:
+            self.failure = error
 
     def _note_synced(self) -> None:
         self.is_syncing, self.is_due = False, True
@@ -323,11 +374,19 @@ class LocalReplica:
             self.copying.resume()
 
     def _replace_store(self) -> None:
-        self.log.sync()  # term and vote outlive the store
-        self.log.renew(self._replace(self._arrival))
-        self.copying.source = OutgoingCheckpoints(self.log)
+        try:
+            self.log.sync()  # term and vote outlive the store
+            self.log.renew(self._replace(self._arrival))
+            self.copying.source = OutgoingCheckpoints(self.log)
+        except LogFull as refusal:
+            self.failure = StorageError(f"term and vote cannot be saved: {refusal.__cause__}")
+        except STORE_ERRORS as error:
+            self.failure = error
 
     def _note_installed(self) -> None:
+        if self.failure is not None:
+            self.is_installing, self.is_due = False, True
+            return
         self.log.replica.set_wake_fd(self.waker.write_fd)
         self.raft.restored(time.monotonic())
         self.copying.resume()

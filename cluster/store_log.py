@@ -15,7 +15,7 @@ from msgspec import Struct
 
 from phantomdb.cluster.log import LogFull, Section, State
 from phantomdb.cluster.members import Members
-from phantomdb.core.errors import DiskFull
+from phantomdb.core.errors import DiskFull, StorageError
 from phantomdb.core.storage.replication import save_state
 from phantomdb.core.storage.store import LocalStore
 from phantomdb.core.storage.term import Term
@@ -44,6 +44,7 @@ class StoreLog:
         self._saves_synced = 0  # how many of them are on disk for certain
         self._unsaved_from: int | None = None  # what `written` was before the first unsaved state
         self.before_leading: Callable[[LocalStore], object] | None = None  # while it still refuses commits
+        self.on_refusal: Callable[[StorageError], object] = lambda _error: None  # before each LogFull
         self._take(store)
 
     def _take(self, store: LocalStore) -> None:
@@ -108,24 +109,34 @@ class StoreLog:
             self._saves += 1
 
     def sync(self) -> None:
-        """Everything written before the call is on disk when it returns."""
+        """Everything written before the call is on disk when it returns. Raises LogFull if term and vote cannot be
+        saved for now."""
         with self._mutex:
             state, saves, is_unsaved = self._state, self._saves, self._unsaved_from is not None
         if is_unsaved:
-            save_state(self.store, msgspec.msgpack.encode(state))
+            try:
+                save_state(self.store, msgspec.msgpack.encode(state))
+            except StorageError as error:
+                raise self._refused(error) from error
         self.replica.sync()
         with self._mutex:
             if is_unsaved:
                 self._saves_synced = saves
                 self._unsaved_from = None if self._saves == saves else self._unsaved_from
 
+    def _refused(self, error: StorageError) -> LogFull:
+        """A disk that is full or read-only has taken nothing. If it has taken a part, the next write says so by
+        WritesStopped."""
+        self.on_refusal(error)
+        return LogFull()
+
     def lead(self, term: int, members: Members) -> tuple[int, int]:
         if self.before_leading and not self.store.term.leads:
             self.before_leading(self.store)
         try:
             before, index = self.replica.lead(msgspec.msgpack.encode(_Mark(term, members)))
-        except DiskFull as error:
-            raise LogFull from error
+        except StorageError as error:
+            raise self._refused(error) from error
         if not self.store.term.leads:  # else the mark only changes the members
             self.store.term.end()
             self.store.term = Term(first_ts=index - 1)
@@ -139,20 +150,20 @@ class StoreLog:
         try:
             self.replica.cut(after)
         except DiskFull as error:
-            raise LogFull from error
+            raise self._refused(error) from error
 
     def append_mark(self, section: Section) -> None:
         try:
             self.replica.append_mark(section.index, msgspec.msgpack.encode(_Mark(section.term, section.members)))
-        except DiskFull as error:
-            raise LogFull from error
+        except StorageError as error:
+            raise self._refused(error) from error
 
     def append(self, data: bytes, after: int) -> None:
         try:
             if not self.replica.append(data, after):
                 raise LogFull
-        except DiskFull as error:
-            raise LogFull from error
+        except StorageError as error:
+            raise self._refused(error) from error
 
     def read(self, after: int, until: int, bytes_max: int) -> tuple[bytes, int] | None:
         entries = self.replica.read(after, until, bytes_max)

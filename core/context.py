@@ -16,6 +16,7 @@ from msgspec import Struct, field
 from phantomdb.core.errors.statements import UndefinedObject
 from phantomdb.core.roles import AnyRole, Role
 from phantomdb.core.support.cancellation import Cancellation
+from phantomdb.core.support.clock import utc_now
 from phantomdb.core.values.time_zones import zone_named
 
 if TYPE_CHECKING:
@@ -99,14 +100,10 @@ class Configuration(Protocol):
         present search path finds."""
 
 
-def _utc_now() -> datetime.datetime:
-    return datetime.datetime.now(datetime.UTC)
-
-
 class StatementContext(Struct, frozen=True):
     """One statement's view of its session. Moments are in UTC."""
 
-    now: datetime.datetime = field(default_factory=_utc_now)  # start of the transaction
+    now: datetime.datetime = field(default_factory=utc_now)  # start of the transaction
     statement_started: datetime.datetime | None = None  # None: the same as `now`
     timezone: str = "UTC"  # a name that values/time_zones.py knows
     user: str = "phantomdb"

@@ -33,7 +33,7 @@ OPENING = {
     "core.storage": """
         background file_names limits locks manifest picker store store_files stored_options term timestamps transactions
         tree""",
-    "core.support": "declarations hints machine resource shortcuts standard_files stopping structs system",
+    "core.support": "clock declarations hints machine resource shortcuts standard_files stopping structs system",
 }
 STATEMENT = {
     "": "frontends plugin",

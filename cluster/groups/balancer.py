@@ -1,6 +1,6 @@
 """The next change of the map, as a pure function of the map and a View. The first of these that has work gives it:
 
-    give up     a move to a node that has gone silent, or is being drained
+    give up     a move to a node that has gone silent, has a fault, or is being drained
     replace     a replica on a dead node, then one on a node that is being drained; one copy to each node at a time
     split       the widest group, if there are fewer than the nodes call for; like the next one only while nothing
                 else moves and all nodes answer or are dead
@@ -122,7 +122,7 @@ def _give_up(known: GroupMap, view: View) -> Step | None:
             node = node_of(replica)
             if replica not in led.members.voting and (
                 view.silent_s.get(node, 0) > min(GIVE_UP_S, known.replace_after_s)
-                or (node in known.draining and view.sound(group).intersection(staying))
+                or (node in {*known.draining, *view.faulty} and view.sound(group).intersection(staying))
             ):
                 changed = group.without(replica)
                 changed = replace(

@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 import threading
 import time
+from collections import Counter
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import partial
@@ -13,6 +14,7 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
+from phantomdb.cluster.faults import PASSING, STORE_ERRORS, Fault
 from phantomdb.cluster.frames import ReplicaReport, Report
 from phantomdb.cluster.groups import balancer, placement, steering
 from phantomdb.cluster.groups import map as maps
@@ -29,7 +31,7 @@ from phantomdb.cluster.members import node_of
 from phantomdb.cluster.node import QUIET_S, Node, begin_group
 from phantomdb.cluster.replica import ROOT, LocalReplica
 from phantomdb.cluster.store_log import StoreLog
-from phantomdb.core.errors import NotLeader, PhantomError
+from phantomdb.core.errors import CorruptionError, FileMissing, NotLeader, PhantomError
 
 if TYPE_CHECKING:
     from phantomdb.cluster.raft import Raft
@@ -41,6 +43,8 @@ BUSY_S = 0.2  # between turns while something is under way
 HURRY_S = 3.0  # after a new map with a split, whose rows wait for each turn
 PAUSE_S = 0.02  # at least, between two turns
 STAY_S = 3.0  # a leader keeps a group so long: its predecessor may be about to stop
+RETRY_S = 2.0  # between two attempts of an unfit leader to hand over; commits wait during each
+REOPEN_S = 5.0  # between two attempts to open a store that has failed
 log = logging.getLogger("phantomdb.cluster")
 
 
@@ -70,6 +74,10 @@ class Groups:
         self._leaving_since: dict[int, float] = {}
         self.leave: Callable[[int, Leave], object] = lambda *_: None  # see Draining.leave()
         self._missing: dict[int, Made] = {}  # replicas that the map names, and whose folders are gone
+        self._faults: Mapping[int, Fault] = {}  # by node
+        self._tried_at: dict[int, float] = {}  # by group: the last attempt to hand over
+        self._ended: list[LocalReplica] = []  # whose stores have failed, and are still open
+        self._broken: dict[int, float] = {}  # by group: when its store last failed, or could not be opened
         self._bytes: dict[int, int] = {}
         self._problem = ""  # of the last turn
         self._root_changed_at = -inf  # when this node began or stopped leading the root
@@ -78,14 +86,15 @@ class Groups:
         self.splits = Splits(node, folders, self.reports, self._is_due.set)
         self._hurry_until = -inf
         self._thread = threading.Thread(target=self._keep, name="phantomdb-groups", daemon=True)
-        node.on_report = self._hear
+        self.on_report: Callable[[Report], object] = lambda _report: None  # called in the loop
+        node.on_report, node.on_failed = self._hear, self._note_failed
         node.watch(self._leadership_changed)
 
     def open(self) -> None:
         """Open the replicas that are in the folder: they need neither the map nor the root's leader."""
         self.folders.remove_leftovers()
         for group, made in self.folders.present().items():
-            self._run(group, made, self._stores.open(self.folders.path(group, made.replica)))
+            self._open(group, made)
 
     def start(self) -> None:
         self._thread.start()
@@ -97,7 +106,9 @@ class Groups:
             self._thread.join()
 
     def close(self) -> None:
-        for replica in self.held():
+        for replica in self._ended:
+            replica.close()
+        for replica in (*self.held(), *self._ended):
             replica.store.close()
         self._stores.close()
 
@@ -127,6 +138,33 @@ class Groups:
         self.rebuilds += 1
         self._given_up.add((replica.group, replica.raft.replica))
         self._is_due.set()
+
+    def note_faults(self, faults: Mapping[int, Fault]) -> None:
+        """Those of all nodes, this one included."""
+        if faults != self._faults:
+            self._faults = faults
+            self.node.note_unfit(frozenset(faults))
+            self._is_due.set()
+
+    def note_error(self, replica: LocalReplica, error: Exception) -> bool:
+        """A replica's store could not read or write. Return whether another replica will lead in its place. One with
+        damaged files is made anew, if its group can do without it."""
+        self.node.note_store_error(error)
+        if replica.group == ROOT or not _is_damage_in(replica.store, error):
+            return bool(steering.fit_followers(replica.raft))
+        number = replica.raft.replica
+        if (replica.group, number) not in self._given_up and self._can_spare(replica.group, number):
+            self._log_failure(replica.group, error)
+            self.give_up(replica)
+        return bool(steering.fit_followers(replica.raft))
+
+    def _can_spare(self, group: int, replica: int) -> bool:
+        """Whether the other replicas are a majority that takes its leader's entries."""
+        leader = self.reports.of_leaders().get(group)
+        return bool(leader and leader.members and leader.members.has_majority({*leader.current} - {replica}))
+
+    def _log_failure(self, group: int, error: Exception) -> None:
+        log.error("cluster", extra={"facts": {"node": self.node.number, "group": group, "has_failed": str(error)}})
 
     def held(self) -> list[LocalReplica]:
         return [replica for group, replica in self.node.replicas.items() if group != ROOT]
@@ -167,15 +205,21 @@ class Groups:
                 if voter in leader.current and (report := reports.of_replica(group, voter)) and report.bytes
             ]
             led[group] = Led(leader.members, leader.current, min(sizes, default=0), leader.split)
-        return View(silent_s, self._zones(), led)
+        faulty = frozenset(node for node, fault in self._faults.items() if fault not in PASSING)
+        return View(silent_s, self._zones(), led, faulty)
 
     # ---- in the loop -----------------------------------------------------------------------------
 
     def _hear(self, report: Report) -> None:
         self.reports.note(report)
+        self.on_report(report)
         if report.map_version > self.map.version:
             self._announced = max(self._announced, report.map_version)
             self._is_due.set()
+
+    def _note_failed(self, replica: LocalReplica) -> None:
+        self._ended.append(replica)
+        self._is_due.set()
 
     def _leadership_changed(self, replica: LocalReplica) -> None:
         if replica.group != ROOT:
@@ -191,10 +235,16 @@ class Groups:
         loses_vote = change is not None and raft.replica not in change[0]
         if change and not loses_vote:
             raft.change(*change, now)
-        may_leave = self.map.phase == "founding" or now > self._stays_until.get(group.number, 0)
-        if is_leaving := loses_vote or (may_leave and steering.successor(group, raft) != 0):
+        if raft.is_fit(raft.replica):
+            may_leave = self.map.phase == "founding" or now > self._stays_until.get(group.number, 0)
+        else:
+            may_leave = now > self._tried_at.get(group.number, -inf) + RETRY_S
+        if is_leaving := loses_vote or (may_leave and self._successor(group, raft) != 0):
             self.leave(group.number, partial(self._end_term, group.number))
         return is_leaving
+
+    def _successor(self, group: Group, raft: Raft) -> int:
+        return steering.successor(group, raft, Counter(map(self.leader, self.map.by_number)))
 
     def _end_term(self, number: int, raft: Raft, now: float) -> bool:
         """By the map of this moment. Return whether it has begun."""
@@ -203,8 +253,9 @@ class Groups:
         change = steering.next_members(group, raft)
         if change and raft.replica not in change[0]:
             raft.change(*change, now)
-        elif successor := steering.successor(group, raft):
+        elif successor := self._successor(group, raft):
             raft.transfer(successor, now)
+            self._tried_at[number] = now
             self._stays_until[number] = now + 4 * STAY_S  # commits wait during each attempt
         else:
             return False
@@ -269,17 +320,19 @@ class Groups:
     def _turn(self) -> bool:
         """Return whether something is under way."""
         known, problem = self.refresh(), ""
+        self._close_ended()
         for group in known.groups:
             try:
-                self._hold(group)
                 self._steer(group)
+                self._hold(group)
                 self.splits.turn(known, group)
             except (ChangeRefused, LogFull, NotLeader, TimeoutError):  # the next turn tries again
                 pass
             except (OSError, PhantomError) as error:  # a full disk, say
                 log.warning("cluster", extra={"facts": {"group": group.number, "cannot_be_held": str(error)}})
                 problem = str(error)
-                self._is_ending.wait(QUIET_S)
+                if isinstance(error, STORE_ERRORS):
+                    self.node.note_store_error(error)
         self._problem = problem
         if known.groups and not self.node.raft.settings.quiet_s:
             self.node.post(self._let_root_be_quiet)
@@ -290,16 +343,60 @@ class Groups:
         if known.groups and self.node.root.is_leading:
             with suppress(PhantomError):
                 self._mend(known)
+        if problem:
+            self._is_ending.wait(BUSY_S if self._is_leaving() else QUIET_S)
         return (
             self._announced > known.version
+            or self._is_leaving()
             or (bool(known.groups) and known.phase == "founding")
             or any(replica.raft.members.learners for replica in self.held())
             or any(group.leaving or group.is_splitting or group.is_new for group in known.groups)
         )
 
+    def _is_leaving(self) -> bool:
+        """Whether this node has a fault, and still leads a group that another could lead."""
+        return self.node.number in self.node.unfit and any(steering.fit_followers(one.raft) for one in self.held())
+
+    def _open(self, group: int, made: Made) -> None:
+        try:
+            store = self._stores.open(self.folders.path(group, made.replica))
+        except STORE_ERRORS as error:
+            if group not in self._broken:
+                self._log_failure(group, error)
+            self._broken[group] = time.monotonic()
+            self.node.note_store_error(error)
+        else:
+            self._broken.pop(group, None)
+            self._run(group, made, store)
+
+    def _close_ended(self) -> None:
+        while self._ended:
+            replica = self._ended.pop()
+            assert replica.failure is not None
+            self._log_failure(replica.group, replica.failure)
+            self._broken[replica.group] = time.monotonic()
+            self.node.remove(replica)
+            replica.store.close()
+
+    def _mend_broken(self, group: Group, made: Made) -> None:
+        """A store that has failed is made anew, since nobody knows what its disk has kept. If the group needs it for a
+        majority, it is opened again, as after a restart."""
+        if self._can_spare(group.number, made.replica):
+            self.rebuilds += 1
+            del self._broken[group.number]
+            self._missing = self._missing | {group.number: made}
+            self.folders.remove(group.number, made.replica)
+        elif time.monotonic() > self._broken[group.number] + REOPEN_S:
+            self._open(group.number, made)
+
     def _hold(self, group: Group) -> None:
         """Remove the replica that the group no longer has, and make the one that it should have here."""
         replica, made = self.replica(group.number), self.folders.made.get(group.number)
+        if self._ended:  # the next turn knows which
+            return
+        if made is not None and group.number in self._broken:
+            self._mend_broken(group, made)
+            return
         if replica is not None:
             number = replica.raft.replica
             is_map_old = group.serial < serial_of(max(number, replica.raft.members.newest_id))
@@ -354,10 +451,11 @@ class Groups:
     def _steer(self, group: Group) -> None:
         replica = self.replica(group.number)
         is_leaving = False
+        should_lead = group.leader == self.node.number and group.leader not in self.node.unfit
         if (
             replica is not None
             and replica.is_leading
-            and (group.leader != self.node.number or not steering.is_stable(group, replica.raft.members))
+            and not (should_lead and steering.is_stable(group, replica.raft.members))
         ):
             is_leaving = replica.call(partial(self._take_step, group))
         if is_leaving:
@@ -382,7 +480,7 @@ class Groups:
             known,
             members,
             lambda group, replica: raft.has_removed(node_of(replica)) or (group, replica) in lost,
-            [*filter(view.answers, view.silent_s)],
+            [node for node in view.silent_s if view.answers(node) and node not in view.faulty],
             view.zones,
         )
         mended = replace(
@@ -400,3 +498,8 @@ class Groups:
                     else {"goes_to": [*map(node_of, group.replicas)], "leader": group.leader, "reason": step.reason}
                 )
                 log.info("cluster", extra={"facts": {"group": group.number, **facts}})
+
+
+def _is_damage_in(store: LocalStore, error: Exception) -> bool:
+    """A commit in a group also reads the root, whose damage is no reason to give up the group's replica."""
+    return isinstance(error, CorruptionError | FileMissing) and (error.path or "").startswith(store.directory)

@@ -7,6 +7,7 @@ The functions run in the node's loop: see LocalReplica.call().
 
 from __future__ import annotations
 
+from collections import Counter
 from typing import TYPE_CHECKING
 
 from phantomdb.cluster.groups.map import Group, serial_of
@@ -60,13 +61,25 @@ def campaign_first(raft: Raft, _now: float) -> None:
         raft.campaign("it is to lead the new group")
 
 
-def successor(group: Group, raft: Raft) -> int:
-    """The replica on the node that should lead, if it is another and can take over at once; else 0."""
-    return next(
-        (
-            replica
-            for replica in raft.members.voters
-            if node_of(replica) == group.leader and _has_caught_up(raft, replica)
-        ),
-        0,
-    )
+def fit_followers(raft: Raft) -> list[int]:
+    """The other voters of this leader that are there, and whose nodes have no fault. Any thread may call this."""
+    leading = raft.leading
+    peers = {} if leading is None else leading.peers
+    return [
+        voter for voter in raft.members.voters if voter in peers and not peers[voter].is_lost and raft.is_fit(voter)
+    ]
+
+
+def fit_successor(raft: Raft, led: Counter[int] | None = None) -> int:
+    """The fit follower that can take over at once, and whose node leads least by `led`; 0: there is none."""
+    ready = [replica for replica in fit_followers(raft) if _has_caught_up(raft, replica)]
+    return min(ready, key=lambda replica: (led[node_of(replica)] if led else 0, replica), default=0)
+
+
+def successor(group: Group, raft: Raft, led: Counter[int]) -> int:
+    """The replica that should lead in place of this one, and can take over at once; 0: there is none. That is the one
+    on the map's node. If that one cannot and this node has a fault, any fit one is better."""
+    for replica in fit_followers(raft):
+        if node_of(replica) == group.leader and _has_caught_up(raft, replica):
+            return replica
+    return 0 if raft.is_fit(raft.replica) else fit_successor(raft, led)

@@ -22,6 +22,7 @@ class View(NamedTuple):
     silent_s: Mapping[int, float]  # for each node of the cluster; 0: it answers
     zones: Mapping[int, str]  # of the nodes that have one
     led: Mapping[int, Led]  # by group
+    faulty: frozenset[int] = frozenset()  # the nodes with a fault that may last (../faults.py)
 
     def answers(self, node: int) -> bool:
         return self.silent_s.get(node) == 0
@@ -32,7 +33,7 @@ class View(NamedTuple):
 
     def usable(self, known: GroupMap) -> list[int]:
         """The nodes that may get replicas and leaders."""
-        return sorted(node for node in self.silent_s if self.answers(node) and node not in known.draining)
+        return sorted({*filter(self.answers, self.silent_s)} - {*known.draining} - self.faulty)
 
     def is_stable(self, group: Group) -> bool:
         """Whether it has a leader, and the members that the map names, and has no part in a split."""

@@ -7,10 +7,9 @@ at a time, or two transactions could each hold one group and wait for the other.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Set
+from collections.abc import Callable, Iterator, Set
 from contextlib import suppress
 from functools import partial
-from math import inf
 from typing import TypeVar
 
 from phantomdb.cluster.leader import ChangeRefused
@@ -24,8 +23,18 @@ from phantomdb.core.errors import PhantomError
 T = TypeVar("T")
 Leave = Callable[[Raft, float], bool]  # begins to end the term; False: that is no longer due
 DRAIN_S = 0.5  # how long newcomers wait at most for the others, and then for the next leader
+LONGEST_DRAIN_S = 2.0  # the same in later attempts, when a node has to leave
 LOOK_S = 0.1
 PATIENCE_S = 30.0  # after which a leader leaves anyway: an idle client must not stop a node's drain
+
+
+def drain_times() -> Iterator[float]:
+    """How long newcomers wait in each attempt. The time grows, or transactions that overlap and each take a second
+    would never all have ended."""
+    drain_s = DRAIN_S
+    while True:
+        yield drain_s
+        drain_s = min(2 * drain_s, LONGEST_DRAIN_S)
 
 
 class Draining:
@@ -33,35 +42,37 @@ class Draining:
         self._host, self._tasks, self._leaderships = host, tasks, leaderships
         self._is_waiting = False  # in some group, for the last who hold something there
         self._leaving: set[Leadership] = set()
+        self.deadline: float | None = None  # of all hand-overs, while this node has to leave; any thread may set it
 
     async def run(
         self,
         leadership: Leadership,
         held: Callable[[], Set[object]],
         step: Callable[[], Work[T]],
-        deadline: float = inf,
+        is_overdue: Callable[[], bool] = lambda: False,
     ) -> T:
-        """Take the step when nothing is `held`, or else at the deadline. Newcomers wait until it has ended. Raises
+        """Take the step when nothing is `held`, or else when it is overdue. Newcomers wait until it has ended. Raises
         Elsewhere."""
-        participant, now = leadership.ready.value, self._host.now
+        participant, longer = leadership.ready.value, drain_times()
         while True:
             before = held()
-            while ((before := before & held()) or self._is_waiting) and now() < deadline:
+            while ((before := before & held()) or self._is_waiting) and not is_overdue():
                 await self._tasks.sleep(LOOK_S)
                 leadership.require()
             participant.is_draining = self._is_waiting = True
             try:
-                await self._briefly_while(leadership, held)
+                drain_s = DRAIN_S if self.deadline is None or is_overdue() else next(longer)
+                await self._briefly_while(leadership, held, drain_s)
                 self._is_waiting = False
                 leadership.require()
-                if not held() or now() >= deadline:
+                if not held() or is_overdue():
                     return await step()
             finally:
                 participant.is_draining = False
                 leadership.note_change()
 
-    async def _briefly_while(self, leadership: Leadership, condition: Callable[[], object]) -> None:
-        until = self._host.now() + DRAIN_S
+    async def _briefly_while(self, leadership: Leadership, condition: Callable[[], object], wait_s: float) -> None:
+        until = self._host.now() + wait_s
         while condition() and not leadership.is_over and (left_s := until - self._host.now()) > 0:
             await self._tasks.within(left_s, leadership.change())
 
@@ -73,12 +84,13 @@ class Draining:
             participant = await leadership.participant()
             if leadership not in self._leaving:
                 self._leaving.add(leadership)
+                usual = self._host.now() + PATIENCE_S
                 try:
                     await self.run(
                         leadership,
                         lambda: {*participant.holders()},
                         partial(self._end_term, leadership, begin),
-                        self._host.now() + PATIENCE_S,
+                        lambda: self._host.now() >= (self.deadline or usual),
                     )
                 finally:
                     self._leaving.discard(leadership)
@@ -86,4 +98,4 @@ class Draining:
     async def _end_term(self, leadership: Leadership, begin: Leave) -> None:
         leadership.replica.is_due = True
         if begin(leadership.replica.raft, self._host.now()):
-            await self._briefly_while(leadership, lambda: True)
+            await self._briefly_while(leadership, lambda: True, DRAIN_S)

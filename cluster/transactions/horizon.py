@@ -18,7 +18,7 @@ from phantomdb.cluster.transactions.requests import Requests, report
 from phantomdb.cluster.transactions.tasks import Tasks
 from phantomdb.cluster.transactions.ticks import Ticks
 from phantomdb.core._ext.spread.state import keep_versions, oldest_snapshot
-from phantomdb.core.errors import PhantomError
+from phantomdb.core.errors import NotLeader, PhantomError
 
 REPORT_S = 2.0
 SILENT_S = 10.0  # after that, a node's snapshots no longer count
@@ -36,6 +36,7 @@ class Horizons:
             ticks,
         )
         self.oldest = 0  # as this node was last told; 0: it was not
+        self._unadopted = 0  # the last tick that this node's replica of the root did not reach in time
         self._reports: dict[int, tuple[int, float]] = {}  # at the root's leader, by node: (snapshot, when)
         requests.serve(messages.HORIZON, self._answer)
         leaderships.on_begin.append(self._begin)
@@ -60,9 +61,13 @@ class Horizons:
 
     async def _report(self) -> None:
         engine = self._host.replicas[ROOT].store.engine
-        present = max(self._ticks.now, engine.visible_timestamp)  # first: no later snapshot is older
+        # First: no later snapshot is older. A node that cannot catch up begins none, and must not hold the others back.
+        present = max(self._ticks.now, engine.visible_timestamp, self._unadopted)
         horizon = await self._leaders.ask(ROOT, messages.HORIZON, min(oldest_snapshot(engine) or present, present))
         self.oldest = horizon.oldest or self.oldest
         for replica in self._host.replicas.values() if self.oldest else ():
             keep_versions(replica.store.engine, self.oldest)
-        await self._ticks.adopt(horizon.tick)  # or an idle node would hold all others back
+        try:
+            await self._ticks.adopt(horizon.tick)  # or an idle node would hold all others back
+        except NotLeader:
+            self._unadopted = horizon.tick.ts

@@ -61,6 +61,12 @@ class Leaders:
                 refused.clear()
                 node = host.leader(group)
 
+    def forget(self, group: int, node: int) -> None:
+        """The node has said that it does not lead the group. It may be about to stop, and a commit that it left without
+        an answer would fail."""
+        if self._found.get(group) == node:
+            del self._found[group]
+
     def _has_no_majority(self, group: int) -> bool:
         """Whether too many of its nodes have been away for so long that a caller should not wait for them."""
         requests, nodes, before = self._requests, self._host.nodes(group), self._host.now() - PATIENCE_S

@@ -20,6 +20,7 @@ from contextlib import suppress
 from functools import partial
 from math import inf
 
+from phantomdb.cluster.faults import STORE_ERRORS
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.transactions.agent import Agent
 from phantomdb.cluster.transactions.tasks import Future, Work
@@ -29,6 +30,7 @@ from phantomdb.core.storage.spread.router import NeedsTick, NotNow
 
 Done = Callable[[PhantomError | None], object]  # None: it is committed; CommitUnknown: it may be
 _Waiting = tuple[SmallCommit, int, bool, Done]  # with the root's term in which it ran, and `needs_tick`
+REFUSALS = NotNow, NotLeader, RetryableConflict, *STORE_ERRORS  # after these nothing was appended
 FEW = 4  # commits in a batch that the next does not wait for
 LINGER_MIN_S, LINGER_MAX_S = 0.001, 0.05
 QUICKEST_GROWTH = 1.01  # in each round, so that a lasting change of the network or the disks is learned
@@ -135,7 +137,7 @@ class LocalCommits:
                 begun.append(done)
             except NeedsTick:
                 break
-            except (NotNow, NotLeader, RetryableConflict):  # a coordinator knows which of these are worth a wait
+            except REFUSALS:  # a coordinator knows which of these are worth a wait
                 done(RetryableConflict())
             except PhantomError as error:
                 done(_unknown(error))

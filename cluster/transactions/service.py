@@ -12,6 +12,7 @@ from functools import partial
 from math import inf
 from typing import Any, TypeVar
 
+from phantomdb.cluster.frames import Report
 from phantomdb.cluster.groups.keeper import Groups
 from phantomdb.cluster.groups.map import Group
 from phantomdb.cluster.members import FORMAT_OF_GROUPS
@@ -79,6 +80,11 @@ class _NodeHost:
         return future
 
 
+def _note_error(groups: Groups, group: int, error: Exception) -> bool:
+    replica = groups.replica(group)
+    return replica is None or groups.note_error(replica, error)
+
+
 class Transactions:
     """Create it before the node starts, and close it after the node has stopped. Any thread may call the methods of the
     first part; `agent` and all that it has are for the loop."""
@@ -92,6 +98,8 @@ class Transactions:
         self._loop = 0  # its thread
         node.log.before_leading = self.agent.clock.before_leading
         node.attach(self)
+        groups.on_report = self._forget_leaders
+        self.agent.serving.on_error = partial(_note_error, groups)
         groups.splits.take_step = self._take_split_step
         groups.leave = lambda group, begin: self.submit(self.agent.draining.leave(group, begin))
 
@@ -101,6 +109,11 @@ class Transactions:
         while self._submitted:
             self._submitted.popleft()[0].close()
         self.agent.tasks.close()
+
+    def _forget_leaders(self, heard: Report) -> None:
+        for replica in heard.replicas:
+            if replica.members is None:
+                self.agent.leaders.forget(replica.group, heard.sender)
 
     def _take_split_step(self, group: Group, is_last: bool, done: Callable[[], object]) -> None:
         async def step() -> None:

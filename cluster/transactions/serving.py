@@ -8,6 +8,7 @@ from contextlib import suppress
 from functools import partial
 from typing import TypeVar
 
+from phantomdb.cluster.faults import STORE_ERRORS
 from phantomdb.cluster.replica import ROOT
 from phantomdb.cluster.transactions import messages
 from phantomdb.cluster.transactions.host import Host
@@ -41,6 +42,7 @@ T = TypeVar("T")
 SWEPT_KEY = OUTCOMES  # outcomes of transactions with a snapshot below its value may be gone
 WAIT_S = 2.0  # for a prepared transaction; then the coordinator is told to ask again
 FINISH_S = 0.1  # how long a conflict may turn out to be only a finish that is on its way
+HAND_OVER_S = 3.0  # for the next leader, when this one's store cannot do a request
 RETRY_S = 0.05
 MAP_S = 0.02  # between two looks at the map
 LOST = (
@@ -50,7 +52,8 @@ LOST = (
 
 
 class Serving:
-    """`on_held` is called with a leadership that may have prepared transactions or claims."""
+    """`on_held` is called with a leadership that may have prepared transactions or claims. `on_error` is called
+    with a group whose store could not read or write, and says whether another node will lead it."""
 
     def __init__(
         self,
@@ -64,6 +67,7 @@ class Serving:
         self._host, self._tasks, self._leaderships, self._ticks, self._tokens = host, tasks, leaderships, ticks, tokens
         self.on_held: Callable[[Leadership], object] = lambda _leadership: None
         self.on_decided: Callable[[Leadership], object] = lambda _leadership: None
+        self.on_error: Callable[[int, Exception], bool] = lambda _group, _error: False
         leaderships.on_begin.append(lambda leadership: tasks.start(self._begin(leadership)).then(report))
         requests.serve(messages.READ, self._read)
         requests.serve(messages.SETTLE, self._settle)
@@ -83,7 +87,9 @@ class Serving:
                 ts = 0 if group == ROOT else (await self._ticks.take(needs_room=True)).ts
                 participant = await leadership.in_store(partial(_participant, leadership, ts, trees), is_large=True)
                 leadership.require()  # it may have ended meanwhile, as after a quick hand-over
-            except PhantomError:
+            except PhantomError as error:
+                if isinstance(error, STORE_ERRORS):
+                    self.on_error(group, error)
                 await self._tasks.sleep(RETRY_S)
             else:
                 leadership.ready.set(participant)
@@ -121,6 +127,17 @@ class Serving:
                 raise RetryableConflict(LOST) from None
             except DatabaseClosed:
                 raise NotLeader from None
+            except STORE_ERRORS as error:
+                if self.on_error(leadership.group, error):
+                    await self._await_successor(leadership)
+                raise
+
+    async def _await_successor(self, leadership: Leadership) -> None:
+        """Raises Elsewhere once the term is over: the next leader can do what this store could not."""
+        deadline = self._host.now() + HAND_OVER_S
+        while not leadership.is_over and (left_s := deadline - self._host.now()) > 0:
+            await self._tasks.within(left_s, leadership.change())
+        leadership.require()
 
     async def _await_map(self, leadership: Leadership) -> None:
         """Until the map names the group that has the next trees, a coordinator would only ask here again."""

@@ -29,7 +29,9 @@ from phantomdb.core._ext.storage.tree.handover import hand_over
 from phantomdb.core.errors import CommitUnknown, CorruptionError, DatabaseClosed, DiskFull, OutOfMemory
 from phantomdb.core.storage import picker
 from phantomdb.core.storage.picker import Compaction
+from phantomdb.core.storage.timestamps import LOGICAL_BITS
 from phantomdb.core.storage.tree import TableMeta, table_meta
+from phantomdb.core.support import clock
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.memtable.memtable import MemtableHandle
@@ -181,7 +183,14 @@ class Background:
             while len(self._seen) > 1 and self._seen[1][0] <= now - retention_s:
                 self._seen.popleft()
             seen_s, old_ts = self._seen[0]
-        return self.control.collectable(round(retention_s * 1000), old_ts if seen_s <= now - retention_s else 0)
+        old_ts = old_ts if seen_s <= now - retention_s else 0
+        return self.control.collectable(round(retention_s * 1000), old_ts, self._now_ms())
+
+    def _now_ms(self) -> int:
+        """A node that does not know its cluster's time yet knows only that its newest commit has happened."""
+        if self.store.replica is not None and not clock.follows_cluster():
+            return min(self.engine.visible_timestamp >> LOGICAL_BITS, clock.unix_ns() // 1_000_000) or 1
+        return clock.unix_ns() // 1_000_000
 
     def _flush_memtables(self, partition: int, memtables: list[MemtableHandle]) -> bool:
         if not memtables:
@@ -451,6 +460,11 @@ class Background:
             self.store.release_log()
         self.control.remove_unused_log()
 
+    @property
+    def error(self) -> Exception | None:
+        """Of work that has failed, and is being tried again."""
+        return next(iter(list(self._errors.values())), None)
+
     def figures(self) -> dict[str, Any]:
         return {
             "flushes": self.flush_count,
@@ -458,7 +472,7 @@ class Background:
             "compactions": self.compaction_count,
             "compacted_bytes": self.compacted_bytes,
             "compaction_seconds": self.compaction_seconds,
-            "background_error": next((str(error) for error in list(self._errors.values())), None),
+            "background_error": None if (error := self.error) is None else str(error),
         }
 
 

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import contextlib
 import os
-import time
 import weakref
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import replace
@@ -25,7 +24,7 @@ from phantomdb.core.storage.store_files import StoreFiles
 from phantomdb.core.storage.stored_options import StoredOptions
 from phantomdb.core.storage.timestamps import LOGICAL_BITS
 from phantomdb.core.storage.tree import Tree
-from phantomdb.core.support import machine
+from phantomdb.core.support import clock, machine
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
@@ -36,8 +35,8 @@ _SECOND = 1000 << LOGICAL_BITS
 
 
 def commit_clock_ts() -> int:
-    """The timestamp that the machine's clock would give a commit now."""
-    return time.time_ns() // 1_000_000 << LOGICAL_BITS
+    """The timestamp that the time of day would give a commit now."""
+    return clock.unix_ns() // 1_000_000 << LOGICAL_BITS
 
 
 class LocalStore(StoreFiles):

@@ -9,6 +9,7 @@ from datetime import UTC, datetime, timedelta
 
 from phantomdb.core._ext.storage.constants import TIMESTAMP_LOGICAL_BITS
 from phantomdb.core.errors import InvalidArgument
+from phantomdb.core.support.clock import utc_now
 
 LOGICAL_BITS = TIMESTAMP_LOGICAL_BITS  # below the milliseconds
 COUNTER_BITS = 8  # below the microseconds
@@ -22,7 +23,7 @@ def timestamp_of(as_of: AsOf) -> int:
     if as_of is None:
         return 0
     if isinstance(as_of, timedelta):
-        as_of = datetime.now(UTC) - abs(as_of)
+        as_of = utc_now() - abs(as_of)
     if isinstance(as_of, datetime):
         moment = as_of if as_of.tzinfo else as_of.replace(tzinfo=UTC)
         milliseconds, microseconds = divmod((moment - EPOCH) // timedelta(microseconds=1), 1000)

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import datetime
 from collections.abc import Callable, Collection, Container, Iterable, Iterator, Mapping
-from functools import partial
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 
@@ -19,6 +18,7 @@ from phantomdb.core._ext.storage.transactions.transaction import TransactionKeyS
 from phantomdb.core.catalog.keys import ROWS_PREFIX, VERSION_KEY
 from phantomdb.core.catalog.sequences import SequenceStore
 from phantomdb.core.catalog.storage import CatalogCache, fence_key
+from phantomdb.core.support.clock import utc_now
 from phantomdb.core.tables.layout_cache import LayoutCache
 
 if TYPE_CHECKING:
@@ -64,9 +64,6 @@ def cover_validated(keys: TransactionKeySpace, start: bytes, stop: bytes) -> Non
     """Ensures that no key between `start` and `stop` is added, removed or changed before the commit, under any
     isolation level. Used for the children that a deleted parent must not have."""
     keys.cover(start, stop, True)
-
-
-utc_now: Callable[[], datetime.datetime] = partial(datetime.datetime.now, datetime.UTC)
 
 
 class _Catalogs(CatalogCache):

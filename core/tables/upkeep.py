@@ -29,6 +29,7 @@ from phantomdb.core.catalog.objects import Table
 from phantomdb.core.catalog.work import BuildIndex
 from phantomdb.core.errors import DatabaseClosed, SnapshotTooOld
 from phantomdb.core.errors.statements import UniqueViolation
+from phantomdb.core.support import clock
 from phantomdb.core.tables.sweep import Swept, sweep_table
 from phantomdb.core.tables.temporary import left_ids, remove_left
 from phantomdb.core.tables.work import build_index, run_step, unfinished_builds
@@ -176,7 +177,8 @@ class Upkeep:
                     self._tables, lambda transaction: remove_left(self._tables.rows(transaction), left), "snapshot"
                 )
             elif item is None:
-                self.sweep(self._check)
+                if self._tables.store.replica is None or clock.follows_cluster():  # else resume() follows
+                    self.sweep(self._check)
             else:
                 self._build(item, self._check)
         except (_Stopped, DatabaseClosed):

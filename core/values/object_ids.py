@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import os
-import time
 from itertools import count
 from typing import Any
 
 from phantomdb.core._ext.values.document import decode
+from phantomdb.core.support import clock
 from phantomdb.core.values import Kind
 
 _RANDOM = os.urandom(5)
@@ -16,5 +16,5 @@ _numbers = count(int.from_bytes(os.urandom(3)))
 
 def new_object_id() -> Any:
     """A bson.ObjectId: seconds, the process, a number. TypeError: PyMongo is not installed."""
-    payload = int(time.time()).to_bytes(4) + _RANDOM + (next(_numbers) & 0xFFFFFF).to_bytes(3)
+    payload = int(clock.unix_s()).to_bytes(4) + _RANDOM + (next(_numbers) & 0xFFFFFF).to_bytes(3)
     return decode(bytes((Kind.OBJECT_ID,)) + payload)

@@ -23,6 +23,12 @@ PROBLEMS = {
     "differs": "has other data than the majority; it serves nobody until it has a copy of theirs",
     "disagrees": "is among nodes whose data differs, and none has a majority: see phantomdb cluster verify",
 }
+FAULTS = {
+    "stopping": "is stopping, and hands over what it leads",
+    "disk_full": "has a disk that is full or nearly full, and leaves leading to the others: make room",
+    "disk_fails": "has a failing or read-only disk, or damaged files, and leaves leading to the others: see its log",
+    "clock": "has a wrong clock; it goes by the cluster's time, and leaves leading to the others: correct the clock",
+}
 REPLICA_MARKS = {"leader": "leads", "follower": "holds", "joining": "joins", "leaving": "leaves"}
 REPLICA_PROBLEMS = {"silent": "silent", "catching_up": "catches up", "lost": "lost", "differs": "differs"}
 OTHER = "something else"
@@ -68,7 +74,8 @@ def status(
         ],
     )
     for node in cluster["nodes"]:
-        if problem := PROBLEMS.get(node.get("problem")):  # older servers name none
+        # Older servers name neither.
+        for problem in filter(None, (FAULTS.get(node.get("fault")), PROBLEMS.get(node.get("problem")))):
             typer.echo(f"Node {node['node']} {problem}.")
     typer.echo(_verdict(cluster))
     if all((node["format"] or 0) > cluster["format"] for node in cluster["nodes"]):

@@ -5,7 +5,8 @@ from phantomdb.plugin._names import publish
 __all__, __getattr__ = publish(
     globals(),
     {
-        "phantomdb.core.tables.rows": "DEFAULT, HIDDEN, RowTransaction, utc_now",
+        "phantomdb.core.support.clock": "utc_now",
+        "phantomdb.core.tables.rows": "DEFAULT, HIDDEN, RowTransaction",
         "phantomdb.core.tables.statement": "RowStatement",
         "phantomdb.core.tables.writer": "TableWriter",
         "phantomdb.core.tables.rules": "rules_of",

@@ -1,7 +1,8 @@
 # Made by docs/make_plugin.py.
 """Rows without a plan, their changes, and subscriptions."""
 
-from phantomdb.core.tables.rows import DEFAULT, HIDDEN, RowTransaction, utc_now
+from phantomdb.core.support.clock import utc_now
+from phantomdb.core.tables.rows import DEFAULT, HIDDEN, RowTransaction
 from phantomdb.core.tables.statement import RowStatement
 from phantomdb.core.tables.writer import TableWriter
 from phantomdb.core.tables.rules import rules_of

@@ -1,6 +1,7 @@
 """The end of a server's process: it comes in time, whatever holds it up, and the log says why.
 
-    SIGTERM, or a failure --> requests end --> database closes --> "end" in the log --> leave_if_told()
+    SIGTERM --> a node hands over --.
+    a failure ----------------------+--> requests end --> database closes --> "end" in the log --> leave_if_told()
        '------- shutdown_timeout_s and GRACE_S later: the process ends all the same
 
 The exit status is 0 only if a signal or `cluster remove` asked for the end, and nothing has failed. A forced exit
@@ -9,6 +10,7 @@ loses nothing: every acknowledged commit is in the database's log.
 
 from __future__ import annotations
 
+import asyncio
 import atexit
 import faulthandler
 import logging
@@ -16,7 +18,8 @@ import os
 import signal
 import sys
 import threading
-from collections.abc import Iterator
+import time
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from types import FrameType
 
@@ -26,6 +29,8 @@ from phantomdb.core.errors import PhantomError
 from phantomdb.server.cluster.served import RemovedWhileRunning
 
 GRACE_S = 5.0  # for the database to close after the last request
+LAST_REQUESTS_S = 1  # of the timeout, which a hand-over leaves to running requests
+LOOK_S = 0.01
 STDERR = 2
 log = logging.getLogger("phantomdb.server")
 _told = threading.Event()  # the process was told to end
@@ -46,6 +51,10 @@ class Ending:
     @property
     def has_begun(self) -> bool:
         return self._begun.locked()
+
+    @property
+    def is_planned(self) -> bool:
+        return self._signal is not None and self._failure is None and self._removal is None
 
     def told(self, number: int) -> None:
         _told.set()
@@ -137,11 +146,14 @@ class Ending:
 
 
 class Server(uvicorn.Server):
-    """uvicorn's server with a deadline for its shutdown."""
+    """uvicorn's server with a deadline for its shutdown. After a signal it first calls `leave` with a monotonic
+    deadline, in a thread, and serves on until that returns."""
 
-    def __init__(self, config: uvicorn.Config, ending: Ending) -> None:
+    def __init__(
+        self, config: uvicorn.Config, ending: Ending, leave: Callable[[float], object] = lambda _deadline: None
+    ) -> None:
         super().__init__(config)
-        self._ending = ending
+        self._ending, self._leave = ending, leave
 
     def stop(self) -> None:
         """Any thread may call this."""
@@ -157,6 +169,22 @@ class Server(uvicorn.Server):
         if self._ending.has_begun:
             self.should_exit = True
         await super().main_loop()
+        if self._ending.is_planned:
+            await self._hand_over()
+
+    async def _hand_over(self) -> None:
+        """It shares the timeout with the running requests. A second Ctrl-C does not wait for it."""
+        timeout_s = self.config.timeout_graceful_shutdown or 0
+        began = time.monotonic()
+        leaving = threading.Thread(
+            target=self._leave, args=(began + timeout_s - LAST_REQUESTS_S,), name="phantomdb-leave", daemon=True
+        )
+        leaving.start()
+        while leaving.is_alive() and self._ending.is_planned and not self.force_exit:
+            await asyncio.sleep(LOOK_S)
+        self.config.timeout_graceful_shutdown = max(
+            min(timeout_s, LAST_REQUESTS_S), timeout_s - int(time.monotonic() - began)
+        )
 
 
 def leave_if_told() -> None:

@@ -146,7 +146,7 @@ def serve(
                 # Duplicates, because the application closes its sockets at the end.
                 copies = {name: life.enter_context(one.dup()) for name, one in others.items()}
                 app = application(database, None, copies, tls, database_host, admission)
-                server = Server(http_config(app, admission, tls), ending)
+                server = Server(http_config(app, admission, tls), ending, database_host.leave)
                 database_host.stop_with(server.stop, moves)
                 try:
                     server.run([life.enter_context(listener.dup())])

@@ -104,10 +104,14 @@ class Service:
     def waiting(self) -> int:
         return self.limits.turns.waiting
 
-    def require(self, *, reads_anywhere: bool = False, max_staleness_s: float = 0) -> None:
+    def require(
+        self, *, reads_anywhere: bool = False, max_staleness_s: float = 0, in_transaction: bool = False
+    ) -> None:
         """Blocks, so call it in a thread. Raises NotLeader if another node has to answer."""
         if self.host is not None:
-            self.host.require(reads_anywhere=reads_anywhere, max_staleness_s=max_staleness_s)
+            self.host.require(
+                reads_anywhere=reads_anywhere, max_staleness_s=max_staleness_s, in_transaction=in_transaction
+            )
 
     def caller(self, connection: HTTPConnection) -> Caller:
         """The request's caller. Raises Unauthorized, Forbidden, or CorruptionError if the keys cannot be read."""
@@ -298,7 +302,9 @@ class RequestSession:
         self._cancellation.check()
         self._service.callers.require(self._caller)  # it may have waited for its turn
         near = self._max_staleness_s
-        self._service.require(reads_anywhere=near is not None, max_staleness_s=near or 0)
+        self._service.require(
+            reads_anywhere=near is not None, max_staleness_s=near or 0, in_transaction=self._lease is not None
+        )
         lease, caller = self._lease, self._caller
         session = (
             lease.session

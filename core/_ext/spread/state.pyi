@@ -35,5 +35,8 @@ def oldest_snapshot(engine: Engine) -> int:
 def keep_versions(engine: Engine, timestamp: int) -> None:
     """Makes compactions keep what snapshots from `timestamp` on need, as far as it is still there; 0: no longer."""
 
+def set_epoch(engine: Engine, epoch_ns: int) -> None:
+    """Makes the engine stamp its commits by the monotonic clock plus this, whatever the machine's time of day is."""
+
 def note_conflict(message: str, holder: int) -> None:
     """Sets the message and the holder (0: none) of the conflict that this thread's commit is about to raise."""

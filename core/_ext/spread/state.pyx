@@ -1,10 +1,10 @@
 """What an engine knows of spread tables (spread.pxd), for core/storage/spread/."""
-from libc.stdint cimport uint64_t
+from libc.stdint cimport int64_t, uint64_t
 from libc.stddef cimport size_t
 from libc.string cimport memset
 
 from ..storage.engine cimport Engine
-from ..storage.platform cimport load_u64, mutex_lock, mutex_unlock
+from ..storage.platform cimport load_u64, mutex_lock, mutex_unlock, store_u64
 from ..storage.spread cimport (CLAIMS_LOST, MUST_WAIT, NEEDS_TICK, ROOM_SIZE, RULED_BITS, Spread, may_have_rule,
                                note_rule)
 from ..storage.status cimport BUSY, CONFLICT, NO_OFFSET, fail
@@ -84,6 +84,11 @@ def keep_versions(Engine engine not None, uint64_t timestamp):
     mutex_lock(&engine.snapshot_mutex)
     (<Spread *> engine.spread).kept_ts = timestamp
     mutex_unlock(&engine.snapshot_mutex)
+
+
+def set_epoch(Engine engine not None, int64_t epoch_ns):
+    """Makes the engine stamp its commits by the monotonic clock plus this, whatever the machine's time of day is."""
+    store_u64(&(<Spread *> engine.spread).epoch_ns, <uint64_t> (epoch_ns or 1))
 
 
 def note_conflict(str message not None, uint64_t holder):

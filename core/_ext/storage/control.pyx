@@ -315,12 +315,12 @@ cdef class EngineControl:
                 if engine.guard.deferred_count == 0:
                     break
 
-    def collectable(self, uint64_t retention_ms, uint64_t old_ts):
+    def collectable(self, uint64_t retention_ms, uint64_t old_ts, uint64_t now_ms=0):
         """(sorted open snapshots, horizon): what a compaction that starts now must keep. From now on, `as_of` reads
         before the horizon are refused. `old_ts`: a timestamp that was visible more than `retention_ms` ago by the
-        monotonic clock."""
+        monotonic clock. `now_ms`: the time of day; 0: the machine's."""
         cdef Engine engine = self.engine
-        cdef uint64_t horizon, keep_ms = coarse_unix_ms()
+        cdef uint64_t horizon, keep_ms = now_ms or coarse_unix_ms()
         cdef uint64_t *copy
         cdef size_t count, i
         keep_ms = keep_ms - retention_ms if keep_ms > retention_ms else 0

@@ -1,12 +1,12 @@
 # What an engine knows of spread tables (core/storage/spread/). It lies behind the pointer `Engine.spread`.
 #
 #   the root    rules     rows `h | id`: which tables and indexes lie in groups, and by which columns
-#               stamps    from the clock, and never within a room that a tick has reserved
+#               stamps    from the cluster's time, and never within a room that a tick has reserved
 #   a group     stamps    within the room of its newest tick, in its own lane: stamp / 2 mod 32 = its number
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 
-from .platform cimport commit_clock
+from .platform cimport commit_clock, load_u64, monotonic_ns
 
 cdef enum:
     TREE_COUNT = 32
@@ -39,13 +39,23 @@ cdef struct Spread:
     # written under the snapshot lock
     uint64_t known_ts                # the newest snapshot from the router; it may be above visible_ts
     uint64_t kept_ts                 # snapshots on other nodes need the versions from here on; 0: none do
+    # written without a lock
+    uint64_t epoch_ns                # the cluster's time of day less the monotonic clock; 0: the machine's time counts
+
+# The time of day in the form of commit_clock(). An epoch before 1970 wraps around, and so does the sum.
+cdef inline uint64_t stamp_clock(const Spread *spread) noexcept nogil:
+    cdef uint64_t us, epoch_ns = load_u64(<uint64_t *> &spread.epoch_ns)
+    if epoch_ns == 0:
+        return commit_clock()
+    us = (monotonic_ns() + epoch_ns) // 1000
+    return us // 1000 << 18 | us % 1000 << 8
 
 # The timestamp for the commit after `last_ts`; 0: there is no room for it.
 cdef inline uint64_t next_stamp(const Spread *spread, uint64_t last_ts) noexcept nogil:
     cdef uint64_t ts = max(last_ts + 2, spread.floor_ts)
     cdef uint64_t now
     if not spread.is_group:
-        now = commit_clock()
+        now = stamp_clock(spread)
         return max(ts, now)
     ts += 2 * ((spread.lane - (ts >> 1)) & (TREE_COUNT - 1))
     return ts if ts < spread.limit_ts else 0

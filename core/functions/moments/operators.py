@@ -17,6 +17,7 @@ from phantomdb.core.functions.moments import arithmetic, fields, formatting, for
 from phantomdb.core.functions.numbers import formats
 from phantomdb.core.functions.numbers.arithmetic import scalar
 from phantomdb.core.functions.registry import DuckForm, Pattern, Volatility
+from phantomdb.core.support.clock import utc_now
 from phantomdb.core.values import (
     BIGINT,
     BOOL,
@@ -528,13 +529,9 @@ def _statement_started() -> datetime:
     return statement.statement_started or statement.now
 
 
-def _clock_now() -> datetime:
-    return datetime.now(UTC)
-
-
 def _time_of_day() -> str:
     template = "Dy Mon DD HH24:MI:SS.US YYYY TZ"
-    return formatting.format_moment(_clock_now(), template) or ""
+    return formatting.format_moment(utc_now(), template) or ""
 
 
 _scalar("now", (), TIMESTAMPTZ, _now, None, STABLE, summary="the start of the transaction")
@@ -547,7 +544,7 @@ _scalar(
     "clock_timestamp",
     (),
     TIMESTAMPTZ,
-    _clock_now,
+    utc_now,
     None,
     VOLATILE,
     summary="the current moment, which moves within a statement",

@@ -10,7 +10,7 @@ from msgspec import Struct
 
 from phantomdb.core._ext.spread.state import STATUSES
 from phantomdb.core._ext.storage.status import register_exception
-from phantomdb.core.errors import DatabaseClosed, NotLeader, RetryableConflict
+from phantomdb.core.errors import CorruptionError, DatabaseClosed, NotLeader, RetryableConflict, StorageError
 
 T = TypeVar("T")
 ROOT: Final = -1  # beside the groups, each of which has the number of its first tree
@@ -102,7 +102,8 @@ class ClaimsLost(NotNow):
     """The transaction's claims have ended with their leader's term."""
 
 
-NOT_HERE: Final = NotNow, NotLeader, DatabaseClosed  # after these, a read of Router.led() is sent to the leader
+# After these, a read of Router.led() is sent to the leader. One that cannot read its files then makes way for another.
+NOT_HERE: Final = NotNow, NotLeader, DatabaseClosed, CorruptionError, StorageError
 
 
 def again(work: Callable[[], T]) -> T:

@@ -25,6 +25,7 @@ from phantomdb.frontends.document.expressions import (
 )
 from phantomdb.frontends.document.expressions.base import OPERATORS, Evaluate, fail, null_if_missing, within_room
 from phantomdb.frontends.document.values import MISSING, Document, stored
+from phantomdb.plugin.rows import utc_now
 
 __all__ = ["FAMILIES", "OPERATORS", "UNSUPPORTED", "compile_evaluate", "compile_expression", "get_path"]
 
@@ -64,7 +65,7 @@ def compile_evaluate(expression: Any, names: Iterable[str] = ()) -> Evaluate:
 
 
 def now() -> datetime.datetime:
-    moment = datetime.datetime.now(datetime.UTC).replace(tzinfo=None)
+    moment = utc_now().replace(tzinfo=None)
     return moment.replace(microsecond=moment.microsecond // 1000 * 1000)
 
 

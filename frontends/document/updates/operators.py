@@ -6,7 +6,6 @@ removed.
 
 from __future__ import annotations
 
-import datetime
 from collections.abc import Callable, Mapping
 from typing import Any
 
@@ -22,6 +21,7 @@ from phantomdb.frontends.document.operands import whole
 from phantomdb.frontends.document.paths import Change
 from phantomdb.frontends.document.sorting import compile_element_sort, direction
 from phantomdb.frontends.document.values import MISSING, order_key, stored
+from phantomdb.plugin.rows import utc_now
 
 
 class Operation(Struct, frozen=True):
@@ -117,7 +117,7 @@ def current_date(path: str, value: Any) -> Operation:
         )
 
     def change(_old: Any) -> Any:
-        moment = datetime.datetime.now(datetime.UTC)
+        moment = utc_now()
         if kind == "timestamp":
             return Timestamp(int(moment.timestamp()), moment.microsecond + 1)  # two within a second differ
         return moment.replace(tzinfo=None, microsecond=moment.microsecond // 1000 * 1000)

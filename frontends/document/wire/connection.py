@@ -193,7 +193,8 @@ class DocumentConnection:
         session = _shared(context).sessions.get(context.session.user, command.session)
         with session.turn(self, self._running):
             try:
-                self._node.require(reads_anywhere=False)
+                goes_on = run is None or (command.is_in_transaction and not command.starts_transaction)
+                self._node.require(reads_anywhere=False, in_transaction=goes_on)
             except NotLeader:
                 session.abort()
                 raise

@@ -32,8 +32,9 @@ class Node(Protocol):
     def topology(self) -> Topology | None:
         """None: the server stands alone. It never waits."""
 
-    def require(self, *, reads_anywhere: bool) -> None:
-        """Returns once this node has all acknowledged commits. NotLeader: another node must answer."""
+    def require(self, *, reads_anywhere: bool, in_transaction: bool = False) -> None:
+        """Returns once this node has all acknowledged commits. NotLeader: another node must answer. A leader that hands
+        over lets only the commands of open transactions go on."""
 
     def forward(self, request: Request, login: Request | None, running: Cancellation) -> bytes | None:
         """The leader's answer to a request; None: it cannot be asked from here. CommitUnknown: it did not answer."""

@@ -11,7 +11,6 @@ from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 from libc.stddef cimport size_t
 from libc.stdlib cimport free
-from libc.time cimport time
 
 from phantomdb.core._ext.storage.engine cimport Engine, Validation
 from phantomdb.core._ext.storage.hashing cimport key_hash, slot_of_hash
@@ -19,7 +18,7 @@ from phantomdb.core._ext.storage.keyspace cimport Payload, payload_add, read_key
 from phantomdb.core._ext.storage.platform cimport load_u64
 from phantomdb.core._ext.storage.transactions.read_set cimport (ReadSet, read_set_add_key, read_set_free, read_set_key,
                                                                 read_set_new)
-from phantomdb.core._ext.storage.spread cimport PLACED_PREFIX
+from phantomdb.core._ext.storage.spread cimport PLACED_PREFIX, Spread, stamp_clock
 from phantomdb.core._ext.storage.status cimport BUSY, CONFLICT, raise_status
 from phantomdb.core._ext.storage.transactions.transaction cimport TransactionCore
 from phantomdb.core._ext.values.scalars cimport Buffer, buffer_append, buffer_free, buffer_init
@@ -183,7 +182,7 @@ cdef class FastChanges:
         try:
             put_list(&out, 3)
             self.codec.put(number, &out, 1)
-            put_int(&out, time(NULL))
+            put_int(&out, (stamp_clock(<Spread *> self.engine.spread) >> 18) // 1000)
             if len(answer) > ANSWER_BYTES_MAX:
                 answer = b"\xc0"
             checked(buffer_append(&out, PyBytes_AS_STRING(answer), len(answer)))

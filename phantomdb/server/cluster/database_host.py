@@ -184,6 +184,11 @@ class DatabaseHost(ServedDatabase):
         self.member = Member(self, identity, self._others, self._lease_reads)
         self.member.start()
 
+    def leave(self, deadline: float) -> None:
+        """Called before a planned stop, while clients are still served; see Health.leave()."""
+        if self.member is not None and self.failure is None:
+            self.member.health.leave(deadline)
+
     def close(self) -> None:
         if self.member is not None:
             self.member.close()
@@ -211,7 +216,12 @@ class DatabaseHost(ServedDatabase):
             raise NotLeader("this server is ending; its log says why")
 
     def require(
-        self, *, reads_anywhere: bool = False, max_staleness_s: float = 0, needs_leader: bool = False
+        self,
+        *,
+        reads_anywhere: bool = False,
+        max_staleness_s: float = 0,
+        needs_leader: bool = False,
+        in_transaction: bool = False,
     ) -> Term | None:
         """Called before any read or write for a client; see Member.require(). A server that stands alone returns None.
         Raises NotLeader."""
@@ -219,7 +229,10 @@ class DatabaseHost(ServedDatabase):
         if self.member is None:
             return None
         return self.member.require(
-            reads_anywhere=reads_anywhere, max_staleness_s=max_staleness_s, needs_leader=needs_leader
+            reads_anywhere=reads_anywhere,
+            max_staleness_s=max_staleness_s,
+            needs_leader=needs_leader,
+            in_transaction=in_transaction,
         )
 
     def named(self, error: NotLeader) -> NotLeader:

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, HistogramMetricFamily, Metric
 
 from phantomdb.cluster.commit_times import BOUNDS_S
+from phantomdb.cluster.faults import FAULTS
 from phantomdb.server.cluster.groups.figures import figures_of_groups
 
 if TYPE_CHECKING:
@@ -34,6 +35,18 @@ class ClusterFigures:
             ("voters", "Nodes that vote", sum(node.role != "learner" for node in status.nodes)),
         ):
             yield GaugeMetricFamily(f"phantomdb_cluster_{name}", meaning, value)
+        health = self._member.health
+        yield GaugeMetricFamily(
+            "phantomdb_cluster_clock_ahead_seconds",
+            "How far this machine's clock is ahead of the cluster's time",
+            health.time.ahead_s,
+        )
+        faults = GaugeMetricFamily(
+            "phantomdb_cluster_fault", "1: this node has the fault, and leaves leading to the others", labels=["fault"]
+        )
+        for fault in FAULTS:
+            faults.add_metric([fault], int(fault == health.fault))
+        yield faults
         yield CounterMetricFamily(
             "phantomdb_cluster_rebuilds",
             "How often this node's data differed and was replaced",

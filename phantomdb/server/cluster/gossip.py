@@ -30,23 +30,25 @@ if TYPE_CHECKING:
     from phantomdb.server.cluster.served import ServedDatabase
 
 EXCHANGE_S = 1.0
-RESERVE_SEGMENTS = 2  # log segments for which a leader's disk should have room
+RESERVE_SEGMENTS = 2  # log segments for which a node's disk should have room
 log = logging.getLogger("phantomdb.server")
 
 
 class Gossip:
-    """Owns the changes of `identity`, and calls `learned` after a change of addresses. Any thread may call its
-    methods, except that only one calls tick() and exchange()."""
+    """Owns the changes of `identity`, and calls `learned` after a change of addresses, and `on_news` when a node has
+    another fault, or its clock was awaited. Any thread may call its methods, except that only one calls tick()."""
 
     def __init__(self, served: ServedDatabase, identity: Identity, node: Node, learned: Callable[[], object]) -> None:
         self._served, self._identity, self._node, self._learned = served, identity, node, learned
         self.conditions = Conditions(
             identity.replica,
-            served.directory,
             served.secrets,
             RESERVE_SEGMENTS * served.database.options.log_segment_bytes,
         )
+        self.on_news: Callable[[], object] = lambda: None
         self._mutex = threading.Lock()  # guards the identity and `_is_closed`
+        self._starting = threading.Lock()  # guards `_running` and `_untold`
+        self._untold: set[str] = set()  # addresses that need this node's condition, though an exchange is under way
         self._is_closed = False
         self._running: dict[str, threading.Thread] = {}  # by address
         self._refusing: set[str] = set()  # addresses that have refused the password
@@ -91,19 +93,32 @@ class Gossip:
 
     def exchange(self, addresses: Iterable[str], wait_s: float = 0) -> None:
         """Begin an exchange with each address that has none under way, and wait up to `wait_s` for all."""
-        self._running = {address: thread for address, thread in self._running.items() if thread.is_alive()}
-        for address in {*addresses} - self._running.keys():
-            self._running[address] = threading.Thread(
-                target=self._exchange, args=(address,), name="phantomdb-gossip", daemon=True
-            )
-            self._running[address].start()
+        with self._starting:
+            self._running = running = {address: one for address, one in self._running.items() if one.is_alive()}
+            for address in {*addresses, *self._untold} - running.keys():
+                self._untold.discard(address)
+                running[address] = threading.Thread(
+                    target=self._exchange, args=(address,), name="phantomdb-gossip", daemon=True
+                )
+                running[address].start()
         deadline = time.monotonic() + wait_s
-        for thread in self._running.values() if wait_s else ():
+        for thread in running.values() if wait_s else ():
             thread.join(max(0.0, deadline - time.monotonic()))
+
+    def exchange_with(self, replicas: Iterable[int]) -> None:
+        others = self.others()
+        self.exchange([others[replica] for replica in replicas if replica in others])
+
+    def announce(self) -> None:
+        """Have the next exchange() tell all others this node's condition, which has changed."""
+        with self._starting:
+            self._untold.update(self.others().values())
 
     def _exchange(self, address: str) -> None:
         try:
-            self._hear(*self.ask(address, "places", *self._own()))
+            asked_ns = time.monotonic_ns()
+            replica, locations, condition = self.ask(address, "places", *self._own())
+            self._hear(replica, locations, condition, asked_ns)
         except NodeRemoved as error:
             if not self._is_closed:
                 self._served.fail(RemovedWhileRunning() if self._was_member else error)
@@ -144,12 +159,15 @@ class Gossip:
         condition = self.conditions.own(self._node.log.replica.committed, identity.differs)
         return identity.replica, packed(locations), packed_condition(condition)
 
-    def _hear(self, replica: int, locations: bytes, data: bytes) -> None:
+    def _hear(self, replica: int, locations: bytes, data: bytes, asked_ns: int | None = None) -> None:
         if self._is_closed:
             return
         self._was_member = True
         self.learn(locations)
-        condition, members = self.conditions.learn(replica, data), self._node.raft.members
+        faults, is_awaited = self.conditions.faults(), asked_ns is not None and self.conditions.time.unread([replica])
+        condition, members = self.conditions.learn(replica, data, asked_ns), self._node.raft.members
+        if is_awaited or faults != self.conditions.faults():
+            self.on_news()
         # Nothing is committed without the only voter, so it has every commit unless its folder went back.
         if members.voting == (self._identity.replica,) and condition.committed > self._node.log.last:
             other = self._identity.locations[replica].client

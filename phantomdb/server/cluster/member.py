@@ -33,11 +33,13 @@ from phantomdb.cluster.store_log import StoreLog
 from phantomdb.cluster.transactions.router import ClusterRouter
 from phantomdb.cluster.transactions.service import Transactions
 from phantomdb.cluster.transport import Transport
+from phantomdb.core.activity.backends import Backends
 from phantomdb.core.catalog.upkeep import needs_upkeep
 from phantomdb.core.errors import CorruptionError, InvalidArgument, NewerFormat, NotLeader, PhantomError
 from phantomdb.core.storage.limits import FORMAT_VERSION
 from phantomdb.core.storage.store import LocalStore
 from phantomdb.core.storage.term import Term
+from phantomdb.core.support import clock
 from phantomdb.protocol.errors import NumberTaken
 from phantomdb.protocol.questions import ask_once
 from phantomdb.protocol.servers import host_of
@@ -51,6 +53,8 @@ from phantomdb.server.cluster.groups import status as groups_status
 from phantomdb.server.cluster.groups.comparison import GroupComparison
 from phantomdb.server.cluster.groups.restoring import Restoring
 from phantomdb.server.cluster.groups.spreading import Spreading
+from phantomdb.server.cluster.handover import Handover
+from phantomdb.server.cluster.health import REASONS, Health
 from phantomdb.server.cluster.options import SharedOptions
 from phantomdb.server.keys import FILE_NAME
 from phantomdb.server.node.gate import SECRET_FILE
@@ -68,7 +72,7 @@ ATTEMPT_S = 0.4  # between checks meanwhile whether there still is a leader
 PAUSE_S = 0.02
 CHANGE_S = 8.0  # for a change of members or leader; the client waits 10 s
 HAND_OVERS = 3  # attempts; commits wait during each
-GOODBYE_S = 1.0  # for the hand-over when a server stops
+GOODBYE_S = 1.0  # for the hand-over of what a node still leads when it closes
 # The questions for which a node needs no key, since it knows the cluster's password.
 OF_NODES = frozenset(("places", "options", "compare", "differs", "offer"))
 log = logging.getLogger("phantomdb.server")
@@ -113,6 +117,8 @@ class Member:
         )
         self.comparison = Comparison(served, identity, self.node, self.gossip)
         self.group_comparison = GroupComparison(self.groups, self.transactions)
+        self.handover = Handover(self.node, self.transactions, lambda: served.database.queries.shared(Backends))
+        self.health = Health(identity, self.groups, self.gossip, self.transactions.agent.draining, self.handover)
         self._restoring = Restoring()
         self._fresh_at = float("-inf")  # all commits before this time are readable here
         self._had_leader_at = time.monotonic()
@@ -120,6 +126,8 @@ class Member:
         self._resumed: Term | None = None  # the last term whose upkeep has begun
         works = {
             "members": self._tend,
+            "health": self.health.watch,
+            "handover": self.health.lead_or_leave,
             "comparison": partial(self._compare, self.comparison),
             "group-comparison": partial(self._compare, self.group_comparison),
         }
@@ -137,6 +145,7 @@ class Member:
             if self._served.failure is not None:
                 raise self._served.failure
             self.groups.open()
+            self.health.look()  # before anything is stamped
         except BaseException:
             self.close()
             raise
@@ -149,6 +158,7 @@ class Member:
 
     def close(self) -> None:
         self._is_ending.set()
+        self.health.close()
         self.gossip.close()
         self.groups.stop()
         if self.node.failure is None:
@@ -159,6 +169,7 @@ class Member:
         self.node.stop()
         self.transactions.close()
         self.groups.close()
+        clock.follow(None)
 
     def _replace(self, arrival: IncomingCheckpoint) -> LocalStore:
         """Called in the node's thread when another node's database has arrived for this lagging node."""
@@ -167,6 +178,7 @@ class Member:
         served.move(lambda: served.reopen(lambda: arrival.install(before)))
         self.router.attach(served.database.store)
         served.database.store.is_finalized = self._is_finalized
+        self.health.apply_time(served.database.store)
         self.comparison.replaced()
         log.info("cluster", extra={"facts": {"node": self.replica, "is": "up to date by another node's tables"}})
         return served.database.store
@@ -174,12 +186,21 @@ class Member:
     # ---------------------------------------------------------------- clients
 
     def require(
-        self, *, reads_anywhere: bool = False, max_staleness_s: float = 0, needs_leader: bool = False
+        self,
+        *,
+        reads_anywhere: bool = False,
+        max_staleness_s: float = 0,
+        needs_leader: bool = False,
+        in_transaction: bool = False,
     ) -> Term | None:
         """Return once all that was committed before the call is readable here. The result is the term in which the
         call's statements run. With `reads_anywhere`, data may be up to `max_staleness_s` old, and the result may be
-        None: this node can only read. Raises NotLeader if another node has to take the call."""
+        None: this node can only read. Unless the call is `in_transaction`, it waits while the root changes hands.
+        Raises NotLeader if another node has to take the call."""
+        if not in_transaction:
+            self.handover.admit()
         began, raft = time.monotonic(), self.node.raft
+        self._require_time(began + CATCH_UP_S)
         while True:
             if self.identity.differs:
                 raise self.elsewhere("this node's data differs from the others', and is being replaced")
@@ -195,6 +216,8 @@ class Member:
                 raise self.elsewhere()
             if raft.is_recovering:
                 raise self.elsewhere("this node has lost commits, and is getting them again")
+            if self.health.is_stuck:
+                raise self.elsewhere(f"this node takes no commits, as {self.health.reason}")
             with suppress(NotLeader, TimeoutError):
                 term = self._catch_up()
                 self._fresh_at = max(self._fresh_at, began)
@@ -204,6 +227,15 @@ class Member:
                     return None
             if time.monotonic() > began + CATCH_UP_S:
                 raise self.elsewhere("this node has not caught up with the cluster yet")
+            time.sleep(PAUSE_S)
+
+    def _require_time(self, deadline: float) -> None:
+        """A node that has just started must not take its machine's word for the time."""
+        while self.health.time.epoch_ns is None:
+            if not self.expects_leader:
+                raise self.elsewhere()
+            if time.monotonic() > deadline:
+                raise self.elsewhere("this node has not learned the cluster's time yet")
             time.sleep(PAUSE_S)
 
     def _catch_up(self) -> Term:
@@ -255,7 +287,12 @@ class Member:
     @property
     def is_sound(self) -> bool:
         """Whether clients may read this node's data, as far as it knows."""
-        return not (self.identity.differs or self.node.raft.is_recovering)
+        return not (self.identity.differs or self.node.raft.is_recovering or self.health.is_stuck)
+
+    @property
+    def is_paused(self) -> bool:
+        """Whether require() makes newcomers wait."""
+        return self.handover.is_paused
 
     def witness(self) -> int | None:
         """An entry after which the current leader commits whatever is sent to it from now on, for has_ended_at(). None
@@ -376,7 +413,6 @@ class Member:
                     self._join_again()
                     if raft.leading:
                         self.node.call(partial(membership.tend, self.identity.locations))
-                        self._step_aside()
 
     def _is_finalized(self) -> bool:
         return self.node.raft.members.format >= formats.FORMAT_OF_GROUPS
@@ -391,7 +427,7 @@ class Member:
         also removes the expired rows of tables that followers define, and ends the builds of one that is lost."""
         database = self._served.database
         term = database.store.term
-        if not term.leads or database.timestamp < term.first_ts:
+        if not term.leads or database.timestamp < term.first_ts or self.health.time.epoch_ns is None:
             return
         is_new, self._resumed = term is not self._resumed, term
         has_lost, self._has_lost_follower = self._has_lost_follower, False
@@ -407,19 +443,6 @@ class Member:
 
     def _note_lost_follower(self) -> None:
         self._has_lost_follower = True
-
-    def _step_aside(self) -> None:
-        """Hand over if this node leads and another is in better condition. Raises ChangeRefused."""
-        leading = self.node.raft.leading
-        if leading is not None and not leading.transferee:
-            transferee, reason = self.gossip.conditions.better(
-                [replica for replica in self.node.raft.members.voters if replica != self.replica]
-            )
-            if transferee:
-                log.warning(
-                    "cluster", extra={"facts": {"node": self.replica, "lets_lead": transferee, "reason": reason}}
-                )
-                self.node.call(lambda raft, now: raft.transfer(transferee, now))
 
     def _join_again(self) -> None:
         """Repeat the request to join: the process may have ended before it was answered."""
@@ -546,6 +569,8 @@ class Member:
     def _hand_over(self, replica: int | None) -> int:
         """Hand over to this node, or with None to the one that lags least. Return the new leader."""
         self._lead()
+        if replica and (fault := self.gossip.conditions.faults().get(replica)):
+            raise InvalidArgument(f"node {replica} should not lead now: {REASONS[fault]}")
         deadline, attempts = time.monotonic() + CHANGE_S, 0
         while self.node.raft.leader in (0, self.replica):
             leading = self.node.raft.leading
@@ -625,6 +650,9 @@ class Member:
                 self.transactions.agent.requests,
             )
         )
+        faults = self.gossip.conditions.faults()
+        for node in seen.nodes:
+            node.fault = faults.get(node.node) if node.is_alive else None
         seen.spread = groups_status.seen(self.groups)
         return seen
 

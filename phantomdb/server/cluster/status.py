@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Literal
 
 import msgspec
 
+from phantomdb.cluster.faults import Fault
 from phantomdb.server.cluster.groups.status import Spread
 from phantomdb.server.cluster.membership import lag_ms
 
@@ -23,7 +24,9 @@ class Node(msgspec.Struct):
     leader's. `format`: the newest format that it reads. `problem`: catching_up, it takes no new commits yet; went_back,
     it has lost commits and gets them again; differs, its data is not the majority's and is being replaced; disagrees,
     nodes have different data and none has a majority. `compared_s`: time since all its data was last found equal to the
-    others'."""
+    others'. `fault`: why it leads nothing that another node can lead: stopping; disk_full, also nearly; disk_fails, it
+    is read-only, hangs, or has damaged files; differs; clock, 5 s or more from the cluster's time; copying, it is far
+    behind."""
 
     node: int
     address: str | None
@@ -36,6 +39,7 @@ class Node(msgspec.Struct):
     problem: Problem | None = None
     compared_s: float | None = None
     zone: str | None = None
+    fault: Fault | None = None
 
 
 class Status(msgspec.Struct):

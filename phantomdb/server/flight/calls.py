@@ -192,7 +192,7 @@ class Call:
         def admitted() -> T:
             self.cancellation.check()
             if self.service.host is not None:
-                self.term = self.service.host.require()
+                self.term = self.service.host.require(in_transaction=bool(transaction))
             return work()
 
         def run() -> T:

@@ -165,7 +165,7 @@ class Calls(SessionCalls):
         if name == "hello" and arguments and isinstance(arguments[0], dict):
             self.placement.greet(arguments[0])
         if name != "cluster":
-            self.placement.require()
+            self.placement.require(in_transaction=self.in_transaction)
         try:
             if self.receipts is not None and name in _CHANGING:
                 is_repeated = self.receipts.has(number)

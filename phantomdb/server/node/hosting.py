@@ -59,6 +59,9 @@ class NodeHost:
         # A cancellation also counts before and between the runs of one request, as in a batch or after a brief wait.
         self._has_request = self._is_cancelled = False
         self._term: Term | None = None
+        # It is in there while a request runs in its term. One that still waits to be let in can run in the next.
+        member = None if server.host is None else server.host.member
+        self._working: set[object] = set() if member is None else member.handover.working
         self._forget_term: Callable[[], object] = lambda: None
 
     # ---------------------------------------------------------------- the login
@@ -87,7 +90,7 @@ class NodeHost:
         """Raises NotLeader if this node may not answer, or the session has lost something with its term."""
         if self._server.host is None:
             return
-        term = self._server.host.require()
+        term = self._server.host.require(in_transaction=self._session is not None and self._session.in_transaction)
         if term is not self._term and term is not None:
             if self._term is not None and self._may_hold_locks():
                 raise NotLeader(_TERM_OVER)
@@ -97,7 +100,7 @@ class NodeHost:
 
     def _note_end_of_term(self) -> None:
         self._is_near = False
-        if self._running is not None or self._may_hold_locks():
+        if self in self._working or self._may_hold_locks():
             self.end(NotLeader(_TERM_OVER))
 
     # ---------------------------------------------------------------- requests
@@ -110,7 +113,11 @@ class NodeHost:
             self._generation = generation
             self._require_node()
             running.check()
-            result = work()
+            self._working.add(self)
+            try:
+                result = work()
+            finally:
+                self._working.discard(self)
             try:
                 client.set_in_transaction(session.in_transaction)
             except PhantomError:

@@ -50,7 +50,7 @@ class Placement:
         member = None if self._host is None else self._host.member
         return not self._reads_anywhere and self._unreachable is None and (member is None or not member.is_spread)
 
-    def needs_only_tick(self) -> bool:
+    def needs_only_tick(self, *, in_transaction: bool = False) -> bool:
         """Whether a call of a session without locks may run at this follower once the node has a tick."""
         term, host = self._term, self._host
         return (
@@ -62,13 +62,14 @@ class Placement:
             and host.failure is None
             and host.member is not None
             and host.member.is_sound
+            and (in_transaction or not host.member.is_paused)
         )
 
-    def require(self) -> None:
+    def require(self, *, in_transaction: bool = False) -> None:
         """Called before each call. Raises NotLeader."""
         host, unreachable = self._host, self._unreachable
         has_tick, self.has_tick = self.has_tick, False
-        if has_tick and self.needs_only_tick():
+        if has_tick and self.needs_only_tick(in_transaction=in_transaction):
             return
         if host is None or (member := host.member) is None:
             if host is not None:
@@ -79,6 +80,7 @@ class Placement:
             reads_anywhere=self._reads_anywhere,
             max_staleness_s=self._max_staleness_s,
             needs_leader=not is_bound and (unreachable is None or not member.keeps(unreachable)),
+            in_transaction=in_transaction,
         )
         if is_bound or term is None:
             return

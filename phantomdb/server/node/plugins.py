@@ -50,7 +50,8 @@ class PluginConversation:
 
     def _answer(self, data: bytes) -> bytes:
         if self._server.host is not None:
-            self._join(self._server.host.require())
+            in_transaction = any(session.in_transaction for session in self._sessions)
+            self._join(self._server.host.require(in_transaction=in_transaction))
         for session in self._sessions:
             session.within = self._running
         # for reads outside a statement, such as a document cursor's

@@ -15,7 +15,6 @@ group:  s|S|tree.
 from __future__ import annotations
 
 import hashlib
-import time
 from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Any
@@ -24,6 +23,7 @@ from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
 from phantomdb.core.errors import CommitUnknown, InvalidArgument, NotLeader, RetryableConflict
 from phantomdb.core.storage.transactions import Tries
+from phantomdb.core.support import clock
 from phantomdb.protocol.answers import Documents, Rows, State, Wire
 from phantomdb.protocol.errors import STATE_LOST, AnswerLost
 from phantomdb.protocol.values import codec, packed, unpacked
@@ -168,7 +168,7 @@ class Receipts:
                 raise NotLeader("this session has gone on at another node")
             if getattr(transaction, "settles", False):  # a claim on a key that was read only forbids deleting it
                 root.cover(self._fence_key, self._fence_key + b"\0", True)
-        key, row = self._key(self._number), _row(self._number, int(time.time()), answer)
+        key, row = self._key(self._number), _row(self._number, int(clock.unix_s()), answer)
         if (tree := core.written_tree()) < 0:
             root.put(key, row)
         else:
@@ -214,7 +214,7 @@ class DriverReceipts(Receipts):
             row = root.get_validated(key)
             if row is not None and row not in self._written and head(row)[0] >= self._number:
                 raise CommitUnknown("another node has run this write meanwhile")
-        row = _row(self._number, time.time(), answer)  # the fraction tells it from another node's
+        row = _row(self._number, clock.unix_s(), answer)  # the fraction tells it from another node's
         self._written.add(row)
         root.put(key, row)
 
@@ -241,7 +241,7 @@ class TokenReceipt:
         self.is_taken = True
         if _core(transaction).write_count:
             self.is_written = True
-            TransactionKeySpace(_core(transaction), PREFIX).put(self._key, packed([0, int(time.time()), None]))
+            TransactionKeySpace(_core(transaction), PREFIX).put(self._key, packed([0, int(clock.unix_s()), None]))
         return False
 
 

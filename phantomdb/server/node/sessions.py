@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Protocol
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
 from phantomdb.core.errors import GroupUnavailable, NotLeader, PhantomError, RetryableConflict, SnapshotTooOld
+from phantomdb.core.support import clock
 from phantomdb.protocol.errors import AnswerLost
 from phantomdb.protocol.values import packed
 from phantomdb.server.node.receipts import PREFIX, SPREAD_PREFIX, fence_key, head, keyspaces, require_identity
@@ -80,7 +81,7 @@ class Sessions:
         if self._database.store.replica is None:
             return None
         require_identity(identity)
-        row = packed([0, int(time.time()), os.urandom(8)])
+        row = packed([0, int(clock.unix_s()), os.urandom(8)])
         self._database.run(
             lambda transaction: TransactionKeySpace(transaction.core, PREFIX).put(fence_key(identity), row),
             timeout_s=FENCE_TIMEOUT_S,
@@ -119,7 +120,7 @@ class Sessions:
         """Removes old receipts."""
         self._next_sweep_s = time.monotonic() + SWEEP_S
         with contextlib.suppress(GroupUnavailable, NotLeader, SnapshotTooOld):  # the next sweep goes on
-            self._sweep(time.time() - KEPT_S)
+            self._sweep(clock.unix_s() - KEPT_S)
 
     def _sweep(self, oldest: float) -> None:
         for prefix, space in zip((PREFIX, SPREAD_PREFIX), keyspaces(self._database), strict=False):

@@ -11,6 +11,8 @@ from phantomdb.core.errors import DatabaseClosed
 from phantomdb.server.failures import RequestError
 from phantomdb.server.routes.operations import Call, HttpOperation, json_response
 
+OWN_FAULTS = "disk_full", "disk_fails", "clock"  # after the others, a node cannot read either, and says so
+
 
 class Health(msgspec.Struct):
     status: str
@@ -18,6 +20,10 @@ class Health(msgspec.Struct):
 
 class PortDied(RequestError):
     code, status, advice = "port_died", 503, "a port of this server has died; the log says why: restart the server"
+
+
+class NodeUnfit(RequestError):
+    code, status, advice = "node_unfit", 503, "this node has a fault; send requests to the others"
 
 
 async def health(call: Call[None]) -> Response:
@@ -29,10 +35,15 @@ async def health(call: Call[None]) -> Response:
 
 async def ready(call: Call[None]) -> Response:
     """The database is open and the server is not shutting down; a cluster node also has all that was committed before
-    the call. Raises DatabaseClosed, or NotLeader if it has not caught up or no leader answers."""
+    the call. Raises DatabaseClosed, NotLeader if it has not caught up or no leader answers, or NodeUnfit if it is
+    stopping, or has a fault that another node has not."""
     if call.service.is_closing or call.service.database.store.is_closed:
         raise DatabaseClosed
     await health(call)
+    if (host := call.service.host) is not None and host.member is not None:
+        condition = host.member.health
+        if condition.fault == "stopping" or (condition.fault in OWN_FAULTS and condition.is_worse_than_others):
+            raise NodeUnfit(f"this node is not ready, as {condition.reason}; send requests to the others")
     await asyncio.to_thread(call.service.require, reads_anywhere=True)
     return json_response(Health("ready"))
 

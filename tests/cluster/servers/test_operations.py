@@ -25,9 +25,8 @@ from phantomdb.core.roles import Role
 from phantomdb.protocol import questions
 from phantomdb.protocol.errors import ConnectionLost
 from phantomdb.server import keys
-from phantomdb.server.cluster import condition, membership
+from phantomdb.server.cluster import health, membership
 from phantomdb.server.cluster import member as members
-from phantomdb.server.cluster.condition import Condition, Conditions, packed
 from phantomdb.server.cluster.digest import digest
 from phantomdb.server.node import server_state
 from phantomdb.server.parts import application
@@ -195,7 +194,7 @@ def test_a_leader_without_room_lets_another_one_lead(
     nodes: list[Nearby], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     full = {str(tmp_path / "1"), str(tmp_path / "2")}
-    monkeypatch.setattr(condition, "free_bytes", lambda directory: 0 if directory in full else 1 << 40)
+    monkeypatch.setattr(health, "free_bytes", lambda directory: 0 if directory in full else 1 << 40)
     assert eventually(lambda: status(nodes[1])["leader"] == 3), "the only one that has room"
     full.add(str(tmp_path / "3"))
     with phantomdb.connect(f"phantomdb://{nodes[0].address}") as db:
@@ -203,22 +202,6 @@ def test_a_leader_without_room_lets_another_one_lead(
             db.kv.put(b"%d" % number, b"")
             time.sleep(0.1)
     assert status(nodes[1])["leader"] == 3, "nobody is better"
-
-
-def test_a_leader_whose_clock_is_ahead_hands_over(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    conditions = Conditions(1, str(tmp_path), tmp_path, 1 << 20)
-    monkeypatch.setattr(condition, "free_bytes", lambda _directory: 1 << 30)
-    for clocks, transferee in (
-        ((0, 0), 0),
-        ((-3600, -3600), 2),
-        ((-3600, 0), 0),
-        ((3600, 3600), 0),
-        ((-9, -1), 0),
-        ((0, -3600, -3600, -3600), 3),
-    ):  # not one whose clock is ahead, too
-        for replica, ahead_s in enumerate(clocks, 2):
-            conditions.learn(replica, packed(Condition(condition.now() + ahead_s, 1 << 30)))
-        assert conditions.better(range(2, 2 + len(clocks)))[0] == transferee, clocks
 
 
 def test_an_api_key_added_at_one_node_is_enforced_at_all(nodes: list[Nearby], tmp_path: Path) -> None:

@@ -21,7 +21,7 @@ def test_timestamps_grow_after_the_clock_is_put_back(monkeypatch: pytest.MonkeyP
             assert then.get(b"price") == b"old"
         db.kv.put(b"price", b"new")
         real_ns = time.time_ns
-        monkeypatch.setattr("phantomdb.core.storage.store.time.time_ns", lambda: real_ns() - 7200 * 10**9)
+        monkeypatch.setattr("time.time_ns", lambda: real_ns() - 7200 * 10**9)
         for call in (
             lambda: db.kv.snapshot(moment),
             lambda: db.sql(f"SELECT * FROM item AS OF SYSTEM TIME '{moment.isoformat()}'"),

@@ -57,9 +57,9 @@ class WireNode:
             len(raft.members.voters) // 2 + 1,
         )
 
-    def require(self, *, reads_anywhere: bool) -> None:
+    def require(self, *, reads_anywhere: bool, in_transaction: bool = False) -> None:
         if self._server.host is not None:
-            self._server.host.require(reads_anywhere=reads_anywhere)
+            self._server.host.require(reads_anywhere=reads_anywhere, in_transaction=in_transaction)
 
     def forward(self, request: Request, login: Request | None, running: Cancellation) -> bytes | None:
         member = self._member

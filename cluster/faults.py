@@ -1,0 +1,17 @@
+"""Why a node cannot do its share. Each node finds its own fault, and tells the others (server/cluster/health.py).
+
+A node with a fault hands over all that it leads, and campaigns only as a last resort. The map gives it no new replica.
+No promise rests on any of this: it decides who should lead, never who may.
+"""
+
+from __future__ import annotations
+
+from typing import Literal, get_args
+
+from phantomdb.core.errors import CorruptionError, StorageError, WritesStopped
+
+# `copying`: its replica of the root is far behind, and is being replaced or filled again.
+Fault = Literal["stopping", "disk_full", "disk_fails", "differs", "clock", "copying"]
+FAULTS: tuple[Fault, ...] = get_args(Fault)
+PASSING: tuple[Fault, ...] = "stopping", "copying"  # the map keeps the share of such a node
+STORE_ERRORS = StorageError, WritesStopped, CorruptionError  # of one replica's files; another node may do better

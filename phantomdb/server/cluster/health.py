@@ -1,0 +1,237 @@
+"""A node's health: it looks for its own fault, tells the others, and gives up what it leads while it has one.
+
+    disks, stores, clock, a signal --> its fault --> gossip --> every node's `unfit`
+                                           |                        '--> no leadership and no new replica for them
+                                           '--> its groups go (groups/keeper.py), and then the root (handover.py)
+
+The same thread keeps the process and the root's engine on the cluster's time.
+"""
+
+from __future__ import annotations
+
+import logging
+import os
+import threading
+import time
+from contextlib import suppress
+from math import inf
+from typing import TYPE_CHECKING
+
+from phantomdb.cluster.groups import steering
+from phantomdb.cluster.leader import ChangeRefused
+from phantomdb.cluster.transactions.draining import PATIENCE_S
+from phantomdb.core._ext.spread.state import set_epoch
+from phantomdb.core.errors import CorruptionError, DiskFull, PhantomError
+from phantomdb.core.storage.timestamps import LOGICAL_BITS
+from phantomdb.core.support import clock
+from phantomdb.server.cluster.condition import WRONG_CLOCK_S
+
+if TYPE_CHECKING:
+    from phantomdb.cluster.faults import Fault
+    from phantomdb.cluster.groups.keeper import Groups
+    from phantomdb.cluster.identity import Identity
+    from phantomdb.cluster.replica import LocalReplica
+    from phantomdb.cluster.transactions.draining import Draining
+    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.server.cluster.gossip import Gossip
+    from phantomdb.server.cluster.handover import Handover
+
+LOOK_S, HURRIED_LOOK_S = 0.5, 0.1  # the second while it waits for the clocks of others, or for its groups to go
+HOLD_S = 5.0  # a fault of a disk lasts so long after its last sign, or leaders would go back and forth
+RECENT_S = 2 * LOOK_S  # so that the next look finds an error of a store
+HANGS_S = 15.0  # a sync that takes longer is a fault
+NEARLY_FULL_PATIENCE_S = 5.0  # for open transactions, while writes still succeed
+UNREAD_S = 3.0  # a node that has had a leader for so long, but no clocks of a majority, goes by those that it has
+LAST_TRY_S = 2.5  # for the hand-overs that begin at the deadline of a stop
+RESERVE_FILES = 64  # that a disk should be able to create
+REASONS: dict[Fault, str] = {
+    "stopping": "it is stopping",
+    "disk_full": "its disk is full or nearly full",
+    "disk_fails": "its disk fails, is read-only, or has damaged files",
+    "differs": "its data differs from the others'",
+    "clock": "its clock is wrong",
+    "copying": "it is far behind, and gets the others' data",
+}
+log = logging.getLogger("phantomdb.server")
+
+
+def free_bytes(directory: str) -> int:
+    """A disk that has no room for further files counts as full."""
+    disk = os.statvfs(directory)
+    has_files = disk.f_favail >= RESERVE_FILES or not disk.f_files  # some file systems do not count them
+    return disk.f_bavail * disk.f_frsize if has_files else 0
+
+
+def is_writable(directory: str) -> bool:
+    return os.access(directory, os.W_OK)
+
+
+class Health:
+    """One thread runs watch(), and another lead_or_leave(). Any thread may use the rest."""
+
+    def __init__(
+        self, identity: Identity, groups: Groups, gossip: Gossip, draining: Draining, handover: Handover
+    ) -> None:
+        self._identity, self._groups, self._node, self._gossip = identity, groups, groups.node, gossip
+        self._conditions, self._draining, self._handover = gossip.conditions, draining, handover
+        self.time = gossip.conditions.time
+        self.detail = ""  # of the fault, for people
+        self._disk: tuple[Fault, str, float] | None = None  # its last fault, the detail, and until when it holds
+        self._stop_by: float | None = None
+        self._led_since = inf  # since when it has known a leader
+        self._is_due, self._root_is_due, self._is_ending = threading.Event(), threading.Event(), threading.Event()
+        self._node.on_store_error = self._is_due.set
+        gossip.on_news = self._is_due.set
+
+    @property
+    def fault(self) -> Fault | None:
+        return self._conditions.fault
+
+    @property
+    def reason(self) -> str:
+        """The fault in words; empty if there is none."""
+        fault, detail = self.fault, self.detail
+        return "" if fault is None else REASONS[fault] + (detail and f" ({detail})")
+
+    @property
+    def is_worse_than_others(self) -> bool:
+        """Whether it has a fault, and is connected to a node that has none. If all have one, all do what they can."""
+        return self.fault is not None and not self._node.there <= self._node.unfit
+
+    @property
+    def is_stuck(self) -> bool:
+        """Whether its disk keeps it from getting the root's commits, so that it cannot answer clients."""
+        root = self._node.root
+        return self.fault in ("disk_full", "disk_fails") and not root.raft.leading and root.is_held_back
+
+    def close(self) -> None:
+        self._is_ending.set()
+        self._is_due.set()
+        self._root_is_due.set()
+
+    def leave(self, deadline: float) -> None:
+        """For a planned stop: return once this node leads nothing that another could lead. Transactions that are still
+        open at the deadline are lost. The node leads nothing from now on, if others can."""
+        self._stop_by = deadline
+        self._is_due.set()
+        while not self._is_ending.wait(HURRIED_LOOK_S) and self._node.failure is None:
+            is_done = self.fault == "stopping" and not any(map(_can_leave, self._node.replicas.values()))
+            if is_done or time.monotonic() > deadline + LAST_TRY_S:
+                return
+
+    # ---------------------------------------------------------------- looking
+
+    def watch(self) -> None:
+        while not self._is_ending.is_set():
+            self._is_due.clear()
+            self.look()
+            unread = self.time.unread(self._gossip.others())
+            self._gossip.exchange_with(unread)
+            self._is_due.wait(HURRIED_LOOK_S if unread else LOOK_S)
+
+    def look(self) -> None:
+        now = time.monotonic()
+        self._keep_time(now)
+        fault, self.detail = self._find_fault(now)
+        if fault != self.fault:
+            self._conditions.fault = fault
+            self._draining.deadline = None
+            self._gossip.announce()
+            facts = {"node": self._node.number, "fault": fault, "is": self.reason or "fit again"}
+            level = logging.INFO if fault in (None, "stopping", "copying") else logging.WARNING
+            log.log(level, "cluster", extra={"facts": facts})
+        if (deadline := self._deadline(now)) is not None:
+            self._draining.deadline = min(deadline, self._draining.deadline or inf)
+        self._groups.note_faults(self._conditions.faults())
+        if fault is not None and self._node.raft.leading:
+            self._root_is_due.set()
+
+    def _keep_time(self, now: float) -> None:
+        node = self._node
+        self._led_since = min(self._led_since, now) if node.raft.leader else inf
+        newest_commit_ns = (node.log.last >> LOGICAL_BITS) * 1_000_000
+        self.time.settle(node.raft.members, newest_commit_ns, is_overdue=now > self._led_since + UNREAD_S)
+        self.apply_time(node.log.store)
+
+    def apply_time(self, root: LocalStore) -> None:
+        """Until the time is known, the engine's clock is in 1970: commits are stamped just after the newest."""
+        epoch_ns = self.time.epoch_ns
+        set_epoch(root.engine, epoch_ns or 0)
+        if epoch_ns is not None:
+            clock.follow(epoch_ns)
+
+    def _find_fault(self, now: float) -> tuple[Fault | None, str]:
+        root = self._node.root
+        if found := self._look_at_disks(now):
+            self._disk = *found, now + HOLD_S
+        if self._stop_by is not None:
+            return "stopping", ""
+        if self._disk is not None and now < self._disk[2]:
+            return self._disk[0], self._disk[1]
+        if self._identity.differs:
+            return "differs", ""
+        if abs(ahead_s := self.time.ahead_s) >= WRONG_CLOCK_S:
+            return "clock", f"{abs(ahead_s):,.0f} s {'ahead' if ahead_s > 0 else 'behind'}"
+        if root.raft.is_recovering or root.is_held_back:
+            return "copying", ""
+        return None, ""
+
+    def _look_at_disks(self, now: float) -> tuple[Fault, str] | None:
+        replicas = list(self._node.replicas.values())
+        directories = [replica.store.directory for replica in replicas if not replica.is_installing]
+        free = []
+        for directory in directories:  # a group may lie on a disk of its own
+            try:
+                free.append(free_bytes(directory))
+            except FileNotFoundError:  # the replica has just been removed
+                continue
+            except OSError as error:
+                return "disk_fails", str(error)
+            if not is_writable(directory) and os.path.exists(directory):
+                return "disk_fails", f"{directory} cannot be written"
+        self._conditions.free_bytes = min(free, default=self._conditions.free_bytes)
+        for replica in replicas:
+            if isinstance(error_of_store := replica.store.background.error, OSError | CorruptionError):
+                self._groups.note_error(replica, error_of_store)
+        if (failure := self._node.store_error(RECENT_S)) is not None:
+            return "disk_full" if isinstance(failure, DiskFull) else "disk_fails", str(failure)
+        if self._conditions.free_bytes < self._conditions.reserve_bytes:
+            return "disk_full", f"{self._conditions.free_bytes >> 20} MiB are free"
+        if any(replica.is_syncing and now > replica.sync_began + HANGS_S for replica in replicas):
+            return "disk_fails", f"a sync takes more than {HANGS_S:g} s"
+        return None
+
+    def _deadline(self, now: float) -> float | None:
+        """When hand-overs stop waiting for open transactions; None: each has its usual patience."""
+        if self.fault == "differs" or self._node.store_error(HOLD_S) is not None:
+            return now
+        if self.fault == "stopping":
+            return self._stop_by
+        if self.fault == "disk_full":
+            return now + NEARLY_FULL_PATIENCE_S
+        return None if self.fault in (None, "clock") else now
+
+    # ---------------------------------------------------------------- the root
+
+    def lead_or_leave(self) -> None:
+        """The groups go first: a transaction that waited for one of them would hold up the root's hand-over."""
+        while self._root_is_due.wait() and not self._is_ending.is_set():
+            self._root_is_due.clear()
+            deadline = time.monotonic() + PATIENCE_S
+
+            def is_overdue(usual: float = deadline) -> bool:
+                return time.monotonic() >= (self._draining.deadline or usual)
+
+            while self._is_root_due() and any(map(_can_leave, self._groups.held())) and not is_overdue():
+                self._is_ending.wait(HURRIED_LOOK_S)
+            with suppress(ChangeRefused, PhantomError, TimeoutError):  # the next look tries again
+                if successor := self._handover.run(self._is_root_due, is_overdue):
+                    facts = {"node": self._node.number, "lets_lead": successor, "reason": self.reason}
+                    log.log(logging.INFO if self._stop_by else logging.WARNING, "cluster", extra={"facts": facts})
+
+    def _is_root_due(self) -> bool:
+        return self.fault is not None and _can_leave(self._node.root) and not self._is_ending.is_set()
+
+
+def _can_leave(replica: LocalReplica) -> bool:
+    return bool(steering.fit_followers(replica.raft))

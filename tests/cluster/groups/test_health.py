@@ -1,0 +1,156 @@
+"""A node that cannot work gives up its groups, harms no write, says so, and returns by itself."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+from typer.testing import CliRunner
+
+from phantomdb.cli.app import app
+from phantomdb.client.cluster import ask, nodes_at
+from phantomdb.cluster.groups import keeper
+from phantomdb.cluster.replica import LocalReplica
+from phantomdb.cluster.store_log import StoreLog
+from phantomdb.core.errors import DiskFull, InvalidArgument, WritesStopped
+from phantomdb.core.storage.file_names import table_name
+from phantomdb.core.storage.spread.participant import Participant
+from phantomdb.server.cluster import health
+from phantomdb.server.cluster.figures import ClusterFigures
+from tests.support.cluster.servers import eventually, status
+from tests.support.cluster.spread_nodes import ACCOUNTS, Cluster
+
+
+@pytest.fixture
+def cluster(three: Cluster, monkeypatch: pytest.MonkeyPatch) -> Cluster:
+    monkeypatch.setattr(health, "HOLD_S", 1.5)
+    monkeypatch.setattr(keeper, "REOPEN_S", 0.5)
+    three.spread_accounts()
+    eventually(three.leaders_are_as_mapped)
+    return three
+
+
+def led(cluster: Cluster, number: int) -> list[LocalReplica]:
+    return [replica for replica in cluster.groups(number).held() if replica.raft.leading]
+
+
+def fault(cluster: Cluster, number: int) -> str | None:
+    return status(cluster.any)["nodes"][number - 1]["fault"]
+
+
+def change_all(cluster: Cluster) -> None:
+    """One statement for each account, and one for all."""
+    with cluster.connect(1) as db:
+        for account in range(1, ACCOUNTS + 1):
+            db.sql("UPDATE account SET money = money + 1 WHERE id = ?", [account])
+        db.sql("UPDATE account SET money = money - 1")
+
+
+def is_on(cluster: Cluster, number: int, directory: str) -> bool:
+    return Path(directory).is_relative_to(cluster.folder / str(number))
+
+
+def test_a_node_without_room_leads_nothing_until_it_has_room(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
+    with monkeypatch.context() as full:
+        full.setattr(health, "free_bytes", lambda directory: 0 if is_on(cluster, 3, directory) else 1 << 40)
+        eventually(lambda: fault(cluster, 3) == "disk_full" and not led(cluster, 3))
+        change_all(cluster)
+        said = CliRunner().invoke(app, ["cluster", "status", cluster.any.address], catch_exceptions=False).output
+        assert "Node 3 has a disk that is full" in said
+        figures = {metric.name: metric for metric in ClusterFigures(cluster.nodes[3].host.member).collect()}
+        assert [one.labels["fault"] for one in figures["phantomdb_cluster_fault"].samples if one.value] == ["disk_full"]
+        with pytest.raises(InvalidArgument, match="node 3 should not lead now: its disk is full"):
+            ask(nodes_at(cluster.any.address), "transfer", 3)
+        assert cluster.groups(1).view().usable(cluster.groups(1).map) == [1, 2]
+        assert not led(cluster, 3)
+    eventually(lambda: led(cluster, 3))
+    assert fault(cluster, 3) is None
+
+
+def test_a_read_only_disk_is_found_before_a_write(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(health, "is_writable", lambda directory: not is_on(cluster, 1, directory))
+    eventually(lambda: status(cluster.any)["leader"] != 1 and not led(cluster, 1))
+    assert fault(cluster, 1) == "disk_fails"
+
+
+def test_writes_that_a_disk_refuses_go_to_the_next_leader(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The disk seems to have room, as under a quota. It takes neither entries nor the votes of the hand-over."""
+    replicas = list(cluster.groups(3).node.replicas.values())
+    engines = [replica.store.engine for replica in replicas]
+
+    def refusing(method: Callable[..., object]) -> Callable[..., object]:
+        def refuse(participant: Participant, *arguments: object, **named: object) -> object:
+            if participant.engine in engines:
+                raise DiskFull
+            return method(participant, *arguments, **named)
+
+        return refuse
+
+    def refuse(*_: object) -> None:
+        raise DiskFull
+
+    with monkeypatch.context() as full:
+        for name in ("commit", "commit_small", "prepare"):
+            full.setattr(Participant, name, refusing(getattr(Participant, name)))
+        for replica in replicas:
+            full.setattr(replica.store.manifest, "append", refuse)
+        change_all(cluster)
+        assert fault(cluster, 3) == "disk_full" and not led(cluster, 3)
+    eventually(lambda: led(cluster, 3) and cluster.is_whole())
+
+
+def fail_syncs(monkeypatch: pytest.MonkeyPatch, replicas: list[LocalReplica]) -> None:
+    sync, logs = StoreLog.sync, [replica.log for replica in replicas]
+
+    def failing(log: StoreLog) -> None:
+        if log in logs:
+            raise WritesStopped
+        sync(log)
+
+    monkeypatch.setattr(StoreLog, "sync", failing)
+
+
+def test_a_failed_store_ends_only_its_replica_which_is_made_anew(
+    cluster: Cluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    failed = led(cluster, 3)[0]
+    fail_syncs(monkeypatch, [failed])
+    change_all(cluster)
+    eventually(lambda: (new := cluster.groups(3).replica(failed.group)) and new.raft.replica != failed.raft.replica)
+    eventually(cluster.is_whole)
+    assert cluster.nodes[3].host.failure is None
+
+
+def test_no_row_is_lost_when_all_stores_of_a_group_fail_at_once(
+    cluster: Cluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    replicas = cluster.replicas(0)
+    fail_syncs(monkeypatch, replicas)
+    for replica in replicas:
+        replica.post(replica.raft.save)
+    eventually(lambda: all(replica.is_stopped for replica in replicas))
+    eventually(cluster.is_whole)
+
+
+def test_damage_at_a_groups_leader_fails_no_read(cluster: Cluster) -> None:
+    damaged = led(cluster, 3)[0]
+    damaged.store.flush()
+    tables = [Path(damaged.store.path(table_name(table.number))) for table in damaged.store.tree.tables()]
+    assert tables
+    for table in tables:
+        with table.open("r+b") as file:
+            file.write(b"\xff" * 32)
+    assert cluster.totals() == (ACCOUNTS, 100 * ACCOUNTS)
+    eventually(lambda: (new := cluster.groups(3).replica(damaged.group)) and new.raft.replica != damaged.raft.replica)
+    eventually(cluster.is_whole)
+
+
+def test_a_node_starts_with_a_damaged_group_and_gets_a_new_copy(cluster: Cluster) -> None:
+    damaged = led(cluster, 3)[0]
+    cluster.stop(3)
+    for manifest in Path(damaged.store.directory).glob("MANIFEST*"):
+        manifest.write_bytes(b"damage")
+    cluster.start(3)
+    eventually(lambda: (new := cluster.groups(3).replica(damaged.group)) and new.raft.replica != damaged.raft.replica)
+    eventually(cluster.is_whole)
