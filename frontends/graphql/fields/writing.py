@@ -5,10 +5,13 @@
       airline: {connect: {name: {eq: "Zed"}}}                   the row it refers to: insert, connect, update or delete
       booking: {delete: {}  insert: [{passenger: "Bob"}]} })    rows that refer to it: the same actions, for several
 
-New rows are one statement: it writes the rows that a row refers to first, then the row, then the rows that refer to it,
-fills in the columns between them, and checks constraints at the end. For existing rows, each action on related rows is
-a statement of its own, row by row. Deletions come first, then updates, connections and insertions, so that no new row
-is deleted."""
+New rows are written as INSERTs one after the other would write them: the rows that they refer to, then the rows
+themselves, then those of each relation that refers to them. The columns between them are filled in. The AFTER triggers
+of one INSERT run before the next begins. Without triggers nothing can tell the INSERTs apart, so they share their
+check of the constraints, and rows may refer to each other in a circle.
+
+For existing rows, each action on related rows is a statement of its own, row by row. Deletions come first, then
+updates, connections and insertions, so that no new row is deleted."""
 
 from __future__ import annotations
 
@@ -59,53 +62,76 @@ class MutationWriter:
         return [key for key in keys if self._run.rows.get(layout, key) is not None]
 
     def _step(self) -> None:
-        """Begins another statement."""
+        """Begins the statement of an action on related rows."""
+        self._end_statement()
+        self._has_steps = True
+
+    def _end_statement(self) -> None:
         self._statement.finish()
         self._statement = RowStatement(self._run.rows)
-        self._has_steps = True
 
     def _note(self, entity: Entity, count: int) -> None:
         self._counts[entity.table.id] = self._counts.get(entity.table.id, 0) + count
 
     # ---------------------------------------------------------------- new rows
 
-    def insert(self, entity: Entity, rows: Sequence[Mapping[str, Any]], link: Values | None = None) -> Written:
-        """Inserts rows, and the rows of their relations. `link`: values that refer to the outer row."""
-        writer = self._statement.writer(entity.table.id)
-        written: Written = []
+    def insert(
+        self, entity: Entity, rows: Sequence[Mapping[str, Any]], links: Sequence[Values] | None = None
+    ) -> Written:
+        """Inserts rows, and the rows of their relations. `links`: for each, the values that refer to its outer row."""
         self._note(entity, len(rows))
         self._require_room(len(rows))
-        for item in rows:
-            values = {**_values(entity, item), **(link or {})}
-            for relation in entity.relations.values():
-                if relation.refers and item.get(relation.name) is not None:
-                    target = self._schema.entities[relation.target]
-                    [(_, parent)] = self.insert(target, [item[relation.name]])
-                    _refer(relation, values, target, parent)
-            row = writer.insert(_changed(entity, values)(None))
+        values = [_values(entity, item) | (links[index] if links else {}) for index, item in enumerate(rows)]
+        for name, relation in entity.relations.items():
+            if relation.refers:
+                self._insert_parents(relation, [item.get(name) for item in rows], values)
+        writer = self._statement.writer(entity.table.id)
+        written: Written = []
+        for own in values:
+            row = writer.insert(_changed(entity, own)(None))
             if row is None:
                 raise RowNotWanted(table=entity.table.name)
             written.append((writer.last_key, row))
-            for name, relation in entity.relations.items():
-                below = item.get(name)
-                if below is not None and not relation.refers:
-                    self.insert(
-                        self._schema.entities[relation.target],
-                        below if relation.is_list else [below],
-                        _link(entity, row, relation),
-                    )
+        if entity.table.triggers:
+            self._end_statement()
+        for name, relation in entity.relations.items():
+            if not relation.refers:
+                self._insert_children(entity, relation, [item.get(name) for item in rows], written)
         return written
+
+    def _insert_parents(
+        self, relation: Relation, parents: Sequence[Mapping[str, Any] | None], values: Sequence[Values]
+    ) -> None:
+        """Inserts the parent of each row that has one, and makes the row's `values` refer to it."""
+        target = self._schema.entities[relation.target]
+        given = [(parent, own) for parent, own in zip(parents, values, strict=True) if parent is not None]
+        if given:
+            written = self.insert(target, [parent for parent, _ in given])
+            for (_, own), (_, row) in zip(given, written, strict=True):
+                _refer(relation, own, target, row)
+
+    def _insert_children(self, entity: Entity, relation: Relation, children: Sequence[Any], written: Written) -> None:
+        """`children`: for each written row, what the request has under the relation."""
+        rows: list[Mapping[str, Any]] = []
+        links: list[Values] = []
+        for below, (_, row) in zip(children, written, strict=True):
+            if below is not None:
+                own = below if relation.is_list else [below]
+                rows += own
+                links += [_link(entity, row, relation)] * len(own)
+        if rows:
+            self.insert(self._schema.entities[relation.target], rows, links)
 
     def upsert(self, entity: Entity, rows: Sequence[Mapping[str, Any]], index: int) -> Written:
         """Inserts rows, or updates the rows with the same key."""
-        writer = self._statement.writer(entity.table.id)
         written: Written = []
         self._note(entity, len(rows))
         self._require_room(len(rows))
         before: list[Row | None] = []
         places = [(item.column, item.path) for key in entity.keys if key.index == index for item in key.attributes]
-        for item in rows:
-            values = self._with_references(entity, item)
+        given = [self._with_references(entity, item) for item in rows]
+        writer = self._statement.writer(entity.table.id)
+        for values in given:
             wanted = tuple([values.get(place) for place in places])
             key = None if None in wanted else writer.holder(index, wanted)
             old = None if key is None else self._run.rows.get(writer.layout, key)
@@ -152,8 +178,8 @@ class MutationWriter:
             )
         ):
             raise GraphQLError(f"{name}: a row cannot be connected to {len(keys)} rows")
-        writer = self._statement.writer(entity.table.id)
         values = self._with_references(entity, changes)
+        writer = self._statement.writer(entity.table.id)
         change = _changed(entity, values) if not increments else _incremented(entity, values, increments)
         updated: list[tuple[bytes, Row, Row]] = []
         for key in keys:
@@ -222,7 +248,7 @@ class MutationWriter:
             self._statement.writer(target.table.id).update(key, child, _changed(target, link)(child))
         if actions.get("insert"):
             self._step()
-            self.insert(target, actions["insert"], link)
+            self.insert(target, actions["insert"], [link] * len(actions["insert"]))
 
     def _related(
         self, target: Entity, relation: Relation, entity: Entity, row: Row, conditions: Mapping[str, Any] | None = None
