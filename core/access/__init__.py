@@ -1,9 +1,9 @@
 """Who may read and change what: one set of rules for every language (docs/access.md).
 
 rights.py      what a role may do in one catalog: its grants, and which policies apply to it
-guard.py       the pass over a bound plan: checks the rights, adds the policies (policies.py, values.py)
+guard.py       the pass over a bound plan: checks the rights, adds the policies (values.py)
 executor.py    the executor of a session that is not the admin's: no plan runs without the pass
 rows.py        the same rules for frontends that read and write rows one by one
-changes.py     the same rules for change feeds
+changes.py     the same rules for change feeds; visible_rows.py: for the rows that a commit shows or hides
 roles.py, grants.py   CREATE ROLE, GRANT and the like, as functions of the catalog
 """

@@ -7,19 +7,23 @@
     hidden     hidden      nothing, and no batch if the commit has nothing else
 
 The grants and policies are today's. What their subqueries read is as it was before the commit for the old row, and
-after it for the new one.
+after it for the new one. So a commit may show or hide rows that it has not changed, for example by a new membership:
+these come as inserts and deletes of that commit (visible_rows.py). A change of the rules themselves is no commit that a
+subscriber could resume from. If it shows or hides rows, the feed ends with FeedLost.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection
-from contextlib import ExitStack
+from collections.abc import Collection, Iterator, Sequence
+from contextlib import ExitStack, contextmanager, suppress
 from typing import TYPE_CHECKING, cast
 
+from phantomdb.core.access.rights import rights_of
 from phantomdb.core.access.rows import masking, row_test
+from phantomdb.core.access.visible_rows import VisibleRows, outdated
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.errors import FeedLost, SnapshotTooOld
-from phantomdb.core.errors.statements import InsufficientPrivilege
+from phantomdb.core.errors.statements import InsufficientPrivilege, QueryError
 from phantomdb.core.query.live.hub import ChangeStream
 from phantomdb.core.storage.timestamps import moment_of
 from phantomdb.core.storage.transactions import KeyTransaction
@@ -29,8 +33,10 @@ from phantomdb.core.tables.rows import HIDDEN, RowTransaction
 if TYPE_CHECKING:
     from phantomdb.core.access.rights import Rights
     from phantomdb.core.catalog.catalog import Catalog
-    from phantomdb.core.query.sessions.state import SessionState
+    from phantomdb.core.query.sessions.session import Session
     from phantomdb.core.tables.index_layout import Row
+
+REVEALED_ROWS_MAX = 10_000  # that one commit shows or hides without changing them
 
 
 class GuardedChanges(ChangeStream):
@@ -39,38 +45,36 @@ class GuardedChanges(ChangeStream):
 
     def __init__(
         self,
-        session: SessionState,
+        session: Session,
         wanted: Collection[int] | None,
         since: int | None,
         timeout_s: float | None,
         has_definitions: bool,
     ) -> None:
         self._session, self._tells_definitions = session, has_definitions
-        self._tables = tuple(wanted or ())
+        self._tables = None if wanted is None else frozenset(wanted)
         catalog = session.catalog
         if (rights := session.limits(catalog)) is not None:
             self._require_tables(rights, catalog)
             for table in catalog.objects.values() if since is not None else ():
                 if isinstance(table, Table) and (wanted is None or table.id in wanted) and _may_follow(rights, table):
                     rights.require_past(table, "earlier changes")
-        super().__init__(session.engine.live, wanted, since, timeout_s, has_definitions=True)
+        session.read_inside = set()
+        # The rules under which the subscriber has got its rows so far.
+        self._catalog = catalog
+        if since is not None:
+            with suppress(SnapshotTooOld):
+                self._catalog = session.engine.tables.catalogs.as_of(min(since, session.engine.store.now()))
+        self._visible = self._visible_in(self._catalog)
+        watched = None if wanted is None else {*wanted, *self._inputs}
+        super().__init__(session.engine.live, watched, since, timeout_s, has_definitions=True)
+        with self._ending_on_error():
+            self._follow_rules(self._token)
 
-    def _require_tables(self, rights: Rights, catalog: Catalog) -> None:
-        for number in self._tables:
-            if isinstance(table := catalog.get(number), Table):
-                rights.require_use(table)
-                rights.require("select", table, _key_columns(table))
-
-    def _take(self) -> RowBatch | None:
+    @contextmanager
+    def _ending_on_error(self) -> Iterator[None]:
         try:
-            while True:
-                is_first = self._begins
-                batch = super()._take()
-                if batch is None or is_first:
-                    return batch
-                changes = self._shown(batch)
-                if changes or (not batch.changes and self._tells_definitions):
-                    return RowBatch(batch.timestamp, changes)
+            yield
         except SnapshotTooOld:
             self.close()
             raise FeedLost from None
@@ -78,22 +82,100 @@ class GuardedChanges(ChangeStream):
             self.close()
             raise
 
-    def _shown(self, batch: RowBatch) -> tuple[RowChange, ...]:
+    @property
+    def _inputs(self) -> set[int]:
+        return {table for visible in self._visible.values() for table in visible.inputs}
+
+    def _visible_in(self, catalog: Catalog) -> dict[int, VisibleRows]:
+        """For the tables that the stream delivers under this catalog. Where a policy cannot be applied, the first
+        change of the table raises that error."""
+        found: dict[int, VisibleRows] = {}
+        for number in catalog.objects if self._tables is None else self._tables:
+            if isinstance(table := catalog.get(number), Table):
+                with suppress(QueryError):
+                    if _may_follow(rights_of(catalog, self._session.role), table):
+                        found[number] = VisibleRows(self._session, catalog, table, self)
+        return found
+
+    def _follow_rules(self, timestamp: int) -> set[int]:
+        """Takes over the newest catalog, for the commits after `timestamp`. Returns the tables whose rules are others
+        now. Raises FeedLost if these show other rows than the subscriber has."""
         catalog = self._session.catalog
+        if catalog.version == self._catalog.version:
+            return set()
+        rights = rights_of(catalog, self._session.role)
+        self._require_tables(rights, catalog)
+        visible, changed = self._visible_in(catalog), set()
+        with ExitStack() as snapshots:
+            for number, before in self._visible.items():
+                now, table = visible.get(number), catalog.get(number)
+                if now is None and isinstance(table, Table) and _may_follow(rights, table):
+                    now = VisibleRows(self._session, catalog, table, self)  # raises the error of its policy
+                if now is None or now.rules == before.rules:
+                    continue
+                changed.add(number)
+                old_keys, new_keys = (
+                    one.keys(snapshots.enter_context(_snapshot(self._session, one.catalog, timestamp)))
+                    for one in (before, now)
+                )
+                if old_keys != new_keys:
+                    raise outdated(now.table)
+        self._catalog, self._visible = catalog, visible
+        self._want(self._inputs)
+        return changed
+
+    def _require_tables(self, rights: Rights, catalog: Catalog) -> None:
+        for number in self._tables or ():
+            if isinstance(table := catalog.get(number), Table):
+                rights.require_use(table)
+                rights.require("select", table, _key_columns(table))
+
+    def _take(self) -> RowBatch | None:
+        with self._ending_on_error():
+            while True:
+                is_first = self._begins
+                batch = super()._take()
+                if is_first or self.is_closed:
+                    return batch
+                if batch is None:
+                    self._follow_rules(self._token)
+                    return None
+                changes = self._shown(batch)
+                if changes or (not batch.changes and self._tells_definitions):
+                    return RowBatch(batch.timestamp, changes)
+
+    def _shown(self, batch: RowBatch) -> tuple[RowChange, ...]:
+        renewed = self._follow_rules(batch.timestamp - 1)  # the batch may lack the changes of their new inputs
+        catalog = self._catalog
+        changes = [change for change in batch.changes if self._tables is None or change.table.id in self._tables]
         rights = self._session.limits(catalog)
         if rights is None:  # a table that had policies may have been dropped since
             return tuple(
                 [
                     change
-                    for change in batch.changes
+                    for change in changes
                     if change.key is None
                     or not (change.table.has_row_security and catalog.get(change.table.id) is None)
                 ]
             )
-        self._require_tables(rights, catalog)
         with ExitStack() as snapshots:
             commit = _Commit(self._session, rights, catalog, batch.timestamp, snapshots)
-            return tuple(filter(None, map(commit.shown, batch.changes)))
+            for number, visible in self._visible.items():
+                if visible.inputs and (number in renewed or visible.is_touched_by(batch.changes)):
+                    changes += commit.revealed(visible, batch.changes)
+            return tuple(filter(None, map(commit.shown, changes)))
+
+
+@contextmanager
+def _snapshot(session: Session, catalog: Catalog, timestamp: int) -> Iterator[RowTransaction]:
+    """The rows of a moment, with the given definitions."""
+    tables = session.engine.tables
+    # Commits have even timestamps. A transaction at an odd one would take the next commit for its own writes.
+    transaction = KeyTransaction(tables.store, 0, "snapshot", as_of=timestamp & ~1)
+    try:
+        yield RowTransaction(transaction, catalog, tables.layouts, tables.sequences, lambda: moment_of(timestamp))
+    finally:
+        transaction.rollback()
 
 
 def _key_columns(table: Table) -> tuple[int, ...]:
@@ -114,11 +196,27 @@ class _Commit:
     """Judges the changes of one commit."""
 
     def __init__(
-        self, session: SessionState, rights: Rights, catalog: Catalog, timestamp: int, snapshots: ExitStack
+        self, session: Session, rights: Rights, catalog: Catalog, timestamp: int, snapshots: ExitStack
     ) -> None:
         self._session, self._rights, self._catalog = session, rights, catalog
         self._timestamp, self._snapshots = timestamp, snapshots
         self._rows: dict[int, RowTransaction] = {}  # by timestamp
+
+    def revealed(self, visible: VisibleRows, changes: Sequence[RowChange]) -> list[RowChange]:
+        """The rows that the commit has shown or hidden, and that are not among its `changes`. For shown(), each is a
+        change from itself to itself. Raises FeedLost if they are too many."""
+        table, rows = visible.table, self._rows_at(self._timestamp)
+        keys = visible.keys(self._rows_at(self._timestamp - 1)) ^ visible.keys(rows)
+        layout = rows.layout(table.id)
+        changed = {repr(change.key) for change in changes if change.table.id == table.id}  # values may be lists
+        found: list[RowChange] = []
+        for row_key in sorted(keys):
+            key = layout.keys.decode(layout.key_of(row_key))
+            if repr(key) not in changed and (row := rows.get(layout, row_key)) is not None:
+                found.append(RowChange(table, key, row, row))
+            if len(found) > REVEALED_ROWS_MAX:
+                raise outdated(table)
+        return found
 
     def shown(self, change: RowChange) -> RowChange | None:
         then, today = change.table, self._catalog.get(change.table.id)
@@ -160,10 +258,5 @@ class _Commit:
 
     def _rows_at(self, timestamp: int) -> RowTransaction:
         if timestamp not in self._rows:
-            tables = self._session.engine.tables
-            transaction = KeyTransaction(tables.store, 0, "snapshot", as_of=timestamp)
-            self._snapshots.callback(transaction.rollback)
-            self._rows[timestamp] = RowTransaction(
-                transaction, self._catalog, tables.layouts, tables.sequences, lambda: moment_of(timestamp)
-            )
+            self._rows[timestamp] = self._snapshots.enter_context(_snapshot(self._session, self._catalog, timestamp))
         return self._rows[timestamp]

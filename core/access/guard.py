@@ -151,6 +151,10 @@ class Guard:
         self.rights.require("select", table, _named(table, scan.columns, reading.named))
         return self._filtered(scan, table, commands)
 
+    def visible(self, scan: plan.Scan) -> plan.Node:
+        """The rows of a scan that the policies show, whatever the grants on its table."""
+        return self._filtered(scan, self.catalog.table(scan.table), ("select",))
+
     def _filtered(self, scan: plan.Scan | plan.RowsByKey, table: Table, commands: Sequence[str]) -> plan.Node:
         if not self.rights.has_policies(table):
             return scan

@@ -71,7 +71,7 @@ class ChangeHub:
         self._by_clock: set[QueryWatcher] = set()  # those whose results follow the clock
         self._due_at = 0.0  # when these run next
         self._watched_version: bytes | None = None  # the catalog's version that all watchers know
-        self._watched: dict[int, _WatchedTable] = {}
+        self._watched: dict[int, WatchedTable] = {}
         self._wanted: frozenset[int] | None = frozenset()  # tables with subscribers; None: all
         self._position_ts = 0  # later subscribers get only newer batches
         self._fetched_ts = 0  # the feed has only the tables wanted before, up to here
@@ -94,7 +94,7 @@ class ChangeHub:
             if not self._watchers:
                 self._watched_version = self._catalog_keys.get(VERSION_KEY)
             for dependency in dependencies:
-                self._watched.setdefault(dependency.table, _WatchedTable()).add(dependency, watcher)
+                self._watched.setdefault(dependency.table, WatchedTable()).add(dependency, watcher)
             self._watchers[watcher] = dependencies
             if follows_clock:
                 self._by_clock.add(watcher)
@@ -317,7 +317,7 @@ class _Reader:
         self._cursor.close()
 
 
-class _WatchedTable:
+class WatchedTable:
     """The watchers of the rows of one table: the more values of a row a dependency fixes, the fewer watchers are
     notified."""
 
@@ -454,6 +454,21 @@ class ChangeStream(Subscription[RowBatch]):
         self._begins = True
         self._wake()
 
+    def _want(self, tables: Collection[int]) -> None:
+        """From the token on, batches have the changes of these tables, too."""
+        if self._wanted is None or self._wanted.issuperset(tables):
+            return
+        self._wanted = self._wanted.union(tables)
+        queued_after_ts = self._hub.add_stream(self)
+        with self._mutex:  # earlier batches may lack them, and are read again from the feed
+            self._queued_after_ts = max(self._queued_after_ts, queued_after_ts)
+            while self._queue and self._queue[0].timestamp <= queued_after_ts:
+                self._queued_changes -= len(self._queue.popleft().changes)
+        self._read.clear()
+        if self.is_closed:  # meanwhile, by another thread
+            self._hub.remove_stream(self)
+        self._wake()
+
     def _put(self, batch: RowBatch) -> None:
         """Called by the hub with each batch."""
         changes = batch.changes
@@ -529,5 +544,5 @@ class ChangeStream(Subscription[RowBatch]):
             feed.close()  # type: ignore[attr-defined]
 
     def close(self) -> None:
-        self._hub.remove_stream(self)
         super().close()
+        self._hub.remove_stream(self)

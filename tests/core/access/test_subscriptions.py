@@ -129,7 +129,7 @@ def test_a_feed_judges_rows_as_of_their_commit(db: Any, sharing: str) -> None:
         db.sql("DELETE FROM note WHERE id = 2")
         batches = seen(feed)
     assert [[(old or {}).get("title") for _, old, _ in batch] for batch in batches] == [
-        [None],
+        [None, None],  # the share, and the note that it shows
         ["before"],
         ["during", None],
     ]

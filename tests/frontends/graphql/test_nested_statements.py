@@ -36,8 +36,10 @@ FIRST = "INSERT INTO org VALUES (9); INSERT INTO project VALUES (9, 9); INSERT I
 SAME = {
     "children": (
         "insertOrg(rows: [{id: 1, project: [{id: 1, task: [{id: 1}, {id: 2}]}]}, {id: 2, project: {id: 2}}, {id: 3}])",
-        "INSERT INTO org VALUES (1), (2), (3); INSERT INTO project VALUES (1, 1), (2, 2);"
-        "INSERT INTO task VALUES (1, 1), (2, 1)",
+        (
+            "INSERT INTO org VALUES (1), (2), (3); INSERT INTO project VALUES (1, 1), (2, 2);"
+            "INSERT INTO task VALUES (1, 1), (2, 1)"
+        ),
     ),
     "parents": (
         "insertTask(rows: [{id: 1, project: {id: 1, org: {id: 1}}}, {id: 2, projectId: 9}])",

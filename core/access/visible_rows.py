@@ -1,0 +1,169 @@
+"""Which rows of a table a session's policies show, and what that depends on besides the rows themselves.
+
+    USING (org IN (SELECT org FROM membership WHERE person = claim))      the rows of membership with this person
+    USING (is_member(org))                                                all rows of the tables that the function reads
+
+A change feed (changes.py) compares the visible rows before and after a commit that touches any of these. Which tables a
+function reads is known once it has run for every row. Until then, all that its text names count.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from typing import TYPE_CHECKING
+
+from phantomdb.core.access.guard import Guard, Guarded
+from phantomdb.core.access.rights import rights_of
+from phantomdb.core.catalog.objects import Function, Table, View
+from phantomdb.core.errors import FeedLost
+from phantomdb.core.errors.statements import FeatureNotSupported
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.facts import ROUTINE, SUBQUERY, facts
+from phantomdb.core.plans.rewrite import walk
+from phantomdb.core.query.live.hub import WatchedTable, Watcher
+from phantomdb.core.query.planning.dependencies import Dependency, dependencies_of, follows_clock
+from phantomdb.core.values import BIGINT, BYTES
+
+if TYPE_CHECKING:
+    from phantomdb.core.catalog.catalog import Catalog
+    from phantomdb.core.query.sessions.session import Session
+    from phantomdb.core.tables.changes import RowChange
+    from phantomdb.core.tables.rows import RowTransaction
+
+COMPARED_ROWS_MAX = 200_000  # visible rows of a table, whose keys are held in memory twice
+
+
+class VisibleRows:
+    """Of one table in one catalog. `rules` is equal for two catalogs that show the same rows. `inputs`: the tables that
+    the policies may read. `watcher` is the feed. Raises the errors of Guard."""
+
+    def __init__(self, session: Session, catalog: Catalog, table: Table, watcher: Watcher) -> None:
+        self.catalog, self.table, self._session = catalog, table, session
+        self._rights = rights = rights_of(catalog, session.role)
+        self._watched: dict[int, WatchedTable] = {}
+        self._of_functions: frozenset[int] = frozenset()
+        self._has_run = False
+        self.rules: tuple[object, ...] = ()
+        if rights.has_policies(table):
+            policies = rights.policies(table, "select")
+            self.rules = (policies,)
+            if any(policy.using and _reads_more(policy.using.bound) for policy in policies):
+                self._find_inputs(watcher)
+        self.inputs = self._of_functions.union(self._watched)
+
+    def _find_inputs(self, watcher: Watcher) -> None:
+        catalog, query = self.catalog, self._query()
+        for dependency in self._dependencies(query):
+            self._watched.setdefault(dependency.table, WatchedTable()).add(dependency, watcher)
+        functions, self._of_functions = _named_by_functions(catalog, query.statement)
+        others = self._of_functions.union(self._watched)
+        relations = sorted(others | {number for number in query.used if isinstance(catalog.get(number), View)})
+        self.rules += (list(catalog.roles()), functions, [catalog.get(number) for number in relations])
+
+    def _dependencies(self, query: Guarded[plan.Query]) -> list[Dependency]:
+        """Those of the subqueries."""
+        scanned = [part.table for part in walk(query.statement) if isinstance(part, plan.Scan)]
+        scanned.remove(self.table.id)
+        whole = [Dependency(table, (), (), None) for table in set(scanned)]
+        if follows_clock(query.lifted, self.catalog, ()):  # the parameters of today would not hold tomorrow
+            return whole
+        try:
+            found = dependencies_of(query.statement, query.parameters(self._session, ()))
+        except FeatureNotSupported:  # it reads a system table
+            return whole
+        return [dependency for dependency in found if dependency.table in scanned]
+
+    def _query(self) -> Guarded[plan.Query]:
+        """The keys of the visible rows."""
+        applies_policies = self._session.scope[3]
+        name = VisibleRows, self.table.id, applies_policies
+        query: Guarded[plan.Query] | None = self._rights.cache.get(name)
+        if query is None:
+            guard, key = Guard(self._rights, self.catalog, applies_policies), plan.extra_column(BYTES)
+            rows = guard.visible(plan.Scan(self.table.id, (plan.ScanColumn(key, plan.ROW_KEY),)))
+            limited = plan.Limit(rows, plan.Literal(BIGINT, COMPARED_ROWS_MAX + 1))
+            query = self._rights.cache[name] = guard.finished(plan.Query(limited, ("",), (key,)))
+        return query
+
+    def is_touched_by(self, changes: Iterable[RowChange]) -> bool:
+        """Whether these changes may show or hide rows that are not among them."""
+        if not self.inputs:
+            return False
+        of_functions = self._of_functions
+        if self._has_run and of_functions:
+            read = self._session.read_inside or ()
+            of_functions = frozenset(table for relation in read for table in self.catalog.tables_below(relation))
+        watchers: set[Watcher] = set()
+        for change in changes:
+            if (watched := self._watched.get(change.table.id)) is not None:
+                watched.collect(change, watchers)
+            if watchers or change.table.id in of_functions:
+                return True
+        return False
+
+    def keys(self, rows: RowTransaction) -> set[bytes]:
+        """The keys of the rows that are visible in a snapshot. Raises FeedLost if they are too many."""
+        session, query = self._session, self._query()
+
+        def read(_: RowTransaction) -> set[bytes]:
+            with session.context(rows):
+                return {key for (key,) in session.query_unguarded(rows, query.statement, query.parameters(session, ()))}
+
+        keys = session.run(read, writes=False)  # for the time limit
+        if len(keys) > COMPARED_ROWS_MAX:
+            raise outdated(self.table)
+        self._has_run = True
+        return keys
+
+
+def outdated(table: Table) -> FeedLost:
+    return FeedLost(
+        f'the rows of "{table.name}" that the role may see have changed in a way that the change feed cannot deliver; '
+        "read the table again and watch from there"
+    )
+
+
+def _reads_more(condition: plan.Expression) -> bool:
+    """Whether the condition may depend on rows or definitions beside its own row."""
+    return bool(facts(condition).traits & (SUBQUERY | ROUTINE)) or any(
+        isinstance(part, plan.Call) and re.fullmatch(r"pg_has_role|has_\w+_privilege", part.name)
+        for part in walk(condition)
+    )
+
+
+def _named_by_functions(catalog: Catalog, tree: object) -> tuple[list[Function | View], frozenset[int]]:
+    """(the functions that a plan may call and the views that these may read, directly or not; the tables that they may
+    read). It may find too many, but never too few."""
+    found: dict[int, object] = {}
+    waiting = _called(tree)
+    while waiting:
+        if (number := waiting.pop()) in found:
+            continue
+        item = found[number] = catalog.get(number)
+        if isinstance(item, Function):
+            waiting += _named_in(f"{item.text} {item.block}".lower(), catalog)
+        elif isinstance(item, View):
+            waiting += (*item.depends_on, *_called(item.query))
+        elif isinstance(item, Table):  # a function without SECURITY DEFINER reads it under its policies
+            for policy in item.policies:
+                waiting += (*policy.depends_on, *_called(policy.using.bound)) if policy.using else ()
+    return (
+        [item for _, item in sorted(found.items()) if isinstance(item, Function | View)],
+        frozenset(number for number, item in found.items() if isinstance(item, Table)),
+    )
+
+
+def _called(tree: object) -> list[int]:
+    return [number for part in walk(tree) if (number := plan.called_routine(part)) is not None]
+
+
+def _named_in(text: str, catalog: Catalog) -> list[int]:
+    """The ids of what the body of a function may name. With EXECUTE that is anything."""
+    words = set(re.findall(r"\w+", text))
+    return [
+        item.id
+        for item in catalog.objects.values()
+        if isinstance(item, Table | View | Function)
+        and ("execute" in words or words.issuperset(re.findall(r"\w+", item.name.lower())))
+    ]
