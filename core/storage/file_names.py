@@ -2,6 +2,8 @@
 
     FORMAT   CURRENT   MANIFEST-000007   LOCK      000000000042.table   000000000043.values   000000000044.log
     OPTIONS            only if somebody has named an option that belongs to the data
+    HISTORY            only in a copy, or if there are scheduled backups: history.py
+    UNFINISHED         only until a copy or a restore is complete: building.py
     073105582047.run   writes of an open transaction that exceed its memory; any number of these
 
 Numbers have 12 digits and begin with 0, since no counter here comes near a hundred thousand million. So a file that
@@ -15,6 +17,7 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 FORMAT, CURRENT, LOCK, OPTIONS = "FORMAT", "CURRENT", "LOCK", "OPTIONS"
+HISTORY, UNFINISHED = "HISTORY", "UNFINISHED"
 # Used by nodes of a cluster: copies that come and go, and the progress of replacing the database by one.
 NODE = "NODE"  # written by cluster/identity.py
 GROUPS, GROUP_FOLDERS = "GROUPS", "groups"  # cluster/groups/folders.py
@@ -23,7 +26,7 @@ COLUMN_COPIES = "column-copies"  # a folder of derived data (core/query/copies/f
 MANIFEST_NAME = re.compile(r"MANIFEST-(\d{6,12})", re.ASCII)
 _NUMBERED = re.compile(r"(0\d{11})\.(table|values|log|run)", re.ASCII)
 # Files being written, before FileSystem.write_file_atomically renames them.
-_ON_THE_WAY = {f"{name}.tmp" for name in (FORMAT, CURRENT, OPTIONS, REPLACE)}
+_ON_THE_WAY = {f"{name}.tmp" for name in (FORMAT, CURRENT, OPTIONS, HISTORY, REPLACE)}
 
 
 class Numbered(NamedTuple):
@@ -67,7 +70,7 @@ def is_unfinished(name: str) -> bool:
 
 def is_ours(name: str) -> bool:
     return (
-        name in (FORMAT, CURRENT, LOCK, OPTIONS)
+        name in (FORMAT, CURRENT, LOCK, OPTIONS, HISTORY, UNFINISHED)
         or is_unfinished(name)
         or numbered(name) is not None
         or MANIFEST_NAME.fullmatch(name) is not None

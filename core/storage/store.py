@@ -69,6 +69,7 @@ class LocalStore(StoreFiles):
 
             self.replica = replicate(self)
         elif self.tree.log_start is not None:  # the database leaves its cluster
+            from phantomdb.core.storage.history import leave_cluster
             from phantomdb.core.storage.replacement import remove_copies
 
             if self.engine.has_rules and not options.read_only:
@@ -77,6 +78,7 @@ class LocalStore(StoreFiles):
                     "put the file NODE back, and make a backup of the running cluster",
                     path=self.home,
                 )
+            leave_cluster(self)
             self.manifest.leave()
             remove_copies(self.file_system, self.directory)
         self._before_background()

@@ -36,6 +36,11 @@ def timestamp_of(as_of: AsOf) -> int:
     return as_of
 
 
+def clock_ts() -> int:
+    """The timestamp of this microsecond by the machine's clock."""
+    return timestamp_of(datetime.now(UTC))
+
+
 def moment_of(timestamp: int) -> datetime:
     """The moment at which a commit timestamp was assigned, in UTC."""
     microseconds = timestamp >> COUNTER_BITS & (1 << LOGICAL_BITS - COUNTER_BITS) - 1

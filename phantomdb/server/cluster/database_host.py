@@ -291,8 +291,10 @@ class DatabaseHost(ServedDatabase):
         from phantomdb.cluster.identity import Identity, new_keys
         from phantomdb.cluster.node import begin_group
         from phantomdb.cluster.store_log import StoreLog
+        from phantomdb.core.storage.history import share_history
 
         self.database.store.share_options({})
+        share_history(self.database.store)
         self.reopen(lambda: None)
         begin_group(StoreLog(self.database.store), 1)
         keys = None if is_near(self._addresses.peer) else new_keys()
