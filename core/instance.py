@@ -19,7 +19,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.catalog.upkeep import needs_upkeep
-from phantomdb.core.errors import DatabaseClosed, InvalidArgument, StorageError, note_exit
+from phantomdb.core.errors import DatabaseClosed, InvalidArgument, PhantomError, StorageError, note_exit
 from phantomdb.core.options import Options
 from phantomdb.core.roles import Role
 from phantomdb.core.storage.file_names import CURRENT
@@ -45,11 +45,13 @@ class Instance:
 
     def __init__(self, path: str | os.PathLike[str], options: Options) -> None:
         self._requested_options, self.shortcuts = options, Shortcuts()
-        if str(path).startswith(MEMORY) and options.file_system is None:
+        is_in_memory = str(path).startswith(MEMORY) and options.file_system is None
+        if is_in_memory:
             from phantomdb.core.storage.memory_disk import MemoryFileSystem
 
             path, options = f"/{path}", replace(options, file_system=MemoryFileSystem(can_crash=False))
         self.store = _store(path, options)
+        self.store.is_in_memory = is_in_memory
         self._folder = None if options.file_system is not None else _folder(path)
         self.use_count = 0  # guarded by the lock of its _Slot
         self._mutex = threading.Lock()
@@ -113,9 +115,16 @@ class Instance:
         self.store.close()
 
     def abandon(self) -> None:
-        """Closes an instance that nothing refers to. It does not flush, since the log has everything."""
-        if not self.store.engine.in_child and (upkeep := self.parts().get("upkeep")) is not None:
-            upkeep.stop(waits=False)
+        """Closes an instance that nothing refers to, or that is open when the program ends. It does not flush, since
+        the log has everything."""
+        if self.store.engine.in_child:
+            return
+        parts = self.parts()
+        if "upkeep" in parts:
+            parts["upkeep"].stop(waits=False)
+        if "tables" in parts and self.is_usable and not self.store.is_lost:
+            with contextlib.suppress(PhantomError):  # then some numbers are skipped, as after a crash
+                parts["tables"].sequences.give_back()
         self.store.abandon()
 
 

@@ -12,6 +12,7 @@ In a cluster each node reserves its own blocks. setval() changes the sequence's 
 
 from __future__ import annotations
 
+import contextlib
 import os
 import threading
 import time
@@ -38,6 +39,7 @@ LARGEST_BLOCK = 8192  # of a follower, whose blocks double while each lasts less
 BLOCK_S = 0.25
 BLOCKS_MIN = 1024  # in a sequence of a cluster, so that one node cannot reserve all of a short one
 RESERVE_TIMEOUT_S = 30.0
+GIVE_BACK_WAIT_S = 1.0  # for a counter that another thread is using
 
 # Object ids are counted like the values of a sequence whose id no object has. Keys hold them in 32 bits.
 _OBJECT_IDS = Sequence(0, 0, "object ids", start=FIRST_ID, minimum=FIRST_ID, maximum=(1 << 32) - 1)
@@ -166,15 +168,28 @@ class SequenceStore:
         self._run(delete)
 
     def give_back(self) -> None:
-        """Called before the database closes, so that the next opening does not skip the rest of each block. A node of a
-        cluster does not call it: it may no longer lead, or might wait for nodes that are already closed."""
+        """Called before the database closes or the program ends, so that the next opening does not skip the rest of
+        each block. A node of a cluster returns nothing: it may no longer lead, or might wait for nodes that are
+        already closed."""
         if self._store.replica is not None:
             return
-        for counter in list(self._store.term.part(self._counters).values()):
-            with counter.lock:
-                if counter.left:
-                    self._run(partial(_return, counter))
-                    counter.left = 0
+        unused: list[_Counter] = []
+
+        def write(transaction: KeyTransaction) -> None:
+            for counter in unused:
+                _return(counter, transaction)
+
+        with contextlib.ExitStack() as locks:
+            for counter in list(self._store.term.part(self._counters).values()):
+                # The garbage collector may call this in the very thread that holds the lock.
+                if counter.left and counter.lock.acquire(timeout=GIVE_BACK_WAIT_S):
+                    locks.callback(counter.lock.release)
+                    if counter.left:
+                        unused.append(counter)
+            if unused:
+                self._run(write)
+            for counter in unused:
+                counter.left = 0
 
     # ---------------------------------------------------------------- blocks
 

@@ -26,8 +26,8 @@ from phantomdb.core._ext.storage.control import COMPACT, FLUSH, LOG, STOP
 from phantomdb.core._ext.storage.status import CORRUPTION, IO_ERROR, NO_MEMORY, NO_SPACE
 from phantomdb.core._ext.storage.tree.compaction import Cancel, CompactionCancelled, RateLimiter, write_tables
 from phantomdb.core._ext.storage.tree.handover import hand_over
-from phantomdb.core.errors import CommitUnknown, CorruptionError, DatabaseClosed, DiskFull, OutOfMemory
-from phantomdb.core.storage import picker
+from phantomdb.core.errors import CommitUnknown, CorruptionError, DatabaseClosed, DiskFull, OutOfMemory, StorageError
+from phantomdb.core.storage import limits, picker
 from phantomdb.core.storage.picker import Compaction
 from phantomdb.core.storage.timestamps import LOGICAL_BITS
 from phantomdb.core.storage.tree import TableMeta, table_meta
@@ -88,6 +88,9 @@ class Background:
                 ),
             ]
         )
+        if not self.options.read_only:
+            with contextlib.suppress(StorageError, CorruptionError, OutOfMemory):  # what can be read stays readable
+                self.tidy()
         for thread in self._threads:
             thread.start()
         if shared:
@@ -150,6 +153,29 @@ class Background:
         """Writers with a full memtable wait for a flush, and while level 0 is full for a compaction."""
         error = self._errors.get("flush") or (self._errors.get("compact") if self._is_stopped else None)
         self.control.set_background_failure(0 if error is None else _status_of(error))
+
+    # ---------------------------------------------------------------- at the opening
+
+    def tidy(self) -> None:
+        """Folds together what earlier programs have left, before the threads start. A program may end before a thread
+        has finished anything, and a thousand such programs would leave a thousand log segments or tables."""
+        if self.store.replica is None:  # a node learns only later which entries are committed; see _keep_log
+            is_fragmented = self._is_log_fragmented()
+            if is_fragmented or self.store.replayed_bytes > limits.REPLAY_BYTES:
+                self._flush_active()
+            if is_fragmented:  # else it stays: backups and column copies catch up from the log after a crash
+                self.store.release_log()
+        for partition in range(self.store.manifest.partitions):
+            while job := picker.pick_small(partition, self.store.tree.partitions[partition], self.options):
+                self._run(job)
+
+    def _is_log_fragmented(self) -> bool:
+        """Whether the log has many more segments than its records would fill."""
+        needed_bytes = self.control.live_log_bytes()
+        if self.store.replica is not None:
+            needed_bytes += self.options.log_kept_bytes
+        count = self.control.current_log_segment() - self.store.tree.first_log_segment
+        return count > needed_bytes // self.options.log_segment_bytes + limits.SHORT_SEGMENTS
 
     # ---------------------------------------------------------------- flush
 
@@ -249,11 +275,15 @@ class Background:
 
     def flush_last(self) -> bool:
         """Called by close(), after stop(). True if tables hold every write, so the log may be removed."""
+        self._flush_active()
+        return self.store.replica is None  # other nodes may need the log
+
+    def _flush_active(self) -> None:
+        """Flushes all memtables while no thread runs."""
         for partition in range(self.store.manifest.partitions):
             self.control.rotate_memtable(partition)
             self._flush_partition(partition)
         self.store.drop_unused()
-        return self.store.replica is None  # other nodes may need the log
 
     # ---------------------------------------------------------------- compaction
 
@@ -440,6 +470,8 @@ class Background:
             return False
         if self.options.durability == "interval":
             self.control.sync_commits()
+        if self._is_log_fragmented():
+            self._shorten_log()
         if self.store.is_resting:
             self._give_up_log()
             return False
@@ -452,6 +484,13 @@ class Background:
             if partition is not None:  # a rarely written partition retains the log
                 self.control.rotate_memtable(partition)
         return False
+
+    def _shorten_log(self) -> None:
+        """Releases the oldest segments, or has the memtable flushed that holds them."""
+        _, partition = self.control.oldest_log_segment()
+        self.store.release_log()
+        if partition is not None and self._is_log_fragmented():
+            self.control.rotate_memtable(partition)
 
     def _give_up_log(self) -> None:
         """All but the current segment. Memtables hold theirs until the flush thread has written them."""

@@ -3,7 +3,7 @@
 Tables and value files never change once they are in the tree, so hard links serve as copies: creating them is immediate
 and takes no space, and the first database may remove its own names at any time. Memtables are flushed first; the copy
 begins without a log. Links cannot cross file systems; there, files are copied, unless an earlier copy on the target has
-the same file, which then gets a second name.
+the same file, which then gets a second name. A database in memory is copied to the disk.
 
 CURRENT is written last. After a crash before that, the copy cannot be opened.
 """
@@ -43,7 +43,8 @@ def checkpoint(
     """Creates a database at `path`, which must not exist or must be an empty folder, with everything committed before
     the call. Commits continue meanwhile. `since`: an earlier copy, with which this one shares files. `part` makes
     the copy's tree from the whole, and says where its log begins."""
-    files, target = store.file_system, os.path.abspath(os.fspath(path))
+    files = PosixFileSystem() if store.is_in_memory else store.file_system
+    target = os.path.abspath(os.fspath(path))
     with store.use():
         if files.exists(target) and files.list_dir(target):
             raise FileAlreadyExists("a checkpoint needs a new or empty folder", path=target)
@@ -61,6 +62,9 @@ def checkpoint(
                     store.check_usable()
                     earlier = None if since is None else os.path.join(os.path.abspath(os.fspath(since)), name)
                     source = store.path(name)
+                    if store.is_in_memory:
+                        copy_file(files, source, os.path.join(target, name), store.file_system)
+                        continue
                     if _is_real(files) and os.path.islink(source):  # as the files of a read-only store are
                         source = os.path.realpath(source)
                     link_or_copy(files, source, os.path.join(target, name), earlier)
@@ -113,8 +117,8 @@ def _is_copy(files: FileSystem, source: str, earlier: str) -> bool:
     return (this.st_size, this.st_mtime_ns) == (that.st_size, that.st_mtime_ns)
 
 
-def copy_file(files: FileSystem, source: str, target: str) -> None:
-    with files.open(source, READ) as old, files.open(target, CREATE) as new:
+def copy_file(files: FileSystem, source: str, target: str, source_files: FileSystem | None = None) -> None:
+    with (source_files or files).open(source, READ) as old, files.open(target, CREATE) as new:
         offset, size = 0, old.size()
         while offset < size:
             part = old.pread(min(COPY_BYTES, size - offset), offset)

@@ -54,6 +54,16 @@ SUBCOMPACTION_TABLES: Final = 8
 # overlaps more would make its next merge expensive.
 GRANDPARENT_TABLES: Final = 25
 
+# ---- what short programs leave; see Background.tidy
+# Each opening that writes adds a log segment. With this many that are not full, the log is flushed and released.
+SHORT_SEGMENTS: Final = 16
+# If an opening has replayed more bytes of entries and large values, it flushes them, so that the next need not.
+REPLAY_BYTES: Final = 4 << 20
+# A table is small if this many of its size fit into one of the target size.
+SMALL_TABLE_PARTS: Final = 16
+# This many small tables side by side are merged at an opening.
+SMALL_TABLES: Final = 8
+
 # ---- back-pressure
 # The write rate just before the stop, as seconds per MiB. Any disk can catch up with 2 MiB/s.
 MAX_DELAY_S_PER_MB: Final = 0.5

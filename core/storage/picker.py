@@ -28,6 +28,7 @@ from __future__ import annotations
 
 from bisect import bisect_right
 from collections.abc import Collection, Iterable, Mapping, Sequence
+from itertools import accumulate, groupby
 from typing import Literal
 
 from msgspec import Struct
@@ -38,6 +39,7 @@ from phantomdb.core.storage.tree import Level, Levels, TableMeta, ValueFileMeta,
 
 Kind = Literal["level0", "level", "trivial_move", "rewrite"]
 Range = tuple[bytes | None, bytes | None]  # start inclusive, stop exclusive, None = open
+_UNCUT: tuple[Range, ...] = ((None, None),)
 
 
 class Compaction(Struct, frozen=True):
@@ -204,6 +206,19 @@ def pick_full(
     return None
 
 
+def pick_small(partition: int, levels: Levels, options: Options) -> Compaction | None:
+    """A merge of small tables that are neighbours in one level, for a tree without busy tables. It reads at most a
+    table of the target size. Small tables that overlap nothing move down unmerged, so no other pick joins them."""
+    small_bytes = options.table_bytes // limits.SMALL_TABLE_PARTS
+    for level in levels:
+        for is_small, neighbours in groupby(level, lambda table: max(table.raw_bytes, table.file_size) < small_bytes):
+            tables = tuple(neighbours)
+            if is_small and len(tables) >= limits.SMALL_TABLES:
+                fitting = bisect_right(list(accumulate(table.file_size for table in tables)), options.table_bytes)
+                return _Picker(partition, levels, options, frozenset()).join(tables[:fitting])
+    return None
+
+
 class _Picker:
     """One pick: the tree and its busy tables."""
 
@@ -283,6 +298,12 @@ class _Picker:
     def rewrite(self, table: TableMeta) -> Compaction:
         return self._merge("rewrite", table.level, table.level, ((table,),), 0.0)
 
+    def join(self, tables: Level) -> Compaction:
+        """Rewrites neighbours of one level together, without cuts: each cut would leave another small table."""
+        depth = tables[0].level
+        runs = tuple((table,) for table in tables) if depth == 0 else (tables,)
+        return Compaction("rewrite", self.partition, depth, depth, runs, self._deeper(tables, depth), _UNCUT, 0.0)
+
     def _any_busy(self, tables: Iterable[TableMeta]) -> bool:
         return any(table.number in self.busy for table in tables)
 
@@ -296,9 +317,7 @@ class _Picker:
         return total_bytes(after) <= limits.GRANDPARENT_TABLES * self.options.table_bytes
 
     def _move(self, table: TableMeta, output_level: int, score: float) -> Compaction:
-        return Compaction(
-            "trivial_move", self.partition, table.level, output_level, ((table,),), (), ((None, None),), score
-        )
+        return Compaction("trivial_move", self.partition, table.level, output_level, ((table,),), (), _UNCUT, score)
 
     def _merge(
         self, kind: Kind, input_level: int, output_level: int, runs: tuple[Level, ...], score: float

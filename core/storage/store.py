@@ -44,6 +44,8 @@ class LocalStore(StoreFiles):
 
     shared_threads: SharedThreads | None = None  # None: it has background threads of its own
 
+    is_in_memory = False  # opened as :memory:, so the paths that a program names lie on another file system
+
     is_finalized: Callable[[], bool] = staticmethod(lambda: True)
 
     def _open(self, options: Options) -> None:

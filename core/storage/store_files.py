@@ -145,6 +145,8 @@ class StoreFiles:
         # The log has every batch after this timestamp; older batches were removed with their segments.
         self.log_complete_from_ts = tree.last_ts
         self.replayed_values = set(recover(self.engine, tree.first_log_segment, tree.flushed_ts))
+        value_paths = (self.path(values_name(number)) for number in self.replayed_values)
+        self.replayed_bytes = self.control.memtable_data_bytes() + sum(map(self.file_system.size, value_paths))
         self._first_value_file = min(self.replayed_values, default=tree.next_file_number)
         for name in orphans(self.file_system, self.directory, tree, value_files_in_log=self.replayed_values):
             with contextlib.suppress(StorageError):  # the next opening removes orphans, too

@@ -403,3 +403,19 @@ def test_large_values_that_are_written_anew_give_their_space_back(tmp_path: Path
         db.compact()
         db.compact()
         assert value_files() <= 1
+
+
+@pytest.mark.parametrize("name", [":memory:", ":memory:saved"])
+def test_a_database_in_memory_is_saved_to_the_disk(tmp_path: Path, name: str) -> None:
+    with phantomdb.open(name, retention_s=7) as db:
+        db.sql("CREATE TABLE item (id serial PRIMARY KEY, note text)")
+        db.sql("INSERT INTO item (note) VALUES (?)", [note := os.urandom(50_000).hex()])
+        db.checkpoint(tmp_path / "first")
+        db.sql("INSERT INTO item (note) VALUES ('later')")
+        db.checkpoint(tmp_path / "second", since=tmp_path / "first")
+        with pytest.raises(FileAlreadyExists):
+            db.checkpoint(tmp_path / "first")
+    for folder, notes in (("first", [note]), ("second", [note, "later"])):
+        with phantomdb.open(tmp_path / folder) as copy:
+            assert [text for (text,) in copy.sql("SELECT note FROM item ORDER BY id")] == notes
+            assert copy.verify() and copy.options.retention_s == 7

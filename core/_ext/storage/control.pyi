@@ -89,6 +89,7 @@ class EngineControl:
         """Releases the log segments below `segment`."""
     def remove_unused_log(self) -> None:
         """Removes the files that wait to become segments. The log makes its next one when it needs it."""
+    def current_log_segment(self) -> int: ...
     def live_log_bytes(self) -> int:
         """Bytes in all live log segments."""
     def value_log(self) -> ValueLogHandle:

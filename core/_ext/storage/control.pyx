@@ -492,6 +492,10 @@ cdef class EngineControl:
         if status < 0:
             raise_status(status)
 
+    def current_log_segment(self):
+        """The number of the segment that is being written."""
+        return log_current_segment(self.engine.log)
+
     def live_log_bytes(self):
         """Bytes in all live log segments."""
         return log_bytes(self.engine.log)

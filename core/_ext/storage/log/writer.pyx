@@ -19,6 +19,9 @@ bytes:
         | full: the next takes over
     current --> sealed, unsynced --> sealed --> log_release: spare (up to 3) or removed
 
+Each opening begins a segment, and many programs write little. So that first segment is short, and the space that was
+reserved behind the last record is returned at the close, or after a crash at the next opening.
+
 Order on disk, which recovery (log/recovery.pyx) relies on:
 - the name of a segment is on disk before a record is written to it, so a gap in the numbers is damage;
 - segments dropped at recovery are gone from the disk before their numbers are used again;
@@ -34,7 +37,8 @@ from libc.stddef cimport size_t
 from libc.string cimport memcpy, memset
 
 from ..census cimport LOG, count_birth, count_death
-from ..disk.files cimport OPEN_WRITE, FileSystemHandle, file_close, file_pwrite, file_sync, fs_open, fs_sync_dir
+from ..disk.files cimport (OPEN_WRITE, FileHandle, FileSystemHandle, file_close, file_pwrite, file_sync, file_truncate,
+                           fs_open, fs_sync_dir)
 from ..hashing cimport crc32c
 from .cut cimport log_has_tail
 from .reader cimport SegmentHeader, log_header_put, log_record_bytes, log_seed
@@ -48,6 +52,7 @@ from ..status cimport FAILED, FEED_LOST, INVALID, NOT_FOUND, NO_MEMORY, NO_OFFSE
 cdef enum:
     MAX_PAYLOAD_BYTES = 0xFFFFFF00
     FILL_BYTES = 1 << 18             # divides the size of ordinary segments or is larger
+    FIRST_SEGMENT_BYTES = 1 << 20    # at most, of the segment that an opening begins
 
 
 # ---- segments ------------------------------------------------------------------------------------
@@ -95,9 +100,13 @@ cdef int _switch_segment(Log *log, uint64_t record_bytes) noexcept nogil:
 
 
 cdef int log_prepare(Log *log) noexcept nogil:
-    cdef int status
+    cdef bint is_short, is_half_full
+    cdef int status = 0
     segments_lock(&log.pool)         # `current` changes only with this lock
-    status = segments_prepare(&log.pool, log.current.number + 1, log.pool.segment_bytes, not log.syncs_commits)
+    is_short = log.current.size < log.pool.segment_bytes
+    is_half_full = 2 * (log_end_lsn(log) - log.current.start_lsn) >= log.current.size
+    if is_half_full or not is_short:
+        status = segments_prepare(&log.pool, log.current.number + 1, log.pool.segment_bytes, not log.syncs_commits)
     segments_unlock(&log.pool)
     return status
 
@@ -420,6 +429,21 @@ cdef void _free(Log *log) noexcept nogil:
     count_death(LOG)
 
 
+# Returns the space behind `end_lsn`, where the segment's records end, to the file system. A failure costs only space.
+cdef void _trim(Log *log, Segment *segment, uint64_t end_lsn) noexcept nogil:
+    cdef char path[LOG_PATH_BYTES]
+    cdef uint64_t size = segment_grain(LOG_HEADER_BYTES + (end_lsn - segment.start_lsn))
+    cdef FileHandle *file = segment.file
+    if size >= segment.size or log_path(log.pool.directory, segment.number, path) < 0:
+        return
+    if file == NULL and fs_open(log.pool.fs, path, OPEN_WRITE, &file) < 0:
+        return
+    if file_truncate(file, size) == 0:
+        segment.size = size
+    if file != segment.file:
+        file_close(file)
+
+
 # Adds a replayed segment to the list, to be synced with the first new records: its contents may be only in the page
 # cache.
 cdef int _adopt(Log *log, const RecoveredSegment *recovered) noexcept nogil:
@@ -437,6 +461,9 @@ cdef int _adopt(Log *log, const RecoveredSegment *recovered) noexcept nogil:
     segment.size = recovered.size
     segment.start_lsn = segment.synced_lsn = recovered.start_lsn
     segment.end_lsn = recovered.end_lsn
+    # Records that were cut off must stay in sight of the next opening (see _open): the trim is not synced.
+    if log_has_tail(log, segment.number, segment.end_lsn) == 0:
+        _trim(log, segment, segment.end_lsn)
     if segment.start_lsn < log.durable_lsn:
         segment.header_synced = True
         segment.synced_lsn = log.durable_lsn if log.durable_lsn < segment.end_lsn else segment.end_lsn
@@ -448,6 +475,7 @@ cdef int _adopt(Log *log, const RecoveredSegment *recovered) noexcept nogil:
 
 # `numbers`: the segments in the folder. Those in [first, number) were replayed, and `number` is to be the next.
 cdef int _start(Log *log, uint64_t first, uint64_t number, const uint64_t *numbers, size_t count) noexcept nogil:
+    cdef uint64_t size = min(log.pool.segment_bytes, <uint64_t> FIRST_SEGMENT_BYTES)
     cdef size_t i = count
     cdef int status = 0
     # From the last to the first, so that a crash in between leaves no gap.
@@ -460,11 +488,11 @@ cdef int _start(Log *log, uint64_t first, uint64_t number, const uint64_t *numbe
         i -= 1
     if status == 0 and i > 0 and log.oldest != NULL:
         status = _sync_header(log, log.oldest.number)
-    while status == 0 and i > 0:     # older ones: the newest become spares
+    while status == 0 and i > 0:     # released segments and spares of the last opening
         i -= 1
-        status = segments_recycle(&log.pool, numbers[i], log.pool.segment_bytes)     # of any size
+        status = segments_unlink(&log.pool, numbers[i])
     if status == 0:
-        status = segments_prepare(&log.pool, number, log.pool.segment_bytes, not log.syncs_commits)
+        status = segments_prepare(&log.pool, number, size, not log.syncs_commits)
     if status == 0:
         status = log_begin_prepared(log)
     if status == 0 and log.oldest.number == number:  # no earlier segment tells where it starts
@@ -535,6 +563,8 @@ cdef int log_close(Log *log, bint remove_all) noexcept nogil:
     cdef int status = 0
     if not remove_all and not log.failed:
         status = log_wait_durable(log, log.end_lsn)
+        if status == 0:
+            _trim(log, log.current, log.end_lsn)
     if status == 0 and (log.pool.prepared != NULL or remove_all):
         # Also removes the leftover of a failed attempt, which would look like the end of a log with a gap.
         status = segments_unlink(&log.pool, number + 1)
@@ -545,10 +575,10 @@ cdef int log_close(Log *log, bint remove_all) noexcept nogil:
         while status == 0 and number >= oldest:
             status = segments_unlink(&log.pool, number)
             number -= 1
-        while status == 0 and log.pool.spare_count > 0:
-            log.pool.spare_count -= 1
-            status = segments_unlink(&log.pool, log.pool.spares[log.pool.spare_count])
-        if status == 0:
-            status = fs_sync_dir(log.pool.fs, log.pool.directory)
+    while status == 0 and log.pool.spare_count > 0:
+        log.pool.spare_count -= 1
+        status = segments_unlink(&log.pool, log.pool.spares[log.pool.spare_count])
+    if status == 0 and remove_all:
+        status = fs_sync_dir(log.pool.fs, log.pool.directory)
     _free(log)
     return status
