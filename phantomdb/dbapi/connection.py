@@ -30,6 +30,8 @@ from phantomdb.dbapi.errors import (
 )
 
 if TYPE_CHECKING:
+    import pandas
+    import polars
     import pyarrow as pa
 
     from phantomdb.core.query.result import Result
@@ -286,6 +288,20 @@ class Cursor(ResultCursor):
         """All rows as an Arrow table."""
         try:
             return self._rows().arrow()
+        except PhantomError as error:
+            raise translated(error) from error
+
+    def pandas(self, *, native: bool = False) -> pandas.DataFrame:
+        """All rows as a pandas data frame; see Result.pandas()."""
+        try:
+            return self._rows().pandas(native=native)
+        except PhantomError as error:
+            raise translated(error) from error
+
+    def polars(self) -> polars.DataFrame:
+        """All rows as a polars data frame."""
+        try:
+            return self._rows().polars()
         except PhantomError as error:
             raise translated(error) from error
 

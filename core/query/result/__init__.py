@@ -153,17 +153,18 @@ class Result(ResultFields):
     def __arrow_c_stream__(self, requested_schema: object = None) -> object:
         return self.arrow().__arrow_c_stream__(requested_schema)
 
-    def pandas(self) -> pandas.DataFrame:
-        """All rows as a pandas data frame."""
-        return self.arrow().to_pandas()
+    def pandas(self, *, native: bool = False) -> pandas.DataFrame:
+        """All rows as a pandas data frame, with their exact values. `native` gives columns that pandas can compute
+        with instead: numerics as float64, dates as datetime64, intervals as timedelta64 with months of 30 days."""
+        from phantomdb.core.query.result.frames import to_pandas
+
+        return to_pandas(self.names, self.types, self.arrow, self._all, is_native=native)
 
     def polars(self) -> polars.DataFrame:
-        """All rows as a polars data frame."""
-        import polars
+        """All rows as a polars data frame. Intervals become durations; DatatypeMismatch: one has months."""
+        from phantomdb.core.query.result.frames import to_polars
 
-        frame = polars.from_arrow(self.arrow())
-        assert isinstance(frame, polars.DataFrame)
-        return frame
+        return to_polars(self.arrow())
 
     def _first(self) -> tuple[tuple[str, ...], tuple[Type, ...], list[Row], int]:
         """(names, types, first rows, row count) for display. The rows do not count as fetched."""

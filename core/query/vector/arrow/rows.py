@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core.values import Type
+from phantomdb.core.errors.statements import NumericTooWide
+from phantomdb.core.values import Kind, Type
 
 if TYPE_CHECKING:
     import pyarrow as pa
@@ -20,7 +21,14 @@ def table_of(
     from phantomdb.core.query.vector.values import for_users, to_arrow
 
     columns: Sequence[Sequence[Any]] = list(zip(*rows, strict=True)) if rows else [() for _ in names]
-    arrays = [to_arrow(column, type_, is_for_users=is_for_users) for column, type_ in zip(columns, types, strict=True)]
+    arrays = []
+    for name, column, type_ in zip(names, columns, types, strict=True):
+        try:
+            arrays.append(to_arrow(column, type_, is_for_users=is_for_users))
+        except pa.ArrowInvalid:
+            if not is_for_users or (type_.element or type_).kind is not Kind.DECIMAL:
+                raise
+            raise NumericTooWide(f'column "{name}" has a numeric with more digits than Arrow can hold') from None
     if is_for_users:
         arrays = [for_users(array, type_) for array, type_ in zip(arrays, types, strict=True)]
     return pa.Table.from_arrays(arrays, list(names))
