@@ -46,6 +46,12 @@ def new_name(table: int) -> str:
     return f"{table}-{os.urandom(8).hex()}"
 
 
+def suits_duckdb(folder: str) -> bool:
+    """Whether DuckDB can keep files there. It follows links, and then reads ? as the beginning of a URL's query and a
+    backslash as a slash."""
+    return all(path.isprintable() and not set(path) & set("?\\") for path in (folder, os.path.realpath(folder)))
+
+
 def has_room(folder: str, size: float, share: float = 1.0) -> bool:
     """Whether a `share` of the reserve stays free after `size` more bytes."""
     try:

@@ -290,3 +290,13 @@ def test_a_large_table_is_copied_in_bounded_memory(tmp_path: Path) -> None:
     )
     assert run.returncode == 0, run.stderr
     assert int(run.stdout) < 250 << 20
+
+
+@pytest.mark.usefixtures("eager")
+@pytest.mark.parametrize("name", ["what?", "back\\slash", "two\nlines"])
+def test_a_folder_that_duckdb_cannot_name_has_temporary_copies(tmp_path: Path, name: str) -> None:
+    (tmp_path / name).mkdir()
+    (tmp_path / "link").symlink_to(name)
+    with phantomdb.open(tmp_path / "link" / "db", durability="none") as db:
+        fill(db)
+        assert by_copy(db) == TOTAL and db.stats()["column_copies"][0]["place"] == "temporary file"
