@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 from msgspec import Struct, field
 
-from phantomdb.core.errors.statements import UndefinedObject
+from phantomdb.core.errors.statements import NotInThatState, UndefinedObject
 from phantomdb.core.roles import AnyRole, Role
 from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.core.support.clock import utc_now
@@ -50,7 +50,7 @@ class NoSequences:
         return 0, 0, False
 
     def last_value(self) -> int:
-        raise UndefinedObject("lastval is not yet defined in this session")
+        raise NotInThatState("lastval is not yet defined in this session")
 
     def set_value(self, name: str, value: int, is_called: bool) -> int:
         raise UndefinedObject(f'relation "{name}" does not exist')

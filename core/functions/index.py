@@ -113,6 +113,8 @@ NAMES = {
         obj_description, col_description, shobj_description, pg_get_keywords, pg_options_to_table, _pg_expandarray,
         pg_relation_is_publishable, pg_my_temp_schema, pg_describe_object, pg_encoding_to_char, pg_char_to_encoding,
         nextval, currval, setval"""),
+    "query.functions.index_properties": _names("""
+        pg_indexam_has_property, pg_index_has_property, pg_index_column_has_property"""),
     "query.functions.privileges": _names("""
         has_table_privilege, has_sequence_privilege, has_function_privilege, has_schema_privilege,
         has_database_privilege, has_any_column_privilege, has_column_privilege, has_type_privilege,

@@ -10,7 +10,7 @@ from phantomdb.core.catalog.catalog import relation_named
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
 from phantomdb.core.errors.statements import (
     LockNotAvailable,
-    UndefinedObject,
+    NotInThatState,
     UndefinedTable,
     WrongObjectType,
 )
@@ -55,7 +55,7 @@ class SessionSequences:
         sequence = self._allowed(self._find(name), "usage", "select")
         values = self._session.sequence_values
         if sequence.id not in values:
-            raise UndefinedObject(f'currval of sequence "{sequence.name}" is not yet defined in this session')
+            raise NotInThatState(f'currval of sequence "{sequence.name}" is not yet defined in this session')
         return values[sequence.id]
 
     def state(self, sequence: int, *others: str) -> tuple[int, int, bool]:
@@ -67,7 +67,7 @@ class SessionSequences:
     def last_value(self) -> int:
         values = self._session.sequence_values
         if 0 not in values:
-            raise UndefinedObject("lastval is not yet defined in this session")
+            raise NotInThatState("lastval is not yet defined in this session")
         return values[0]
 
     def set_value(self, name: str, value: int, is_called: bool) -> int:

@@ -333,7 +333,7 @@ def test_discard_all_resets_the_session(sql: SqlSession) -> None:
     sql.execute("PREPARE p AS SELECT 1; SET app.a = 'x'; CREATE SEQUENCE s; SELECT nextval('s')")
     assert sql.execute("DISCARD ALL").tag == "DISCARD ALL"
     assert not sql.prepared and not sql.session.settings
-    with pytest.raises(e.UndefinedObject):
+    with pytest.raises(e.NotInThatState):
         sql.execute("SELECT currval('s')")
     with pytest.raises(e.InvalidTransactionState):
         sql.execute("BEGIN; DISCARD ALL")

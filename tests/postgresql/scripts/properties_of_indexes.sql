@@ -1,0 +1,10 @@
+create table t (id int primary key, a int, b int[], c text);
+create index ordered on t (a desc, c nulls first, (a + 1) desc nulls last) include (b);
+create index hashed on t using hash (a);
+create index inverted on t using gin (b);
+create index ranges on t using brin (a);
+select amname, p, pg_indexam_has_property(oid, p) from pg_am, unnest('{can_order,CAN_UNIQUE,can_multi_col,can_exclude,can_include,asc,other}'::text[]) p;
+select i, p, pg_index_has_property(i::regclass, p) from unnest('{t,t_pkey,ordered,hashed,inverted,ranges}'::text[]) i, unnest('{clusterable,index_scan,bitmap_scan,backward_scan,asc,can_order}'::text[]) p;
+select i, n, p, pg_index_column_has_property(i::regclass, n, p) from unnest('{t,t_pkey,ordered,hashed,inverted,ranges}'::text[]) i, generate_series(0, 5) n, unnest('{ASC,desc,nulls_first,nulls_last,orderable,distance_orderable,returnable,search_array,search_nulls,clusterable}'::text[]) p;
+select pg_index_column_has_property('ordered', 1, 'desc'), pg_index_has_property('ordered', 'clusterable'), pg_index_has_property(0, 'clusterable');
+select pg_index_column_has_property(indexrelid, 1, 'asc') from pg_index where indrelid = 't'::regclass;
