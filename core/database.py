@@ -228,36 +228,31 @@ class Database(Resource):
         data: Any,
         columns: Sequence[str] | None = None,
         *,
-        schema: str = "public",
+        schema: str | None = None,
         create: bool = False,
         **form: Unpack[FormArguments],
     ) -> int:
-        """Adds rows to a table and returns their number. All become visible at once, or none does.
+        """Adds rows to a table and returns their number. All become visible at once, or none does. Like COPY, it
+        runs in this thread's session and its open transaction, and finds `table` as they do, unless `schema` is given.
 
         `data` is an Arrow table or reader, a pandas or polars frame, or anything else with __arrow_c_stream__. Columns
         are matched by name, or taken in the order of `columns`; missing ones get their defaults. With `create`, a table
         that does not exist is created with the columns of the data. Raises the errors of INSERT, and LimitExceeded.
 
         `data` may also be the path of a file. Its format is detected, or set with the options of `phantomdb import`:
-        load("sale", "sale.csv.gz", dates="dmy"). A guess is reported as a FileGuess warning."""
+        load("sale", "sale.csv.gz", dates="dmy"). A guess is reported as a FileGuess warning. InvalidArgument: an option
+        does not apply to the data."""
         if isinstance(data, str | os.PathLike):
-            from phantomdb.core.files.importing import Importer, Quiet, load_path
+            from phantomdb.core.files.importing import Importer, Quiet, load_job, loaded_rows
 
-            return load_path(
-                lambda job: Importer(self.frontend("sql"), job, Quiet).run(),
-                table,
-                os.fspath(data),
-                columns,
-                schema,
-                create,
-                form,
-            )
-        from phantomdb.core.files.loading.load import load, new_table
+            job = load_job(table, os.fspath(data), columns, schema or "", create, form)
+            return loaded_rows(Importer(self.frontend("sql"), job, Quiet).run())
+        from phantomdb.core.files.arguments import check_load
+        from phantomdb.core.files.loading.load import load
 
-        if create:
-            data, definition = new_table(table, data, columns, schema)
-            self.sql(definition)
-        return load(self.session(), table, data, columns, schema=schema)
+        check_load(columns, form, is_file=False)
+        execute = self.sql if create else None
+        return load(self._thread_session(), table, data, columns, schema=schema or "", execute=execute)
 
     def stats(self) -> dict[str, Any]:
         """Current statistics: levels, amplification, memory, counters."""
@@ -297,7 +292,7 @@ class Database(Resource):
     def checkpoint(self, path: str | os.PathLike[str], since: str | os.PathLike[str] | None = None) -> None:
         """Copies the database, as it is now, to `path`, which must not exist. Table files are shared by hard links, so
         this takes little time and space. On another file system they are copied, except those that the earlier
-        checkpoint `since` already has."""
+        checkpoint `since` already has. A database in memory is saved to the disk in this way."""
         from phantomdb.core.maintenance import checkpoint
 
         checkpoint(self.store, path, since)
@@ -335,7 +330,8 @@ class Database(Resource):
         seen (None: start now). Raises UndefinedTable, and FeedLost if `since` or the reader is too far behind."""
         from phantomdb.core.query.live.hub import ChangeStream
 
-        table_ids = None if tables is None else self.queries.table_ids(tables)
+        path = self._thread_session().search_path
+        table_ids = None if tables is None else self.queries.table_ids(tables, search_path=path)
         return ChangeStream(self.queries.live, table_ids, since, timeout_s)
 
     def listen(self, *channels: str, timeout_s: float | None = None) -> Listener:

@@ -83,12 +83,15 @@ def write(result: RowStream, file: IO[bytes], form: FileFormat, report: Report |
 
 def write_named(sql: Any, what: str, file: IO[bytes], form: FileFormat, report: Report | None = None) -> int:
     """As write(), of a table, a collection or a query as the command line names it. `sql`: a SQL session."""
-    from phantomdb.core.files.names import Name, find, selection
+    from phantomdb.core.catalog.objects import Table
+    from phantomdb.core.files.names import as_collection, find, name_of, selection
 
-    if form.kind == "jsonl" and (match := find(sql, Name.parse(what))) is not None and match[1].is_flexible:
+    match = find(sql.session, name_of(sql.session, what)) if form.kind == "jsonl" else None
+    if match is not None and isinstance(match[1], Table) and match[1].is_flexible:
         from phantomdb.core.files.documents import export_documents
 
-        return export_documents(sql.session, match[0].name, file, report)
+        with as_collection(sql.session, match[0]) as name:
+            return export_documents(sql.session, name, file, report)
     count: int = sql.stream(selection(sql, what), lambda rows: write(rows, file, form, report))
     return count
 

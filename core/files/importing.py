@@ -10,15 +10,17 @@ lower case, as SQL reads names without quotes.
 
 from __future__ import annotations
 
+import inspect
 import time
 import warnings
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, suppress
 from itertools import islice
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Protocol
 
 from msgspec import Struct
+from msgspec.structs import asdict
 
 from phantomdb.core.catalog.names import MAX_NAME_BYTES
 from phantomdb.core.errors import InvalidArgument, LimitExceeded, PhantomError
@@ -38,11 +40,12 @@ from phantomdb.core.errors.statements import (
     UndefinedObject,
     UndefinedTable,
 )
+from phantomdb.core.files.arguments import check_load, require_obeyed
 from phantomdb.core.files.column_names import names_of_columns, unique_names
 from phantomdb.core.files.detection.source import OPTIONS, Form, SourceFile, opened_source
 from phantomdb.core.files.formats import json
 from phantomdb.core.files.loading.load import load_accepted, load_batches
-from phantomdb.core.files.names import Name, find
+from phantomdb.core.files.names import Name, as_collection, find, find_table, name_of
 from phantomdb.core.files.values import Batch
 from phantomdb.core.functions.text.quoting import quote_ident
 from phantomdb.core.support.stopping import check
@@ -135,34 +138,24 @@ class FileGuess(UserWarning):
     """A guess about how to read a file, with the option that overrides it."""
 
 
-def load_path(
-    run: Callable[[Import], Done],
-    table: str,
-    path: str,
-    columns: Sequence[str] | None,
-    schema: str,
-    create: bool,
-    form: Mapping[str, Any],
-) -> int:
-    """load() of a file."""
-    return loaded_rows(run(load_job(table, path, columns, schema, create, form)))
-
-
 def load_job(
     table: str, path: str, columns: Sequence[str] | None, schema: str, create: bool, form: Mapping[str, Any]
 ) -> Import:
     """What load() asks of an import. May raise InvalidArgument."""
-    unknown = form.keys() - set(Form.__struct_fields__)
-    if unknown:
-        raise InvalidArgument(f"load() has no option {min(unknown)}; it has {', '.join(Form.__struct_fields__)}")
+    check_load(columns, form, is_file=True)
+    if form.get("header") in ("yes", "no"):  # as the notes of earlier releases spelled it
+        form = {**form, "header": form["header"] == "yes"}
     mode = "add" if create else "append"
     return Import(path, Form(**form), Name(schema, table), mode, columns or (), file_name=path, caller="load")
 
 
 def loaded_rows(done: Done) -> int:
     """What load() returns. It warns of what was guessed, at the line that has called load()."""
+    level, frame = 1, inspect.currentframe()
+    while frame is not None and frame.f_globals.get("__name__", "").startswith("phantomdb."):
+        level, frame = level + 1, frame.f_back
     for note in done.notes:
-        warnings.warn(note, FileGuess, stacklevel=4)
+        warnings.warn(note, FileGuess, stacklevel=level)
     return done.rows
 
 
@@ -192,7 +185,10 @@ class Importer:
         job, source = self.job, self.source
         size = Path(job.path).stat().st_size
         started = time.perf_counter()
-        table = self.find()
+        if job.caller == "load":
+            job.name = name_of(self.session, job.name.name, job.name.schema)
+        needs_no_schema = job.is_dry_run and find(self.session, job.name) is None  # it may have no database, either
+        table = None if needs_no_schema else self.find()
         mode = job.mode or ("create" if table is None or job.is_dry_run else "")
         if mode == "add":
             mode = "create" if table is None else "append"
@@ -205,7 +201,8 @@ class Importer:
         if mode != "create" and (job.types or job.primary_key):
             raise InvalidArgument("--type and --primary-key go with a new table")
         if mode != "create" and table is None and not is_collection:
-            raise UndefinedTable(f"there is no table {job.name}: use --create to create it with the file's columns")
+            option = {"load": "create=True", "request": "mode=create"}.get(job.caller, "--create")
+            raise UndefinedTable(f"there is no table {job.name}: use {option} to create it with the file's columns")
         with self.progress("importing", size) as progress:
             try:
                 rows, preview = (
@@ -213,7 +210,8 @@ class Importer:
                 )
             except BaseException as error:
                 if self.is_created and not progress.rows:
-                    self.sql.execute(f"DROP TABLE {job.name}")
+                    with suppress(PhantomError):  # a failed transaction takes the table back itself
+                        self.sql.execute(f"DROP TABLE {job.name}")
                 if isinstance(error, PhantomError):
                     error.args = (self.explained(error, mode, progress.rows), *error.args[1:])
                 raise
@@ -241,6 +239,7 @@ class Importer:
         if job.columns or job.types or job.primary_key:
             raise InvalidArgument("--columns, --type and --primary-key go with tables, and this is a collection")
         if source.kind == "jsonl":
+            require_obeyed("documents", asdict(job.form), source.option)
             documents = json.documents(source.path, progress.set_bytes)
         else:
             names = unique_names([name or f"column{position}" for position, name in enumerate(source.names, 1)])
@@ -248,14 +247,12 @@ class Importer:
             documents = documents_of(source.batches(progress.set_bytes), names, types)
         if job.is_dry_run:
             return 0, [["document"], *([str(document)] for document in islice(documents, SHOWN_ROWS))]
-        return import_documents(
-            self.session,
-            job.name.name,
-            documents,
-            replaces=mode == "replace",
-            batch_rows=job.batch_rows,
-            report=progress.set_rows,
-        ), []
+        with as_collection(self.session, job.name) as name:
+            replaces = mode == "replace"
+            count = import_documents(
+                self.session, name, documents, replaces=replaces, batch_rows=job.batch_rows, report=progress.set_rows
+            )
+        return count, []
 
     def keep_schema(self) -> None:
         """Gives the new table what the SQLite database declares for it."""
@@ -293,7 +290,7 @@ class Importer:
         return f"{text}; {outcome}"
 
     def find(self) -> Table | None:
-        match = find(self.sql, self.job.name)
+        match = find_table(self.session, self.job.name)
         if match is not None:
             self.job.name, table = match
             return table

@@ -9,7 +9,7 @@ from __future__ import annotations
 import contextlib
 import os
 import threading
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 from weakref import WeakMethod
 
@@ -170,14 +170,16 @@ class QueryEngine:
         """The folder of the vector executor, if it has one."""
         return None if self._temporary is None else self._temporary.name
 
-    def table_ids(self, names: Iterable[str]) -> list[int]:
-        """The ids of tables of the database "main", each named "table" or "schema.table". May raise UndefinedTable."""
+    def table_ids(
+        self, names: Iterable[str], database: str = DEFAULT_DATABASE, search_path: Collection[str] = (DEFAULT_SCHEMA,)
+    ) -> list[int]:
+        """The ids of permanent tables, each named "table" or "schema.table". May raise UndefinedTable."""
         catalog = self.tables.catalogs.as_of(0)
         ids = []
         for name in names:
             schema, _, plain = name.rpartition(".")
-            table = catalog.find_table(DEFAULT_DATABASE, schema or DEFAULT_SCHEMA, plain)
-            if table is None:
+            found = (catalog.find_table(database, place, plain) for place in ((schema,) if schema else search_path))
+            if (table := next((table for table in found if table is not None), None)) is None:
                 raise UndefinedTable(f'relation "{name}" does not exist')
             ids.append(table.id)
         return ids

@@ -303,7 +303,7 @@ def import_(
         Import(
             file,
             form,
-            Name.parse(table) if table else Name("public", transfer.table_name(file)),
+            Name.parse(table) if table else Name("", transfer.table_name(file)),
             modes[0] if modes else None,
             _names(columns),
             type_ or (),

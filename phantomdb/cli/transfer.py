@@ -14,7 +14,7 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext
 from pathlib import Path
 from typing import IO, TYPE_CHECKING
 
-from msgspec.structs import replace
+from msgspec.structs import asdict, replace
 
 import phantomdb
 from phantomdb.cli.drawing import shown
@@ -72,6 +72,10 @@ def format_of(
         raise InvalidArgument(f"{name} has its own compression: leave {Path(path).suffix} out of the name")
     if not is_text and (delimiter is not None or null is not None):
         raise InvalidArgument("--delimiter and --null go with the formats csv and text")
+    if header is False and name not in ("csv", "text", "excel"):
+        raise InvalidArgument("--no-header goes with the formats csv, text and excel")
+    if name in ("parquet", "arrow", "excel") and encoding_named(encoding, is_any=True) != "utf-8":
+        raise InvalidArgument("--encoding goes with the formats csv, text and jsonl")
     if delimiter is None:
         delimiter = "\t" if name == "text" or suffix == ".tsv" else ","
     if null is None:
@@ -122,7 +126,7 @@ def import_file(target: str, job: Import, *, is_named: bool = True) -> None:
                 replace(
                     job,
                     form=replace(job.form, sheet=name),
-                    name=Name("public", name.lower()),
+                    name=Name("", name.lower()),
                     tables=() if job.form.sheet else tables,
                 ),
             )
@@ -136,7 +140,7 @@ def import_file(target: str, job: Import, *, is_named: bool = True) -> None:
         raise InvalidArgument(f"{target} is a file, and the database comes first: phantomdb import {job.path} {target}")
     with _spooled(job.path) as job.path, opened_file(job.path) as file, opened(_target(target, job)) as db:
         if job.form.kind is None and kind_of(job.path, job.file_name) == "sql":
-            if _run_script(db, job):
+            if _run_script(db, job, is_named=is_named):
                 raise typer.Exit(EXIT_FAILED)
             return
         if isinstance(db, phantomdb.Database):
@@ -192,11 +196,16 @@ def _target(target: str, job: Import) -> str:
     return target
 
 
-def _run_script(db: phantomdb.Database | RemoteDatabase, job: Import) -> int:
+def _run_script(db: phantomdb.Database | RemoteDatabase, job: Import, *, is_named: bool) -> int:
     """Run a SQL script, such as pg_dump writes; return the exit status."""
     from phantomdb.cli.shell import Shell, read_all
+    from phantomdb.core.files.arguments import require_obeyed
+    from phantomdb.core.files.detection.source import option_of_command
     from phantomdb.core.files.scripts import opened_script
 
+    require_obeyed("sql", asdict(job.form), option_of_command)
+    if is_named or job.mode or job.columns or job.types or job.primary_key or job.batch_rows:
+        raise InvalidArgument("a SQL script names its own tables: options for a table or for batches do not apply")
     if job.is_dry_run:
         print("This is a script of SQL: its statements are run one after the other.")
         return 0

@@ -32,6 +32,8 @@ T = TypeVar("T")
 PIECE_BYTES = 4 << 20
 TRIES = 5  # when the server is lost meanwhile
 UPLOADS_VERSION = 2  # of the protocol: from then on scripts, loads and whole calls may be uploaded
+SEARCH_PATH_VERSION = 3  # from then on a load or import may leave out the schema, and a load may create its table
+OLD_SCHEMA = "public"  # for earlier servers
 _COPY = re.compile(r"\bcopy\b", re.IGNORECASE)
 Report = Callable[[int], None]  # bytes so far
 File = str | IO[bytes]  # a path, or an open file
@@ -257,7 +259,8 @@ async def import_(
 
     started = time.perf_counter()
     form = asdict(job.form)
-    sent = asdict(job) | {"path": "", "form": form, "name": [job.name.schema, job.name.name]}
+    schema = job.name.schema or ("" if connection.version >= SEARCH_PATH_VERSION else OLD_SCHEMA)
+    sent = asdict(job) | {"path": "", "form": form, "name": [schema, job.name.name]}
     answer: Any = Imported.of(
         await with_upload(connection, [file], lambda number, _: connection.call("import", number, sent), report)
     )

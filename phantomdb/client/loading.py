@@ -27,7 +27,7 @@ async def load(
     data: Any,
     columns: Sequence[str] | None = None,
     *,
-    schema: str = "public",
+    schema: str | None = None,
     create: bool = False,
     **form: Unpack[FormArguments],
 ) -> int:
@@ -37,17 +37,23 @@ async def load(
         from phantomdb.core.files.importing import load_job, loaded_rows
 
         with opened(os.fspath(data)) as source:
-            job = load_job(table, os.fspath(data), columns, schema, create, form)
+            job = load_job(table, os.fspath(data), columns, schema or "", create, form)
             return loaded_rows(await files.import_(connection, source, job))
     import tempfile
 
-    from phantomdb.core.files.loading.load import new_table, reader_of
+    from phantomdb.core.files.arguments import check_load
+    from phantomdb.core.files.loading.load import column_definitions, reader_of
+    from phantomdb.core.files.names import Name
 
+    check_load(columns, form, is_file=False)
     reader = await connection.driver.slowly(reader_of, data)
-    if create:
-        reader, definition = new_table(table, reader, columns, schema)
-        await statements.sql(connection, definition)
     named = None if columns is None else list(columns)
+    where: tuple[str | bool, ...] = (schema or "", create)
+    if connection.version < files.SEARCH_PATH_VERSION:
+        name = Name(schema or files.OLD_SCHEMA, table)
+        where = (name.schema,)
+        if create:
+            await statements.sql(connection, f"CREATE TABLE IF NOT EXISTS {name} ({column_definitions(reader, named)})")
     with tempfile.SpooledTemporaryFile(IN_MEMORY_BYTES) as file:
         row_count = await connection.driver.slowly(_write, reader, file)
         is_large = file.tell() > ONE_CALL_BYTES
@@ -55,10 +61,10 @@ async def load(
         with suppress(AnswerLost):  # all rows were added, or the error would differ
             if is_large and connection.version >= files.UPLOADS_VERSION:
                 row_count = await files.with_upload(
-                    connection, [file], lambda number, _: value_of(connection, "load", table, number, named, schema)
+                    connection, [file], lambda number, _: value_of(connection, "load", table, number, named, *where)
                 )
             else:
-                row_count = await value_of(connection, "load", table, file.read(), named, schema)
+                row_count = await value_of(connection, "load", table, file.read(), named, *where)
     return row_count
 
 

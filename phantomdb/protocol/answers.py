@@ -15,7 +15,7 @@ from typing import Any, ClassVar, Self
 from msgspec import Struct
 from msgspec.structs import astuple
 
-VERSION = 2  # of the protocol
+VERSION = 3  # of the protocol
 MESSAGE_BYTES_MAX = 256 << 20  # of a call
 
 Wire = tuple[Any, ...]  # an answer without the number of its call: the status and the fields

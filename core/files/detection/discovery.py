@@ -18,7 +18,16 @@ from decimal import Decimal
 from itertools import islice
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from phantomdb.core.files.detection.spellings import COMMA, DATES, NUMBERS, POINT, Spelling, has_unit, looks_like_day
+from phantomdb.core.files.detection.spellings import (
+    COMMA,
+    DATES,
+    NUMBERS,
+    POINT,
+    Spelling,
+    has_odd_sign,
+    has_unit,
+    looks_like_day,
+)
 from phantomdb.core.files.values import Batch
 from phantomdb.core.values import (
     BIGINT,
@@ -152,6 +161,7 @@ class Column:
         self.unit: Example | None = None  # numbers with units are text
         self.start = ""  # the first value, as text
         self.numbers: dict[str, None] = {}  # some of the texts that may be numbers
+        self.odd_sign = ""  # the first number such as (12) or 12-
         self.tests = _TESTS
 
     def add(self, data: Any, locate: Callable[[int], str]) -> None:
@@ -207,6 +217,7 @@ class Column:
 
     def note_numbers(self, texts: Sequence[str]) -> None:
         """Keeps a sample: the first texts, and of later ones those that have more than digits."""
+        self.odd_sign = self.odd_sign or next(filter(has_odd_sign, texts), "")
         if len(self.numbers) < LIKELY_ROWS:
             marked = (text for text in texts if not text.isdecimal())
             earliest = () if self.numbers else texts[:SAMPLE_ROWS]

@@ -23,6 +23,7 @@ from phantomdb.core.files.detection import layouts
 from phantomdb.core.files.formats.json import Arrange, Item
 
 DEPTH_MAX = 4  # how deep in nested objects a list is looked for
+WHOLE = "."  # as `sheet`: the objects themselves are the rows
 HEADINGS = ("columns", "fields", "header", "headers", "names")
 Option = Callable[[str, str], str]
 
@@ -44,14 +45,19 @@ def find_layout(
     first = list(islice(items(), 2))
     try:
         if first and not bytes(first[0].data).lstrip().startswith(b"{"):
+            if sheet is not None:
+                raise BadFileFormat(f'the file has no list "{sheet}"; it has no objects')
             return _of_lists(items(), has_names, option)
-        if len(first) != 1:
+        is_one_object = len(first) == 1 and not first[0].is_in_list
+        if has_names is False and first:
+            raise BadFileFormat(f"objects have names: {option('header', 'no')} is for lists of values")
+        if not first or sheet == WHOLE or (sheet is None and not is_one_object):
             return Layout(iter)
         members = msgspec.json.decode(first[0].data, type=dict[str, msgspec.Raw])
     except msgspec.DecodeError:  # reading the rows will report it
         return Layout(iter)
     if sheet is not None:
-        if _inner(members, sheet.split(".")) is None:
+        if all(_inner(_as(dict[str, msgspec.Raw], item.data) or {}, sheet.split(".")) is None for item in items()):
             raise BadFileFormat(f'the file has no list "{sheet}"; it has {", ".join(members)}')
         return Layout(partial(_members, sheet.split(".")))
     whole = _split(members) or _keyed(members)
@@ -59,7 +65,10 @@ def find_layout(
         return whole
     lists = _lists(members)
     if len(lists) == 1:
-        return Layout(partial(_members, lists[0]), f'the rows are the objects in "{".".join(lists[0])}"')
+        note = f'the rows are the objects in "{".".join(lists[0])}"'
+        if others := ", ".join(name for name in members if name != lists[0][0]):
+            note += f"; not read: {others[:80]} ({option('sheet', WHOLE)} makes one row of the whole object)"
+        return Layout(partial(_members, lists[0]), note)
     choices = " or ".join(option("sheet", ".".join(path)) for path in lists)
     note = f"the file is one object, and makes one row ({choices} takes the rows from there)"
     return Layout(iter, note if choices else "")
@@ -194,8 +203,9 @@ def _rows(items: Iterator[Item]) -> Iterator[Item]:
     for item in items:
         rows = _decode(item.data)
         has_labels = list(rows) != [str(number) for number in range(len(rows))]
+        label = unique_names([*{field for row in rows.values() for field in row}, "key"])[-1]
         for name, row in rows.items():
-            yield Item({"key": name, **row} if has_labels else row, f'"{name}"')
+            yield Item({label: name, **row} if has_labels else row, f'"{name}"')
 
 
 # -------------------------------------------------------------------- lists of values
@@ -206,14 +216,14 @@ def _of_lists(items: Iterator[Item], has_names: bool | None, option: Option) -> 
     if any(isinstance(row, dict) for row in sample):
         return Layout(iter)
     rows = [row if isinstance(row, list) else [row] for row in sample]
-    is_guess = has_names is None and isinstance(sample[0], list)
-    if is_guess:
+    notes = []
+    if has_names is None and isinstance(sample[0], list):
         texts = [["" if cell is None else str(cell) for cell in row] for row in rows]
         has_names = all(isinstance(cell, str) for cell in rows[0]) and layouts.find_heading(texts).has_names
+        notes = layouts.header_notes(texts, has_names, "item 1", option, has_title=False)
     width = max(map(len, rows))
     names = unique_names(rows[0]) if has_names else [f"column{position}" for position in range(1, width + 1)]
-    note = f"item 1 is taken for a row, not for names ({option('header', 'yes')} says otherwise)"
-    return Layout(partial(_values, names, bool(has_names)), note if is_guess and not has_names else "")
+    return Layout(partial(_values, names, bool(has_names)), "".join(notes))
 
 
 def _values(names: Sequence[str], has_names: bool, items: Iterator[Item]) -> Iterator[Item]:

@@ -20,7 +20,7 @@ import sys
 import tempfile
 import threading
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from itertools import islice
 from typing import NamedTuple
@@ -35,6 +35,7 @@ SEPARATORS = ",;\t|^~"
 NO_SEPARATOR = "\x1f"  # for a file with one column: ASCII's unit separator, which text does not contain
 _YEAR = re.compile(r"(1[89]|20|21)\d\d", re.ASCII)
 _DATUM = re.compile(r"0\d+|\d{1,2}:\d\d(:\d\d)?|[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}", re.ASCII)
+_ADDRESS = re.compile(r"\w@\w+\.|://")
 _FENCE = re.compile(r"\s*```\w*\s*")
 _TOTAL = re.compile(r"(grand |sub)?(total|sum|summe|gesamt|somme|totaal|totale|suma)\b", re.IGNORECASE)
 _limit_mutex = threading.Lock()
@@ -275,6 +276,44 @@ def _has_names(top: Sequence[str], others: Sequence[Sequence[str]]) -> bool:
         if cell and not is_value(cell) and len(below) > 1 and all(map(is_value, below)):
             return True
     return False
+
+
+def is_one_column(text: str, rows: Sequence[Row], delimiter: str) -> bool:
+    """Whether the separator is part of the values: the first line has none, and the next lines read as prose or as
+    numbers with a decimal comma. Otherwise that line would be taken for a title, and the first value for names."""
+    cells = [row.cells for row in rows]
+    if len(cells) < 2 or len(cells[0]) != 1 or _is_comment(cells[0], delimiter) or not any(cells[1]):
+        return False
+    if delimiter not in text or any(len(row) == 1 and delimiter in row[0] for row in cells):  # that one is in quotes
+        return False
+    if text.count(delimiter) == text.count(delimiter + " "):
+        top = find_heading(cells, delimiter).top
+        return top == 0 or not _is_above_values(cells[top], cells[top + 1 :])
+    return all(with_comma(delimiter.join(row)) is not None for row in cells[1:] if row)
+
+
+def _is_above_values(top: Sequence[str], others: Sequence[Sequence[str]]) -> bool:
+    """Whether a word stands above a number, a date or a code. Nothing else proves that a row has names."""
+    pairs = (pair for cells in others for pair in zip(top, cells, strict=False))
+    return any(_is_datum(cell) and not _is_datum(name) for name, cell in pairs)
+
+
+def header_notes(
+    rows: Sequence[Sequence[str]], has_names: bool, location: str, option: Callable[[str, str], str], *, has_title: bool
+) -> list[str]:
+    """What was guessed about the first of `rows`. Names above words are usual, and need a note only if something
+    speaks against them."""
+    if not has_names:
+        return [f"{location} is taken for a row, not for names ({option('header', 'yes')} says otherwise)"]
+    top, others = rows[0], rows[1:]
+    if not others or not top or _is_above_values(top, others):
+        return []
+    recurs = any(name and name == cell for cells in others for name, cell in zip(top, cells, strict=False))
+    has_data = any(_is_datum(name) or _ADDRESS.search(name) for name in top)
+    if not (has_title or filled(top) == 1 or recurs or has_data):
+        return []
+    what = "the name of the column" if filled(top) == 1 else "names"
+    return [f'{location}, "{", ".join(top)[:40]}", is taken for {what} ({option("header", "no")} says otherwise)']
 
 
 class Footer(NamedTuple):

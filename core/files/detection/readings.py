@@ -20,6 +20,7 @@ from phantomdb.core.files.detection.spellings import (
     DAY_FIRST,
     NUMBERS,
     POINT,
+    SHORT_YEAR,
     Spelling,
     is_grouped,
     taken_for,
@@ -157,6 +158,8 @@ class Decision:
         self.decimal = self.decided(NUMBERS, hints.decimal)
         self.dates = self.decided(DATES, hints.dates)
         self.readings = [self.reading(name, column) for name, column in zip(names, columns, strict=True)]
+        for name, column, reading in zip(names, columns, self.readings, strict=True):
+            self.note_completed(name, column, reading.spelling)
         self.note_null_words()
 
     def other_than_numbers(self, column: Column) -> str | None:
@@ -279,8 +282,17 @@ class Decision:
             is_odd = spelling is COMMA and self.hints.delimiter == ","
             grouped = next((text for text in column.numbers if "," in text), None) if is_odd else None
         if grouped is not None:
-            way = "" if isinstance(column, TypedColumn) else f" ({self.option('type', f'{name}=text')} keeps it)"
-            self.notes.append(f'column {name}: "{grouped}" is read as the number {spelling.read(grouped)}{way}')
+            self.note_reading(name, column, grouped, f"the number {spelling.read(grouped)}")
+
+    def note_completed(self, name: str, column: Column, spelling: Spelling | None) -> None:
+        """Adds a note if the spelling supplies what the text does not say: a minus sign, or a century."""
+        text = column.odd_sign if spelling in NUMBERS else column.start if SHORT_YEAR.match(column.start) else ""
+        if spelling is not None and (read := spelling.read(text)) is not None:
+            self.note_reading(name, column, text, read)
+
+    def note_reading(self, name: str, column: Column, text: str, read: str) -> None:
+        way = "" if isinstance(column, TypedColumn) else f" ({self.option('type', f'{name}=text')} keeps it)"
+        self.notes.append(f'column {name}: "{text}" is read as {read}{way}')
 
     def note_null_words(self) -> None:
         """Adds a note for each word that is read as NULL."""

@@ -18,9 +18,11 @@ from typing import IO, Any
 from urllib.parse import quote
 
 from msgspec import Struct
+from msgspec.structs import asdict
 
 from phantomdb.core.errors.statements import AmbiguousFile, BadFileFormat, InvalidParameterValue
 from phantomdb.core.files import files
+from phantomdb.core.files.arguments import option_of_load, require_obeyed
 from phantomdb.core.files.column_names import names_of_columns
 from phantomdb.core.files.detection import layouts
 from phantomdb.core.files.detection.discovery import NULL_WORDS, Column
@@ -55,8 +57,16 @@ class Form(Struct, frozen=True):
 
     def __post_init__(self) -> None:
         """Raises InvalidParameterValue for an option that is not valid."""
+        for name, value in asdict(self).items():
+            wanted = int if name in ("skip", "header") else str
+            if value is not None and not isinstance(value, wanted):
+                what = {"skip": "a number of lines", "header": "true or false"}.get(name, "a text")
+                raise InvalidParameterValue(f"{name} is {what}, not {value!r}")
         if self.skip is not None and self.skip < 0:
             raise InvalidParameterValue("skip is a number of lines")
+        for name, mark in (("delimiter", self.delimiter), ("quote", self.quote)):
+            if mark and not (len(mark) == 1 and mark.isascii() and mark not in "\r\n"):
+                raise InvalidParameterValue(f"the {name} is one ASCII character, not {mark!r}")
         for name, value, choices in (
             ("format", self.kind, KINDS),
             ("decimal", self.decimal, (".", ",")),
@@ -69,11 +79,6 @@ class Form(Struct, frozen=True):
 def option_of_copy(name: str, value: str) -> str:
     """An option as COPY with FORMAT auto takes it."""
     return f"{name.upper()} '{value}'"
-
-
-def option_of_load(name: str, value: str) -> str:
-    """An argument of load()."""
-    return f"{name}={value!r}"
 
 
 def option_of_request(name: str, value: str) -> str:
@@ -104,6 +109,7 @@ def opened_source(
     ):
         if detected.kind == "sql":
             raise BadFileFormat("this is a SQL script, not a table: `phantomdb import DIR FILE` runs it")
+        require_obeyed(detected.kind, asdict(form), option)
         yield _SOURCES[detected.kind](detected, form, option)
 
 
@@ -158,6 +164,10 @@ class SourceFile:
         self.notes += decision.notes
         return [reading.type for reading in self.readings]
 
+    def note_header(self, rows: Sequence[Sequence[str]], location: str, has_title: bool) -> None:
+        if self.form.header is None and rows:
+            self.notes += layouts.header_notes(rows, self.is_named, location, self.option, has_title=has_title)
+
     def note_total(self, row: Sequence[str | None], location: str) -> None:
         if layouts.is_total(row):
             self.notes.append(f'{location} has "{next(filter(None, row))}", and is taken for a row like the others')
@@ -207,22 +217,7 @@ class _Csv(SourceFile):
             self.notes.append(
                 f"no separator was found, so each line is one text ({option('delimiter', 'MARK')} says otherwise)"
             )
-        if (
-            self.is_named
-            and form.header is None
-            and heading.width == 1
-            and len(rows) > top + 1
-            and not any(layouts.is_value(cell) for row in rows[top + 1 :] for cell in row.cells)
-        ):
-            self.notes.append(
-                f'line {self.file_format.first_line}, "{self.names[0][:40]}", is taken for the name of '
-                f"the column ({option('header', 'no')} says otherwise)"
-            )
-        if rows and not self.is_named and form.header is None:
-            self.notes.append(
-                f"line {self.file_format.first_line} is taken for a row, not for names "
-                f"({option('header', 'yes')} says otherwise)"
-            )
+        self.note_header([row.cells for row in rows[top:]], f"line {self.file_format.first_line}", bool(skipped))
 
     def sample(self, detected: Recognized) -> tuple[str, int, layouts.Marks, list[layouts.Row]]:
         """(the beginning of the file, the lines above that, its marks, its rows). It grows for long rows."""
@@ -239,11 +234,17 @@ class _Csv(SourceFile):
                 delimiter, above, text = delimiter or text[4], above + 1, text[5:].lstrip("\r").removeprefix("\n")
             marks = layouts.find_marks(text, delimiter, self.form.quote, detected.folder)
             rows = layouts.sample_rows(text, marks, detected.has_escapes)
-            if is_whole:
-                return text, above, marks, rows
-            if len(rows) > (SAMPLED_ROWS if size < SAMPLED_BYTES else 1):
-                return text, above, marks, rows[:-1]  # the last may be cut
+            if is_whole or len(rows) > (SAMPLED_ROWS if size < SAMPLED_BYTES else 1):
+                break
             size *= 8
+        if delimiter is None and layouts.is_one_column(text, rows, marks.delimiter):
+            self.notes.append(
+                f'line {above + 1} has no "{marks.delimiter}", so each line is one value '
+                f"({self.option('delimiter', marks.delimiter)} says otherwise)"
+            )
+            marks = layouts.Marks(layouts.NO_SEPARATOR, marks.quote, False)
+            rows = layouts.sample_rows(text, marks, detected.has_escapes)
+        return text, above, marks, rows if is_whole else rows[:-1]  # the last may be cut
 
     def names_of(
         self, rows: Sequence[layouts.Row], top: int, heading: layouts.Heading, has_quoted_rows: bool
@@ -333,6 +334,8 @@ class _Json(SourceFile):
         super().__init__(detected, form, option)
         self.is_lines = detected.name.lower().endswith((".jsonl", ".ndjson"))  # then a single object is one row
         self.is_extended = json.is_extended(self.path)
+        if self.is_lines:
+            require_obeyed("lines", asdict(form), option)
 
     @cached_property
     def layout(self) -> Layout:
@@ -411,6 +414,7 @@ class _Excel(SourceFile):
                 f'"{skipped[0][:40]}" '
                 f"({option('skip', '0')} says otherwise)"
             )
+        self.note_header(rows[top:], f"row {sheet.first_row + top}", bool(skipped))
 
     def rows(self, report: Report | None) -> Iterator[Batch]:
         import pyarrow as pa

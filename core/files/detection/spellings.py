@@ -47,6 +47,11 @@ def _signed(text: str) -> str:
     return f"-{text[:-1]}" if text[-1:] in ("-", "\u2212") and text[:1].isdigit() else text
 
 
+def has_odd_sign(text: str) -> bool:
+    """Whether it is negative only as accountants write; (1) may as well be a footnote."""
+    return text.rstrip()[-1:] in ")-\u2212\uff09\uff0d" and _signed(text) != _narrow(text)
+
+
 def with_point(text: str) -> str | None:
     """1,234.5 is 1234.5."""
     text = _signed(text)

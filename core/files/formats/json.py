@@ -35,6 +35,7 @@ class Item(NamedTuple):
 
     data: Any
     location: str
+    is_in_list: bool = False
 
 
 Arrange = Callable[[Iterator[Item]], Iterator[Item]]
@@ -98,7 +99,7 @@ def _of_list(file: IO[bytes]) -> Iterator[Item]:
         yield from _one_by_one(bytes(data))
         return
     for number, item in enumerate(elements, 1):
-        yield Item(item, f"item {number}")
+        yield Item(item, f"item {number}", is_in_list=True)
 
 
 def _refuse(name: str) -> None:
@@ -133,7 +134,7 @@ def _one_by_one(data: bytes) -> Iterator[Item]:
         value = text[at:end].encode()
         if value.startswith(b"["):
             for number, item in enumerate(msgspec.json.decode(value, type=list[msgspec.Raw]), 1):
-                yield Item(item, f"item {number} of the list in line {line}")
+                yield Item(item, f"item {number} of the list in line {line}", is_in_list=True)
         else:
             yield Item(value, f"line {line}")
         line, at = line + text.count("\n", at, end), end

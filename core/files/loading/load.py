@@ -14,7 +14,7 @@ upgrade is finalized.
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
 from itertools import chain
 from typing import TYPE_CHECKING, Any
@@ -29,18 +29,19 @@ from phantomdb.core.errors import LimitExceeded, PhantomError, RetryableConflict
 from phantomdb.core.errors.statements import (
     DatatypeMismatch,
     DuplicateColumn,
+    DuplicateTable,
     FeatureNotSupported,
     GeneratedColumn,
     QueryError,
     UndefinedColumn,
-    UndefinedSchema,
     UndefinedTable,
-    WrongObjectType,
 )
 from phantomdb.core.files.formats.columnar import columns_of
 from phantomdb.core.files.loading.runs import Pair, SortedRuns
 from phantomdb.core.files.loading.whole_rows import WholeRows, suits, whole_rows
+from phantomdb.core.files.names import find_table, name_of
 from phantomdb.core.files.values import Batch, RowInErrors, column_type, values_or_errors
+from phantomdb.core.functions.text.quoting import quote_ident
 from phantomdb.core.support.stopping import check
 from phantomdb.core.tables import violations
 from phantomdb.core.tables.constraints import Reference
@@ -62,25 +63,35 @@ CACHED_PARENTS = 1_000_000  # parent keys cached for each foreign key
 
 
 def load(
-    session: Session, table: str, data: Any, columns: Sequence[str] | None = None, *, schema: str = "public"
+    session: Session,
+    table: str,
+    data: Any,
+    columns: Sequence[str] | None = None,
+    *,
+    schema: str = "",
+    execute: Callable[[str], object] | None = None,
 ) -> int:
-    """Adds the rows of anything with __arrow_c_stream__; see Database.load()."""
-    reader = reader_of(data)
-    catalog = session.catalog
-    database = catalog.database(session.name)
-    namespace = None if database is None else catalog.schema(database.id, schema)
-    if namespace is None:
-        raise UndefinedSchema(f'schema "{schema}" does not exist')
-    target = catalog.find([namespace.id], table)
-    if target is None:
-        raise UndefinedTable(f'relation "{table}" does not exist; create=True makes it', table=table)
-    if not isinstance(target, Table):
-        raise WrongObjectType(f'"{table}" is not a table', table=table)
+    """Adds the rows of anything with __arrow_c_stream__; see Database.load(). With `execute`, which runs SQL in the
+    session, a missing table is created, and dropped again if the load fails."""
+    reader, name = reader_of(data), name_of(session, table, schema)
     fields = columns_of(reader.schema)
     names = fields if columns is None else list(columns)
     if len(names) != len(fields):
         raise DatatypeMismatch(f"{len(names)} columns are named, but the data has {len(fields)}")
-    return load_batches(session, target, names, _arrow_batches(reader, fields, names))
+    if (match := find_table(session, name)) is not None:
+        return load_batches(session, match[1], names, _arrow_batches(reader, fields, names))
+    if execute is None:
+        raise UndefinedTable(f'relation "{table}" does not exist; create=True makes it', table=table)
+    try:
+        execute(f"CREATE TABLE {name} ({column_definitions(reader, names)})")
+    except DuplicateTable:  # another session was quicker
+        return load(session, table, reader, columns, schema=schema)
+    try:
+        return load(session, table, reader, columns, schema=schema)
+    except BaseException:
+        with contextlib.suppress(PhantomError):  # a failed transaction takes the table back itself
+            execute(f"DROP TABLE {name}")
+        raise
 
 
 def reader_of(data: Any) -> pa.RecordBatchReader:
@@ -109,17 +120,13 @@ def reader_of(data: Any) -> pa.RecordBatchReader:
         raise DatatypeMismatch(f"Arrow cannot take the data: {', '.join(map(str, error.args))}") from None
 
 
-def new_table(table: str, data: Any, columns: Sequence[str] | None, schema: str) -> tuple[Any, str]:
-    """(a one-time reader of the data, a CREATE TABLE statement for it). May raise FeatureNotSupported."""
-    from phantomdb.core.functions.text.quoting import quote_ident
-
-    reader = reader_of(data)
+def column_definitions(reader: pa.RecordBatchReader, columns: Sequence[str] | None = None) -> str:
+    """The columns of a table for the data, as CREATE TABLE lists them. May raise FeatureNotSupported."""
     fields = columns_of(reader.schema)
-    parts = [
+    return ", ".join(
         f"{quote_ident(name)} {column_type(reader.schema.field(field).type)}"
         for name, field in zip(columns or fields, fields, strict=False)
-    ]
-    return reader, f"CREATE TABLE IF NOT EXISTS {quote_ident(schema)}.{quote_ident(table)} ({', '.join(parts)})"
+    )
 
 
 def _arrow_batches(reader: Any, fields: Sequence[str], names: Sequence[str]) -> Iterator[Batch]:

@@ -172,11 +172,11 @@ class Session(SessionState):
     ) -> ChangeStream:
         """Database.changes() with the rows and columns that the session's role may read. Tables are given by name or
         id. May raise InsufficientPrivilege."""
-        ids = (
-            None
-            if tables is None
-            else [table if isinstance(table, int) else self.engine.table_ids([table])[0] for table in tables]
-        )
+
+        def id_of(table: int | str) -> int:
+            return table if isinstance(table, int) else self.engine.table_ids([table], self.name, self.search_path)[0]
+
+        ids = None if tables is None else list(map(id_of, tables))
         if self.role is Role.ADMIN:
             from phantomdb.core.query.live import hub as live
 

@@ -11,8 +11,8 @@ import pyarrow as pa
 
 from phantomdb.core.errors import InvalidArgument, LimitExceeded
 from phantomdb.core.errors.statements import DuplicateTable, FeatureNotSupported, InsufficientPrivilege, UndefinedTable
-from phantomdb.core.files.loading.load import load, new_table
-from phantomdb.core.functions.text.quoting import quote_ident
+from phantomdb.core.files.loading.load import column_definitions, load
+from phantomdb.core.files.names import Name
 from phantomdb.core.roles import Role
 from phantomdb.frontends.sql.syntax.parse import CHANGES
 from phantomdb.protocol import flight_sql
@@ -112,11 +112,11 @@ def _ingest(session: Session, command: flight_sql.Message, file: IO[bytes]) -> i
     if not exists and options.if_not_exist != flight_sql.CREATE_MISSING:
         raise UndefinedTable(f'relation "{command.table}" does not exist')
     data, sql = pa.ipc.open_stream(file), session.frontend("sql")
+    name = Name(schema, command.table)
     creates = not exists or options.if_exists == flight_sql.REPLACE
     with _atomic(session) if creates else nullcontext():  # a load by itself has faster ways
         if creates:
             if exists:
-                sql.execute(f"DROP TABLE {quote_ident(schema)}.{quote_ident(command.table)}")
-            data, definition = new_table(command.table, data, None, schema)
-            sql.execute(definition)
+                sql.execute(f"DROP TABLE {name}")
+            sql.execute(f"CREATE TABLE IF NOT EXISTS {name} ({column_definitions(data)})")
         return load(session, command.table, data, schema=schema)

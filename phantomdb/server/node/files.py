@@ -147,14 +147,17 @@ class FileCalls:
             raise FileLost
         return script
 
-    def call_load(self, table: str, data: bytes | int, columns: list[str] | None, schema: str) -> Answer:
+    def call_load(
+        self, table: str, data: bytes | int, columns: list[str] | None, schema: str, create: bool = False
+    ) -> Answer:
         """`data`: an Arrow stream, or the uploaded file that has it."""
         import pyarrow as pa
 
         from phantomdb.core.files.loading.load import load
 
+        execute = self._frontend("sql").execute if create else None
         with self._uploaded(data) if isinstance(data, int) else contextlib.nullcontext(data) as source:
-            return Done(load(self.session, table, pa.ipc.open_stream(source), columns, schema=schema))
+            return Done(load(self.session, table, pa.ipc.open_stream(source), columns, schema=schema, execute=execute))
 
     def call_import(self, number: int, job: dict[str, Any]) -> Answer:
         """Like `phantomdb import`."""

@@ -179,3 +179,67 @@ def test_arrow_files_load_like_frames(load: Any, data: pa.Array, value: Any) -> 
     with pa.ipc.new_file(file := io.BytesIO(), table.schema) as writer:
         writer.write_table(table)
     assert load(file.getvalue(), "data.arrow") == load.db.sql("TABLE frame").fetchall() == [(value,), (None,)]
+
+
+@pytest.mark.parametrize("cells", [["(1)", "(2)"], ["12-", "3"], [*(f"{n}.5" for n in range(300)), "(1.5)"]])
+def test_a_sign_that_only_accountants_write_is_reported(load: Any, cells: list[str]) -> None:
+    assert min(value for _, value in load(column(*cells))) < 0 and "is read as -" in load.notes
+    load(column(*cells), decimal=".")  # into the table that is there now
+    assert "is read as -" in load.notes
+
+
+def test_a_century_that_the_file_does_not_name_is_reported(load: Any) -> None:
+    assert load(column("13.11.12")) == [(0, datetime.date(2012, 11, 13))] and "2012-11-13" in load.notes
+
+
+@pytest.mark.parametrize(
+    ("cells", "values"),
+    [
+        (["Pepper, red", "Beans, green", "Rice, brown"], None),
+        (["Smith, Ann", "Miller", "Doe, Jo", "Roe, Al"], None),
+        (["red; green", "blue; black"], None),
+        (["Main Street, 12", "High Street, 7"], None),
+        (["1,5", "2,25"], [1.5, 2.25]),
+    ],
+)
+def test_one_column_whose_values_have_separators_loses_no_row(load: Any, cells: list[str], values: Any) -> None:
+    assert [value for (value,) in load("\n".join(["name", *cells, ""]))] == (values or cells)
+    assert "each line is one value" in load.notes
+
+
+@pytest.mark.parametrize(
+    ("text", "name", "is_told"),
+    [
+        ("name,city\nAnn,Berlin\n", "a.csv", False),
+        ("Members\nname, age\nAnn, 36\nBob, 41\n", "a.csv", False),
+        ("name\nPepper,red\nBeans,green\nRice,brown\n", "a.csv", True),
+        ("Ann,Berlin\nBob,Paris\nCy,Berlin\n", "a.csv", True),
+        ("Ann,ann@example.org\nBob,bob@example.org\n", "a.csv", True),
+        ("007,Bond\n008,Fairbanks\n", "a.csv", True),
+        ('[["Ann", "Berlin"], ["Bob", "Berlin"]]', "a.json", True),
+    ],
+)
+def test_names_that_may_be_a_row_are_reported(load: Any, text: str, name: str, is_told: bool) -> None:
+    load(text, name)
+    assert ("header=False" in load.notes) is is_told
+
+
+ORDER = '{"number": 1, "items": [{"sku": "a"}, {"sku": "b"}]}'
+
+
+@pytest.mark.parametrize("one", [ORDER, '{"from": {"x": 1}, "to": {"x": 2}}', '{"columns": ["a"], "rows": [[1], [2]]}'])
+@pytest.mark.parametrize("around", ["[%s]", "[%s,] // lenient"])
+def test_a_list_of_one_object_is_one_row(load: Any, one: str, around: str) -> None:
+    [row] = load(around % one, "a.json")
+    assert len(row) == 2
+
+
+def test_members_beside_the_rows_are_reported_and_can_be_kept(load: Any) -> None:
+    assert load(ORDER, "a.json") == [("a",), ("b",)] and "not read: number (sheet='.'" in load.notes
+    assert len(load(f"[{ORDER}, {ORDER}]", "a.json", sheet="items")) == 6
+    load.db.sql("DROP TABLE t")
+    assert load(ORDER, "a.json", sheet=".") == [(1, [{"sku": "a"}, {"sku": "b"}])]
+
+
+def test_rows_under_keys_keep_a_field_that_is_called_key(load: Any) -> None:
+    assert load('{"ann": {"key": 1}, "bob": {"key": 2}}', "a.json") == [("ann", 1), ("bob", 2)]
