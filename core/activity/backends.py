@@ -64,6 +64,7 @@ class Backend(BackendFields):
     listener: Listener | None = None  # from the first LISTEN on
 
     is_user = False  # it has the claims of an application's user
+    subject = ""  # which user that is
     is_terminated = False  # and the session has not been told yet
     last: Statement | None = None  # of the general path
     transaction_started_s = 0.0
@@ -78,6 +79,11 @@ class Backend(BackendFields):
     def connect(self, protocol: str, address: str | None, end: Callable[[PhantomError], object] | None = None) -> None:
         """Makes it a client's, until close()."""
         self.protocol, self.address, self.end, self.is_connected = protocol, address or "", end, True
+
+    def subscribe(self, parent: Backend, language: str, text: str, end: Callable[[PhantomError], object]) -> None:
+        """Makes it the backend of a subscription that the client of `parent` has begun, until close()."""
+        self.connect(parent.protocol, parent.address, end)
+        self.subject, self.last = parent.subject, Statement(language, text, Cancellation(), None)
 
     def shared_with(self, session: Watched) -> Backend:
         """Itself, as the backend of the session in which the client's transaction runs."""

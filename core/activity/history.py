@@ -54,6 +54,7 @@ class Origin(Protocol):
     address: str
     trace_parent: str
     is_user: bool
+    subject: str
 
 
 class Statement:
@@ -170,6 +171,8 @@ def _log(statement: Statement, session: Watched, backend: Origin) -> None:
         "language": statement.language,
         "query_id": str(texts.query_id(text)),
     }
+    if backend.subject:
+        facts["user"] = backend.subject
     if statement.error not in UNREADABLE:
         facts["query"] = text
     if trace_id := texts.trace_id(backend.trace_parent):

@@ -73,7 +73,7 @@ def _session(backend: Backend) -> SessionReport | None:
         backend.number,
         Login(session.login[0], str(session.login[1]), backend.is_user),
         session.name,
-        session.settings.get("application_name", ""),
+        session.settings.get("application_name", "") or backend.subject,
         backend.protocol,
         backend.address,
         state,

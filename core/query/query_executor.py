@@ -23,7 +23,7 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import ROUTINE, facts
 from phantomdb.core.query.fast.prepared import EXACT_COST
 from phantomdb.core.query.result import TO_STORE, Result, RowStream, result_of
-from phantomdb.core.support.budgets import charged_to, current_budget, is_spent
+from phantomdb.core.support.budgets import charged_to, current_budget, is_spent, refusal
 
 if TYPE_CHECKING:
     from phantomdb.core.query.fast.prepared import PreparedQueries, PreparedQuery
@@ -114,7 +114,7 @@ class QueryExecutor:
     def _within_budget(self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[Any]) -> list[Row]:
         """Runs the query in the row executor, because DuckDB might need more memory than the request has."""
         if is_spent():
-            raise MemoryBudgetExceeded
+            raise refusal()
         row_plan = prepared.row_plan(is_forced=True)
         if row_plan is None:
             raise MemoryBudgetExceeded("the memory of this query cannot be kept within the budget of a request")

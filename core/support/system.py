@@ -10,6 +10,7 @@ import errno
 import fcntl
 import os
 import sys
+import time
 from typing import IO
 
 IS_PORTABLE = sys.platform != "linux" or os.environ.get("PHANTOMDB_PORTABLE") == "1"
@@ -43,6 +44,11 @@ def resident_bytes() -> int:
     with open("/proc/self/statm", "rb", buffering=0) as file:
         _, resident, shared, *_ = file.read(200).split()
     return (int(resident) - int(shared)) * os.sysconf("SC_PAGE_SIZE")
+
+
+def thread_time_s(thread_id: int) -> float:
+    """The processor time of a thread that is alive. The twin only knows that of all threads together."""
+    return time.process_time() if IS_PORTABLE else time.clock_gettime(time.pthread_getcpuclockid(thread_id))
 
 
 def temporary_file(folder: str | None) -> IO[bytes]:

@@ -162,5 +162,6 @@ class GraphqlCache:
                 raise RequestError(
                     [GraphQLError("The query has another SHA-256 than the request says.")], BAD_USER_INPUT
                 )
-            self._announced.put(digest, text)
+            if len(text) <= CACHED_CHARACTERS:  # the client of a longer one is asked for it each time
+                self._announced.put(digest, text)
         return text

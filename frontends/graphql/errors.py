@@ -15,6 +15,7 @@ from typing import Any
 from graphql import FieldNode, GraphQLError, GraphQLFormattedError
 
 from phantomdb.plugin.errors import PhantomError, QueryError
+from phantomdb.plugin.sessions import explained
 from phantomdb.plugin.text import NotFinite, NullValue
 
 PARSE_FAILED = "GRAPHQL_PARSE_FAILED"
@@ -51,7 +52,7 @@ def formatted(error: GraphQLError, code: str) -> GraphQLFormattedError:
 def field_error(error: BaseException, nodes: Sequence[FieldNode], path: Sequence[str | int]) -> GraphQLFormattedError:
     """An error while a field was run or written, as the response has it."""
     extensions: dict[str, Any] = {"code": INTERNAL}
-    message = "internal error"
+    message, error = "internal error", explained(error)
     if isinstance(error, PhantomError):
         message, extensions["code"] = str(error), error.code
         if isinstance(error, QueryError):

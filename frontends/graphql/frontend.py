@@ -8,10 +8,9 @@ catalog in this transaction. A repeated request is neither parsed nor compiled a
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Iterable, Mapping
 from functools import partial
-from typing import TYPE_CHECKING, Any, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Self, TypeVar, cast
 
 import msgspec
 from graphql import GraphQLError
@@ -26,7 +25,7 @@ from phantomdb.frontends.graphql.operations import CompiledOperation, Operation,
 from phantomdb.frontends.graphql.planning.compiler import Run
 from phantomdb.frontends.graphql.schema.builder import Schema
 from phantomdb.frontends.graphql.stored import digest_of
-from phantomdb.plugin.errors import FieldMismatch, PhantomError, RetryableConflict
+from phantomdb.plugin.errors import FieldMismatch, MemoryBudgetExceeded, PhantomError, RetryableConflict
 from phantomdb.plugin.fast import STALE, RunCounter
 from phantomdb.plugin.plans import CONTEXT, facts
 from phantomdb.plugin.rows import BoundQuery, LiveQuery, Subscription
@@ -77,14 +76,19 @@ class GraphqlSubscription(Subscription[GraphqlResult]):
         super().__init__(source._catch_up)
         self._source, self._write, self._refuse = source, write, refuse
         source._on_ready = self._wake
-        self.taken_s = 0.0  # how long the last _take() took
+        self._session: Session | None = None  # that is listed for it
         self.on_close: Callable[[], None] | None = None  # called once, in the thread that closes it
 
+    def list_as(self, session: Session, parent: Session, text: str) -> Self:
+        """Shows the subscription in pg_stat_activity until it ends, where pg_terminate_backend() can end it."""
+        self._session = session
+        session.backend.subscribe(parent.backend, "graphql", text, self._fail)
+        return self
+
     def _take(self) -> GraphqlResult | None:
-        started_s = time.monotonic()
         try:
+            self._check()
             result = self._source._take()
-            self.taken_s = time.monotonic() - started_s
         except PhantomError as error:
             self.close()
             return self._refuse(error)
@@ -94,8 +98,11 @@ class GraphqlSubscription(Subscription[GraphqlResult]):
         if not self.is_closed:
             super().close()
             self._source.close()
-            if self.on_close is not None:
-                self.on_close()
+            if self._session is not None:
+                self._session.backend.close()
+            on_close, self.on_close = self.on_close, None  # two threads may close it
+            if on_close is not None:
+                on_close()
 
 
 class GraphqlFrontend:
@@ -236,7 +243,7 @@ class GraphqlSession:
                 ):
                     continue  # the request may be valid for the tables as they are now
                 return _response(None, error.errors)
-            except (PhantomError, GraphQLError) as error:
+            except (PhantomError, GraphQLError, MemoryError) as error:
                 return _response(None, [field_error(error, (), ())])
 
     def _subscribe(self, text: str, operation_name: str | None, variables: Mapping[str, Any]) -> GraphqlSubscription:
@@ -263,10 +270,12 @@ class GraphqlSession:
         first, _ = request()
         field = first.compiled.fields[0]
         if field.query is not None:  # subscribers of one query share its responses
-            return GraphqlSubscription(LiveQuery(own.session, bind, has_steps=field.has_steps), None, refuse)
-        return GraphqlSubscription(
-            field.stream(own.session, first.parameters), partial(_pushed_response, first.compiled), refuse
-        )
+            subscription = GraphqlSubscription(LiveQuery(own.session, bind, has_steps=field.has_steps), None, refuse)
+        else:
+            subscription = GraphqlSubscription(
+                field.stream(own.session, first.parameters), partial(_pushed_response, first.compiled), refuse
+            )
+        return subscription.list_as(own.session, self.session, text)
 
     def _run(self, cached: CachedSchema, operation: Operation, request: Request) -> GraphqlResult:
         if operation.is_mutation:
@@ -317,7 +326,7 @@ class GraphqlSession:
             for field in fields:
                 try:
                     values.append(field.run(run))
-                except (RetryableConflict, StalePlan, FieldMismatch):
+                except (RetryableConflict, StalePlan, FieldMismatch, MemoryError, MemoryBudgetExceeded):
                     raise
                 except Exception as error:  # noqa: BLE001 - a field may be a user's function
                     if operation.is_mutation:

@@ -2,8 +2,10 @@
 
     { airline { name  flight(limit: 10) { id } } }       depth 3, 4 fields, cost 1 + 100 + 100 + 100 * 10
 
-The cost is the greatest number of values in the response: a field counts once for each row it may be written for. A
-list without a limit counts as `ASSUMED_ROWS`. Nothing runs before the whole operation has been checked."""
+The cost is the number of values that the response may have: a field counts once for each row it may be written for. A
+list without a limit counts as `ASSUMED_ROWS`, or inside another list as `ASSUMED_INNER_ROWS`. The sizes of tables play
+no part, since a refusal would tell of hidden rows. Nothing runs before the whole operation has been checked; what it
+really takes is limited by the server's budgets of memory and time."""
 
 from __future__ import annotations
 
@@ -15,9 +17,15 @@ from graphql import GraphQLError
 
 from phantomdb.plugin.frontend import PublicStruct
 
-ASSUMED_ROWS = 100
+ASSUMED_ROWS, ASSUMED_INNER_ROWS = 100, 10
 TOO_DEEP, TOO_MANY_FIELDS, TOO_COSTLY = "query_too_deep", "too_many_fields", "query_too_costly"
 PAGE_TOO_LARGE, TOO_MANY_ROWS = "page_too_large", "too_many_rows"
+_ADVICE = {
+    TOO_DEEP: "ask for the inner fields in another request",
+    TOO_MANY_FIELDS: "split it into several requests",
+    TOO_COSTLY: "give its lists a smaller `limit` (connections: `first`), or ask for fewer fields",
+    PAGE_TOO_LARGE: "ask for the next rows with `offset`, or use the connection",
+}
 
 
 class Limits(PublicStruct, frozen=True):
@@ -49,10 +57,9 @@ class Meter:
         limits, rows = self.limits, self._rows
         self._depth += 1
         self._fields += 1
-        self._cost += rows
         _require(self._depth, limits.depth, TOO_DEEP, "levels deep")
         _require(self._fields, limits.fields, TOO_MANY_FIELDS, "fields")
-        _require(self._cost, limits.cost, TOO_COSTLY, "values that the response may have")
+        self.add_cost(rows)
         try:
             yield
         finally:
@@ -62,13 +69,18 @@ class Meter:
         """Counts the fields below once for each row of a list. `count`: the limit in the request, if any."""
         if isinstance(count, int):
             _require(count, self.limits.page_rows, PAGE_TOO_LARGE, "rows in one list")
-        self._rows *= count if isinstance(count, int) else ASSUMED_ROWS
+        else:
+            count = ASSUMED_ROWS if self._rows == 1 else ASSUMED_INNER_ROWS
+        self._rows *= count
 
     def add_values(self, count: Any) -> None:
         """Counts a list of values, which has no fields below it."""
         self.add_list(count)
-        self._cost += self._rows
-        _require(self._cost, self.limits.cost, TOO_COSTLY, "values that the response may have")
+        self.add_cost(self._rows)
+
+    def add_cost(self, value_count: int) -> None:
+        self._cost += value_count
+        _require(self._cost, self.limits.cost, TOO_COSTLY, "values in its response")
 
     @property
     def check_page(self) -> Callable[[list[Any]], list[Any]] | None:
@@ -91,4 +103,4 @@ class Meter:
 
 def _require(value: int, most: int | None, code: str, what: str) -> None:
     if most is not None and value > most:
-        raise GraphQLError(f"a request may have {most} {what}, not {value}", extensions={"code": code})
+        raise GraphQLError(f"a request may have {most} {what}, not {value}: {_ADVICE[code]}", extensions={"code": code})

@@ -15,7 +15,6 @@ from collections import Counter
 from collections.abc import Hashable, Iterable, Mapping
 from typing import Any, NamedTuple
 
-import msgspec
 from graphql import (
     ArgumentNode,
     DirectiveNode,
@@ -34,7 +33,6 @@ from graphql import (
     TypeInfoVisitor,
     VariableNode,
     Visitor,
-    execute_sync,
     get_named_type,
     parse,
     type_from_ast,
@@ -55,6 +53,7 @@ from phantomdb.frontends.graphql.explain import EXPLAIN
 from phantomdb.frontends.graphql.fields.connections import PAGE_ARGUMENTS
 from phantomdb.frontends.graphql.fields.mutations import WRITTEN_ARGUMENTS, MutationField
 from phantomdb.frontends.graphql.fields.resolvers import ComputedField, ResolverField
+from phantomdb.frontends.graphql.introspection import ROOTS, introspect
 from phantomdb.frontends.graphql.library import RULES, VariableValues, get_variable_values, without_suggestions
 from phantomdb.frontends.graphql.limits import Meter
 from phantomdb.frontends.graphql.planning.compiler import SCHEMA_FIELD, WHOLE_ROW, Compiler
@@ -68,7 +67,6 @@ from phantomdb.plugin.text import ConstantShape, JsonShape, ObjectShape
 
 CACHED_FORMS = 100  # of one operation
 _RULES = tuple(map(lenient, RULES))
-_INTROSPECTION = ("__schema", "__type")
 
 
 class CompiledOperation:
@@ -101,7 +99,7 @@ class Operation:
         self.schema, self.definition, self.fragments = schema, definition, fragments
         nodes = [definition, *fragments.values()]
         self.introspects = any(
-            isinstance(node, FieldNode) and node.name.value in _INTROSPECTION for root in nodes for node in _nodes(root)
+            isinstance(node, FieldNode) and node.name.value in ROOTS for root in nodes for node in _nodes(root)
         )
         if self.introspects and not schema.limits.introspection:
             raise RequestError([GraphQLError("Introspection is switched off here.")], INTROSPECTION_DISABLED)
@@ -176,8 +174,12 @@ class Operation:
         for name, nodes in compiler.collect_fields(root_type, [self.definition.selection_set]).items():
             if nodes[0].name.value == "__typename":
                 members.append((name, WHOLE_ROW, WHOLE_ROW, ConstantShape(f'"{root_type.name}"'), False))
-            elif nodes[0].name.value in _INTROSPECTION:
-                members.append((name, WHOLE_ROW, WHOLE_ROW, self._introspect(nodes, inputs), True))
+            elif nodes[0].name.value in ROOTS:
+                try:
+                    text = introspect(compiler, self.definition, nodes, inputs)
+                except GraphQLError as error:
+                    raise RequestError([_with_location(error, nodes[0])], BAD_USER_INPUT) from None
+                members.append((name, WHOLE_ROW, WHOLE_ROW, ConstantShape(text), True))
             else:
                 try:
                     field = compiler.root(name, nodes, root_type.fields[nodes[0].name.value])
@@ -186,25 +188,6 @@ class Operation:
                 members.append((name, len(fields), WHOLE_ROW, field.shape, field.is_nullable))
                 fields.append(field)
         return CompiledOperation(fields, members)
-
-    def _introspect(self, nodes: list[FieldNode], inputs: Mapping[str, Any]) -> JsonShape:
-        """The constant result of graphql-core's executor."""
-        from graphql import SelectionSetNode
-
-        definition = OperationDefinitionNode(
-            operation=self.definition.operation,
-            variable_definitions=self.definition.variable_definitions,
-            directives=(),
-            selection_set=SelectionSetNode(selections=tuple(nodes)),
-        )
-        result = execute_sync(
-            self.schema.graphql,
-            DocumentNode(definitions=(definition, *self.fragments.values())),
-            variable_values=dict(inputs),
-        )
-        if result.errors or result.data is None:
-            raise RequestError(result.errors or [GraphQLError("no introspection")], BAD_USER_INPUT)
-        return ConstantShape(msgspec.json.encode(next(iter(result.data.values()))).decode())
 
 
 def _with_location(error: GraphQLError | PhantomError, node: FieldNode) -> GraphQLError:

@@ -3,6 +3,7 @@
 An ASGI middleware. It leaves in the scope's state
 
     caller      Caller, or the error for a route that needs one; pages and /health need none
+    ticket      of a user, once a route has admitted the request (users/tickets.py)
 
 A node of a cluster notes two things in headers, for the case that it passes the request on to another node: the address
 of the client, by which anonymous callers are limited, and what it offers to users (users/exposure.py). Both are signed
@@ -26,6 +27,7 @@ from phantomdb.protocol.errors import Overloaded
 from phantomdb.server import failures
 from phantomdb.server.admission.authentication import Caller
 from phantomdb.server.callers import ADDRESS, TRACE_PARENT
+from phantomdb.server.logs import caller_facts
 from phantomdb.server.routes.declared import route_of
 from phantomdb.server.users.exposure import EVERYTHING, EXPOSURE, NOTHING, Exposure
 
@@ -34,6 +36,7 @@ if TYPE_CHECKING:
 
 METHODS = {"GET", "HEAD", "POST", "PUT", "DELETE", "OPTIONS", "PATCH"}
 CLIENT, EXPOSED = "phantomdb-client", "phantomdb-exposure"
+PIECE_BYTES = 1 << 20  # of a larger answer
 log = logging.getLogger("phantomdb.server")
 
 
@@ -65,7 +68,12 @@ class Guard:
             nonlocal status
             if message["type"] == "http.response.start":
                 status = message["status"]
-            await send(message)
+                if not any(name == b"content-length" for name, _ in message["headers"]):  # a stream may have no end
+                    _close_ticket(scope)
+            if len(message.get("body", b"")) > PIECE_BYTES:
+                await _send_in_pieces(message, send)
+            else:
+                await send(message)
 
         place = None
         if isinstance(caller, Caller) and caller.is_reader:  # the number of connections limits all others
@@ -79,6 +87,7 @@ class Guard:
             status = status or 500
             raise
         finally:
+            _close_ticket(scope)
             if place is not None:
                 place.release()
             duration_s, route = time.perf_counter() - started, route_of(scope)
@@ -93,7 +102,7 @@ class Guard:
                         "status": status,
                         "time_ms": round(duration_s * 1000, 3),
                         "client": client and client[0],
-                        "caller": getattr(caller, "name", None),
+                        **caller_facts(caller if isinstance(caller, Caller) else None),
                     }
                 },
             )
@@ -150,6 +159,20 @@ class Guard:
             if _is_file(scope, caller)
             else (self._service.limits.message_bytes, options.body_timeout_s)
         )
+
+
+def _close_ticket(scope: Scope) -> None:
+    if (ticket := scope["state"].get("ticket")) is not None:
+        ticket.close()
+
+
+async def _send_in_pieces(message: Message, send: Send) -> None:
+    """Each piece waits for the client. So no copy of the whole is buffered, and an answer that the client does not read
+    keeps its ticket."""
+    body, has_more = message["body"], message.get("more_body", False)
+    for start in range(0, len(body), PIECE_BYTES):
+        stop = start + PIECE_BYTES
+        await send({**message, "body": body[start:stop], "more_body": has_more or stop < len(body)})
 
 
 def _is_file(scope: Scope, caller: Caller | PhantomError) -> bool:

@@ -17,8 +17,12 @@ import time
 from collections import deque
 from datetime import UTC, datetime
 from types import TracebackType
+from typing import TYPE_CHECKING
 
 import msgspec
+
+if TYPE_CHECKING:
+    from phantomdb.server.admission.authentication import Caller
 
 PLACES_MAX = 12  # the innermost frames of a traceback
 WAITING_MAX = 10_000  # lines that nobody has read yet; more are dropped, and counted
@@ -106,9 +110,16 @@ class PlainLines(JsonLines):
         del line["time"]
         if event == "request":
             event = "{0} {route} {status} {time_ms:.1f} ms".format(line.get("method") or line["protocol"], **line)
-            line = {"caller": line["caller"]} if line["caller"] else {}
+            line = {name: line[name] for name in ("caller", "user") if line.get(name)}
         facts = "".join(f" {name}={value}" for name, value in line.items())
         return f"{time.strftime('%H:%M:%S')} {'' if level == 'info' else f'{level}: '}{event}{facts}"
+
+
+def caller_facts(caller: Caller | None) -> dict[str, str | None]:
+    """Who has sent a request. The users of an application share the name of their role."""
+    if caller is None or caller.user is None:
+        return {"caller": None if caller is None else caller.name}
+    return {"caller": caller.name, "user": caller.user.label}
 
 
 def locations(traceback: TracebackType | None) -> list[str]:

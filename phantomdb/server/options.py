@@ -41,6 +41,12 @@ class ServerOptions(Declared):
     user_seconds_per_minute: float = number(
         30.0, 0.01, _DAY_S, "seconds", "that the requests and subscriptions of one user may work in a minute"
     )
+    user_memory_bytes: int = number(
+        64 << 20, 4 << 20, 1 << 40, "bytes", "of memory that one request of a user may take"
+    )
+    user_timeout_s: float | None = number(
+        None, 0.1, _DAY_S, "seconds", "for one request of a user, if that is to be less than request_timeout_s"
+    )
     user_threads: int = number(4, 1, 1000, "", "requests of one user that run at a time; the others wait")
     user_subscriptions: int = number(100, 1, 1_000_000, "", "subscriptions of one user, and as many WebSockets")
 
@@ -54,6 +60,9 @@ class ServerOptions(Declared):
         _DAY_S,
         "seconds",
         "for an answer, or a page or piece of one, then the statement is stopped; by default 30 over HTTP",
+    )
+    request_memory_bytes: int | None = number(
+        None, 4 << 20, 1 << 40, "bytes", "of memory that one request may take, also with a key; by default any"
     )
     connections_max: int | None = number(
         None, 1, 1_000_000, "", "HTTP connections, and as many of the other protocols; by default 5,000 over HTTP"

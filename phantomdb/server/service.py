@@ -8,6 +8,7 @@
 
 `work` takes a core session: a new one for this request, or that of the transaction which the request names. Every
 language is reached through it: `session.frontend("sql")`. Work that produces a series of items is a Flow.
+A route with a body calls admit() before it reads the body, and decoded() after.
 """
 
 from __future__ import annotations
@@ -29,9 +30,11 @@ from phantomdb.core import context
 from phantomdb.core.activity.backends import Backends
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.errors.statements import StatementCancelled, StatementTimeout
+from phantomdb.core.support.budgets import Budget
 from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.core.support.stopping import thread
 from phantomdb.protocol.errors import Overloaded, Unauthorized
+from phantomdb.server.admission.budgets import run_budgeted
 from phantomdb.server.admission.quotas import Capacity, Place, Quota
 from phantomdb.server.admission.turns import Turn
 from phantomdb.server.callers import ADDRESS, TRACE_PARENT, Callers
@@ -41,6 +44,7 @@ from phantomdb.server.routes.declared import route_of
 from phantomdb.server.routes.leases import Lease, Leases
 from phantomdb.server.users.allowances import Allowance, Allowances
 from phantomdb.server.users.exposure import EXPOSURE, Exposure
+from phantomdb.server.users.tickets import TICKET, Ticket, open_ticket
 
 if TYPE_CHECKING:
     from phantomdb.core.database import Database
@@ -56,6 +60,7 @@ Left = Callable[[], Coroutine[Any, Any, None]]  # returns when the client is gon
 THREADS_MAX = 1_000_000  # each request may need one to wait in; turns limit those that run
 PATIENCE_S = 0.05  # after this, start watching whether the client is still there
 GRACE_S = 1.0  # for a cancelled statement to stop; some calls cannot be interrupted
+SMALL_BODY_BYTES = 16 << 10  # is decoded in less time than it takes to hand it to a thread and back
 LOOK_S = 1.0  # between checks whether the event loop has ended
 # Set for a request that a follower may answer; otherwise None.
 MAX_STALENESS_S: ContextVar[float | None] = ContextVar("max_staleness_s", default=None)
@@ -93,6 +98,7 @@ class Service:
         self.streams = Quota(Capacity(self.options.results_max), "streams", "--results-max")
         self.flows: set[Flow[Any]] = set()
         self.cursors: dict[str, Any] = {}  # results read page by page, by token (pages.py)
+        self.subscription_count = 0  # of GraphQL, that are open
         self.is_closing = False
         self.host = host  # set if the server may join a cluster
 
@@ -137,27 +143,82 @@ class Service:
         allowance = self.allowance(caller)
         return _nothing if allowance is None else allowance.hold(what, most)
 
+    def memory_bytes(self, caller: Caller) -> int | None:
+        """The memory that one request of the caller may take; None: any."""
+        for_all = self.options.request_memory_bytes
+        if caller.user is None:
+            return for_all
+        return min(self.options.user_memory_bytes, for_all or self.options.user_memory_bytes)
+
+    def timeout_s(self, caller: Caller) -> float:
+        """The time that one request of the caller may take."""
+        for_all = self.limits.request_timeout_s
+        return for_all if caller.user is None else min(for_all, self.options.user_timeout_s or for_all)
+
+    def time_left_s(self, caller: Caller) -> float:
+        """What the request of the calling task has left of timeout_s(). Raises StatementTimeout if that is nothing."""
+        ticket, timeout_s = open_ticket(), self.timeout_s(caller)
+        if ticket is not None and ticket.worked_s >= timeout_s:
+            raise StatementTimeout(f"the request took longer than {timeout_s:g} s")
+        return timeout_s if ticket is None else timeout_s - ticket.worked_s
+
+    def budget(self, caller: Caller) -> Budget | None:
+        """The budget of memory for the request of the calling task."""
+        if (ticket := open_ticket()) is not None:
+            return ticket.budget
+        return None if (memory_bytes := self.memory_bytes(caller)) is None else Budget(memory_bytes)
+
+    async def admit(self, request: Request) -> Caller:
+        """caller(), for a request whose body has not been read. The Guard closes a user's ticket. Raises RateLimited,
+        too."""
+        caller, state = self.caller(request), request.scope["state"]
+        if (earlier := state.get("ticket")) is not None:  # a cluster has begun the request again
+            earlier.close()
+        state["ticket"] = ticket = await self.ticket(caller)
+        TICKET.set(ticket)
+        return caller
+
+    async def ticket(self, caller: Caller) -> Ticket | None:
+        """Admits one request of a user, which must close the result; None for a key. Raises RateLimited."""
+        allowance, memory_bytes = self.allowance(caller), self.memory_bytes(caller)
+        if allowance is None or memory_bytes is None:
+            return None
+        return Ticket(allowance, await allowance.begin(self.limits.request_timeout_s), memory_bytes)
+
     async def turn_of(
         self, caller: Caller, cancellation: Cancellation, may_hold_locks: bool
     ) -> tuple[Turn, Callable[[], None]]:
         """take_turn() within the limits of a user. Call the function in the event loop when the work has ended. Raises
         RateLimited, too."""
-        allowance = self.allowance(caller)
-        if allowance is None:
+        admitted = open_ticket()
+        ticket = admitted or await self.ticket(caller)
+        if ticket is None:
             return await self.take_turn(caller, cancellation, may_hold_locks), _nothing
-        end = await allowance.begin(self.limits.request_timeout_s)
+        ticket.hold()
+        if admitted is None:
+            ticket.close()
         try:
             turn = await self.take_turn(caller, cancellation, may_hold_locks)
         except BaseException:
-            end()
+            ticket.release()
             raise
         started_s = time.monotonic()
+        return turn, lambda: ticket.release(time.monotonic() - started_s)
 
-        def ended() -> None:
-            allowance.charge(time.monotonic() - started_s)
-            end()
-
-        return turn, ended
+    async def decoded(self, caller: Caller, decode: Callable[[], T], size_bytes: int) -> T:
+        """decode() for a body or a message. A large one is decoded in a thread, within the budgets of its request.
+        Raises the errors of `decode`, MemoryBudgetExceeded, StatementTimeout and Overloaded."""
+        if size_bytes <= SMALL_BODY_BYTES:
+            return decode()
+        loop, cancellation = asyncio.get_running_loop(), Cancellation()
+        work = partial(run_budgeted, self.admission.watchdog, self.budget(caller), cancellation, decode)
+        if caller.user is None:  # without a turn: the request may belong to a transaction that others wait for
+            return await loop.run_in_executor(self.pool, work)
+        turn, account = await self.turn_of(caller, cancellation, False)
+        future = loop.run_in_executor(self.pool, work)
+        future.add_done_callback(lambda _: turn.end())
+        future.add_done_callback(lambda _: account())
+        return await self.result_of(future, cancellation, _never, self.timeout_s(caller))
 
     async def run(self, request: Request, work: Work[T], limit_s: float | None = None) -> T:
         """Run work(session) in a thread, for the caller of a request whose body has been read. `limit_s` overrides the
@@ -177,7 +238,7 @@ class Service:
         needs_turn: bool = True,
     ) -> T:
         """run() for a given caller, in the transaction of `lease` if there is one."""
-        limit_s = self.limits.request_timeout_s if limit_s is None else limit_s
+        limit_s = self.time_left_s(caller) if limit_s is None else limit_s
         cancellation = Cancellation()
         request_session = RequestSession(self, caller, lease, cancellation)
         forget = self.callers.watch(caller, cancellation.cancel)
@@ -210,7 +271,7 @@ class Service:
 
     async def take_turn(self, caller: Caller, cancellation: Cancellation, may_hold_locks: bool = False) -> Turn:
         """Wait for a turn, which the caller must end. Raises Overloaded or StatementCancelled."""
-        turn = Turn(self.limits.turns, caller.is_reader)
+        turn = Turn(self.limits.turns, caller.is_reader, caller.user and caller.user.subject)
         if turn.try_start():
             return turn
         loop, woken = asyncio.get_running_loop(), asyncio.Event()
@@ -262,7 +323,7 @@ class Service:
             return future.result()
         except StatementCancelled as error:
             if is_late and type(error) is StatementCancelled:
-                raise StatementTimeout(f"the request took longer than {limit_s:g} s") from None
+                raise StatementTimeout(f"the request took longer than {round(limit_s, 1):g} s") from None
             raise
 
     # ---------------------------------------------------------------- the end
@@ -293,12 +354,12 @@ class RequestSession:
         self._cancellation, self._address, self._trace_parent = cancellation, ADDRESS.get(), TRACE_PARENT.get()
         self._max_staleness_s, self._term = MAX_STALENESS_S.get(), TERM.get()  # read in the request's task
         self._schemas = None if caller.user is None else EXPOSURE.get().schemas
+        self._budget = service.budget(caller)
         if lease is not None:
             service.leases.take(lease)
 
     @contextmanager
-    def session(self) -> Iterator[Session]:
-        """In a thread of the pool."""
+    def _session(self) -> Iterator[Session]:
         self._cancellation.check()
         self._service.callers.require(self._caller)  # it may have waited for its turn
         near = self._max_staleness_s
@@ -318,6 +379,7 @@ class RequestSession:
             session.commits = OnlyReads()
         session.backend.protocol, session.backend.address = "http", self._address
         session.backend.trace_parent = self._trace_parent
+        session.backend.subject = "" if caller.user is None else caller.user.label
         try:
             # for reads outside a statement, such as a document cursor's
             with (
@@ -330,11 +392,16 @@ class RequestSession:
             if lease is None:
                 session.close()
 
+    def run(self, work: Work[T]) -> T:
+        """work(session) within the request's budgets, in a thread of the pool."""
+        with self._session() as session:
+            watchdog = self._service.admission.watchdog
+            return run_budgeted(watchdog, self._budget, self._cancellation, partial(work, session))
+
     def work(self, work: Work[T], turn: Turn | None) -> T:
         thread.on_wait = None if turn is None else turn.set_blocked
         try:
-            with self.session() as session:
-                return work(session)
+            return self.run(work)
         finally:
             if turn is not None:
                 turn.end()
@@ -385,6 +452,7 @@ class Flow(Generic[T]):
             if self._is_stream and not self._is_begun:
                 self._release = self._service.hold(self._caller, "streams", self._service.options.user_threads)
                 self._place = self._service.streams.take(self._caller.is_reader)
+            limit_s = self._service.time_left_s(self._caller)
             turn, account = await self._service.turn_of(self._caller, self._cancellation, self.lease is not None)
             if self.is_ended:  # while it waited, so no thread would end this turn
                 raise self._unheard or StatementCancelled()
@@ -404,7 +472,7 @@ class Flow(Generic[T]):
             self._is_begun = True
             self._service.flows.add(self)
             self._service.pool.submit(self._run)
-        return await self._service.result_of(future, self._cancellation, left)
+        return await self._service.result_of(future, self._cancellation, left, limit_s)
 
     def check(self) -> None:
         """Raise the error that ended the flow between two items, if any."""
@@ -428,8 +496,7 @@ class Flow(Generic[T]):
     def _run(self) -> None:
         thread.on_wait = self._set_blocked
         try:
-            with self._request_session.session() as session:
-                last = self._work(session, self._give)
+            last = self._request_session.run(lambda session: self._work(session, self._give))
         except BaseException as error:  # noqa: BLE001 - next() raises it
             if self._loop.is_closed():
                 return

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from importlib.metadata import entry_points
 from typing import TYPE_CHECKING
 
@@ -20,11 +19,11 @@ def provider_for(exporter: str) -> TracerProvider:
         raise InvalidArgument(
             f"--traces: no exporter {exporter!r} is installed; pip install 'phantomdb[traces]' brings otlp and console"
         )
-    from opentelemetry.sdk.resources import Resource
+    from opentelemetry.sdk.resources import OTELResourceDetector, Resource
     from opentelemetry.sdk.trace import TracerProvider
     from opentelemetry.sdk.trace.export import BatchSpanProcessor
 
-    service = os.environ.get("OTEL_SERVICE_NAME", "phantomdb")
-    provider = TracerProvider(resource=Resource.create({"service.name": service}))
+    named = OTELResourceDetector().detect().attributes.get("service.name")  # by either variable
+    provider = TracerProvider(resource=Resource.create({"service.name": named or "phantomdb"}))
     provider.add_span_processor(BatchSpanProcessor(installed[name].load()()))
     return provider

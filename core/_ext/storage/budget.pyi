@@ -10,9 +10,19 @@ class Budget:
     def used_bytes(self) -> int: ...
     @property
     def is_spent(self) -> bool: ...
+    def interrupt(self, thread_id: int, error: type[BaseException]) -> None:
+        """Raises `error` in that thread, as Ctrl-C would, if the thread is charged to this budget just now."""
 
-def charge_to(budget: Budget | None) -> None:
-    """What the calling thread allocates from now on counts for `budget`, which the caller must keep alive."""
+class charged_to:  # noqa: N801 - named as in contextlib
+    """Charges the calling thread's allocations to `budget` inside a `with` block. None: to nobody, for work that must
+    not fail halfway, or whose result all requests share."""
+
+    def __init__(self, budget: Budget | None) -> None: ...
+    def __enter__(self) -> None: ...
+    def __exit__(self, kind: object, error: object, traceback: object) -> None: ...
+
+def current_budget() -> Budget | None:
+    """The budget to which the calling thread is charged."""
 
 def is_spent() -> bool:
     """Whether the calling thread has a budget that is spent."""

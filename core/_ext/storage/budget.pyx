@@ -12,6 +12,7 @@ Beyond its limit a budget is spent, and the next check of a cancellation ends th
 that would pass the ceiling, a little above the limit, fails with MemoryError. Each such failure raises the ceiling by a
 little, because the handlers of the error need memory, too.
 """
+from cpython.ref cimport PyObject
 from libc.stddef cimport size_t
 from libc.stdint cimport int64_t, uint64_t
 from libc.stdlib cimport calloc, free, realloc
@@ -29,6 +30,8 @@ cdef extern from "Python.h" nogil:
         void *ctx
         void *(*alloc)(void *context, size_t size) noexcept nogil
         void (*free)(void *context, void *address, size_t size) noexcept nogil
+    int PyThreadState_SetAsyncExc(unsigned long thread_id, PyObject *error) noexcept
+    unsigned long PyThread_get_thread_ident() noexcept
     void PyMem_GetAllocator(PyMemAllocatorDomain domain, PyMemAllocatorEx *allocator) noexcept
     void PyMem_SetAllocator(PyMemAllocatorDomain domain, PyMemAllocatorEx *allocator) noexcept
     void PyObject_GetArenaAllocator(PyObjectArenaAllocator *allocator) noexcept
@@ -59,6 +62,8 @@ cdef struct Account:
     int64_t used, limit, ceiling
     size_t references                # its blocks, and its Budget
     bint is_spent
+    PyObject *budget                 # borrowed; charged_to keeps it alive
+    unsigned long thread_id          # of the thread that is charged to it, or 0; guarded by the GIL
 
 cdef struct Block:
     void *address                    # NULL: the slot is free
@@ -267,7 +272,7 @@ cdef class Budget:
         self._account = <Account *> calloc(1, sizeof(Account))
         if self._account == NULL:
             raise MemoryError
-        self._account[0] = Account(0, limit_bytes, limit_bytes + MARGIN_BYTES, 1, False)
+        self._account[0] = Account(0, limit_bytes, limit_bytes + MARGIN_BYTES, 1, False, <PyObject *> self, 0)
 
     def __dealloc__(self):
         if self._account != NULL:
@@ -287,10 +292,38 @@ cdef class Budget:
     def is_spent(self):
         return self._account.is_spent
 
+    def interrupt(self, unsigned long thread_id, type error not None):
+        if self._account.thread_id == thread_id:
+            PyThreadState_SetAsyncExc(thread_id, <PyObject *> error)
 
-def charge_to(Budget budget):
+
+cdef void _switch_to(Budget budget) noexcept:
     global _current
+    if _current != NULL:
+        (<Account *> _current).thread_id = 0
     _current = NULL if budget is None else budget._account
+    if _current != NULL:
+        (<Account *> _current).thread_id = PyThread_get_thread_ident()
+
+
+cdef class charged_to:
+    """It is not in Python, where an interrupt or a MemoryError could come before the end of the block is noted."""
+
+    cdef Budget _budget, _before
+
+    def __init__(self, Budget budget):
+        self._budget = budget
+
+    def __enter__(self):
+        self._before = current_budget()
+        _switch_to(self._budget)
+
+    def __exit__(self, kind, error, traceback):
+        _switch_to(self._before)
+
+
+cpdef Budget current_budget():
+    return None if _current == NULL else <Budget> (<Account *> _current).budget
 
 
 def is_spent():

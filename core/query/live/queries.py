@@ -25,6 +25,7 @@ from bisect import bisect_left
 from collections import Counter
 from collections.abc import Callable, Hashable, Sequence
 from functools import partial
+from itertools import islice
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar
 
 from msgspec.structs import replace
@@ -33,6 +34,7 @@ from phantomdb.core._ext.values import document
 from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.plans import plan
+from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.sessions.session import StalePlan
 from phantomdb.core.tables.subscription import Subscription
 from phantomdb.core.values import BYTES, Kind, Type
@@ -48,6 +50,27 @@ T = TypeVar("T")
 Row = tuple[Any, ...]
 Rows = dict[Any, Row]  # in result order, by identity
 _OF_ANY_KIND = frozenset({Kind.JSON, Kind.ANY, Kind.ARRAY, Kind.ROW})
+QUICK_PARTS, QUICK_CHARACTERS = 100, 1000  # of a condition that the hub tests for a user, and of one constant in it
+_QUICK_CALLS = frozenset(
+    {
+        "=",
+        "<>",
+        "<",
+        "<=",
+        ">",
+        ">=",
+        "and",
+        "or",
+        "not",
+        "in",
+        "= any",
+        "is null",
+        "is not null",
+        "is true",
+        "->",
+        "->>",
+    }
+)
 _mutex = threading.RLock()  # guards the subscriptions; reentrant, like the hub's lock
 
 
@@ -221,6 +244,9 @@ class LiveResult:
                 except PhantomError as error:
                     self._fail(error)
                     raise
+                except BaseException:  # of this subscriber's budget: the next one must not take the old rows for new
+                    self._is_due = True
+                    raise
             assert self._rows is not None
             return self._rows, None if before is self._rows else self._update(before)
 
@@ -310,7 +336,8 @@ class LiveResult:
 
     def _register(self) -> None:
         hub = self.session.engine.live
-        hub.watch(self, self._watched, follows_clock=self._follows_clock)
+        watched = [_quick(one) for one in self._watched] if self.session.backend.is_user else self._watched
+        hub.watch(self, watched, follows_clock=self._follows_clock)
         self._is_registered = True
         if not self.subscribers:  # the last has left meanwhile
             hub.forget(self)
@@ -370,6 +397,23 @@ class LiveResult:
 
     def _is_equal(self, before: Rows, after: Rows) -> bool:
         return list(before) == list(after) and all(map(self._is_same, before.values(), after.values()))
+
+
+def _quick(dependency: Dependency) -> Dependency:
+    """The dependency without a condition that may be slow. The hub tests conditions in the one thread that all
+    subscribers wait for, so for a user a needless run, which is charged to that user, is the smaller evil."""
+    if dependency.condition is None:
+        return dependency
+    parts = list(islice(walk(dependency.condition), QUICK_PARTS + 1))
+    if len(parts) <= QUICK_PARTS and all(map(_is_quick, parts)):
+        return dependency
+    return dependency._replace(condition=None)
+
+
+def _is_quick(part: plan.Part) -> bool:
+    if isinstance(part, plan.Call):
+        return part.name in _QUICK_CALLS
+    return not isinstance(part, plan.Literal) or len(str(part.value)) <= QUICK_CHARACTERS
 
 
 class LiveResults(dict[Hashable, LiveResult]):

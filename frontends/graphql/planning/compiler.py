@@ -364,6 +364,10 @@ class Compiler:
                 fragment = self.fragments[node.name.value]
                 if _is_a(type_, fragment.type_condition.name.value):
                     waiting += fragment.selection_set.selections[::-1]
+        for key, nodes in fields.items():
+            if nodes[0].name.value == "__typename" != key:  # without an alias it is free: clients add it everywhere
+                with self.meter.field({}):
+                    pass
         return fields
 
     def _is_included(self, node: Any) -> bool:

@@ -7,6 +7,7 @@
                                                           turns.py            statements that run at a time
                                                           quotas.py           connections, transactions
                                                           watchdog.py         ends what is late, or has lost its key
+                                                          budgets.py          memory; work that ignores its time limit
                                                           counters.py         requests and their times
 
 A protocol with connections makes a Client for each, and passes every request through Client.run(). This package knows

@@ -19,9 +19,11 @@ from enum import Enum, auto
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from phantomdb.core.errors.statements import StatementCancelled, StatementTimeout
+from phantomdb.core.support.budgets import Budget
 from phantomdb.core.support.stopping import thread
 from phantomdb.protocol.errors import ConnectionLost, Overloaded, described
 from phantomdb.server.admission.authentication import LOCAL, Caller
+from phantomdb.server.admission.budgets import run_budgeted
 from phantomdb.server.admission.turns import Turn
 
 if TYPE_CHECKING:
@@ -151,7 +153,9 @@ class Client:
                     self._awaits_login = cancellation, kind, may_hold_locks
                 else:
                     self._begin(caller, cancellation, kind, may_hold_locks)
-            return work()
+            if (memory_bytes := self._admission.options.request_memory_bytes) is None or kind is not Kind.STATEMENT:
+                return work()
+            return run_budgeted(self._admission.watchdog, Budget(memory_bytes), cancellation, work)
         except BaseException as error:
             if self._is_late and isinstance(error, StatementCancelled):
                 status = StatementTimeout.code

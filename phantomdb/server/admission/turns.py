@@ -1,4 +1,5 @@
 """Turns: the right to run a statement. Only so many statements have one; the others wait in the order of arrival.
+Only among the users of an application, the one with the fewest running statements goes first.
 
     queued --> running <--> blocked: it waits for a lock or for changes, and another statement has its place
                   '--> ended
@@ -12,7 +13,7 @@ from __future__ import annotations
 
 import itertools
 import threading
-from collections import OrderedDict
+from collections import Counter, OrderedDict
 from collections.abc import Callable
 
 from phantomdb.protocol.errors import Overloaded
@@ -32,6 +33,7 @@ class Turns:
         self._writers: OrderedDict[Turn, int] = OrderedDict()
         self._readers: OrderedDict[Turn, int] = OrderedDict()
         self._arrivals = itertools.count()
+        self._running_of = Counter[str | None]()  # by user
         self.blocked = 0
 
     @property
@@ -58,19 +60,30 @@ class Turns:
             if not queues:
                 return None
             queue = min(queues, key=lambda queue: next(iter(queue.values())))
-        turn, _ = queue.popitem(last=False)
+        turn = next(iter(queue))
+        if turn.user in self._running_of:
+            turn = min(queue, key=lambda other: self._running_of[other.user])
+        del queue[turn]
         turn._state = _RUNNING
-        self._running.add(turn.is_reader)
+        self._count(turn, 1)
         return turn
+
+    def _count(self, turn: Turn, change: int) -> None:
+        """Under the mutex: the turn begins or ceases to run."""
+        self._running.add(turn.is_reader, change)
+        if turn.user is not None:
+            self._running_of[turn.user] += change
+            if not self._running_of[turn.user]:
+                del self._running_of[turn.user]
 
 
 class Turn:
     """The turn of one request. Any thread may call its methods."""
 
-    __slots__ = ("_on_start", "_state", "_turns", "is_reader", "may_hold_locks")
+    __slots__ = ("_on_start", "_state", "_turns", "is_reader", "may_hold_locks", "user")
 
-    def __init__(self, turns: Turns, is_reader: bool) -> None:
-        self._turns, self.is_reader, self.may_hold_locks = turns, is_reader, False
+    def __init__(self, turns: Turns, is_reader: bool, user: str | None = None) -> None:
+        self._turns, self.is_reader, self.may_hold_locks, self.user = turns, is_reader, False, user
         self._state = _NEW
 
     def try_start(self) -> bool:
@@ -79,10 +92,9 @@ class Turn:
             return self._started()
 
     def _started(self) -> bool:
-        running = self._turns._running
-        if not running.has_room(self.is_reader):  # if there is room, none of its kind is queued
+        if not self._turns._running.has_room(self.is_reader):  # if there is room, none of its kind is queued
             return False
-        running.add(self.is_reader)
+        self._turns._count(self, 1)
         self._state = _RUNNING
         return True
 
@@ -120,9 +132,9 @@ class Turn:
             if before == _QUEUED:
                 del turns._queue_of(self)[self]
             elif state == _RUNNING:
-                turns._running.add(self.is_reader)
+                turns._count(self, 1)
             elif before == _RUNNING:
-                turns._running.add(self.is_reader, -1)
+                turns._count(self, -1)
                 if turns._holders or turns._writers or turns._readers:
                     following = list(iter(turns._next, None))
         for turn in following:

@@ -7,7 +7,7 @@
     application/graphql-response+json         200 when something was run, else 400
     text/event-stream                         events `next`, then `complete`: for subscriptions
 
-    POST [request, request, ...]              application/json: a list of answers, each as if it had come alone
+    POST [request, request, ...]              a list of answers, each as if it had come alone; not as events
 
 The GraphQL frontend writes the bytes of the answer. websocket.py serves WebSockets on the same path.
 """
@@ -15,7 +15,7 @@ The GraphQL frontend writes the bytes of the answer. websocket.py serves WebSock
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncGenerator, AsyncIterator, Iterable
+from collections.abc import AsyncGenerator, AsyncIterator, Collection, Iterable
 from functools import partial
 from typing import TYPE_CHECKING, Annotated, Any
 
@@ -26,11 +26,14 @@ from starlette.routing import BaseRoute, Route, WebSocketRoute
 from starlette.websockets import WebSocket
 
 from phantomdb.core.errors import PhantomError
+from phantomdb.core.support.budgets import refusal
 from phantomdb.core.tables.subscription import Subscription
 from phantomdb.server import failures
 from phantomdb.server.failures import RequestError, WrongMediaType
 from phantomdb.server.graphql.requests import GraphqlRequest, GraphqlRequests, errors_of, was_refused
 from phantomdb.server.graphql.websocket import GraphqlSocket
+from phantomdb.server.routes.bodies import body_of, decode_typed
+from phantomdb.server.users.tickets import open_ticket
 
 if TYPE_CHECKING:
     from phantomdb.frontends.graphql.frontend import GraphqlResult
@@ -38,6 +41,7 @@ if TYPE_CHECKING:
 
 PATH = "/graphql"
 LIST_MAX = 100  # requests in one batch
+JOINED_BYTES = 1 << 20  # the answers of a larger batch are sent one by one, to save a copy
 KEEP_ALIVE_S = 12.0  # of silence in an event stream; proxies close idle connections after 30 to 60
 JSON, RESPONSE, EVENTS = "application/json", "application/graphql-response+json", "text/event-stream"
 _UNBUFFERED = {"Cache-Control": "no-store", "X-Accel-Buffering": "no"}  # the second is for nginx
@@ -67,14 +71,10 @@ def routes(service: Service) -> Iterable[BaseRoute]:
             if media_type is None:
                 raise NotAcceptable
             request.state.admits_users = True
-            caller = service.caller(request)
-            operation = await _read(request)
+            caller = await service.admit(request)
+            operation = await _read(service, request)
             if isinstance(operation, list):
-                if media_type != JSON:
-                    raise NotAcceptable
-                return Response(
-                    b"[" + b",".join([await in_list(request, one) for one in operation]) + b"]", media_type=JSON
-                )
+                return await batch(request, operation)
             begun = await requests.begin(
                 partial(service.run, request), caller, operation, may_change=request.method == "POST"
             )
@@ -91,8 +91,27 @@ def routes(service: Service) -> Iterable[BaseRoute]:
             status = 405 if _is_mutation_by_get(begun) else 400 if media_type == RESPONSE else 200
         return Response(begun.json, status, {"Allow": "POST"} if status == 405 else None, media_type)
 
-    async def in_list(request: Request, operation: GraphqlRequest) -> bytes:
+    async def batch(request: Request, operations: list[GraphqlRequest]) -> Response:
+        """A list is no GraphQL response, so it has that media type only for a client that accepts no plain JSON."""
+        accept = request.headers.get("accept", "")
+        media_type = answer_type(accept, {JSON}) or answer_type(accept, {RESPONSE})
+        if media_type is None:
+            raise NotAcceptable(f"the answer to a batch is {JSON}")
+        parts = []
+        for operation in operations:
+            parts += [b"," if parts else b"[", await in_list(request, operation, is_first=not parts)]
+        parts.append(b"]")
+        size = sum(map(len, parts))
+        if size <= JOINED_BYTES:
+            return Response(b"".join(parts), media_type=media_type)
+        return StreamingResponse(_each(parts), headers={"Content-Length": str(size)}, media_type=media_type)
+
+    async def in_list(request: Request, operation: GraphqlRequest, *, is_first: bool) -> bytes:
         try:
+            if not is_first and (ticket := open_ticket()) is not None:
+                ticket.allowance.count_request()
+                if ticket.budget.used_bytes > ticket.budget.limit_bytes // 2:  # by the answers so far
+                    raise refusal(ticket.budget)
             begun = await requests.begin(partial(service.run, request), service.caller(request), operation)
             if isinstance(begun, Subscription):
                 begun.close()
@@ -112,6 +131,11 @@ def routes(service: Service) -> Iterable[BaseRoute]:
     ]
 
 
+async def _each(parts: list[bytes]) -> AsyncIterator[bytes]:
+    for part in parts:
+        yield part
+
+
 def _is_mutation_by_get(result: GraphqlResult) -> bool:
     return any(error["extensions"]["code"] == "mutation_refused" for error in result.errors or ())
 
@@ -124,7 +148,7 @@ def _failed(error: PhantomError, media_type: str | None) -> Response:
     return Response(body, answer.status_code, more, RESPONSE if media_type == RESPONSE else JSON)
 
 
-async def _read(request: Request) -> GraphqlRequest | list[GraphqlRequest]:
+async def _read(service: Service, request: Request) -> GraphqlRequest | list[GraphqlRequest]:
     """Raises Malformed, WrongMediaType, and the errors of reading the body."""
     try:
         if request.method != "POST":
@@ -136,7 +160,8 @@ async def _read(request: Request) -> GraphqlRequest | list[GraphqlRequest]:
         charset = parameter.strip().removeprefix("charset=").strip('"')
         if media_type.strip() != JSON or charset not in ("", "utf-8", "utf8"):
             raise WrongMediaType
-        return _decoder.decode(await request.body())
+        text = await body_of(request)
+        return await service.decoded(service.caller(request), partial(decode_typed, _decoder, text), len(text))
     except (msgspec.DecodeError, msgspec.ValidationError, UnicodeDecodeError, RecursionError) as error:
         raise Malformed(f"this is not a GraphQL over HTTP request: {error}") from None
 
@@ -146,8 +171,8 @@ _decoder = msgspec.json.Decoder(
 )
 
 
-def answer_type(accept: str) -> str | None:
-    """The media type that an Accept header prefers, the first among equals; None if it accepts none of ours."""
+def answer_type(accept: str, offered: Collection[str] = (JSON, RESPONSE, EVENTS)) -> str | None:
+    """The media type that an Accept header prefers, the first among equals; None if it accepts none that is offered."""
     if not accept.strip():
         return JSON
     best, media_type = 0.0, None
@@ -155,7 +180,7 @@ def answer_type(accept: str) -> str | None:
         name, *parameters = [part.strip() for part in item.split(";")]
         quality = next((part[2:] for part in parameters if part.startswith("q=")), "1")
         try:
-            if name in _MEANT and float(quality) > best:
+            if _MEANT.get(name) in offered and float(quality) > best:
                 best, media_type = float(quality), _MEANT[name]
         except ValueError:
             continue

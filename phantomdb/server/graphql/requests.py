@@ -1,7 +1,7 @@
 """Runs GraphQL requests, whichever protocol they come by.
 
     query, mutation     a turn, and a session of its own                         -> one result
-    subscription        a session that stays; a few threads read for all         -> results, as long as it lasts
+    subscription        a session that stays; reruns.py runs it again            -> results, as long as it lasts
 
 A subscriber that does not read costs nothing meanwhile: its next result is computed once it has taken the last one, and
 covers all that happened in between (live/hub.py).
@@ -11,21 +11,20 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncGenerator, Awaitable, Callable
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import aclosing
-from functools import cached_property, partial
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import msgspec
-from msgspec.structs import replace
 
-from phantomdb.aio_readers import Readers, items
+from phantomdb.aio_readers import items
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.frontends import frontend
 from phantomdb.core.roles import Role
 from phantomdb.core.tables.subscription import Subscription
 from phantomdb.server.failures import RequestError, code_of, encodable
+from phantomdb.server.graphql.reruns import Reruns
 
 if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
@@ -33,9 +32,6 @@ if TYPE_CHECKING:
     from phantomdb.frontends.graphql.limits import Limits
     from phantomdb.server.admission.authentication import Caller
     from phantomdb.server.service import Service
-    from phantomdb.server.users.allowances import Allowance
-
-READERS = 4  # threads that read for subscribers
 
 
 class GraphqlRequest(msgspec.Struct, rename="camel"):
@@ -70,32 +66,28 @@ class GraphqlRequests:
 
     def __init__(self, service: Service) -> None:
         """Raises InvalidArgument if the stored operations cannot be read."""
-        self._service, self._options, self._timeout_s = service, service.options, service.limits.request_timeout_s
+        self._service, self._options = service, service.options
         self._stored = None
         if self._options.graphql_operations is not None:
             from phantomdb.server.graphql.stored import watched_operations
 
             self._stored = watched_operations(Path(self._options.graphql_operations))
-        self._readers = Readers(ThreadPoolExecutor(READERS, "phantomdb-subscriptions"), READERS)
+        self._reruns = Reruns(service)
 
-    @cached_property
-    def _limits(self) -> Limits:
+    def _limits(self, caller: Caller) -> Limits:
         from phantomdb.frontends.graphql.limits import Limits
 
-        options = self._options
+        options, is_admins_key = self._options, caller.key is not None and caller.role is Role.ADMIN
         return Limits(
             depth=options.graphql_depth,
             fields=options.graphql_fields,
             cost=options.graphql_cost,
             page_rows=options.graphql_page_rows,
             written_rows=options.graphql_written_rows,
-            timeout_s=self._timeout_s,
+            timeout_s=self._service.timeout_s(caller),
             introspection=options.graphql_introspection,
+            persisted_only=self._stored is not None and not is_admins_key,
         )
-
-    @cached_property
-    def _limits_of_stored(self) -> Limits:
-        return replace(self._limits, persisted_only=True)
 
     async def begin(
         self,
@@ -114,11 +106,9 @@ class GraphqlRequests:
 
         def work(session: Session) -> Any:
             graphql = frontend("graphql").session(session)
-            graphql.limits = self._limits
+            graphql.limits = self._limits(caller)
             if self._stored is not None:
                 graphql.stored = self._stored.value
-                if caller.key is None or caller.role is not Role.ADMIN:
-                    graphql.limits = self._limits_of_stored
             outcome = graphql.begin(
                 request.query, request.variables, request.operation_name, request.extensions, may_change=may_change
             )
@@ -130,15 +120,25 @@ class GraphqlRequests:
 
         try:
             outcome: GraphqlResult | GraphqlSubscription = await run(work)
-            if isinstance(outcome, Subscription) and caller.user is not None:
-                release = self._service.hold(caller, "subscriptions", self._options.user_subscriptions)
-                outcome.on_close = partial(self._readers.tell, asyncio.get_running_loop(), release)
+            if isinstance(outcome, Subscription):
+                self._count(caller, outcome)
         except BaseException:  # the client has left, and the thread may not know it yet
             is_abandoned = True
             for subscription in subscriptions:
                 subscription.close()
             raise
         return outcome
+
+    def _count(self, caller: Caller, subscription: GraphqlSubscription) -> None:
+        """Counts a subscription until it is closed. Raises RateLimited."""
+        release = self._service.hold(caller, "subscriptions", self._options.user_subscriptions)
+        self._service.subscription_count += 1
+
+        def closed() -> None:
+            self._service.subscription_count -= 1
+            release()
+
+        subscription.on_close = partial(self._reruns.readers.tell, asyncio.get_running_loop(), closed)
 
     async def results(
         self, begun: GraphqlResult | GraphqlSubscription, caller: Caller
@@ -148,11 +148,11 @@ class GraphqlRequests:
         if not isinstance(begun, Subscription):
             yield begun
             return
-        callers, allowance = self._service.callers, self._service.allowance(caller)
+        callers = self._service.callers
         forget = callers.watch(caller, begun.close)
-        take = None if allowance is None else partial(self._take_within, allowance, begun)
+        take = partial(self._reruns.take, caller, begun)
         try:
-            async with aclosing(items(begun, self._readers, take)) as results:
+            async with aclosing(items(begun, self._reruns.readers, take)) as results:
                 async for result in results:
                     if not callers.knows(caller):
                         break
@@ -161,11 +161,3 @@ class GraphqlRequests:
             forget()
         if caller.user is not None:
             callers.require(caller)
-
-    async def _take_within(self, allowance: Allowance, subscription: GraphqlSubscription) -> GraphqlResult | None:
-        """The results of a user who is in debt come later."""
-        while (debt_s := allowance.debt_s) and not subscription.is_closed:
-            await asyncio.sleep(min(debt_s, 1))
-        result = await self._readers.take(subscription)
-        allowance.charge(subscription.taken_s)
-        return result

@@ -15,7 +15,7 @@ import logging
 import time
 from contextlib import aclosing, suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypeVar
 
 import msgspec
 from starlette.websockets import WebSocket, WebSocketDisconnect
@@ -27,15 +27,22 @@ from phantomdb.protocol.errors import Overloaded, Unauthorized
 from phantomdb.server.admission.client import OK
 from phantomdb.server.failures import RateLimited, code_of
 from phantomdb.server.graphql.requests import GraphqlRequest, GraphqlRequests, errors_of, was_refused
+from phantomdb.server.logs import caller_facts
+from phantomdb.server.routes.bodies import decode_typed
+from phantomdb.server.service import SMALL_BODY_BYTES
+from phantomdb.server.users.tickets import TICKET, open_ticket
 
 if TYPE_CHECKING:
     from phantomdb.frontends.graphql.frontend import GraphqlResult, GraphqlSubscription
     from phantomdb.server.admission.authentication import Caller
     from phantomdb.server.service import Service
 
+T = TypeVar("T")
 PROTOCOL = "graphql-transport-ws"
 INIT_TIMEOUT_S = 10.0
+PAUSE_MAX_S = 5.0  # without reading; the answers to uvicorn's pings must still be seen in time
 OPERATIONS_MAX = 1000  # at a time, of one connection
+CONTROL_BYTES_MAX = 64 << 10  # of connection_init, ping and pong; as for the head of an HTTP request
 REASON_BYTES = 120  # a close frame has room for 123
 
 BAD_MESSAGE, NOT_INITIALISED, FORBIDDEN, WRONG_PROTOCOL = 4400, 4401, 4403, 4406
@@ -44,25 +51,28 @@ TRY_AGAIN = 1013
 log = logging.getLogger("phantomdb.server")
 
 
+_NULL = msgspec.Raw(b"null")
+
+
 class _Message(msgspec.Struct, tag_field="type"):
-    pass
+    """Payloads stay text until it is known that they are wanted."""
 
 
 class Init(_Message, tag="connection_init"):
-    payload: dict[str, Any] | None = None
+    payload: msgspec.Raw = _NULL
 
 
 class Ping(_Message, tag="ping"):
-    payload: dict[str, Any] | None = None
+    payload: msgspec.Raw = _NULL
 
 
 class Pong(_Message, tag="pong"):
-    payload: dict[str, Any] | None = None
+    payload: msgspec.Raw = _NULL
 
 
 class Subscribe(_Message, tag="subscribe"):
     id: str
-    payload: GraphqlRequest
+    payload: msgspec.Raw
 
 
 class Complete(_Message, tag="complete"):
@@ -70,6 +80,8 @@ class Complete(_Message, tag="complete"):
 
 
 _decoder = msgspec.json.Decoder(Init | Ping | Pong | Subscribe | Complete)
+_members_decoder = msgspec.json.Decoder(dict[str, Any] | None)
+_request_decoder = msgspec.json.Decoder(GraphqlRequest)
 
 
 class _Broken(Exception):
@@ -78,6 +90,19 @@ class _Broken(Exception):
     def __init__(self, code: int, reason: str) -> None:
         super().__init__(reason)
         self.code, self.reason = code, reason
+
+
+def _decoded(decoder: msgspec.json.Decoder[T], text: str | bytes | msgspec.Raw) -> T:
+    try:
+        return decode_typed(decoder, bytes(text)) if isinstance(text, msgspec.Raw) else decoder.decode(text)
+    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
+        raise _Broken(BAD_MESSAGE, f"Invalid message received: {error}") from None
+
+
+def _members(message: Init | Ping | Pong) -> dict[str, Any]:
+    if len(message.payload) > CONTROL_BYTES_MAX:
+        raise _Broken(BAD_MESSAGE, f"Invalid message received: its payload may have {CONTROL_BYTES_MAX:,} bytes")
+    return _decoded(_members_decoder, message.payload) or {}
 
 
 class GraphqlSocket:
@@ -95,7 +120,7 @@ class GraphqlSocket:
         try:
             if not is_known:
                 raise _Broken(WRONG_PROTOCOL, f"Subprotocol not acceptable: it must be {PROTOCOL}")
-            self._caller = await self._who((await self._initialised()).payload or {})
+            self._caller = await self._who(_members(await self._initialised()))
             try:
                 release = self._service.hold(self._caller, "WebSockets", self._service.options.user_subscriptions)
                 place = self._service.limits.connections.take(self._caller.is_reader)
@@ -147,34 +172,55 @@ class GraphqlSocket:
         message = await self._socket.receive()
         if message["type"] == "websocket.disconnect":
             raise WebSocketDisconnect(message["code"])
-        try:
-            return _decoder.decode(message.get("text") or message.get("bytes") or b"")
-        except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
-            raise _Broken(BAD_MESSAGE, f"Invalid message received: {error}") from None
+        text = message.get("text") or message.get("bytes") or b""
+        if self._caller is None and len(text) > CONTROL_BYTES_MAX:
+            raise _Broken(BAD_MESSAGE, f"Invalid message received: it may have {CONTROL_BYTES_MAX:,} bytes")
+        return _decoded(_decoder, text)
 
     async def _take(self, message: Any) -> None:
         match message:
+            case Pong():
+                _members(message)
             case Ping():
+                _members(message)
                 await self._send(b'{"type":"pong"}')
             case Init():
                 raise _Broken(INITIALISED_TWICE, "Too many initialisation requests")
             case Complete(id=id_):
                 if (task := self._operations.pop(id_, None)) is not None:
                     task.cancel()
-            case Subscribe(id=id_, payload=request):
+            case Subscribe(id=id_, payload=payload):
                 if id_ in self._operations:
                     raise _Broken(ID_IN_USE, f"Subscriber for {id_[:50]} already exists")
                 if len(self._operations) >= OPERATIONS_MAX:
                     raise _Broken(TOO_MANY, f"Too many operations: {OPERATIONS_MAX} at a time")
-                self._operations[id_] = asyncio.create_task(self._run(id_, request))
+                if len(payload) <= SMALL_BODY_BYTES:
+                    self._operations[id_] = asyncio.create_task(self._run(id_, _decoded(_request_decoder, payload)))
+                else:
+                    await self._take_large(id_, payload)
 
-    async def _run(self, id_: str, request: GraphqlRequest) -> None:
-        """Run one operation until it ends."""
+    async def _take_large(self, id_: str, payload: msgspec.Raw) -> None:
+        """A message cannot be refused before it is read. So the next one is read only when this one has been decoded,
+        and when its user may send requests again."""
+        assert self._caller is not None
+        has_begun = asyncio.Event()
+        self._operations[id_] = asyncio.create_task(self._run(id_, payload, has_begun))
+        await has_begun.wait()
+        if (allowance := self._service.allowance(self._caller)) is not None:
+            await asyncio.sleep(min(allowance.refused_s, PAUSE_MAX_S))
+
+    async def _run(
+        self, id_: str, request: GraphqlRequest | msgspec.Raw, has_begun: asyncio.Event | None = None
+    ) -> None:
+        """Run one operation until it ends. `has_begun` is set once a large request has been decoded, or refused."""
         assert self._caller is not None
         head = b'{"id":' + msgspec.json.encode(id_) + b',"type":'
         errors: list[Any] | None = None
         try:
-            begun = await self._begun(self._caller, request)
+            begun = await self._begun(self._caller, request, has_begun or asyncio.Event())
+            del request
+            if isinstance(begun, Subscription):
+                _close_ticket()
             async with aclosing(self._requests.results(begun, self._caller)) as results:
                 async for result in results:
                     if was_refused(result):
@@ -186,8 +232,13 @@ class GraphqlSocket:
                 self._expel()  # without an error, so that the client subscribes again
                 return
             errors = errors_of(error)
+        except _Broken as error:
+            await self._end(error.code, error.reason)
+            return
         except (WebSocketDisconnect, RuntimeError):  # the socket has closed; _receive() notices that too
             return
+        finally:
+            _close_ticket()  # a result that the client does not read keeps it
         self._operations.pop(id_, None)  # before the client hears of it: it may use the id again
         with suppress(WebSocketDisconnect, RuntimeError):
             await self._send(
@@ -195,11 +246,18 @@ class GraphqlSocket:
                 + (b'"complete"}' if errors is None else b'"error","payload":' + msgspec.json.encode(errors) + b"}")
             )
 
-    async def _begun(self, caller: Caller, request: GraphqlRequest) -> GraphqlResult | GraphqlSubscription:
+    async def _begun(
+        self, caller: Caller, request: GraphqlRequest | msgspec.Raw, has_begun: asyncio.Event
+    ) -> GraphqlResult | GraphqlSubscription:
         """An operation counts as a request until it has its result, or its subscription."""
         started_s, status = time.perf_counter(), StatementCancelled.code
         try:
             self._service.callers.require(caller)
+            TICKET.set(await self._service.ticket(caller))
+            if isinstance(request, msgspec.Raw):
+                decode = partial(_decoded, _request_decoder, request)
+                request = await self._service.decoded(caller, decode, len(request))
+            has_begun.set()
             begun = await self._requests.begin(partial(self._service.run_for, caller), caller, request)
             errors = None if isinstance(begun, Subscription) else begun.errors
             status = errors[0].get("extensions", {}).get("code", "error") if errors else OK
@@ -208,6 +266,7 @@ class GraphqlSocket:
             status = code_of(error)
             raise
         finally:
+            has_begun.set()
             self._note("/graphql", status, started_s)
 
     def _note(self, route: str, status: str, started_s: float) -> None:
@@ -222,7 +281,7 @@ class GraphqlSocket:
                     "status": status,
                     "time_ms": round(duration_s * 1000, 3),
                     "client": client and client.host,
-                    "caller": self._caller and self._caller.name,
+                    **caller_facts(self._caller),
                 }
             },
         )
@@ -238,6 +297,11 @@ class GraphqlSocket:
 
     async def _end(self, code: int, reason: str) -> None:
         await self._socket.close(code, reason.encode()[:REASON_BYTES].decode(errors="ignore"))
+
+
+def _close_ticket() -> None:
+    if (ticket := open_ticket()) is not None:
+        ticket.close()
 
 
 def _nothing() -> None:

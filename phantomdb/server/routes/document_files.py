@@ -16,13 +16,14 @@ from phantomdb.core._ext.values import document
 from phantomdb.core.files.export import write
 from phantomdb.core.query.result import RowStream
 from phantomdb.core.values import ANY, TEXT
-from phantomdb.server.routes.streams import BATCH_ROWS, CSV, EXCEL, FOR_PEOPLE, FORMS, LINES
+from phantomdb.server.routes.streams import CSV, EXCEL, FOR_PEOPLE, FORMS, LINES
 
 if TYPE_CHECKING:
     from phantomdb.server.routes.streams import Pieces
 
 MEDIA_TYPES = (LINES, FOR_PEOPLE, CSV, EXCEL)
-SIGN_BATCHES = 50  # batches between two keep-alives while spooling
+BATCH_ROWS = 16  # documents in memory at a time; they may be large
+SIGN_BATCHES = 3000  # batches between two keep-alives while spooling
 _SIZE = struct.Struct("<I")
 Fetch = Callable[[int], list[Any]]  # returns that many documents; fewer at the end
 

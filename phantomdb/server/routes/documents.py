@@ -25,6 +25,7 @@ from starlette.responses import Response
 
 from phantomdb.core.errors import PhantomError
 from phantomdb.server.failures import Invalid, NotFound, RequestError
+from phantomdb.server.routes.bodies import decoder_for
 from phantomdb.server.routes.document_files import MEDIA_TYPES, write_documents
 from phantomdb.server.routes.operations import JSON, Call, HttpOperation
 from phantomdb.server.routes.pages import Pages
@@ -58,10 +59,11 @@ def encode(value: Any) -> bytes:
     return text.encode()
 
 
-def decode(text: bytes | str) -> dict[str, Any]:
+def decode(text: bytearray | str) -> dict[str, Any]:
     """Raises RequestError if the text is not JSON, and Invalid if it is not an Extended JSON object."""
+    decoder = json.JSONDecoder if isinstance(text, str) else decoder_for(text)  # a text from the URL is short
     try:
-        document = json_util.loads(text, json_options=_OPTIONS)
+        document = json_util.loads(text, json_options=_OPTIONS, cls=decoder)
     except (json.JSONDecodeError, UnicodeDecodeError) as error:
         raise RequestError(f"the body is not JSON: {error}") from None
     except _MISREAD as error:

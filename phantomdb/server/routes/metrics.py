@@ -83,6 +83,7 @@ class _Figures:
                 sum(map(len, {admission.programs.connections, admission.plugins.connections})),
             ),
             ("results_open", "Results that are read in pages or as streams", len(self._service.flows)),
+            ("subscriptions_open", "Subscriptions of GraphQL", self._service.subscription_count),
         ):
             yield GaugeMetricFamily(f"phantomdb_{name}", meaning, value)
 

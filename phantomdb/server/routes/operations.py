@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass
+from functools import partial
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 import msgspec
@@ -18,6 +19,7 @@ from starlette.responses import Response
 from starlette.routing import Route
 
 from phantomdb.server.failures import Invalid, NotFound, RequestError, WrongMediaType
+from phantomdb.server.routes.bodies import body_of
 
 if TYPE_CHECKING:
     from phantomdb.server.service import Service
@@ -50,7 +52,7 @@ class HttpOperation:
     path_types: type | None = None
     query: type | None = None
     body: type | None = None
-    read: Callable[[bytes], Any] | None = None
+    read: Callable[[bytearray], Any] | None = None
     file_type: str = ""
     answer: type | None = None
     answer_types: Sequence[str] = (JSON,)
@@ -81,6 +83,8 @@ def _endpoint(operations: dict[str, HttpOperation]) -> Callable[[Request], Await
         method = "GET" if request.method == "HEAD" else request.method
         operation = operations[method]  # Starlette has refused all other methods
         request.state.admits_users = operation.admits_users
+        if operation.admits_users or method in readers:
+            await request.app.state.service.admit(request)
         path = _converted(request.path_params, operation.path_types, NotFound)
         query = _converted(dict(request.query_params), operation.query, Invalid)
         body = await read(request, readers[method]) if method in readers else None
@@ -98,14 +102,15 @@ def _converted(parameters: dict[str, Any], type_: type | None, failure: type[Req
         raise failure(f"in the URL: {error}") from None
 
 
-async def read(request: Request, decode: Callable[[bytes], B]) -> B:
+async def read(request: Request, decode: Callable[[bytearray], B]) -> B:
     """Decode the body; an empty one counts as {}. Raises WrongMediaType, RequestError or Invalid."""
-    text = await request.body()
+    service: Service = request.app.state.service
+    text = await body_of(request)
     # Another site's page can send plain text without a CORS preflight, but not JSON.
     if text and request.headers.get("content-type", "").partition(";")[0].strip().lower() != JSON:
         raise WrongMediaType
     try:
-        return decode(text or b"{}")
+        return await service.decoded(service.caller(request), partial(decode, text or bytearray(b"{}")), len(text))
     except msgspec.ValidationError as error:
         raise Invalid(f"{error}{_fields(decode) if 'unknown field' in str(error) else ''}") from None
     except (msgspec.DecodeError, UnicodeDecodeError) as error:
@@ -114,7 +119,7 @@ async def read(request: Request, decode: Callable[[bytes], B]) -> B:
         raise Invalid("the body is nested too deeply") from None
 
 
-def _fields(decode: Callable[[bytes], object]) -> str:
+def _fields(decode: Callable[[bytearray], object]) -> str:
     """A hint that lists the allowed fields, for a body with an unknown one."""
     names = getattr(getattr(getattr(decode, "__self__", None), "type", None), "__struct_fields__", ())
     return f"; it may have {', '.join(names)}" if names else ""

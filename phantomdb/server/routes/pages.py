@@ -29,6 +29,7 @@ if TYPE_CHECKING:
 
 FIRST_BATCH = 8  # items encoded at first; later as many as their size allows
 BATCH = 1000
+PAGES_IN_BUDGET = 16  # a page is copied several times, and its items are larger than their text
 
 
 class Pages:
@@ -41,6 +42,8 @@ class Pages:
         self._service, self._caller = call.service, call.service.caller(call.request)
         options = call.service.options
         self._bytes_max = options.page_bytes_max
+        if (memory_bytes := call.service.memory_bytes(self._caller)) is not None:
+            self._bytes_max = min(self._bytes_max, memory_bytes // PAGES_IN_BUDGET)
         self._limit = min(max(limit or options.page_rows_max, 1), options.page_rows_max)
         member = None if call.service.host is None else call.service.host.member
         self._token = ("" if member is None else f"{member.replica}.") + secrets.token_urlsafe(16)  # see relay.py
@@ -122,7 +125,7 @@ class Pages:
             texts.append(encode(items)[1:-1])
             count += len(items)
             size += len(texts[-1])
-            batch = max(1, min(BATCH, (self._bytes_max - size) * count // max(size, 1)))
+            batch = max(1, min(BATCH, 4 * count, (self._bytes_max - size) * count // max(size, 1)))
             ahead = fetch(1)
         return msgspec.Raw(b"[" + b",".join(texts) + b"]"), count, ahead
 

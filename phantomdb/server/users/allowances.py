@@ -47,18 +47,13 @@ class Allowance:
         self._options = options
         self._requests, self._work = _Bucket(options.user_requests_per_minute), _Bucket(options.user_seconds_per_minute)
         self._running = asyncio.Semaphore(options.user_threads)
+        self.reruns = asyncio.Semaphore(max(1, options.user_threads // 2))  # of subscriptions, at a time
         self._held = Counter[str]()
 
     async def begin(self, patience_s: float) -> Callable[[], None]:
         """Counts a request, and waits while too many others of the user run. Call the result at its end. Raises
         RateLimited."""
-        if wait_s := self._requests.wait_s(1):
-            raise RateLimited(
-                f"a user may send {self._options.user_requests_per_minute:,} requests a minute "
-                "(--user-requests-per-minute)",
-                wait_s,
-            )
-        self._requests.add(-1)
+        self.count_request()
         release = self.hold("requests", self._options.user_threads + WAITING_MAX)
         try:
             if not self._running.locked():
@@ -76,14 +71,35 @@ class Allowance:
             self._running.release()
             release()
 
-        if wait_s := self.debt_s:
+        try:
+            self._require_no_debt()  # the earlier requests may have left one
+        except RateLimited:
             end()
+            raise
+        return end
+
+    def count_request(self) -> None:
+        """Raises RateLimited."""
+        if wait_s := self._requests.wait_s(1):
+            raise RateLimited(
+                f"a user may send {self._options.user_requests_per_minute:,} requests a minute "
+                "(--user-requests-per-minute)",
+                wait_s,
+            )
+        self._requests.add(-1)
+        self._require_no_debt()
+
+    def _require_no_debt(self) -> None:
+        if wait_s := self.debt_s:
             raise RateLimited(
                 f"the requests of a user may work for {self._options.user_seconds_per_minute:g} s a "
                 "minute (--user-seconds-per-minute)",
                 wait_s,
             )
-        return end
+
+    def end_rerun(self, duration_s: float) -> None:
+        self.charge(duration_s)
+        self.reruns.release()
 
     def charge(self, duration_s: float) -> None:
         if duration_s > FREE_S:
@@ -93,6 +109,11 @@ class Allowance:
     def debt_s(self) -> float:
         """How long the user has to wait for what has been charged."""
         return self._work.wait_s(0)
+
+    @property
+    def refused_s(self) -> float:
+        """How long the user's requests will be refused."""
+        return max(self.debt_s, self._requests.wait_s(1))
 
     def hold(self, what: str, most: int) -> Callable[[], None]:
         """Counts one more of `what`, until the result is called for the first time. Raises RateLimited."""

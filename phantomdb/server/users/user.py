@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import ipaddress
 import math
 import time
@@ -11,6 +12,8 @@ from typing import NamedTuple, TypeGuard
 import msgspec
 
 from phantomdb.core.roles import BUILT_IN, OWNER, PUBLIC
+
+LABEL_CHARACTERS = 200
 
 
 class User(NamedTuple):
@@ -24,6 +27,15 @@ class User(NamedTuple):
 
     def __repr__(self) -> str:
         return f"User({self.subject!r})"  # `signer` may be a secret
+
+    @property
+    def label(self) -> str:
+        """The user's name in the log and in pg_stat_activity. A token without `sub` is not shown, only its hash."""
+        kind, _, text = self.subject.partition(" ")
+        if kind == "token":
+            return f"token {hashlib.sha256(text.encode()).hexdigest()[:12]}"
+        label = (text if kind == "sub" else self.subject)[:LABEL_CHARACTERS]
+        return label if label.isprintable() else ascii(label)
 
     @property
     def refusal(self) -> str | None:

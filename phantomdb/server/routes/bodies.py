@@ -1,0 +1,60 @@
+"""Reads the bodies of requests, and decodes those of very many values without holding up the other threads.
+
+A decoder in C keeps the GIL until it has finished, so a thread of its own does not help the event loop. For a request
+with a budget, a text of very many values goes to json's decoder in Python, which is slower and lets the others run.
+"""
+
+from __future__ import annotations
+
+import json
+import json.scanner
+import math
+from typing import Any, TypeVar
+
+import msgspec
+from starlette.requests import Request
+
+from phantomdb.core.support.budgets import current_budget
+
+T = TypeVar("T")
+MANY_VALUES = 100_000  # a decoder in C takes about 10 ms for so many
+
+
+async def body_of(request: Request) -> bytearray:
+    """Unlike Request.body() it makes no copy, and the request does not keep the result."""
+    text = bytearray()
+    async for piece in request.stream():
+        text += piece
+    return text
+
+
+class _InPython(json.JSONDecoder):
+    def __init__(self, **options: Any) -> None:
+        super().__init__(**options)
+        self.scan_once = json.scanner.py_make_scanner(self)  # type: ignore[attr-defined]
+
+
+def decoder_for(text: bytes | bytearray) -> type[json.JSONDecoder]:
+    """The argument `cls` of json.loads()."""
+    if current_budget() is None or text.count(b",") + text.count(b"[") <= MANY_VALUES:
+        return json.JSONDecoder
+    return _InPython
+
+
+def decode_typed(decoder: msgspec.json.Decoder[T], text: bytes | bytearray) -> T:
+    """decoder.decode(text), with the same errors."""
+    if decoder_for(text) is json.JSONDecoder:
+        return decoder.decode(text)
+    msgspec.json.decode(text, type=msgspec.Raw)  # builds nothing, and refuses what only json would take
+    try:
+        value = json.loads(text, cls=_InPython, parse_float=_finite)
+    except ValueError as error:
+        raise msgspec.DecodeError(str(error)) from None
+    typed: T = msgspec.convert(value, decoder.type)
+    return typed
+
+
+def _finite(text: str) -> float:
+    if not math.isfinite(number := float(text)):
+        raise ValueError("a number is out of range")
+    return number
