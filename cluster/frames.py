@@ -36,7 +36,7 @@ class ReplicaReport(Struct, frozen=True, array_like=True):
 
     group: GroupNumber
     replica: Number
-    is_lost: bool = False  # its folder is gone, and it will never answer again
+    is_lost: bool = False  # its folder is gone or its store has failed, and it needs a successor
     term: Number = 0
     bytes: Number = 0  # of tables, values and memtables
     requests: Number = 0  # served since the node started

@@ -388,6 +388,7 @@ class LocalReplica:
             self.is_installing, self.is_due = False, True
             return
         self.log.replica.set_wake_fd(self.waker.write_fd)
+        self._held_back_at = -inf
         self.raft.restored(time.monotonic())
         self.copying.resume()
         self.is_installing, self.is_due = False, True

@@ -67,6 +67,7 @@ class Groups:
         self.undecided: set[int] = set()  # groups led here whose replicas differ without a majority
         self.rebuilds = 0
         self._given_up: set[tuple[int, int]] = set()  # (group, replica)
+        self._damaged: set[tuple[int, int]] = set()  # the same
         self._stored: bytes | None = None
         self._mutex = threading.Lock()  # guards changes of these two
         self._announced = 0  # the newest version of the map that any node has named
@@ -148,20 +149,14 @@ class Groups:
 
     def note_error(self, replica: LocalReplica, error: Exception) -> bool:
         """A replica's store could not read or write. Return whether another replica will lead in its place. One with
-        damaged files is made anew, if its group can do without it."""
+        damaged files is reported as lost, and votes until its group has done without it."""
         self.node.note_store_error(error)
-        if replica.group == ROOT or not _is_damage_in(replica.store, error):
-            return bool(steering.fit_followers(replica.raft))
-        number = replica.raft.replica
-        if (replica.group, number) not in self._given_up and self._can_spare(replica.group, number):
+        which = replica.group, replica.raft.replica
+        if replica.group != ROOT and _is_damage_in(replica.store, error) and which not in self._damaged:
             self._log_failure(replica.group, error)
-            self.give_up(replica)
+            self._damaged.add(which)
+            self._is_due.set()
         return bool(steering.fit_followers(replica.raft))
-
-    def _can_spare(self, group: int, replica: int) -> bool:
-        """Whether the other replicas are a majority that takes its leader's entries."""
-        leader = self.reports.of_leaders().get(group)
-        return bool(leader and leader.members and leader.members.has_majority({*leader.current} - {replica}))
 
     def _log_failure(self, group: int, error: Exception) -> None:
         log.error("cluster", extra={"facts": {"node": self.node.number, "group": group, "has_failed": str(error)}})
@@ -268,10 +263,9 @@ class Groups:
     def _report(self) -> None:
         held = {replica.group: replica for replica in self.held()}
         replicas = [self._report_of(replica) for replica in held.values()]
+        lost = self._missing | {group: made for group, made in self.folders.made.items() if group in self._broken}
         replicas += [
-            ReplicaReport(group, made.replica, is_lost=True)
-            for group, made in self._missing.items()
-            if group not in held
+            ReplicaReport(group, made.replica, is_lost=True) for group, made in lost.items() if group not in held
         ]
         report = Report(self.node.number, self.map.version, tuple(replicas), self._bytes.get(ROOT, 0), self._problem)
         self.reports.note(report)
@@ -286,7 +280,7 @@ class Groups:
         return ReplicaReport(
             replica.group,
             raft.replica,
-            False,
+            (replica.group, raft.replica) in self._damaged,
             raft.term,
             self._bytes.get(replica.group, 0),
             replica.requests,
@@ -378,16 +372,30 @@ class Groups:
             self.node.remove(replica)
             replica.store.close()
 
+    def _is_replaced(self, group: Group, replica: int) -> bool:
+        """Whether the group has committed a successor for the replica on this same node, which needs its place."""
+        if replica not in group.leaving:
+            return False
+        leader = self.reports.of_leaders().get(group.number)
+        members = leader.members.all if leader and leader.members else ()
+        return any(
+            other > replica and node_of(other) == self.node.number and other in members for other in group.replicas
+        )
+
     def _mend_broken(self, group: Group, made: Made) -> None:
-        """A store that has failed is made anew, since nobody knows what its disk has kept. If the group needs it for a
-        majority, it is opened again, as after a restart."""
-        if self._can_spare(group.number, made.replica):
-            self.rebuilds += 1
+        """A store that has failed is reported as lost, since nobody knows what its disk has kept. Its folder stays
+        until the group has committed without it: if others have failed too, it is opened again, as after a restart."""
+        is_dropped = made.replica not in group.replicas + group.leaving and group.serial >= serial_of(made.replica)
+        if is_dropped or self._is_replaced(group, made.replica):
+            self._remove_folder(group.number, made.replica)
             del self._broken[group.number]
-            self._missing = self._missing | {group.number: made}
-            self.folders.remove(group.number, made.replica)
-        elif time.monotonic() > self._broken[group.number] + REOPEN_S:
+        elif not self.leader(group.number) and time.monotonic() > self._broken[group.number] + REOPEN_S:
             self._open(group.number, made)
+
+    def _remove_folder(self, group: int, replica: int) -> None:
+        self.folders.remove(group, replica)
+        self.rebuilds += group in self._broken or (group, replica) in self._damaged
+        log.info("cluster", extra={"facts": {"node": self.node.number, "group": group, "is": "removed"}})
 
     def _hold(self, group: Group) -> None:
         """Remove the replica that the group no longer has, and make the one that it should have here."""
@@ -400,7 +408,7 @@ class Groups:
         if replica is not None:
             number = replica.raft.replica
             is_map_old = group.serial < serial_of(max(number, replica.raft.members.newest_id))
-            if (group.number, number) in self._given_up:
+            if (group.number, number) in self._given_up or self._is_replaced(group, number):
                 if replica.raft.leading:  # or the others would wait for it, as its node answers
                     replica.call(lambda raft, now: raft.transfer(0, now))
                     return
@@ -408,8 +416,7 @@ class Groups:
                 return
             self.node.remove(replica)
             replica.store.close()
-            self.folders.remove(group.number, number)
-            log.info("cluster", extra={"facts": {"node": self.node.number, "group": group.number, "is": "removed"}})
+            self._remove_folder(group.number, number)
         wanted = max((number for number in group.replicas if node_of(number) == self.node.number), default=0)
         if wanted > (made.replica if made else 0):
             if not self.splits.must_wait(group, wanted):

@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING
 
 from phantomdb.cluster.frames import TREES
 from phantomdb.core._ext.spread.state import keep_versions
-from phantomdb.core.errors import CorruptionError
 from phantomdb.core.options import STORED, Options
 from phantomdb.core.storage import limits
 from phantomdb.core.storage.shared_threads import SharedThreads
@@ -70,12 +69,7 @@ class GroupStores:
             log_segment_bytes=max(FILE_BYTES_MIN, options.log_segment_bytes // USUAL_GROUPS),
         ).with_values({name: getattr(options, name) for name in _AS_THE_ROOT} | _of_the_data(root))
         self._threads = self._threads or SharedThreads(options)
-        try:
-            store = GroupStore(path, own, self._threads)
-        except CorruptionError as error:
-            raise CorruptionError(
-                f"{error}. Other nodes have this group: remove the folder {path}, and this node gets a new copy"
-            ) from None
+        store = GroupStore(path, own, self._threads)
         store.control.set_budgets(options.block_cache_bytes // 64, limits.MIN_MEMTABLE_BYTES, 0, root.transaction_bytes)
         return store
 

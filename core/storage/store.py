@@ -164,7 +164,9 @@ class LocalStore(StoreFiles):
 
     def check_moment(self, timestamp: int) -> None:
         """ClockWasAhead: commits were stamped later than they happened, so the state at this time is uncertain."""
-        if timestamp >= self._certain_ts and self.engine.visible_timestamp > commit_clock_ts() + _SECOND:
+        soon_ts = commit_clock_ts() + _SECOND
+        certain_ts = self._certain_ts if self._certain_ts <= soon_ts else 0  # else it was ahead at the opening, too
+        if timestamp >= certain_ts and self.engine.visible_timestamp > soon_ts:
             raise ClockWasAhead
 
     def _install(self, core: TransactionCore) -> int | None:

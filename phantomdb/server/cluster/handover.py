@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 Open = tuple[int, float]  # at one node: a session's number, and when its transaction or statement began
 UNNAMED: Open = 0, 0.0  # something that may be open
 PAUSE = Method("handover.pause", float, list[Open], timeout_s=1.0, is_repeatable=True)  # (for so many seconds)
-TRANSFER_S = 1.5  # that a pause lasts beyond the wait for transactions
+TRANSFER_S = 3.0  # that a pause lasts beyond the wait for transactions
 ADMITTED_S = 0.05  # until a call that was let in shows as a statement or transaction
 QUICK_LOOK_S = 0.01
 RETRY_S = 2.0  # after a transfer that has failed, in which commits had to wait
@@ -111,7 +111,11 @@ class Handover:
             return successor
 
         successor = self._node.call(begin)
-        while (leading := self._node.raft.leading) and leading.transferee and self._node.failure is None:
+        until = time.monotonic() + TRANSFER_S
+        # A successor that was told to take over may still do so after consensus has given up waiting for it.
+        while (leading := self._node.raft.leading) and (leading.transferee or leading.has_sent_take_over):
+            if time.monotonic() > until:
+                break
             time.sleep(QUICK_LOOK_S)
         if not self._node.raft.leading:
             return successor

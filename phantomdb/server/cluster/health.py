@@ -44,6 +44,7 @@ NEARLY_FULL_PATIENCE_S = 5.0  # for open transactions, while writes still succee
 UNREAD_S = 3.0  # a node that has had a leader for so long, but no clocks of a majority, goes by those that it has
 LAST_TRY_S = 2.5  # for the hand-overs that begin at the deadline of a stop
 RESERVE_FILES = 64  # that a disk should be able to create
+OF_DISKS = "disk_full", "disk_fails"
 REASONS: dict[Fault, str] = {
     "stopping": "it is stopping",
     "disk_full": "its disk is full or nearly full",
@@ -94,15 +95,17 @@ class Health:
         return "" if fault is None else REASONS[fault] + (detail and f" ({detail})")
 
     @property
-    def is_worse_than_others(self) -> bool:
-        """Whether it has a fault, and is connected to a node that has none. If all have one, all do what they can."""
-        return self.fault is not None and not self._node.there <= self._node.unfit
+    def sends_clients_away(self) -> bool:
+        """Whether a load balancer should leave it out. A wrong clock is no reason, since it goes by the cluster's time.
+        Nor is a bad disk if no other node is better: reads go on then."""
+        has_better = not self._node.there <= self._node.unfit
+        return self.fault == "stopping" or (self.fault in OF_DISKS and has_better)
 
     @property
     def is_stuck(self) -> bool:
         """Whether its disk keeps it from getting the root's commits, so that it cannot answer clients."""
         root = self._node.root
-        return self.fault in ("disk_full", "disk_fails") and not root.raft.leading and root.is_held_back
+        return self.fault in OF_DISKS and not root.raft.leading and root.is_held_back
 
     def close(self) -> None:
         self._is_ending.set()

@@ -18,6 +18,7 @@ import msgspec
 
 from phantomdb.cluster import members as formats
 from phantomdb.cluster.activity import ClusterActivity
+from phantomdb.cluster.faults import PASSING
 from phantomdb.cluster.groups.folders import Folders
 from phantomdb.cluster.groups.keeper import Groups
 from phantomdb.cluster.identity import Identity, packed
@@ -197,8 +198,14 @@ class Member:
         call's statements run. With `reads_anywhere`, data may be up to `max_staleness_s` old, and the result may be
         None: this node can only read. Unless the call is `in_transaction`, it waits while the root changes hands.
         Raises NotLeader if another node has to take the call."""
-        if not in_transaction:
-            self.handover.admit()
+        while True:
+            if not in_transaction:
+                self.handover.admit()
+            term = self._current_term(reads_anywhere, max_staleness_s, needs_leader)
+            if in_transaction or not self.is_paused:  # a pause that began meanwhile has not seen this call
+                return term
+
+    def _current_term(self, reads_anywhere: bool, max_staleness_s: float, needs_leader: bool) -> Term | None:
         began, raft = time.monotonic(), self.node.raft
         self._require_time(began + CATCH_UP_S)
         while True:
@@ -569,7 +576,7 @@ class Member:
     def _hand_over(self, replica: int | None) -> int:
         """Hand over to this node, or with None to the one that lags least. Return the new leader."""
         self._lead()
-        if replica and (fault := self.gossip.conditions.faults().get(replica)):
+        if (fault := self.gossip.conditions.faults().get(replica or 0)) and fault not in PASSING:
             raise InvalidArgument(f"node {replica} should not lead now: {REASONS[fault]}")
         deadline, attempts = time.monotonic() + CHANGE_S, 0
         while self.node.raft.leader in (0, self.replica):

@@ -11,11 +11,13 @@ from phantomdb.core.errors import DatabaseClosed
 from phantomdb.server.failures import RequestError
 from phantomdb.server.routes.operations import Call, HttpOperation, json_response
 
-OWN_FAULTS = "disk_full", "disk_fails", "clock"  # after the others, a node cannot read either, and says so
 
+class Health(msgspec.Struct, omit_defaults=True):
+    """`fault`: of a node that is ready all the same, as `/cluster` names it; `message` has it in words."""
 
-class Health(msgspec.Struct):
     status: str
+    fault: str | None = None
+    message: str | None = None
 
 
 class PortDied(RequestError):
@@ -36,16 +38,16 @@ async def health(call: Call[None]) -> Response:
 async def ready(call: Call[None]) -> Response:
     """The database is open and the server is not shutting down; a cluster node also has all that was committed before
     the call. Raises DatabaseClosed, NotLeader if it has not caught up or no leader answers, or NodeUnfit if it is
-    stopping, or has a fault that another node has not."""
+    stopping, or has a bad disk."""
     if call.service.is_closing or call.service.database.store.is_closed:
         raise DatabaseClosed
     await health(call)
-    if (host := call.service.host) is not None and host.member is not None:
-        condition = host.member.health
-        if condition.fault == "stopping" or (condition.fault in OWN_FAULTS and condition.is_worse_than_others):
-            raise NodeUnfit(f"this node is not ready, as {condition.reason}; send requests to the others")
+    member = None if call.service.host is None else call.service.host.member
+    fault, reason = (None, "") if member is None else (member.health.fault, member.health.reason)
+    if member is not None and member.health.sends_clients_away:
+        raise NodeUnfit(f"this node is not ready, as {reason}; send requests to the others")
     await asyncio.to_thread(call.service.require, reads_anywhere=True)
-    return json_response(Health("ready"))
+    return json_response(Health("ready", fault, reason or None))
 
 
 OPERATIONS = (

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import jwt
 import msgspec
 
+from phantomdb.core.support import clock
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.protocol.errors import Overloaded, Unauthorized
 from phantomdb.server.admission.authentication import Caller
@@ -87,7 +88,7 @@ class Tokens:
         expires_at = claims["exp"]
         if not isinstance(expires_at, int | float) or not math.isfinite(min(expires_at, 1e300)):
             raise Unauthorized("the token is not valid: exp is not a number")
-        if expires_at <= time.time():
+        if expires_at <= clock.unix_s():
             raise Unauthorized(_EXPIRED)
         subject = f"sub {claims['sub']}" if claims.get("sub") is not None else f"token {token.rpartition('.')[0]}"
         return _Verified(User(subject, text, expires_at, signer, self._has), self._role_claim.named(claims))
@@ -117,7 +118,7 @@ class Tokens:
             {"require": ["exp"], "verify_sub": False},
             audience=self._options.jwt_audience or None,
             issuer=self._options.jwt_issuer or None,
-            leeway=LEEWAY_S,
+            leeway=LEEWAY_S + abs(time.time() - clock.unix_s()),  # PyJWT reads the machine's clock
         )
 
     def _has(self, signer: bytes) -> bool:

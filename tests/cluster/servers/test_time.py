@@ -139,3 +139,15 @@ def test_a_leader_whose_clock_jumps_stamps_nothing_by_it_and_hands_over(
             assert moment_of(db.timestamp) < datetime.now(UTC) + timedelta(minutes=10)
         ahead_s[1] = 0
         eventually(lambda: any(replica.is_leading for replica in cluster.groups(1).held()))
+
+
+def test_a_node_that_joins_with_a_wrong_clock_serves_and_leads_no_group(
+    tmp_path: Path, ahead_s: dict[int, float]
+) -> None:
+    ahead_s[2] = 2 * HOUR_S
+    with closing(Cluster(tmp_path)) as cluster:
+        cluster.begin(3)
+        spread(cluster.any)
+        health = cluster.nodes[2].host.member.health
+        assert health.reason == "its clock is wrong (7,200 s ahead)" and not health.sends_clients_away
+        assert not any(replica.raft.leading for replica in cluster.groups(2).held())

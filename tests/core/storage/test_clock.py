@@ -24,6 +24,7 @@ def test_timestamps_grow_after_the_clock_is_put_back(monkeypatch: pytest.MonkeyP
         monkeypatch.setattr("time.time_ns", lambda: real_ns() - 7200 * 10**9)
         for call in (
             lambda: db.kv.snapshot(moment),
+            lambda: db.kv.snapshot(datetime.timedelta(hours=1)),  # before the opening, by the clock that was wrong
             lambda: db.sql(f"SELECT * FROM item AS OF SYSTEM TIME '{moment.isoformat()}'"),
         ):
             with pytest.raises(ClockWasAhead):

@@ -89,11 +89,12 @@ class Spreading:
         return balancer.kept_apart(first, {other: zones.get(other, "") for other in members.all})
 
     def _founded(self, known: GroupMap) -> int:
-        """How many groups have the leader that they should have; any leader counts if that node is down."""
-        leaders, alive = self._groups.reports.of_leaders(), {*self._groups.node.there, self._groups.node.number}
+        """How many groups have the leader that they should have; any leader counts if that node is down or unfit."""
+        node = self._groups.node
+        leaders, fit = self._groups.reports.of_leaders(), {*node.there, node.number} - node.unfit
         return sum(
             group.number in leaders
-            and (node_of(leaders[group.number].replica) == group.leader or group.leader not in alive)
+            and (node_of(leaders[group.number].replica) == group.leader or group.leader not in fit)
             for group in known.groups
         )
 
