@@ -5,5 +5,6 @@ guard.py       the pass over a bound plan: checks the rights, adds the policies 
 executor.py    the executor of a session that is not the admin's: no plan runs without the pass
 rows.py        the same rules for frontends that read and write rows one by one
 changes.py     the same rules for change feeds; visible_rows.py: for the rows that a commit shows or hides
+reach.py       all that a role can reach, for an operator to review
 roles.py, grants.py   CREATE ROLE, GRANT and the like, as functions of the catalog
 """

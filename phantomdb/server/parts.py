@@ -33,10 +33,22 @@ from phantomdb.server.cluster.relay import Relay
 from phantomdb.server.graphql import http as graphql
 from phantomdb.server.guard import Guard
 from phantomdb.server.options import ServerOptions
-from phantomdb.server.routes import catalog, documents, files, health, key_list, metrics, pages, sql, transactions
+from phantomdb.server.routes import (
+    access,
+    catalog,
+    documents,
+    files,
+    health,
+    key_list,
+    metrics,
+    pages,
+    sql,
+    transactions,
+)
 from phantomdb.server.routes.openapi import with_description
 from phantomdb.server.routes.operations import routes
 from phantomdb.server.service import Service
+from phantomdb.server.users.report import warn_of_exposure
 
 if TYPE_CHECKING:
     from phantomdb.core.database import Database
@@ -64,6 +76,7 @@ OPERATIONS = (
     *metrics.OPERATIONS,
     *backup.OPERATIONS,
     *key_list.OPERATIONS,
+    *access.OPERATIONS,
     *cluster.OPERATIONS,
 )
 
@@ -87,6 +100,7 @@ def application(
     if isinstance(argument, str | os.PathLike):
         raise TypeError(f"application() takes an open database: phantomdb.open({os.fspath(argument)!r})")
     service = Service(database, admission or Admission.of_folder(database.path, options or ServerOptions()), host)
+    warn_of_exposure(database, service.options)
     backups = None
     if service.options.backup_to is not None:
         from phantomdb.server.backups.schedule import Schedule

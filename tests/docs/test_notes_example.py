@@ -37,7 +37,8 @@ class _Quiet(SimpleHTTPRequestHandler):
 def application(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Application]:
     home = tmp_path_factory.mktemp("notes")
     (home / "site").mkdir()
-    *setup, serve, _ = (FOLDER / "README.md").read_text("utf-8").split("```sh\n")[1].split("\n```")[0].splitlines()
+    commands = (FOLDER / "README.md").read_text("utf-8").split("```sh\n")[1].split("\n```")[0]
+    *setup, serve, _ = commands.replace("\\\n", "").splitlines()
     shell = {
         "shell": True,
         "cwd": FOLDER,

@@ -12,6 +12,8 @@ class GuardProbe:
         """Frees what can be freed now."""
     def synchronize(self) -> None:
         """Waits for the readers inside and frees all deferred before the call."""
+    def replace(self) -> None:
+        """Frees the guard as the end of the probe does, and goes on with a new one. Nobody may be inside."""
     @property
     def freed(self) -> int:
         """How many items of defer() have been freed."""

@@ -242,6 +242,14 @@ cdef class GuardProbe:
         with nogil:
             guard_synchronize(self.guard)
 
+    def replace(self):
+        """Frees the guard as the end of the probe does, and goes on with a new one. Nobody may be inside."""
+        cdef Guard *fresh = guard_new()
+        if fresh == NULL:
+            raise MemoryError()
+        guard_free(self.guard)
+        self.guard = fresh
+
     @property
     def freed(self):
         """How many items of defer() have been freed."""

@@ -195,6 +195,14 @@ class Schema(SchemaBase):
         cached = self._objects.get(entity.relation.id)
         return self._objects.setdefault(entity.relation.id, self._object(entity)) if cached is None else cached
 
+    def field_names(self) -> dict[int, str]:
+        """By the id of each table, view and function that the schema offers: the first of its fields."""
+        roots = [*self._names.rows.items(), *self._names.mutations.items()]
+        names = {number: name for name, number in reversed(roots)}
+        for number, computed in self._names.computed.items():
+            names |= {routine.function.id: f"{self.entities[number].type_name}.{routine.name}" for routine in computed}
+        return names
+
     # ---------------------------------------------------------------- root fields
 
     def _rows(self, owner: int) -> dict[str, GraphQLField]:

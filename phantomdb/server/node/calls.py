@@ -516,6 +516,16 @@ class Calls(SessionCalls):
         self.session.require(least, method)
         return Done(getattr(self.database, method)(*arguments))
 
+    def call_access(self, role: str | None, schemas: list[str], routes: list[str]) -> Answer:
+        """For `phantomdb access`."""
+        import msgspec
+
+        from phantomdb.server.users.report import access_report, assuming
+
+        self.session.require(Role.ADMIN, "review the rights of roles")
+        options = assuming(self._server.admission.options, schemas, routes)
+        return Done(msgspec.to_builtins(access_report(self.database, options, role)))
+
     def call_timestamp(self) -> Answer:
         _ = self.session
         return Done(self.database.timestamp)

@@ -6,5 +6,5 @@
     /graphql, /collections, /pages  <-- allowances.py: what each user may ask for in a minute, and hold at a time
 
 What they may see and change is for the core to say, by grants and policies. exposure.py closes routes and schemas
-beyond that.
+beyond that, and report.py shows the outcome.
 """

@@ -11,6 +11,7 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors import PhantomError
+from phantomdb.core.query.query_executor import QueryExecutor
 from tests.support.tables.notes import SUB, user
 
 SCHEMA = f"""
@@ -83,7 +84,7 @@ def answers(seed: int, hidden: Random) -> list[str]:
                 ]
             )
             calls += [
-                partial(sql, f"SET phantom.executor = {'vector' if turn % 4 == 0 else 'rows'}"),
+                partial(sql, f"SET phantomdb.executor = {'vector' if turn % 4 == 0 else 'row'}"),
                 partial(sql, text),
                 partial(sql, text),
                 partial(notes.count_documents, where),
@@ -100,10 +101,21 @@ def answers(seed: int, hidden: Random) -> list[str]:
 
 
 @pytest.mark.parametrize("seed", [0, 1, *(pytest.param(seed, marks=pytest.mark.long) for seed in range(2, 40))])
-def test_hidden_rows_change_no_answer(seed: int) -> None:
+def test_hidden_rows_change_no_answer(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    by_rows, runs = QueryExecutor._by_rows, set()
+
+    def noted(executor: QueryExecutor, *arguments: Any, **named: Any) -> Any:
+        rows = by_rows(executor, *arguments, **named)
+        runs.add((executor.session.only_executor, "vector" if rows is None else "row"))
+        return rows
+
+    monkeypatch.setattr(QueryExecutor, "_by_rows", noted)
     first = answers(seed, Random(1000 + seed))
+    assert runs >= {("row", "row"), ("vector", "vector")}, "each executor was asked for, and has run"
     assert first == answers(seed, Random(2000 + seed))
     assert not [
-        text for text in first if text.startswith(("undefined", "syntax", "invalid_parameter")) or "'errors'" in text
+        text
+        for text in first
+        if text.startswith(("undefined", "syntax", "invalid_parameter", "feature")) or "'errors'" in text
     ]
     assert "last" in first[-1]

@@ -81,6 +81,8 @@ def test_the_activity_page_cancels_a_statement(client: Client, tmp_path: Path) -
         shows("statements", "SELECT pg_sleep($1)")
         browser.open("/#/server/roles")
         shows("roles", "member", "SELECT, UPDATE", "Keys")
+        browser.run("document.querySelector('a[href$=\"access/member\"]').click()")
+        shows("access", "public.note", "policy own FOR ALL USING", "USAGE through PUBLIC", "/graphql note")
         browser.open("/#/data/main/public/note?tab=made")
         shows("structure", "CHECK (stars < 6)", "BEFORE UPDATE ON note", "FOR ALL TO member USING")
 

@@ -27,7 +27,7 @@ const PAGES = {
     new: () => new NewPage(catalog),
     nodes: () => new NodesPage(),
     query: () => queries ??= new QueryPage(catalog),
-    server: ([name]) => new ServerPage(name),
+    server: ([name, subject]) => new ServerPage(name, subject),
 }
 
 function route() {

@@ -1,7 +1,8 @@
 // The operator's pages: what runs now, what costs most, roles and keys. All but the keys come from system tables.
 //
-//     #/server/activity        #/server/statements        #/server/roles
+//     #/server/activity        #/server/statements        #/server/roles        #/server/access: access.js
 
+import {access, accessAddress} from "./access.js"
 import {request, runSql} from "./api.js"
 import {announce, button, dialog, element} from "./dom.js"
 import {titledTable} from "./tables.js"
@@ -67,7 +68,8 @@ const SECTIONS = {
             })])
         return [
             titledTable("Roles", ["Name", "Member of", "Policies"],
-                roles.map(([name, bypasses, groups]) => [name, groups, bypasses ? "do not apply" : "apply"])),
+                roles.map(([name, bypasses, groups]) => [element("a", {href: accessAddress(name)}, name), groups,
+                    bypasses ? "do not apply" : "apply"])),
             titledTable("Grants on whole tables", ["To", "On", "Rights"], grants, "There are none."),
             titledTable("Keys", ["Name", "Role", "Made"], (keys ?? []).map(
                 ({name, role, created}) => [name, role, new Date(created).toLocaleString()]),
@@ -75,6 +77,8 @@ const SECTIONS = {
             aside("On the server's machine: ", statement("phantomdb keys add DIR NAME --role ROLE"), " and ",
                 statement("phantomdb keys remove DIR NAME"))]
     }},
+
+    access: {label: "Access", read: (_act, role) => access(role)},
 }
 
 function confirmed(question, effect, label, act) {
@@ -83,7 +87,8 @@ function confirmed(question, effect, label, act) {
 }
 
 export class ServerPage {
-    constructor(name) {
+    constructor(name, subject) {
+        this.subject = subject
         this.section = Object.hasOwn(SECTIONS, name) ? SECTIONS[name] : SECTIONS.activity
         this.problem = element("p", {class: "problem", role: "alert"})
         this.content = element("div", {class: "structure", tabindex: 0, role: "region", "aria-label": "Figures"})
@@ -102,7 +107,7 @@ export class ServerPage {
 
     async #read() {
         try {
-            const parts = await this.section.read((text, done) => this.#act(text, done))
+            const parts = await this.section.read((text, done) => this.#act(text, done), this.subject)
             const focused = this.content.contains(document.activeElement) && document.activeElement.ariaLabel
             this.content.replaceChildren(...parts.flat())
             this.problem.textContent = ""

@@ -86,7 +86,9 @@ def test_dropped_guard_frees_the_rest() -> None:
     guard = GuardProbe()
     for _ in range(10):
         guard.defer()
-    del guard
+    assert guard.freed < 10
+    guard.replace()
+    assert guard.freed == 10
 
 
 @given(st.lists(st.sampled_from(["enter", "leave oldest", "leave newest", "defer", "poll"]), max_size=200))

@@ -1,0 +1,144 @@
+"""What roles can reach (core/access/reach.py), and what of that a server offers to its users.
+
+The routes of an object are asked of the frontends, in a session like a user's. `phantomdb access`, GET /access and the
+warning at the start all show this report.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from msgspec import Struct
+
+from phantomdb.core.access.reach import Reach, reach_of
+from phantomdb.core.access.rights import rights_of
+from phantomdb.core.access.roles import require_role
+from phantomdb.core.catalog.objects import DEFAULT_SCHEMA, Function, Table
+from phantomdb.core.roles import BUILT_IN, OWNER, PUBLIC, Role, role_named
+from phantomdb.server.users.exposure import COLLECTIONS, GRAPHQL, Exposure
+
+if TYPE_CHECKING:
+    from phantomdb.core.catalog.catalog import Catalog
+    from phantomdb.core.database import Database
+    from phantomdb.core.query.sessions.methods import ProgramSession
+    from phantomdb.server.options import ServerOptions
+
+log = logging.getLogger("phantomdb.server")
+
+
+class AccessReport(Struct, frozen=True):
+    """`users`: in words, whom the server admits and what it offers them. `roles`: the names of all of CREATE ROLE."""
+
+    users: str
+    roles: list[str]
+    reaches: list[Reach]
+
+
+def access_report(database: Database, options: ServerOptions, role: str | None = None) -> AccessReport:
+    """For one role, or for all of CREATE ROLE. Raises UndefinedObject if there is no such role."""
+    with database.session() as session:
+        catalog = session.catalog
+    if role is not None and role != PUBLIC:
+        require_role(catalog, role)
+    exposure, names = Exposure.of(options), _own_roles(catalog)
+    of_users = _users_roles(catalog, options) if _admits_users(options) else names
+    reaches = []
+    for name in names if role is None else [role]:
+        reaches.append(reach := reach_of(catalog, Role.ADMIN if name == OWNER else role_named(name)))
+        if name in of_users:
+            routes = _routes(database, exposure, name)
+            for reached in reach.objects:
+                reached.routes = routes.get(reached.id, [])
+    return AccessReport(_in_words(options, exposure), names, reaches)
+
+
+def assuming(options: ServerOptions, schemas: Sequence[str], routes: Sequence[str]) -> ServerOptions:
+    """The options with other schemas and routes for users, where some are given."""
+    return replace(
+        options, user_schema=tuple(schemas) or options.user_schema, user_route=tuple(routes) or options.user_route
+    )
+
+
+def warn_of_exposure(database: Database, options: ServerOptions) -> None:
+    """Logs what an operator is unlikely to have meant."""
+    if not _admits_users(options):
+        return
+    exposure = Exposure.of(options)
+    with database.session() as session:
+        catalog, main = session.catalog, session.catalog.database(session.name)
+    for name in sorted(exposure.schemas or ()):
+        if main is not None and catalog.schema(main.id, name) is None:
+            log.warning('--user-schema names "%s", and there is no such schema yet', name)
+    by_function: dict[str, list[str]] = {}
+    for function, role in _exposed_definers(database, catalog, options):
+        by_function.setdefault(function, []).append(role)
+    for function, roles in sorted(by_function.items()):
+        log.warning(
+            "users can call %s, which has SECURITY DEFINER and lies outside public; --user-schema closes a schema",
+            function,
+            extra={"facts": {"roles": roles}},
+        )
+
+
+def _exposed_definers(database: Database, catalog: Catalog, options: ServerOptions) -> Iterator[tuple[str, str]]:
+    """(function, role). Building a role's GraphQL schema takes time, so that is done only if its grants leave doubt."""
+    exposure = Exposure.of(options)
+    definers = {
+        item.id: (item, f"{schema}.{item.signature}")
+        for item in catalog.objects.values()
+        if isinstance(item, Function)
+        and item.is_definer
+        and (schema := catalog.schema_by_id(item.schema).name) != DEFAULT_SCHEMA
+        and (exposure.schemas is None or schema in exposure.schemas)
+    }
+    for role in _users_roles(catalog, options) if GRAPHQL in exposure.open_routes else ():
+        if any(rights_of(catalog, role).may("execute", function) for function, _ in definers.values()):
+            with _session(database, exposure, role) as session:
+                offered = session.frontend("graphql").schema.field_names()
+            yield from ((name, role) for number, (_, name) in definers.items() if number in offered)
+
+
+def _admits_users(options: ServerOptions) -> bool:
+    return options.jwt_keys is not None or options.anonymous_role is not None
+
+
+def _own_roles(catalog: Catalog) -> list[str]:
+    return sorted(role.name for role in catalog.roles() if role.name not in BUILT_IN)
+
+
+def _users_roles(catalog: Catalog, options: ServerOptions) -> list[str]:
+    """A token can name any role of CREATE ROLE."""
+    return [name for name in _own_roles(catalog) if options.jwt_keys is not None or name == options.anonymous_role]
+
+
+def _session(database: Database, exposure: Exposure, role: str) -> ProgramSession:
+    session = database.session(role=role)
+    session.exposed_schemas = exposure.schemas
+    return session
+
+
+def _routes(database: Database, exposure: Exposure, role: str) -> dict[int, list[str]]:
+    """By the id of an object."""
+    routes: dict[int, list[str]] = {}
+    with _session(database, exposure, role) as session:
+        if GRAPHQL in exposure.open_routes:
+            for number, field in session.frontend("graphql").schema.field_names().items():
+                routes[number] = [f"/{GRAPHQL} {field}"]
+        for name in session.documents.list_collection_names() if COLLECTIONS in exposure.open_routes else ():
+            if isinstance(table := session.catalog.find_table(session.name, DEFAULT_SCHEMA, name), Table):
+                routes.setdefault(table.id, []).append(f"/{COLLECTIONS}/{name}")
+    return routes
+
+
+def _in_words(options: ServerOptions, exposure: Exposure) -> str:
+    who = [] if options.jwt_keys is None else ["Users with tokens"]
+    if options.anonymous_role is not None:
+        who.append(f"anonymous callers, as {options.anonymous_role},")
+    subject = f"{' and '.join(who)} get" if who else "no users are admitted now. They would get"
+    routes = " and ".join(f"/{name}" for name in exposure.open_routes)
+    schemas = "all schemas" if exposure.schemas is None else f"no schema but {', '.join(sorted(exposure.schemas))}"
+    stored = "" if options.graphql_operations is None else " GraphQL runs only stored operations."
+    return f"{subject[0].upper()}{subject[1:]} {routes}, with {schemas}.{stored}"
