@@ -100,7 +100,7 @@ def _nameable(catalog: Catalog, rights: Rights, database: Database) -> Iterator[
         for items in (catalog.relations(schema.id), catalog.functions(schema.id)):
             for item in sorted(items, key=lambda item: item.name):
                 # A sequence takes no USAGE on its schema.
-                if isinstance(item, Sequence) or (isinstance(item, Table | View | Function) and rights.may_use(item)):
+                if isinstance(item, Sequence) or rights.may_use(item):
                     yield item
 
 

@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING
 import msgspec
 
 import phantomdb
-from phantomdb.cli.output import console, print_json, print_table, shown
+from phantomdb.cli.drawing import shown
+from phantomdb.cli.output import console, print_json, print_table
 from phantomdb.client.folder import is_served
 from phantomdb.client.upkeep import value_of
 from phantomdb.server.options import ServerOptions

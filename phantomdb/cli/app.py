@@ -450,6 +450,26 @@ def serve(
     leave_if_told()
 
 
+@app.command()
+def access(
+    target: Annotated[str, typer.Argument(metavar="DIR|URL", help="The folder of a database, or a server's URL.")],
+    role: Annotated[
+        str | None, typer.Argument(metavar="[ROLE]", help="Default: all of CREATE ROLE.", show_default=False)
+    ] = None,
+    user_schema: Annotated[
+        list[str] | None, typer.Option(metavar="NAME", help="As if the server had this option.", show_default=False)
+    ] = None,
+    user_route: Annotated[
+        list[str] | None, typer.Option(metavar="NAME", help="As if the server had this option.", show_default=False)
+    ] = None,
+    as_json: AsJson = False,
+) -> None:
+    """Show all that a role can reach: its rights on tables, columns and functions, and what of that users get."""
+    from phantomdb.cli.access import show
+
+    show(target, role, user_schema or (), user_route or (), as_json=as_json)
+
+
 keys = typer.Typer(help="Who may use a database over the network.", no_args_is_help=True)
 app.add_typer(keys, name="keys")
 app.add_typer(nodes, name="cluster")

@@ -302,4 +302,59 @@ MUTATIONS = {
         "False",
         "tests/frontends/sql/syntax/test_bad_input.py::test_what_is_too_large_is_refused",
     ),
+    # access
+    "a grant to any role counts for all": Mutation(
+        "core/access/rights.py",
+        "grant.role in self.names and ",
+        "",
+        "tests/core/access/test_reach.py::test_the_report_says_where_rights_come_from_and_what_passes_them",
+    ),
+    "a policy is no barrier to the user's conditions": Mutation(
+        "core/access/guard.py",
+        "        return barrier(\n            plan.Filter(\n",
+        "        return (\n            plan.Filter(\n",
+        "tests/core/access/test_hidden_rows.py::test_hidden_rows_change_no_answer",
+    ),
+    "a feed judges an old row by the memberships after its commit": Mutation(
+        "core/access/changes.py",
+        "timestamp & ~1",
+        "timestamp",
+        "tests/core/access/test_feeds.py::test_a_commit_that_shows_and_changes_a_row_tells_nothing_of_its_hidden_past",
+    ),
+    "a feed takes no notice of what the functions of policies read": Mutation(
+        "core/access/visible_rows.py",
+        "watchers or change.table.id in of_functions",
+        "watchers",
+        "tests/core/access/test_feeds.py::test_a_copy_is_what_a_fresh_query_gives",
+    ),
+    "the keys of a provider that is down stay for ever": Mutation(
+        "server/users/key_set.py",
+        "self._keys if now_s < self._expired_s else None",
+        "self._keys",
+        "tests/server/test_providers.py::test_the_keys_of_a_provider_that_is_down_stay_for_a_limited_time",
+    ),
+    "a short RSA key verifies tokens": Mutation(
+        "server/users/key_set.py",
+        "key.key_size < RSA_BITS_MIN",
+        "False",
+        "tests/server/test_providers.py::test_weak_keys_and_keys_for_other_work_verify_nothing",
+    ),
+    "a subscription has the schemas that the server hides": Mutation(
+        "core/query/sessions/state.py",
+        "self.exposed_schemas = other.exposed_schemas",
+        "pass",
+        "tests/server/test_exposure.py::test_subscriptions_have_nothing_of_a_hidden_schema",
+    ),
+    "a relayed request gets what the leader offers": Mutation(
+        "server/guard.py",
+        "if EXPOSED in headers:",
+        "if False:",
+        "tests/cluster/servers/test_users.py::test_what_a_follower_closes_stays_closed_at_a_leader_that_offers_it",
+    ),
+    "a nested insert does not wait for its parent's triggers": Mutation(
+        "frontends/graphql/fields/writing.py",
+        "if entity.table.triggers:",
+        "if False:",
+        "tests/frontends/graphql/test_nested_statements.py::test_rows_and_triggers_are_those_of_the_statements",
+    ),
 }

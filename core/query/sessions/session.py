@@ -181,7 +181,9 @@ class Session(SessionState):
             from phantomdb.core.query.live import hub as live
 
             return live.ChangeStream(self.engine.live, ids, since, timeout_s, has_definitions=has_definitions)
-        stream: ChangeStream = _access("changes").GuardedChanges(self.another(), ids, since, timeout_s, has_definitions)
+        own = self.another()
+        own.statement_timeout_s = self.statement_timeout_s  # for the queries of policies
+        stream: ChangeStream = _access("changes").GuardedChanges(own, ids, since, timeout_s, has_definitions)
         return stream
 
     def nested(self, rows: RowTransaction, function: Callable[[], T], *, is_enclosed: bool) -> T:
