@@ -1,7 +1,8 @@
-"""Replicas at rest give up their logs.
+"""Replicas at rest give up their logs, and free the space of dead values and versions (core/storage/background.py).
 
 A log is kept for replicas that lag. A leader is quiet only while none does, and its heartbeats tell the followers. So a
-quiet replica that has had no entry for a while keeps a log for nobody. The next entry ends the rest.
+quiet replica that has written next to nothing for a while keeps a log for nobody. The next entry ends the rest, until
+the replica is quiet again.
 """
 
 from __future__ import annotations
@@ -12,20 +13,22 @@ from contextlib import suppress
 from phantomdb.cluster.replica import LocalReplica
 from phantomdb.core.errors import PhantomError
 
-REST_S = 60.0  # without an entry; shorter pauses are not worth flushing small tables
+REST_S = 30.0  # shorter pauses are not worth flushing small tables
+TRICKLE_BYTES = 16 << 10  # that a replica may write in that time: even reads make small entries in the root
 
 
 class Resting:
     def __init__(self) -> None:
-        self._newest: dict[int, tuple[int, float]] = {}  # by group: its last entry, and since when that is known
+        self._pauses: dict[int, tuple[int, float]] = {}  # by group: the bytes written before its pause, and its start
 
     def look(self, replicas: Iterable[LocalReplica], now: float) -> None:
         """Called every few seconds. The stores' own threads do the work."""
         for replica in replicas:
             with suppress(PhantomError):  # its store is being replaced
-                last = replica.log.last
-                known, since = self._newest.get(replica.group, (None, now))
-                if known != last:
-                    self._newest[replica.group] = last, now
-                elif now - since >= REST_S and replica.visible == last and replica.raft.is_quiet(now):
+                last, written = replica.log.last, replica.log.written + replica.store.unflushed_value_bytes()
+                before, since = self._pauses.get(replica.group, (written, now))
+                if written - before > TRICKLE_BYTES:
+                    before, since = written, now
+                self._pauses[replica.group] = min(before, written), since  # a flush or a new replica lowers the count
+                if now - since >= REST_S and replica.visible == last and replica.raft.is_quiet(now):
                     replica.store.rests_at = last

@@ -114,11 +114,11 @@ def _of_the_data(root: LocalStore) -> dict[str, StoredValue]:
 
 
 def bytes_of(store: LocalStore) -> int:
-    """In tables, value files and memtables. Raises DatabaseClosed."""
+    """In tables and memtables, and of the large values that these point to. Raises DatabaseClosed."""
     with store.use():
-        tree, in_memory = store.tree, store.control.memtable_data_bytes()
+        tree, unflushed = store.tree, store.control.memtable_data_bytes() + store.unflushed_value_bytes()
     return (
-        in_memory
+        unflushed
         + sum(table.file_size for table in tree.tables())
         + sum(file.total_bytes - file.garbage_bytes for file in tree.value_files)
     )

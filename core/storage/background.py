@@ -46,6 +46,8 @@ SEEN_PARTS = 16  # parts of the retention window: how precisely the age of old v
 IDLE_CHECK_S = 5.0  # interval for compactions that only time makes useful (expired versions)
 FOLDER_CHECK_MS = 1000  # between checks that the folder is still there
 LOG_SEGMENTS_KEPT_FACTOR = 4  # the log may grow to this many write buffers before old memtables are flushed
+RANGE_DELETES_S = 60.0  # between the flushes that a replica makes for range deletes
+NO_PARTITION = 0xFFFFFFFF
 WHOLE_TABLE_BYTES = 1 << 40  # a flush makes one table
 MAJORITY_WAIT_MS = 30_000  # how long a replicated copy waits for the commits before it
 
@@ -70,6 +72,9 @@ class Background:
         self._shared = shared
         self._limiter = shared.limiter if shared else RateLimiter(self.options.compaction_bytes_per_second)
         self._values = self.control.value_log()
+        self._values_ended_below = 0  # no value file with a smaller number is still written
+        self._cut_s = time.monotonic()  # when _flush_what_keeps_space last flushed
+        self._resting_segment = 0  # of the log: the short one that the last rest began
         self._flush_mutex = threading.Lock()
         self._seen: deque[tuple[float, int]] = deque()  # (time, newest commit at that time); store.mutex
         self._busy: set[int] = set()  # numbers of tables being compacted; store.mutex
@@ -290,17 +295,26 @@ class Background:
     def _compact_some(self) -> bool:
         with self.store.mutex:
             job = self._pick()
-            if job is None:
-                return False
-            self._busy.update(table.number for table in job.tables)
-        self._run(job)
-        return True
+            if job is not None:
+                self._busy.update(table.number for table in job.tables)
+        if job is not None:
+            self._run(job)
+        elif self.store.replica is not None:  # a coordinator writes the large values of groups, and flushes none
+            self.store.drop_unused()
+        return job is not None
+
+    def _value_files_to_collect(self) -> frozenset[int]:
+        parts = limits.VALUE_WASTE_PARTS
+        if self.store.replica is not None:
+            parts = limits.RESTING_WASTE_PARTS if self.store.is_resting else limits.REPLICA_VALUE_WASTE_PARTS
+        return picker.value_files_to_collect(self.store.tree.value_files, self.control.oldest_value_file(), parts)
 
     def _pick(self) -> Compaction | None:
         """Requires store.mutex."""
         tree = self.store.tree
-        collect = picker.value_files_to_collect(tree.value_files, self.control.oldest_value_file())
+        collect = self._value_files_to_collect()
         snapshots, horizon = self._collectable()
+        horizon_ts, is_idle = min([horizon, *snapshots]), self.store.is_resting and not self._busy
         best: Compaction | None = None
         for partition, levels in enumerate(tree.partitions):
             if not any(levels):  # as most trees of a group
@@ -312,8 +326,10 @@ class Background:
                 busy=self._busy,
                 pointers=self._pointers[partition],
                 collect=collect,
-                horizon_ts=min([horizon, *snapshots]),
+                horizon_ts=horizon_ts,
             )
+            if choice is None and is_idle:
+                choice = picker.pick_at_rest(partition, levels, self.options, horizon_ts)
             if choice is not None and (best is None or choice.score > best.score):
                 best = choice
         return best
@@ -349,7 +365,11 @@ class Background:
 
     def _merge_tables(self, job: Compaction) -> None:
         snapshots, horizon = self._collectable()
-        collect = picker.value_files_to_collect(self.store.tree.value_files, self.control.oldest_value_file())
+        collect = self._value_files_to_collect()
+        if collect and max(collect) >= self._values_ended_below:  # or values would be copied into their own file
+            number = self.control.next_file_number()
+            self.control.roll_value_file()
+            self._values_ended_below = number
         sources = [self.store.handles_of(run) for run in job.inputs]
         added: list[TableMeta] = []
         for start, stop in job.subranges:
@@ -473,7 +493,7 @@ class Background:
         if self._is_log_fragmented():
             self._shorten_log()
         if self.store.is_resting:
-            self._give_up_log()
+            self._rest()
             return False
         self.control.prepare_log()
         limit = LOG_SEGMENTS_KEPT_FACTOR * max(self.options.memtable_bytes, self.options.log_segment_bytes)
@@ -483,7 +503,18 @@ class Background:
             _, partition = self.control.oldest_log_segment()
             if partition is not None:  # a rarely written partition retains the log
                 self.control.rotate_memtable(partition)
+        if self.store.replica is not None:
+            self._flush_what_keeps_space(limit + self.options.value_file_bytes)
         return False
+
+    def _flush_what_keeps_space(self, value_bytes_max: int) -> None:
+        """A node's root may take days to fill a memtable. Until then one pointer in it keeps all later value files, and
+        a range delete keeps the rows of a table that has been spread."""
+        is_due = time.monotonic() > self._cut_s + RANGE_DELETES_S
+        has_range_deletes = is_due and self.control.has_range_tombstones(NO_PARTITION)
+        if has_range_deletes or self.store.unflushed_value_bytes() > value_bytes_max:
+            self._cut_s = time.monotonic()
+            self.control.cut_memtables()
 
     def _shorten_log(self) -> None:
         """Releases the oldest segments, or has the memtable flushed that holds them."""
@@ -492,12 +523,19 @@ class Background:
         if partition is not None and self._is_log_fragmented():
             self.control.rotate_memtable(partition)
 
-    def _give_up_log(self) -> None:
-        """All but the current segment. Memtables hold theirs until the flush thread has written them."""
-        if self.control.live_log_bytes() > self.options.log_segment_bytes:
-            self.control.cut_memtables()
-            self.store.release_log()
-        self.control.remove_unused_log()
+    def _rest(self) -> None:
+        """Exchanges the log for one short segment. Memtables keep older ones until they are flushed."""
+        control, store = self.control, self.store
+        if control.current_log_segment() != self._resting_segment:
+            control.remove_unused_log()  # or the prepared segment would be taken
+            self._resting_segment = control.begin_log_segment(limits.RESTING_BYTES)
+        if control.oldest_log_segment()[0] < self._resting_segment:
+            control.cut_memtables()
+        else:
+            self._flush_what_keeps_space(limits.RESTING_BYTES)
+        store.release_log()
+        control.release_log(store.tree.first_log_segment)  # a feed may have kept segments the last time
+        control.remove_unused_log()
 
     @property
     def error(self) -> Exception | None:

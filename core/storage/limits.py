@@ -64,6 +64,19 @@ SMALL_TABLE_PARTS: Final = 16
 # This many small tables side by side are merged at an opening.
 SMALL_TABLES: Final = 8
 
+# ---- waste that is not worth a rewrite: up to one part in so many
+VALUE_WASTE_PARTS: Final = 2  # of a value file
+REPLICA_VALUE_WASTE_PARTS: Final = 3  # on a node, where a split leaves half of every value file dead
+RESTING_WASTE_PARTS: Final = 16  # of the value files and tables of a replica at rest
+# Value files are collected in this many rounds, of at least so many files. Until a round ends, its values are there
+# twice; and each round rewrites the tables that point to them.
+COLLECTION_ROUNDS: Final = 8
+COLLECTED_FILES_MIN: Final = 16
+# What one delete may free of large values: a prepared transaction is stored in values of about this size.
+DELETED_VALUE_BYTES: Final = 1 << 20
+# The log segment of a replica at rest, and the large values that its memtables may keep.
+RESTING_BYTES: Final = 64 << 10
+
 # ---- back-pressure
 # The write rate just before the stop, as seconds per MiB. Any disk can catch up with 2 MiB/s.
 MAX_DELAY_S_PER_MB: Final = 0.5

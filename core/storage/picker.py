@@ -143,12 +143,13 @@ def write_delay(level0_count: int, pending: int, options: Options) -> float | Li
     return limits.MAX_DELAY_S_PER_MB * max(pressure, 0.0) ** 2
 
 
-def value_files_to_collect(files: Iterable[ValueFileMeta], before: int = limits.MAX_U64) -> frozenset[int]:
-    """Value files of which more than half is garbage. Files from number `before` on are excluded, since they are still
-    being written: values copied out of one could end up in it again, and collecting it would never end."""
-    return frozenset(
-        file.number for file in files if file.number < before and 2 * file.garbage_bytes > file.total_bytes
-    )
+def value_files_to_collect(
+    files: Sequence[ValueFileMeta], before: int = limits.MAX_U64, parts: int = limits.VALUE_WASTE_PARTS
+) -> frozenset[int]:
+    """The oldest value files of which more than one of `parts` is garbage, as many as one round takes. Files from
+    number `before` on are excluded, since memtables point into them."""
+    wasteful = [file.number for file in files if file.number < before and parts * file.garbage_bytes > file.total_bytes]
+    return frozenset(wasteful[: max(limits.COLLECTED_FILES_MIN, len(files) // limits.COLLECTION_ROUNDS)])
 
 
 # ------------------------------------------------------------------ picks
@@ -217,6 +218,39 @@ def pick_small(partition: int, levels: Levels, options: Options) -> Compaction |
                 fitting = bisect_right(list(accumulate(table.file_size for table in tables)), options.table_bytes)
                 return _Picker(partition, levels, options, frozenset()).join(tables[:fitting])
     return None
+
+
+def pick_at_rest(partition: int, levels: Levels, options: Options, horizon_ts: int) -> Compaction | None:
+    """A compaction that no writer needs, but that may free a noticeable share of what it rewrites; for a tree without
+    busy tables. Each moves data down, drops versions or joins tables, so these picks come to an end, too."""
+    picker = _Picker(partition, levels, options, frozenset())
+    for depth, level in enumerate(levels):
+        for table in level:
+            if table.max_ts > horizon_ts:
+                continue
+            if limits.RESTING_WASTE_PARTS * (table.entry_count - table.key_count) > table.entry_count:
+                return picker.rewrite(table)
+            if depth < len(levels) - 1:
+                job = picker.level0(0.0) if depth == 0 else picker.push(table, 0.0)
+                if job is not None and _may_free_much(job, horizon_ts):
+                    return job
+    return pick_small(partition, levels, options)
+
+
+def _may_free_much(job: Compaction, horizon_ts: int) -> bool:
+    """Whether the newer inputs of a merge may hide a noticeable share of all its entries or bytes."""
+    if job.kind == "trivial_move":  # it costs nothing, and brings the table nearer to those that it may hide
+        return True
+    if any(table.max_ts > horizon_ts for table in job.tables):
+        return False
+    newer = [table for run in job.inputs[:-1] for table in run]
+    value_bytes = sum(size for table in job.tables for _, size in table.value_files)
+    deleted_bytes = min(value_bytes, limits.DELETED_VALUE_BYTES * sum(table.delete_count for table in newer))
+    newer_entries, all_entries = (sum(table.entry_count for table in tables) for tables in (newer, job.tables))
+    return (
+        limits.RESTING_WASTE_PARTS * newer_entries > all_entries
+        or limits.RESTING_WASTE_PARTS * deleted_bytes > value_bytes + job.input_bytes
+    )
 
 
 class _Picker:

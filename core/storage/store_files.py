@@ -23,7 +23,17 @@ from phantomdb.core._ext.storage.log.replay import recover
 from phantomdb.core._ext.storage.sstable.table import TableHandle
 from phantomdb.core.errors import CorruptionError, FileAlreadyExists, FileMissing, NodeFolder, StorageError
 from phantomdb.core.options import Options
-from phantomdb.core.storage.file_names import CURRENT, FORMAT, LOCK, NODE, REPLACE, numbered, table_name, values_name
+from phantomdb.core.storage.file_names import (
+    CURRENT,
+    FORMAT,
+    LOCK,
+    NODE,
+    REPLACE,
+    all_numbered,
+    numbered,
+    table_name,
+    values_name,
+)
 from phantomdb.core.storage.manifest import Manifest, check_format, database_exists, holds_files, orphans, write_format
 from phantomdb.core.storage.term import Term
 from phantomdb.core.storage.tree import Edit, LogStart, TableMeta, Tree, ValueFileMeta, table_properties
@@ -31,6 +41,8 @@ from phantomdb.core.storage.tree import Edit, LogStart, TableMeta, Tree, ValueFi
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.memtable.memtable import MemtableHandle
     from phantomdb.core._ext.storage.replicas.replication import Replica
+
+VALUE_HEADER_BYTES = 32  # of a value file
 
 
 def as_file_system(value: Any) -> Any:
@@ -147,6 +159,7 @@ class StoreFiles:
         self.replayed_values = set(recover(self.engine, tree.first_log_segment, tree.flushed_ts))
         value_paths = (self.path(values_name(number)) for number in self.replayed_values)
         self.replayed_bytes = self.control.memtable_data_bytes() + sum(map(self.file_system.size, value_paths))
+        self._values_counted_below = 0  # see _count_lost_values
         self._first_value_file = min(self.replayed_values, default=tree.next_file_number)
         for name in orphans(self.file_system, self.directory, tree, value_files_in_log=self.replayed_values):
             with contextlib.suppress(StorageError):  # the next opening removes orphans, too
@@ -263,15 +276,50 @@ class StoreFiles:
             self._retired = [(handle, meta) for handle, meta in self._retired if handle.is_shared()]
             if len(self._retired) < before:
                 self.control.reclaim_memory()  # removes their files
-            if self.value_file_holds or not self._dead_value_files():
+            if self.value_file_holds:
                 return
-            self.control.roll_value_file()  # else the open file could get a value
-            dead = self._dead_value_files()  # between the check and its end
-            if in_tree := [file.number for file in self.tree.value_files if file.number in dead]:
-                self.manifest.append(Edit(removed_value_files=tuple(in_tree)))
-            for number in dead:
-                with contextlib.suppress(StorageError):
-                    self.control.remove_value_file(number)
+            if self._dead_value_files():
+                self._remove_dead_value_files()
+            if not self.options.read_only:
+                self._count_lost_values()
+
+    def _remove_dead_value_files(self) -> None:
+        """Requires the mutex."""
+        self.control.roll_value_file()  # else the open file could get a value
+        dead = self._dead_value_files()  # between the check and its end
+        if in_tree := [file.number for file in self.tree.value_files if file.number in dead]:
+            self.manifest.append(Edit(removed_value_files=tuple(in_tree)))
+        for number in dead:
+            with contextlib.suppress(StorageError):
+                self.control.remove_value_file(number)
+
+    def _uncounted_bytes(self, number: int, counted_bytes: int) -> int:
+        """Of a value file, beyond those that have entered tables."""
+        try:
+            return max(0, self.file_system.size(self.path(values_name(number))) - VALUE_HEADER_BYTES - counted_bytes)
+        except StorageError:  # it has been removed
+            return 0
+
+    def _count_lost_values(self) -> None:
+        """Records as garbage the values that will never enter a table: they were overwritten in a memtable, or their
+        transaction failed or committed in another store. Requires the mutex, and that no compaction runs."""
+        files = [file for file in self.tree.value_files if file.number >= self._values_counted_below]
+        if not files:
+            return
+        sizes = {file.number: self._uncounted_bytes(file.number, file.total_bytes) for file in files}
+        oldest = self.control.oldest_value_file()  # after the sizes, since a writer may append meanwhile
+        if lost := [ValueFileMeta(number, size, size) for number, size in sizes.items() if size and number < oldest]:
+            self.manifest.append(Edit(added_value_files=tuple(lost)))
+        self._values_counted_below = min(oldest, files[-1].number)  # the newest file may still grow
+
+    def unflushed_value_bytes(self) -> int:
+        """What the value files have beyond the values in tables, from the first file that a memtable points into."""
+        oldest = self.control.oldest_value_file()
+        if oldest >= self.control.next_file_number():
+            return 0
+        counted = {file.number: file.total_bytes for file in self.tree.value_files}
+        numbers = all_numbered(self.file_system.list_dir(self.directory), "values")
+        return sum(self._uncounted_bytes(number, counted.get(number, 0)) for number in numbers if number >= oldest)
 
     def _dead_value_files(self) -> list[int]:
         """Numbers of value files without references; requires the mutex. The tree does not know files whose values were

@@ -89,6 +89,9 @@ class EngineControl:
         """Releases the log segments below `segment`."""
     def remove_unused_log(self) -> None:
         """Removes the files that wait to become segments. The log makes its next one when it needs it."""
+    def begin_log_segment(self, size: int) -> int:
+        """Ends the current segment, so that it can be released, and begins one of at least `size` bytes. Returns its
+        number."""
     def current_log_segment(self) -> int: ...
     def live_log_bytes(self) -> int:
         """Bytes in all live log segments."""

@@ -15,9 +15,10 @@ from .engine cimport WORK_COMPACT, WORK_FLUSH, WORK_LOG, WORK_STOP, Engine
 from .cursors.gaps cimport gaps_clear
 from .guard cimport guard_poll, guard_synchronize
 from .limits cimport TIMESTAMP_LOGICAL_BITS
-from .log.writer cimport (log_bytes, log_current_segment, log_durable_lsn, log_end_lsn, log_prepare, log_release,
-                          log_wait_durable)
-from .log.segments cimport SegmentPool, segment_free, segments_lock, segments_unlink, segments_unlock
+from .log.writer cimport (Log, log_begin_prepared, log_bytes, log_current_segment, log_durable_lsn, log_end_lsn,
+                          log_prepare, log_release, log_wait_durable)
+from .log.segments cimport (SegmentPool, segment_free, segment_grain, segments_lock, segments_prepare, segments_unlink,
+                            segments_unlock)
 from .memtable.memtable cimport Memtable, MemtableHandle, memtable_retain
 from .platform cimport (add_u32, add_u64, coarse_unix_ms, condition_broadcast, condition_wait_ms, full_fence, load_u32,
                         load_u64, monotonic_ns, mutex_lock, mutex_unlock, store_u32, store_u64, sub_u32)
@@ -491,6 +492,28 @@ cdef class EngineControl:
             mutex_unlock(&engine.commit_mutex)
         if status < 0:
             raise_status(status)
+
+    def begin_log_segment(self, uint64_t size):
+        """Ends the current segment, so that it can be released, and begins one of at least `size` bytes. Returns its
+        number."""
+        cdef Engine engine = self.engine
+        cdef Log *log = engine.log
+        cdef uint64_t number = 0
+        cdef int status
+        with nogil:
+            mutex_lock(&engine.commit_mutex)
+            status = engine.check_usable()
+            if status == 0:
+                segments_lock(&log.pool)
+                number = log.current.number + 1
+                status = segments_prepare(&log.pool, number, segment_grain(size), not log.syncs_commits)
+                if status == 0:
+                    status = log_begin_prepared(log)
+                segments_unlock(&log.pool)
+            mutex_unlock(&engine.commit_mutex)
+        if status < 0:
+            raise_status(status)
+        return number
 
     def current_log_segment(self):
         """The number of the segment that is being written."""

@@ -6,6 +6,7 @@ import os
 import time
 from contextlib import closing
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
@@ -24,6 +25,21 @@ def write(cluster: Cluster) -> None:
     with cluster.connect() as db:
         for _ in range(12):
             db.run(lambda transaction: transaction.sql("UPDATE account SET note = ?", [os.urandom(1500)]))
+
+
+def test_a_trickle_of_entries_lets_a_replica_rest_and_more_does_not() -> None:
+    def rests(now: float, log_bytes: int, value_bytes: int = 0) -> bool:
+        replica.log.written += log_bytes
+        replica.store.unflushed_value_bytes.return_value += value_bytes
+        replica.visible = replica.log.last = replica.log.last + 2
+        resting.look([replica], now)
+        return replica.store.rests_at == replica.log.last
+
+    resting, replica = Resting(), Mock(log=Mock(last=0, written=0))
+    replica.store.unflushed_value_bytes.return_value = 0
+    assert [rests(now, 100) for now in (0, 20, 40, 60)] == [False, False, True, True]
+    assert [rests(70, 100_000), rests(90, 100), rests(110, 100)] == [False, False, True]
+    assert not rests(120, 100, value_bytes=100_000)
 
 
 def test_logs_are_trimmed_once_all_replicas_have_caught_up(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

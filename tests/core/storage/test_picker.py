@@ -19,6 +19,7 @@ from phantomdb.core.storage.picker import (
     base_bytes,
     pending_bytes,
     pick,
+    pick_at_rest,
     pick_full,
     scores,
     shape,
@@ -290,6 +291,24 @@ def test_value_files_with_much_garbage_are_collected() -> None:
     files = [ValueFileMeta(1, 100, 50), ValueFileMeta(2, 100, 51), ValueFileMeta(3, 0, 0), ValueFileMeta(4, 5, 5)]
     assert value_files_to_collect(files) == {2, 4}
     assert value_files_to_collect(files, before=4) == {2}
+    assert value_files_to_collect(files, parts=3) == {1, 2, 4}
+
+
+def test_value_files_are_collected_in_rounds_from_the_oldest() -> None:
+    files = [ValueFileMeta(number, 100, 60) for number in range(800)]
+    assert value_files_to_collect(files) == set(range(100))
+
+
+def test_at_rest_only_a_merge_that_may_free_much_is_picked() -> None:
+    def kind(horizon_ts: int = 99, values: int = 0, **newer: int) -> str | None:
+        bottom = table(1, 4, "a", "z", entry_count=1000, key_count=1000, value_files=((7, values),))
+        job = pick_at_rest(3, drawn(table(2, 0, "b", "c", 0.01, **newer), bottom), SMALL, horizon_ts)
+        return job and job.kind
+
+    assert kind() is kind(delete_count=1) is kind(values=100 * MB, delete_count=1) is None
+    assert kind(entry_count=100, key_count=100) == kind(values=100 * MB, delete_count=10) == "level0"
+    assert kind(entry_count=100, key_count=100, horizon_ts=1) is None
+    assert kind(key_count=9) == "rewrite"
 
 
 # ------------------------------------------------------------------ back-pressure
@@ -533,6 +552,19 @@ def test_any_history_reads_right_and_comes_to_rest(steps: list[Step]) -> None:
     world.check_reads()
     for item in world.tree.tables():
         assert not world.collect.intersection(file for file, _ in item.value_files)
+
+
+@settings(max_examples=40)
+@given(st.lists(STEP, max_size=60))
+def test_the_picks_at_rest_keep_reads_right_and_come_to_an_end(steps: list[Step]) -> None:
+    world = simulate(steps)
+    for _ in range(2000):
+        world.settle()
+        if not world.start(pick_at_rest(0, world.levels, TINY, world.horizon_ts)):
+            return
+        world.finish()
+        world.check_reads()
+    pytest.fail("compaction does not come to rest")
 
 
 @pytest.mark.parametrize("seed", range(6))

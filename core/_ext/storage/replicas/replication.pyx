@@ -451,7 +451,8 @@ cdef class Replica:
         with nogil:
             token = guard_enter(engine.guard)
             status = engine.check_usable()
-            if status == 0 and cursor == NULL:
+            # A cursor whose segment has been released could not reach the entries that the log still has.
+            if status == 0 and (cursor == NULL or cursor.reader.header.number < log_oldest_segment(engine.log)):
                 status = replica_find(engine, after, &cursor)
                 reader.has_record = status == 1
             while status >= 0:
