@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, NamedTuple, cast
 
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX, VERSION_KEY
+from phantomdb.core.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX, VERSION_KEY, id_prefix
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.errors import FeedLost, SnapshotTooOld
 from phantomdb.core.storage.feed import Batch, Feed, batches_of, open_feed
@@ -126,6 +126,23 @@ class RowDecoder:
         with self._catalog_keys.snapshot_at(timestamp) as snapshot:
             return self._tables.catalogs.as_of(timestamp), snapshot.get(VERSION_KEY)
 
+    def _wanted_table(self, number: int, older: Catalog) -> Table | None:
+        """None: it is an index, or not wanted. `older` has the tables that the commit has dropped."""
+        table = self._catalog.get(number)
+        if not isinstance(table, Table):
+            table = older.get(number)
+        return table if isinstance(table, Table) and (self.wanted is None or number in self.wanted) else None
+
+    def _tables_between(self, start: bytes, stop: bytes, older: Catalog) -> list[Table]:
+        """The wanted tables that a range delete empties. A flush joins the ranges of neighbours into one. An empty
+        `stop` is the end of all keys."""
+        first = int.from_bytes(start[:ID_BYTES], "big")
+        numbers = [first]
+        if not stop or stop > id_prefix(first + 1):
+            known = sorted({*older.objects, *self._catalog.objects})
+            numbers = [number for number in known if first <= number and (not stop or id_prefix(number) < stop)]
+        return [table for number in numbers if (table := self._wanted_table(number, older)) is not None]
+
     def decode(self, batch: Batch) -> tuple[RowChange, ...]:
         """Decodes the batch and advances to its timestamp."""
         older = self._catalog
@@ -137,15 +154,12 @@ class RowDecoder:
         changes: dict[bytes, RowChange] = {}  # by key; for a truncated table, by its id
         old_rows = self._old_rows if self._tables.store.engine.has_rules else None
         for at, (key, value, stop) in enumerate(batch.changes):
-            number = int.from_bytes(key[:ID_BYTES], "big")
-            table = self._catalog.get(number)
-            if not isinstance(table, Table):
-                table = older.get(number)  # a dropped table, or an index
-            if not isinstance(table, Table) or (self.wanted is not None and number not in self.wanted):
-                continue
             if stop is not None:
-                changes = {other: change for other, change in changes.items() if change.table is not table}
-                changes[key[:ID_BYTES]] = RowChange(table, None, None, None)
+                for emptied in self._tables_between(key, stop, older):
+                    changes = {other: change for other, change in changes.items() if change.table is not emptied}
+                    changes[id_prefix(emptied.id)] = RowChange(emptied, None, None, None)
+                continue
+            if (table := self._wanted_table(int.from_bytes(key[:ID_BYTES], "big"), older)) is None:
                 continue
             layout = self._tables.layouts.of(table)
             new = None if value is None else layout.decode(key, value)

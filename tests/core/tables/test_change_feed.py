@@ -5,6 +5,7 @@ from __future__ import annotations
 import datetime
 import random
 import threading
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -210,3 +211,13 @@ def test_closing_ends_a_feed(kept: phantomdb.Database) -> None:
     kept.close()
     with pytest.raises(phantomdb.errors.DatabaseClosed):
         next(feed)
+
+
+def test_a_reader_that_resumes_after_a_flush_hears_of_each_truncated_table(tmp_path: Path) -> None:
+    with phantomdb.open(tmp_path) as db:
+        db.sql("CREATE TABLE a (id int PRIMARY KEY, n int UNIQUE); CREATE TABLE b (id int); CREATE TABLE c (id int)")
+        db.sql("INSERT INTO a VALUES (1, 1); INSERT INTO b VALUES (1); INSERT INTO c VALUES (1)")
+        since = db.timestamp
+        db.sql("TRUNCATE a, b")
+    with phantomdb.open(tmp_path) as db, db.changes(since=since) as stream:
+        assert [(change.table.name, change.key) for change in stream.next(120).changes] == [("a", None), ("b", None)]
