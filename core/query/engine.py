@@ -19,6 +19,7 @@ from phantomdb.core.errors import DatabaseClosed
 from phantomdb.core.errors.statements import UndefinedTable
 from phantomdb.core.storage.file_names import COLUMN_COPIES
 from phantomdb.core.support import machine
+from phantomdb.core.support.budgets import current_budget
 from phantomdb.core.tables.rows import TableStore
 
 if TYPE_CHECKING:
@@ -134,11 +135,15 @@ class QueryEngine:
 
     @property
     def workspace(self) -> Workspace:
-        """The budget of one sort or grouping in a frontend: an eighth of the memory for queries."""
+        """The budget of one sort or grouping in a frontend: an eighth of the memory for queries, and at most a
+        quarter of a request's."""
         from phantomdb.core.query.workspace import Workspace
 
         options = self.store.options
-        return Workspace(options.query_memory_bytes // 8, options.query_temporary_bytes, options.temporary_folder)
+        memory_bytes = options.query_memory_bytes // 8
+        if (budget := current_budget()) is not None:
+            memory_bytes = min(memory_bytes, budget.limit_bytes // 4)
+        return Workspace(memory_bytes, options.query_temporary_bytes, options.temporary_folder)
 
     @property
     def has_vector(self) -> bool:

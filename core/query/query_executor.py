@@ -23,7 +23,7 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import ROUTINE, facts
 from phantomdb.core.query.fast.prepared import EXACT_COST
 from phantomdb.core.query.result import TO_STORE, Result, RowStream, result_of
-from phantomdb.core.support.budgets import charged_to, current_budget, is_spent, refusal
+from phantomdb.core.support.budgets import charged_to, current_budget
 
 if TYPE_CHECKING:
     from phantomdb.core.query.fast.prepared import PreparedQueries, PreparedQuery
@@ -107,17 +107,28 @@ class QueryExecutor:
                 result = self._exactly(prepared, rows, parameters)
                 if result is None:
                     raise
-            except MemoryBudgetExceeded:
-                result = self._within_budget(prepared, rows, parameters)
+            except MemoryBudgetExceeded as reason:
+                result = self._within_budget(prepared, rows, parameters, reason)
         return result
 
-    def _within_budget(self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[Any]) -> list[Row]:
-        """Runs the query in the row executor, because DuckDB might need more memory than the request has."""
-        if is_spent():
-            raise refusal()
+    def _within_budget(
+        self, prepared: PreparedQuery, rows: RowTransaction, parameters: Sequence[Any], reason: MemoryBudgetExceeded
+    ) -> list[Row]:
+        """Runs the query in the row executor, if the `reason` is that DuckDB might need too much memory."""
+        from phantomdb.core.query.vector.bounds import Outgrown, OutOfBounds
+
+        budget = current_budget()
+        if budget is None or not isinstance(reason, OutOfBounds):
+            raise reason
         row_plan = prepared.row_plan(is_forced=True)
         if row_plan is None:
             raise MemoryBudgetExceeded("the memory of this query cannot be kept within the budget of a request")
+        # These zeros stand in the budget for what DuckDB still holds. They take no memory, as nothing touches them.
+        _held = bytes((budget.limit_bytes - budget.used_bytes) // 2 if isinstance(reason, Outgrown) else 0)
+        return self._to_the_end(row_plan, rows, parameters)
+
+    def _to_the_end(self, row_plan: RowPlan, rows: RowTransaction, parameters: Sequence[Any]) -> list[Row]:
+        """Runs a plan of the row executor, however many rows it reads."""
         check = None if self.session.cancellation is None else self.session.cancellation.check
         result: list[Row] = row_plan.run(rows.transaction.core, parameters, rows=rows, check=check, may_give_up=False)
         return result
@@ -161,9 +172,7 @@ class QueryExecutor:
         row_plan = None if self.session.only_executor else prepared.row_plan(is_forced=True)
         if row_plan is None or row_plan.cost > EXACT_COST:
             return None
-        check = None if self.session.cancellation is None else self.session.cancellation.check
-        result: list[Row] = row_plan.run(rows.transaction.core, parameters, rows=rows, check=check, may_give_up=False)
-        return result
+        return self._to_the_end(row_plan, rows, parameters)
 
     def profiled(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any]) -> int:
         """Runs a query, adds its profile to `profiles`, and returns the number of rows."""
@@ -186,9 +195,7 @@ class QueryExecutor:
         row_plan = self.prepared.of(query, rows.catalog).row_plan(is_forced=True)
         if row_plan is None:
             raise FeatureNotSupported("this query is not for the row executor")
-        check = None if self.session.cancellation is None else self.session.cancellation.check
-        result: list[Row] = row_plan.run(rows.transaction.core, parameters, rows=rows, check=check, may_give_up=False)
-        return result
+        return self._to_the_end(row_plan, rows, parameters)
 
     def vector(self, query: plan.Query, rows: RowTransaction, parameters: Sequence[Any], tag: str = "SELECT") -> Result:
         """Runs a query in the vector executor, whatever its size."""
@@ -239,8 +246,8 @@ class QueryExecutor:
             return use(result_of(query.names, [column.type for column in query.columns], result))
         try:
             batches = self._batches(prepared.query, rows, parameters, is_streamed=True)
-        except MemoryBudgetExceeded:
-            result = self._within_budget(prepared, rows, parameters)
+        except MemoryBudgetExceeded as reason:
+            result = self._within_budget(prepared, rows, parameters, reason)
             return use(result_of(query.names, [column.type for column in query.columns], result))
         except NumericTooWide:
             result = self._exactly(prepared, rows, parameters)

@@ -34,6 +34,7 @@ if TYPE_CHECKING:
 
 CACHED_TEXTS = 1000  # documents of one schema; texts by their hash
 CACHED_CHARACTERS = 100_000  # of a document; longer ones are not cached: their syntax trees are large
+CACHED_BYTES = 256 << 20  # that the documents of one schema may take, by estimate; then all are forgotten
 CACHED_VERSIONS = 4  # of the schema of one audience: transactions may see different catalogs
 CACHED_SCHEMAS = 100  # of all audiences
 
@@ -44,8 +45,17 @@ class CachedSchema:
     def __init__(self, schema: Schema) -> None:
         self.schema = schema
         self.version_row = version_row(schema.catalog.version)
+        self._forget_documents()
+
+    def make_room(self) -> None:
+        """The number of documents is no bound for their memory: a client chooses how large they are."""
+        if self.schema.cached_bytes > CACHED_BYTES:
+            self._forget_documents()
+
+    def _forget_documents(self) -> None:
+        self.schema.cached_bytes = 0
         self._texts: Bounded[str, dict[str, Operation]] = Bounded(CACHED_TEXTS)
-        self._lifter = DocumentLifter(schema)
+        self._lifter = DocumentLifter(self.schema)
         # the requests of lifted queries without variables, by text and name of the operation
         self.requests: Bounded[tuple[str, str | None], tuple[Operation, Request]] = Bounded(CACHED_TEXTS)
 

@@ -219,6 +219,7 @@ class GraphqlSession:
             try:
                 variables = cast("Mapping[str, Any]", own_values(variables)) if variables else variables
                 cached = self._cache.of(self.session, self.limits, is_new=is_new)
+                cached.make_room()
                 document = self._cache.text_of(text, extensions, self.limits, self.stored)
                 lifted = _lift(cached, document, variables or {}, operation_name) if self._lifts else None
                 if lifted is not None and (may_change or not lifted[0].is_mutation):
@@ -414,6 +415,7 @@ def _lift(
         return None
     if not variables and not operation.is_mutation and len(text) <= CACHED_CHARACTERS:
         cached.requests.put(key, runnable)
+        cached.schema.cached_bytes += 2 * len(text)
     return runnable
 
 

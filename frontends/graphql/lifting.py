@@ -46,7 +46,7 @@ from graphql import (
 )
 
 from phantomdb.frontends.graphql.errors import RequestError
-from phantomdb.frontends.graphql.operations import Operation, operations_of, uses
+from phantomdb.frontends.graphql.operations import NODE_BYTES, Operation, operations_of, uses
 from phantomdb.frontends.graphql.schema.builder import Schema
 from phantomdb.frontends.graphql.schema.scalars import JSON_SCALAR, scalar_of
 from phantomdb.plugin.catalog import Table
@@ -114,6 +114,7 @@ class DocumentLifter:
             return None
         if not self._decisive:
             self._decisive = _DECISIVE.union(_of_partial_indexes(self._schema))
+        self._schema.cached_bytes += NODE_BYTES * len(shape) // 2
         return self._templates.put(shape, Template(self._schema, shape, self._decisive))
 
 

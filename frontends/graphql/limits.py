@@ -48,7 +48,7 @@ class Meter:
 
     def __init__(self, limits: Limits) -> None:
         self.limits = limits
-        self._depth = self._fields = self._cost = 0
+        self._depth = self.field_count = self._cost = 0
         self._rows = 1  # for how many rows the current fields may be written
 
     @contextmanager
@@ -56,9 +56,9 @@ class Meter:
         """Wraps the compilation of a field and its subfields. GraphQLError with a code: a limit is exceeded."""
         limits, rows = self.limits, self._rows
         self._depth += 1
-        self._fields += 1
+        self.field_count += 1
         _require(self._depth, limits.depth, TOO_DEEP, "levels deep")
-        _require(self._fields, limits.fields, TOO_MANY_FIELDS, "fields")
+        _require(self.field_count, limits.fields, TOO_MANY_FIELDS, "fields")
         self.add_cost(rows)
         try:
             yield

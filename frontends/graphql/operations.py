@@ -66,6 +66,7 @@ from phantomdb.plugin.frontend import Bounded
 from phantomdb.plugin.text import ConstantShape, JsonShape, ObjectShape
 
 CACHED_FORMS = 100  # of one operation
+NODE_BYTES, FIELD_BYTES = 600, 4000  # about what a node of a syntax tree takes, and a compiled field
 _RULES = tuple(map(lenient, RULES))
 
 
@@ -180,6 +181,7 @@ class Operation:
                 except GraphQLError as error:
                     raise RequestError([_with_location(error, nodes[0])], BAD_USER_INPUT) from None
                 members.append((name, WHOLE_ROW, WHOLE_ROW, ConstantShape(text), True))
+                self.schema.cached_bytes += len(text)
             else:
                 try:
                     field = compiler.root(name, nodes, root_type.fields[nodes[0].name.value])
@@ -187,6 +189,7 @@ class Operation:
                     raise RequestError([_with_location(error, nodes[0])], BAD_USER_INPUT) from None
                 members.append((name, len(fields), WHOLE_ROW, field.shape, field.is_nullable))
                 fields.append(field)
+        self.schema.cached_bytes += FIELD_BYTES * compiler.meter.field_count + NODE_BYTES * parameter_count
         return CompiledOperation(fields, members)
 
 
@@ -214,6 +217,7 @@ def operations_of(schema: Schema, document: DocumentNode) -> dict[str, Operation
     errors = validate(schema.graphql, document, _RULES)
     if errors:
         raise RequestError(errors if schema.limits.introspection else without_suggestions(errors), VALIDATION_FAILED)
+    schema.cached_bytes += NODE_BYTES * len(_nodes(document))
     fragments = {node.name.value: node for node in document.definitions if isinstance(node, FragmentDefinitionNode)}
     return {
         node.name.value if node.name else "": Operation(schema, node, fragments)

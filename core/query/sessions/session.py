@@ -42,6 +42,7 @@ from phantomdb.core.query.sessions.services import SessionLocks, SessionSequence
 from phantomdb.core.query.sessions.state import Cursor, OpenDatabase, SessionSettings, SessionState
 from phantomdb.core.roles import OWNER, AnyRole, Role
 from phantomdb.core.storage.transactions import Isolation, KeyTransaction, LockMark, Tries
+from phantomdb.core.support.budgets import charged_to, explained
 from phantomdb.core.support.cancellation import Cancellation
 from phantomdb.core.support.stopping import thread
 from phantomdb.core.tables.temporary import mark
@@ -287,7 +288,8 @@ class Session(SessionState):
                 self._end_temporary(rows)
             if self.commits is not None:
                 self.commits.take(transaction, is_all=False)
-            transaction.commit()
+            with charged_to(None):  # a commit must not fail halfway
+                transaction.commit()
             is_committed = True
         except BaseException as error:
             transaction.rollback()
@@ -381,6 +383,8 @@ class Session(SessionState):
             if self._transaction is not None:
                 return self._run_inside(function, writes, uses_rows)
             return self._run_alone(function, writes)
+        except MemoryError as error:
+            raise explained(error) from None
         finally:
             thread.check = check
             self.cancellation.left()
@@ -497,7 +501,8 @@ class Session(SessionState):
                     transaction, is_all=not (self._later or self._temporary.are_used)
                 )
                 if not is_deferred:
-                    transaction.commit()
+                    with charged_to(None):  # a commit must not fail halfway
+                        transaction.commit()
                 is_committed = True
             except RetryableConflict as conflict:
                 transaction.rollback()

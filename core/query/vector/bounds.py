@@ -6,8 +6,8 @@ whose vectors are certain to be small, and is stopped when the process grows too
     the plan computes no long values   -->   the tables have none either   -->   the process grows by half the budget
     bounds_of()                              BoundedTables                       at most (watch.py)
 
-Otherwise OutOfBounds says that the row executor must run the query, where the budget counts exactly. Growth that other
-requests have caused can thus slow a query down, but never refuses it.
+Otherwise OutOfBounds says that the row executor must run the query, where the budget counts exactly. So growth that
+other requests have caused slows a query down and leaves it half of its budget, but does not refuse it.
 """
 
 from __future__ import annotations
@@ -38,6 +38,10 @@ _NOT_LONGER = frozenset(
 
 class OutOfBounds(MemoryBudgetExceeded):
     """DuckDB might take more memory than the request has."""
+
+
+class Outgrown(OutOfBounds):
+    """DuckDB was stopped because the process grew. Its allocator keeps that memory for a while."""
 
 
 class Bounds(NamedTuple):

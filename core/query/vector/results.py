@@ -15,7 +15,7 @@ from phantomdb.core.errors.statements import OutOfQueryMemory
 from phantomdb.core.plans.plan import Query
 from phantomdb.core.query.vector import values
 from phantomdb.core.query.vector.arrow.results import ArrowRows
-from phantomdb.core.query.vector.bounds import OutOfBounds
+from phantomdb.core.query.vector.bounds import Outgrown
 from phantomdb.core.query.vector.functions import translate
 from phantomdb.core.support import interruptible
 
@@ -140,7 +140,7 @@ class VectorResult(ArrowRows):
             self._connection.failure()
             or (error if isinstance(error, PhantomError) else None)
             or self.watch.cancellation.reason()
-            or (OutOfBounds() if self.watch.has_outgrown else None)
+            or (Outgrown() if self.watch.has_outgrown else None)
         )
         if known is not None:
             return known
@@ -162,7 +162,7 @@ class VectorResult(ArrowRows):
 
         def read() -> pa.RecordBatch | None:
             if self.watch.has_outgrown:
-                raise OutOfBounds
+                raise Outgrown
             self.watch.cancellation.check()  # the watchdog may be later than this reader
             try:
                 return reader.read_next_batch()

@@ -49,6 +49,7 @@ class SchemaBase(ABC):
         self.searches: Bounded[Hashable, plan.Query] = Bounded(CACHED_SEARCHES)
         self._made: dict[Hashable, object] = {}
         self.untyped: set[tuple[str, ...]] = set()  # fields that have another type in some document
+        self.cached_bytes = 0  # about what its parsed and compiled documents take (cache.py)
 
     def once(self, key: Hashable, make: Callable[[], T]) -> T:
         """The same types for all fields that ask with this key."""

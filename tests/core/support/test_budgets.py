@@ -1,0 +1,92 @@
+"""A budget counts what its thread allocates, until any thread frees it."""
+
+from __future__ import annotations
+
+import random
+import threading
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from phantomdb.core._ext.values import document
+from phantomdb.core.errors.statements import MemoryBudgetExceeded
+from phantomdb.core.support.budgets import Budget, charged_to, current_budget, run_within
+from phantomdb.core.support.cancellation import Cancellation
+from tests.support.waiting import PATIENCE_S
+
+MIB = 1 << 20
+
+
+def tree(depth: int) -> list[object]:
+    return [tree(depth - 1) for _ in range(10 if depth else 0)]
+
+
+@pytest.mark.parametrize(
+    "work",
+    [
+        lambda: "x" * (100 * MIB),
+        lambda: bytes(100 * MIB),
+        lambda: [str(number) * 100 for number in range(500_000)],
+        lambda: tree(7),
+        lambda: document.encode({"a": ["x" * MIB] * 15}),
+    ],
+    ids=["one text", "zeros", "many texts", "only small objects", "a buffer in C"],
+)
+def test_work_past_the_budget_is_refused_and_its_memory_released(work: Callable[[], object]) -> None:
+    budget = Budget(8 * MIB)
+    with pytest.raises(MemoryBudgetExceeded, match="8 MiB"):
+        run_within(budget, work)
+    assert current_budget() is None
+    assert budget.used_bytes < 8 * MIB
+
+
+def test_each_block_is_credited_when_another_thread_frees_it() -> None:
+    budget, chance = Budget(100 * MIB), random.Random(1)
+    sizes = [chance.randrange(600, 3000) for _ in range(5000)]
+    blocks = run_within(budget, lambda: [bytearray(size) for size in sizes])
+    before = budget.used_bytes
+    chance.shuffle(blocks)
+    with ThreadPoolExecutor(1) as other:
+        other.submit(blocks.clear).result()
+    assert before - budget.used_bytes >= sum(sizes) + 64 * len(sizes)
+
+
+def test_memory_that_was_freed_can_be_used_again() -> None:
+    assert run_within(Budget(8 * MIB), lambda: sum(len("x" * size) for size in [4 * MIB] * 20)) == 80 * MIB
+
+
+def test_freeing_the_memory_of_others_earns_nothing() -> None:
+    others = [bytes(50 * MIB)]
+    with pytest.raises(MemoryBudgetExceeded):
+        run_within(Budget(8 * MIB), lambda: others.clear() or bytes(20 * MIB))
+
+
+def test_other_threads_and_uncharged_blocks_are_free() -> None:
+    def work() -> int:
+        with ThreadPoolExecutor(1) as other, charged_to(None):
+            return len(bytes(50 * MIB)) + other.submit(lambda: len(bytes(50 * MIB))).result()
+
+    assert run_within(Budget(8 * MIB), work) == 100 * MIB
+
+
+def test_a_check_ends_work_that_is_just_past_its_budget() -> None:
+    with pytest.raises(MemoryBudgetExceeded):
+        run_within(Budget(8 * MIB), lambda: (bytes(9 * MIB), Cancellation().check()))
+
+
+def test_a_thread_is_not_interrupted_while_it_is_charged_to_nobody() -> None:
+    budget, thread_ids, has_paused, may_go_on = Budget(8 * MIB), list[int](), threading.Event(), threading.Event()
+
+    def work() -> bool:
+        thread_ids.append(threading.get_ident())
+        with charged_to(None):
+            has_paused.set()
+            return may_go_on.wait(PATIENCE_S)
+
+    with ThreadPoolExecutor(1) as other:
+        done = other.submit(run_within, budget, work)
+        assert has_paused.wait(PATIENCE_S)
+        budget.interrupt(thread_ids[0], ZeroDivisionError)
+        may_go_on.set()
+        assert done.result()
