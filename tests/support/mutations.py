@@ -357,4 +357,29 @@ MUTATIONS = {
         "if False:",
         "tests/frontends/graphql/test_nested_statements.py::test_rows_and_triggers_are_those_of_the_statements",
     ),
+    # the server's limits
+    "a body is read before its request is admitted": Mutation(
+        "server/routes/operations.py",
+        "if operation.admits_users or method in readers:",
+        "if False:",
+        "tests/server/test_budgets.py::test_a_refused_caller_is_answered_before_the_body_comes",
+    ),
+    "each operation of a batch gets a new time limit": Mutation(
+        "server/users/tickets.py",
+        "self.worked_s += worked_s",
+        "pass",
+        "tests/server/test_budgets.py::test_the_operations_of_a_batch_share_one_time_limit",
+    ),
+    "a subscription runs again without a budget": Mutation(
+        "server/graphql/reruns.py",
+        "Budget(self._memory_bytes // 2)",
+        "None",
+        "tests/server/test_budgets.py::test_a_greedy_subscription_ends_with_the_code",
+    ),
+    "waiting users are served in the order of arrival": Mutation(
+        "server/admission/turns.py",
+        "if turn.user in self._running_of:",
+        "if False:",
+        "tests/server/test_budgets.py::test_the_user_with_the_fewest_running_requests_goes_first",
+    ),
 }
