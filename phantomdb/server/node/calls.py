@@ -140,13 +140,16 @@ class Calls(SessionCalls):
         # A repeated call may have taken effect, so it must not be refused.
         is_repeated = self.receipts is not None and self.receipts.has(number)
         kind = Kind.CONTROL if is_repeated else _KINDS.get(name, _STATEMENT)
-        return self.client.run(
-            name if name in self._by_name else "other",
-            lambda: self._run(name, arguments, number, generation),
-            self._interruption,
-            kind,
-            self.may_hold_locks,
-        )
+        try:
+            return self.client.run(
+                name if name in self._by_name else "other",
+                lambda: self._run(name, arguments, number, generation),
+                self._interruption,
+                kind,
+                self.may_hold_locks,
+            )
+        finally:
+            thread.check = None  # or the end of this connection would cancel whatever the thread runs next
 
     def _run(self, name: str, arguments: list[Any], number: Any, generation: int) -> Wire:
         if name not in ("hello", "cluster"):
@@ -160,7 +163,7 @@ class Calls(SessionCalls):
         call = self._by_name.get(name)
         if call is None:
             raise InvalidArgument(f"there is no call {name!r}; this server speaks version {VERSION}")
-        thread.check = self._interruption.check  # until the next call that this thread runs
+        thread.check = self._interruption.check
         host = self._server.host
         if name == "hello" and arguments and isinstance(arguments[0], dict):
             self.placement.greet(arguments[0])

@@ -5,13 +5,13 @@ from __future__ import annotations
 import hashlib
 import ipaddress
 import math
-import time
 from collections.abc import Callable
 from typing import NamedTuple, TypeGuard
 
 import msgspec
 
 from phantomdb.core.roles import BUILT_IN, OWNER, PUBLIC
+from phantomdb.core.support import clock
 
 LABEL_CHARACTERS = 200
 
@@ -40,7 +40,7 @@ class User(NamedTuple):
     @property
     def refusal(self) -> str | None:
         """Why the user is no longer admitted."""
-        if time.time() >= self.expires_at:
+        if clock.unix_s() >= self.expires_at:
             return "the token has expired"
         return None if self.has_key is None or self.has_key(self.signer) else "the key of the token was removed"
 

@@ -14,6 +14,8 @@ import psycopg
 import pytest
 
 import phantomdb
+from phantomdb.core.support import stopping
+from phantomdb.server.node.calls import Calls
 from tests.support.cluster.servers import Server, are_equal, eventually, groups_are_whole, spread, status
 from tests.support.cluster.spread_nodes import ACCOUNTS, Cluster
 
@@ -81,6 +83,23 @@ def test_nodes_that_all_stop_do_not_wait_for_each_other(three: Cluster) -> None:
         link.execute("SELECT 1")
         list(threads.map(lambda node: node.host.leave(time.monotonic() + HOUR_S), three.nodes.values()))
         link.execute("COMMIT")
+
+
+def test_a_connection_that_ends_cancels_no_later_wait_of_its_thread(
+    three: Cluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """A change of leader ends all connections of connect(), while requests of other protocols wait for the next."""
+    run, left_behind = Calls.run, []
+
+    def noting(calls: Calls, *arguments: object) -> object:
+        answer = run(calls, *arguments)
+        left_behind.append(stopping.thread.check)
+        return answer
+
+    monkeypatch.setattr(Calls, "run", noting)
+    with three.connect() as db:
+        db.sql("CREATE TABLE item (id int PRIMARY KEY)")
+    assert set(left_behind) == {None}
 
 
 @contextmanager
