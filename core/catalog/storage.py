@@ -218,6 +218,13 @@ class CatalogCache:
                 self._newest = _Newest(row, catalog, timestamp)
         return catalog
 
+    def local(self) -> Catalog:
+        """The newest committed catalog that this node has. It asks no other node, so it never waits, and may lag."""
+        if not (timestamp := self._store.engine.visible_timestamp):
+            return self._newest.catalog
+        with self._keys.snapshot_at(timestamp) as snapshot:
+            return self._known(snapshot)
+
     def change(self, transaction: KeyTransaction, catalog: Catalog, private: Container[int] = ()) -> None:
         """From here on the transaction sees `catalog`, derived from what at() returned; all others see it after the
         commit. If this raises, the transaction must be rolled back, at least to an earlier savepoint."""

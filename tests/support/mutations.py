@@ -313,7 +313,7 @@ MUTATIONS = {
         "core/access/guard.py",
         "        return barrier(\n            plan.Filter(\n",
         "        return (\n            plan.Filter(\n",
-        "tests/core/access/test_hidden_rows.py::test_hidden_rows_change_no_answer",
+        "tests/core/access/test_traps.py::test_conditions_that_fail_never_meet_a_hidden_row",
     ),
     "a feed judges an old row by the memberships after its commit": Mutation(
         "core/access/changes.py",

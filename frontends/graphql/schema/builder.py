@@ -65,7 +65,7 @@ from phantomdb.frontends.graphql.schema.routines import Routine, functions_of, r
 from phantomdb.frontends.graphql.schema.scalars import JSON_SCALAR, scalar_of
 from phantomdb.plugin.access import rights_of
 from phantomdb.plugin.catalog import Catalog, Table
-from phantomdb.plugin.documents import KnownFields
+from phantomdb.plugin.documents import KnownFields, fields_of_collection, known_fields
 from phantomdb.plugin.values import TIMESTAMPTZ
 
 _MOMENT = scalar_of(TIMESTAMPTZ).graphql
@@ -195,12 +195,16 @@ class Schema(SchemaBase):
         cached = self._objects.get(entity.relation.id)
         return self._objects.setdefault(entity.relation.id, self._object(entity)) if cached is None else cached
 
-    def field_names(self) -> dict[int, str]:
-        """By the id of each table, view and function that the schema offers: the first of its fields."""
-        roots = [*self._names.rows.items(), *self._names.mutations.items()]
+    @classmethod
+    def offered(cls, catalog: Catalog, audience: Audience) -> dict[int, str]:
+        """By the id of each table, view and function that the audience's schema has: the first of its fields. That does
+        not depend on documents, so none is read."""
+        schema = cls(catalog, audience, lambda table: known_fields(fields_of_collection(table.validator, ())))
+        roots = [*schema._names.rows.items(), *schema._names.mutations.items()]
         names = {number: name for name, number in reversed(roots)}
-        for number, computed in self._names.computed.items():
-            names |= {routine.function.id: f"{self.entities[number].type_name}.{routine.name}" for routine in computed}
+        for number, computed in schema._names.computed.items():
+            owner = schema.entities[number].type_name
+            names |= {routine.function.id: f"{owner}.{routine.name}" for routine in computed}
         return names
 
     # ---------------------------------------------------------------- root fields

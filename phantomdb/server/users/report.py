@@ -1,7 +1,7 @@
 """What roles can reach (core/access/reach.py), and what of that a server offers to its users.
 
-The routes of an object are asked of the frontends, in a session like a user's. `phantomdb access`, GET /access and the
-warning at the start all show this report.
+The routes of an object are asked of the frontends. `phantomdb access`, GET /access and the warning at the start all
+show this report.
 """
 
 from __future__ import annotations
@@ -23,9 +23,9 @@ from phantomdb.server.users.exposure import COLLECTIONS, GRAPHQL, Exposure
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.database import Database
-    from phantomdb.core.query.sessions.methods import ProgramSession
     from phantomdb.server.options import ServerOptions
 
+MAIN = "main"  # the database of all HTTP requests
 log = logging.getLogger("phantomdb.server")
 
 
@@ -49,7 +49,7 @@ def access_report(database: Database, options: ServerOptions, role: str | None =
     for name in names if role is None else [role]:
         reaches.append(reach := reach_of(catalog, Role.ADMIN if name == OWNER else role_named(name)))
         if name in of_users:
-            routes = _routes(database, exposure, name)
+            routes = _routes(database, catalog, exposure, name)
             for reached in reach.objects:
                 reached.routes = routes.get(reached.id, [])
     return AccessReport(_in_words(options, exposure), names, reaches)
@@ -67,13 +67,13 @@ def warn_of_exposure(database: Database, options: ServerOptions) -> None:
     if not _admits_users(options):
         return
     exposure = Exposure.of(options)
-    with database.session() as session:
-        catalog, main = session.catalog, session.catalog.database(session.name)
+    catalog = database.queries.tables.catalogs.local()  # a node starts before its cluster has a leader
+    main = catalog.database(MAIN)
     for name in sorted(exposure.schemas or ()):
         if main is not None and catalog.schema(main.id, name) is None:
             log.warning('--user-schema names "%s", and there is no such schema yet', name)
     by_function: dict[str, list[str]] = {}
-    for function, role in _exposed_definers(database, catalog, options):
+    for function, role in _exposed_definers(catalog, options):
         by_function.setdefault(function, []).append(role)
     for function, roles in sorted(by_function.items()):
         log.warning(
@@ -83,7 +83,7 @@ def warn_of_exposure(database: Database, options: ServerOptions) -> None:
         )
 
 
-def _exposed_definers(database: Database, catalog: Catalog, options: ServerOptions) -> Iterator[tuple[str, str]]:
+def _exposed_definers(catalog: Catalog, options: ServerOptions) -> Iterator[tuple[str, str]]:
     """(function, role). Building a role's GraphQL schema takes time, so that is done only if its grants leave doubt."""
     exposure = Exposure.of(options)
     definers = {
@@ -96,8 +96,7 @@ def _exposed_definers(database: Database, catalog: Catalog, options: ServerOptio
     }
     for role in _users_roles(catalog, options) if GRAPHQL in exposure.open_routes else ():
         if any(rights_of(catalog, role).may("execute", function) for function, _ in definers.values()):
-            with _session(database, exposure, role) as session:
-                offered = session.frontend("graphql").schema.field_names()
+            offered = _graphql_fields(catalog, exposure, role)
             yield from ((name, role) for number, (_, name) in definers.items() if number in offered)
 
 
@@ -114,22 +113,25 @@ def _users_roles(catalog: Catalog, options: ServerOptions) -> list[str]:
     return [name for name in _own_roles(catalog) if options.jwt_keys is not None or name == options.anonymous_role]
 
 
-def _session(database: Database, exposure: Exposure, role: str) -> ProgramSession:
-    session = database.session(role=role)
-    session.exposed_schemas = exposure.schemas
-    return session
+def _graphql_fields(catalog: Catalog, exposure: Exposure, role: str) -> dict[int, str]:
+    from phantomdb.frontends.graphql.limits import Limits
+    from phantomdb.frontends.graphql.schema.base import Audience
+    from phantomdb.frontends.graphql.schema.builder import Schema
+
+    return Schema.offered(catalog, Audience(MAIN, role, (DEFAULT_SCHEMA,), Limits(), exposure.schemas))
 
 
-def _routes(database: Database, exposure: Exposure, role: str) -> dict[int, list[str]]:
+def _routes(database: Database, catalog: Catalog, exposure: Exposure, role: str) -> dict[int, list[str]]:
     """By the id of an object."""
     routes: dict[int, list[str]] = {}
-    with _session(database, exposure, role) as session:
-        if GRAPHQL in exposure.open_routes:
-            for number, field in session.frontend("graphql").schema.field_names().items():
-                routes[number] = [f"/{GRAPHQL} {field}"]
-        for name in session.documents.list_collection_names() if COLLECTIONS in exposure.open_routes else ():
-            if isinstance(table := session.catalog.find_table(session.name, DEFAULT_SCHEMA, name), Table):
-                routes.setdefault(table.id, []).append(f"/{COLLECTIONS}/{name}")
+    if GRAPHQL in exposure.open_routes:
+        routes = {number: [f"/{GRAPHQL} {name}"] for number, name in _graphql_fields(catalog, exposure, role).items()}
+    if COLLECTIONS in exposure.open_routes:
+        with database.session(role=role) as session:
+            session.exposed_schemas = exposure.schemas
+            for name in session.documents.list_collection_names():
+                if isinstance(table := catalog.find_table(MAIN, DEFAULT_SCHEMA, name), Table):
+                    routes.setdefault(table.id, []).append(f"/{COLLECTIONS}/{name}")
     return routes
 
 

@@ -66,7 +66,7 @@ class Tokens:
             verified = self._verified.put(token, self._verify(token))
         role = verified.role
         if not isinstance(role, str):  # chosen each time, since roles are created and dropped
-            role = self._role_claim.chosen(role, catalogs.as_of(0))
+            role = self._role_claim.chosen(role, catalogs.local())
         return Caller(role, role, None, verified.user)
 
     def _verify(self, token: str) -> _Verified:
