@@ -327,7 +327,8 @@ class Database(Resource):
     ) -> ChangeStream:
         """Like watch(), for tables: yields the commits that changed rows of `tables` ("item" or "schema.item"; None:
         all), with each row before and after the change. `since` is the timestamp of the last batch that the caller has
-        seen (None: start now). Raises UndefinedTable, and FeedLost if `since` or the reader is too far behind."""
+        seen (None: start now). Raises UndefinedTable, and FeedLost if `since` or the reader is too far behind.
+        Names are looked up along this thread's search path; temporary tables have no changes to watch."""
         from phantomdb.core.query.live.hub import ChangeStream
 
         path = self._thread_session().search_path

@@ -12,10 +12,12 @@ import contextlib
 import errno
 import os
 import re
+import sys
 import threading
 import weakref
 from collections.abc import Callable
 from dataclasses import replace
+from functools import cache
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.catalog.upkeep import needs_upkeep
@@ -61,6 +63,7 @@ class Instance:
                 target=_begin_upkeep, args=(weakref.ref(self),), name="phantomdb-tables", daemon=True
             ).start()
         _instances.add(self)
+        _watch_end_of_worker(os.getpid())
 
     @property
     def is_usable(self) -> bool:
@@ -119,13 +122,16 @@ class Instance:
         the log has everything."""
         if self.store.engine.in_child:
             return
-        parts = self.parts()
-        if "upkeep" in parts:
-            parts["upkeep"].stop(waits=False)
-        if "tables" in parts and self.is_usable and not self.store.is_lost:
-            with contextlib.suppress(PhantomError):  # then some numbers are skipped, as after a crash
-                parts["tables"].sequences.give_back()
+        if (upkeep := self.parts().get("upkeep")) is not None:
+            upkeep.stop(waits=False)
+        self.give_back_numbers()
         self.store.abandon()
+
+    def give_back_numbers(self) -> None:
+        """Returns what sequences have reserved and not used. The database stays open."""
+        if self.is_usable and not self.store.is_lost and (tables := self.parts().get("tables")) is not None:
+            with contextlib.suppress(PhantomError):  # then some numbers are skipped, as after a crash
+                tables.sequences.give_back()
 
 
 def _store(path: str | os.PathLike[str], options: Options) -> LocalStore:
@@ -242,6 +248,24 @@ def _abandon_all() -> None:
     note_exit()
     for instance in list(_instances):
         instance.abandon()
+
+
+def _give_back_all_numbers() -> None:
+    for instance in list(_instances):
+        instance.give_back_numbers()
+
+
+@cache
+def _watch_end_of_worker(_pid: int) -> None:
+    """A process of multiprocessing ends without the handlers of atexit. Its own handlers run while its threads may
+    still work, so the databases stay open."""
+    if "multiprocessing.util" not in sys.modules:  # each such process has imported it
+        return
+    from multiprocessing import parent_process
+    from multiprocessing.util import Finalize
+
+    if parent_process() is not None:
+        Finalize(None, _give_back_all_numbers, exitpriority=0)
 
 
 atexit.register(_abandon_all)

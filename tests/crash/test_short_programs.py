@@ -78,6 +78,20 @@ def test_a_normal_end_skips_no_numbers(tmp_path: Path, ending: str) -> None:
         assert db.sql("SELECT a, b FROM t ORDER BY a").fetchall() == [(1, 1), (2, 2), (3, 3)]
 
 
+def test_a_worker_of_multiprocessing_skips_no_numbers(tmp_path: Path) -> None:
+    program = """
+import multiprocessing, sys, phantomdb
+def work():
+    global db
+    db = phantomdb.open(sys.argv[1])
+    print(db.sql("CREATE SEQUENCE IF NOT EXISTS s; SELECT nextval('s')").scalar())
+for _ in range(2):
+    (worker := multiprocessing.get_context("fork").Process(target=work)).start()
+    worker.join()
+"""
+    assert subprocess.check_output([sys.executable, "-c", program, tmp_path], timeout=600).split() == [b"1", b"2"]
+
+
 def test_an_end_inside_a_transaction_commits_nothing_of_it(tmp_path: Path) -> None:
     with phantomdb.open(tmp_path) as db:
         db.sql("CREATE TABLE t (a serial)")
