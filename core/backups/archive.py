@@ -1,184 +1,146 @@
-"""The files of an archive (docs/formats-backups.md). Their names alone say what can be restored.
+"""The histories in a place, and which of them owns it.
 
-    series A    base ---- changes ---- changes ---- base ---- changes          one history without a gap
-    series B                                                           base ---- changes
-
-A name ends with the size of the file, so an upload that broke off is known by the listing, and counts for nothing.
+A claim is a small file that lists the present owner and the former ones. A writer makes a new claim when it starts and
+removes the older ones, and it looks for its own claim before each upload: so a writer that has been replaced stops.
+S3 has no lock that pyarrow could take. Instead a claimant lists the place again after writing, and withdraws if it
+sees a rival. Of two claimants at least one sees the other.
 """
 
 from __future__ import annotations
 
 import re
-from collections import defaultdict
-from collections.abc import Iterable, Mapping
-from typing import Final, NamedTuple, TypeVar
+from collections.abc import Collection, Iterator, Sequence
+from contextlib import suppress
+from typing import TYPE_CHECKING, Final
 
-import lz4.frame
-import msgspec
+from msgspec.structs import replace
 
-from phantomdb.core._ext.storage.hashing import crc32c_of
-from phantomdb.core.backups.places import Place
-from phantomdb.core.errors import CorruptionError, NewerFormat
-from phantomdb.core.options import StoredValue
+from phantomdb.core.backups.contents import Contents
+from phantomdb.core.backups.files import CLAIM, PART, File, Label, Owner, encoded, file_named, read, read_label
+from phantomdb.core.errors import CorruptionError, FileAlreadyExists, FileMissing, InvalidArgument, StorageError
+from phantomdb.core.storage import stored_options
+from phantomdb.core.storage.history import new_id
+from phantomdb.core.storage.timestamps import clock_ts
 
-T = TypeVar("T")
-MAGIC, VERSION = b"PHBK", 1
-BASE: Final = "base"
-PART: Final = "part"
-CHANGES: Final = "changes"
-_NAME = re.compile(r"([0-9a-f]{16})-(base|part|changes)-(\d{20})-(\d{20})-(\d{1,12})-(\d{1,12})(\.tmp)?", re.ASCII)
+if TYPE_CHECKING:
+    from phantomdb.core.backups.places import Place
 
-Write = tuple[bytes, bytes | None, bytes | None]  # as feed.Change
-Commit = tuple[int, list[tuple[int, list[Write]]]]  # its timestamp, and its writes by keyspace
+UNNAMED: Final = "version-1"  # stands for the history of files that name none, unless an owner lists their series
+HISTORY_ID = re.compile(r"[0-9a-f]{16}", re.ASCII)
 
 
-class Part(NamedTuple):
-    prefix: int
-    pairs: list[tuple[bytes, bytes]]  # some of that keyspace, in order
+class Archive:
+    """One listing of a place. `histories` has all that occur, by id. `owners` has the ids of those that the newest
+    claim names, with the present owner last. Raises StorageError and NewerFormat."""
 
+    def __init__(self, place: Place) -> None:
+        self.place, self.sizes = place, place.sizes()
+        self.claims = _claims(self.sizes)
+        lists = [owners for claim in self.claims if (owners := self._owners_in(claim))]
+        self.histories = {owner.history: owner for owners in lists for owner in owners}
+        self.owners = [owner.history for owner in lists[-1]] if lists else []
+        self.is_disputed = len(self.histories) > len(self.owners)  # claims of another place were copied here
+        self._contents: dict[str, Contents] = {}
+        self._add_unlisted_series()
 
-class Head(msgspec.Struct):
-    """The content of a base's last file."""
-
-    format: int
-    partitions: int
-    options: dict[str, StoredValue]
-
-
-class Changes(msgspec.Struct):
-    format: int  # of the folder; a definition among the commits may have raised it
-    commits: list[Commit]
-
-
-class File(NamedTuple):
-    """Changes hold the commits in (start, end]. A base and its parts hold the snapshot `start`, which was taken at the
-    time `end`; `number` counts the parts."""
-
-    series: str
-    kind: str
-    start: int
-    end: int
-    number: int = 0
-    size: int = 0
-
-    @property
-    def stem(self) -> str:
-        return f"{self.series}-{self.kind}-{self.start:020}-{self.end:020}-{self.number}"
-
-    @property
-    def name(self) -> str:
-        return f"{self.stem}-{self.size}"
-
-
-def encoded(file: File, content: object) -> tuple[File, bytes]:
-    """The file with its size, and its bytes. The checksum covers the name, so no file passes for another."""
-    body = lz4.frame.compress(msgspec.msgpack.encode(content))
-    data = MAGIC + bytes((VERSION,)) + _checksum(file, body) + body
-    return file._replace(size=len(data)), data
-
-
-def _checksum(file: File, body: bytes) -> bytes:
-    return int(crc32c_of(file.stem.encode() + body)).to_bytes(4, "big")
-
-
-def read(place: Place, file: File, kind: type[T]) -> T:
-    """Raises CorruptionError, NewerFormat, StorageError."""
-    data, path = place.read(file.name), f"{place.name}/{file.name}"
-    if data[:4] == MAGIC and data[5:9] == _checksum(file, body := data[9:]):
-        if data[4] != VERSION:
-            raise NewerFormat(path=path)
+    def _owners_in(self, claim: File) -> list[Owner]:
         try:
-            return msgspec.msgpack.decode(lz4.frame.decompress(body), type=kind)
-        except (RuntimeError, msgspec.DecodeError):
-            pass
-    raise CorruptionError("a file of the backup is damaged", path=path)
+            return read(self.place, claim, list[Owner])[1]
+        except (CorruptionError, FileMissing):
+            return []
+
+    def _add_unlisted_series(self) -> None:
+        listed = {series for history in self.histories.values() for series in history.series}
+        unlisted: dict[str, list[File]] = {}
+        others = Contents({name: size for name, size in self.sizes.items() if name.partition("-")[0] not in listed})
+        for file in sorted(others.files, key=lambda file: (file.kind != PART, file.end)):
+            unlisted.setdefault(file.series, []).append(file)
+        for series, files in unlisted.items():
+            label = self._label(reversed(files))
+            found = Owner(UNNAMED, series) if label is None else Owner(label.history, label.database)
+            known = self.histories.get(found.history, found)
+            database = known.database or found.database
+            self.histories[found.history] = replace(known, database=database, series=(*known.series, series))
+
+    def _label(self, files: Iterator[File]) -> Label | None:
+        for file in files:
+            with suppress(CorruptionError, FileMissing):
+                return read_label(self.place, file)
+        return None
+
+    def contents(self, history: str, damaged: Collection[File] = ()) -> Contents:
+        if damaged:
+            return Contents(self.sizes, self.histories[history].series, damaged)
+        if history not in self._contents:
+            self._contents[history] = Contents(self.sizes, self.histories[history].series)
+        return self._contents[history]
+
+    def newest_moment(self, history: str) -> int:
+        """The latest moment that anything here tells of, whether it can be restored or not. 0: there is none."""
+        contents = self.contents(history)
+        cut_short = [file for name, file in contents.unfinished.items() if self.place.is_atomic and name == file.name]
+        moments = [file.start if file.kind == PART else file.end for file in (*contents.files, *cut_short)]
+        return max([self.histories[history].reached, *moments])
+
+    def by_age(self) -> list[str]:
+        """All histories, with the one that wrote last at the end."""
+        return sorted(self.histories, key=self.newest_moment)
+
+    def line(self) -> list[str]:
+        """The histories that a restore may use unless it is told one: the last owner that has uploaded anything, and
+        before it the former owners of the same database. Raises InvalidArgument if another history may be meant."""
+        owners = [history for history in self.owners if self.newest_moment(history)]
+        written = [history for history in self.by_age() if self.newest_moment(history)]
+        if not written:
+            return []
+        is_certain = written[-1] in owners if self.owners else not {*written[:-1]} - {UNNAMED}
+        if self.is_disputed or not is_certain:
+            raise InvalidArgument(
+                f"{self.place.name} has files of several histories, so choose one with --history: "
+                + "; ".join(map(self.described, written))
+            )
+        owners = owners or written[-1:]
+        database = self.histories[owners[-1]].database
+        return [history for history in owners if self.histories[history].database == database]
+
+    def described(self, history: str) -> str:
+        spans = ", ".join(map(str, self.contents(history).spans())) or "nothing that can be restored"
+        return f"history {history} of database {self.histories[history].database or 'unknown'} has {spans}"
 
 
-class Span(NamedTuple):
-    """All moments from `first` to `last`, both timestamps, can be restored."""
+def _claims(names: Collection[str]) -> list[File]:
+    """Oldest first."""
+    files = (file for name in names if CLAIM in name and (file := file_named(name)) and file.name == name)
+    return sorted(files, key=lambda claim: (claim.number, claim.end))
 
-    first: int
-    last: int
+
+def claim(place: Place, owners: Sequence[Owner], replaced: Sequence[File]) -> File:
+    """Makes the last of `owners` the owner, in place of the claims `replaced`. FileAlreadyExists: somebody else has
+    made a claim since those were listed."""
+    now, before = clock_ts(), max(replaced, key=lambda old: old.number, default=None)
+    label = Label(owners[-1].database, owners[-1].history, before.name if before else None, stored_options.NONE)
+    own, data = encoded(File(new_id(), CLAIM, now, now, before.number + 1 if before else 0), label, owners)
+    try:
+        place.write(own.name, data)
+        if {*_claims(place.sizes())} - {own, *replaced}:
+            raise FileAlreadyExists(f"another server has claimed {place.name} at the same time")
+    except StorageError:
+        with suppress(StorageError):
+            place.remove(own.name)
+        raise
+    for old in replaced:
+        with suppress(StorageError):  # in a bucket that allows no removal, the former writer stops at its next listing
+            place.remove(old.name)
+    return own
 
 
-class Contents:
-    """What an archive holds. Files with other names than ours are left alone."""
-
-    def __init__(self, sizes: Mapping[str, int]) -> None:
-        self.files: set[File] = set()
-        self.unfinished: dict[str, File] = {}
-        for name, size in sizes.items():
-            if found := _NAME.fullmatch(name):
-                file = File(found[1], found[2], *map(int, found.group(3, 4, 5, 6)))
-                if file.size == size and not found[7]:
-                    self.files.add(file)
-                else:
-                    self.unfinished[name] = file
-        self.bases = sorted((file for file in self.files if file.kind == BASE), key=lambda base: base.end)
-        self.changes: dict[str, list[File]] = defaultdict(list)
-        self._parts: dict[tuple[str, int], list[File]] = defaultdict(list)
-        for file in sorted(self.files):
-            if file.kind == CHANGES:
-                self.changes[file.series].append(file)
-            elif file.kind == PART:
-                self._parts[file.series, file.end].append(file)
-        self.whole_bases = [
-            base for base in self.bases if [part.number for part in self.parts(base)] == list(range(base.number))
-        ]
-
-    def parts(self, base: File) -> list[File]:
-        return self._parts[base.series, base.end]
-
-    def size(self, base: File) -> int:
-        return base.size + sum(part.size for part in self.parts(base))
-
-    def following(self, base: File) -> list[File]:
-        """The changes after a base, up to the first gap. They overlap where two leaders in turn wrote the same."""
-        files, reached = [], base.start
-        for file in self.changes[base.series]:
-            if file.start <= reached < file.end:
-                files.append(file)
-                reached = file.end
-        return files
-
-    def reach(self, base: File) -> int:
-        """The last commit that a restore from this base can have."""
-        return max([base.start, *(file.end for file in self.following(base)[-1:])])
-
-    def span(self, base: File) -> Span:
-        return Span(base.end, max(base.end, self.reach(base)))
-
-    def spans(self) -> list[Span]:
-        """All that can be restored, oldest first."""
-        spans: list[Span] = []
-        before: File | None = None
-        for base in self.whole_bases:
-            span = self.span(base)
-            if before is not None and (span.first <= spans[-1].last or self.leads_to(before, base)):
-                spans[-1] = Span(spans[-1].first, max(spans[-1].last, span.last))
-            else:
-                spans.append(span)
-            before = base
-        return spans
-
-    def leads_to(self, base: File, later: File) -> bool:
-        """Whether the changes after `base` are all that happened until `later` was taken."""
-        return base.series == later.series and base.end <= later.end and later.start <= self.reach(base)
-
-    def outdated(self, kept_from: int) -> Iterable[str]:
-        """The files that no restore to `kept_from` or later needs. Bases come first, so that a removal that is
-        interrupted leaves none without its parts."""
-        if not self.whole_bases:
-            return
-        oldest = max((base.end for base in self.whole_bases if base.end <= kept_from), default=0)
-        kept = [base for base in self.bases if base.end >= oldest]
-        starts = {base.series: base.start for base in reversed(kept)}
-        taken, newest = {(base.series, base.end) for base in kept}, self.whole_bases[-1].end
-        for file in sorted(self.files, key=lambda file: (file.kind != BASE, file)):
-            if file.end < newest and (
-                file.end <= starts.get(file.series, newest)
-                if file.kind == CHANGES
-                else (file.series, file.end) not in taken
-            ):
-                yield file.name
-        yield from (name for name, file in self.unfinished.items() if file.end < newest)
+def assign(place: Place, history: str) -> None:
+    """Gives the place to a history. The former owner's backups stay, and its server stops writing."""
+    if not HISTORY_ID.fullmatch(history):
+        raise InvalidArgument(f"{history!r} is neither a database's folder nor a history: 16 hexadecimal digits")
+    archive = Archive(place)
+    if not archive.histories:
+        raise InvalidArgument(f"there are no backups in {place.name}; the first server that writes there owns it")
+    former = [*(name for name in archive.by_age() if name not in archive.owners), *archive.owners]
+    owners = [archive.histories[name] for name in former if name != history]
+    claim(place, [*owners, archive.histories.get(history, Owner(history))], archive.claims)

@@ -11,12 +11,13 @@ from typing import TYPE_CHECKING, Final
 
 from phantomdb.core._ext.storage.keyspace import KeySpace, Snapshot
 from phantomdb.core.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX
+from phantomdb.core.errors import SnapshotTooOld
 from phantomdb.core.instance import KV_PREFIX
 from phantomdb.core.storage.feed import open_feed
 from phantomdb.core.storage.spread.changes import BATCH_BYTES_MAX, Changes
 
 if TYPE_CHECKING:
-    from phantomdb.core.backups.archive import Commit, Write
+    from phantomdb.core.backups.files import Commit, Write
     from phantomdb.core.storage.store import LocalStore
 
 # The others mean nothing outside their server or cluster.
@@ -37,7 +38,10 @@ class Commits:
         self._root = {prefix: Changes(store) for prefix in KEYSPACES}
         self._ahead: dict[int, tuple[int, list[Write]]] = {}  # read, but later than was asked for
         with ExitStack() as stack:
-            self._kept = stack.enter_context(snapshot_of(store, after))
+            try:
+                self._kept = stack.enter_context(snapshot_of(store, after))
+            except SnapshotTooOld:  # the log may still have what follows
+                self._kept = stack.enter_context(snapshot_of(store))
             # A node's log has a commit across groups in several entries; only the feed of rows puts them together.
             self._feeds = {
                 prefix: stack.enter_context(closing(open_feed(store, prefix, after, BATCH_BYTES_MAX)))

@@ -2,30 +2,45 @@
 
 from __future__ import annotations
 
+import errno
 import os
-from collections.abc import Iterator
+import re
+import time
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import Protocol
+from typing import Protocol, TypeVar
 from urllib.parse import parse_qsl, unquote, urlsplit
 
-from phantomdb.core.errors import InvalidArgument, StorageError
+from phantomdb.core.errors import DiskFull, FileMissing, InvalidArgument, StorageError
 from phantomdb.core.support import system
 
+T = TypeVar("T")
 CONNECT_S, SILENCE_S = 5.0, 30.0
+PATIENCE_S = 900.0  # for one upload or download
+PAUSE_MIN_S, PAUSE_MAX_S = 0.5, 10.0
 EXAMPLE = "s3://BUCKET/FOLDER?endpoint=https://HOST&region=REGION"
+# pyarrow tells the storage's answer only in the text of its errors.
+_BUSY = re.compile(
+    r"SLOW_?DOWN|SERVICE_?UNAVAILABLE|INTERNAL_|THROTTLING|REQUEST_?TIMEOUT|HTTP status (429|50[0234])", re.I
+)
+_UNREACHABLE = re.compile(r"NETWORK_CONNECTION")
+_FULL = re.compile(r"QuotaExceeded|StorageFull|HTTP status 507", re.I)
+_EXPIRED = re.compile(r"ExpiredToken|token has expired", re.I)
 
 
 class Place(Protocol):
     name: str  # for messages; it holds no secret
+    is_atomic: bool  # a write that fails leaves nothing under the file's name, so a file of the wrong size is damaged
 
     def sizes(self) -> dict[str, int]:
         """The size of each file, by name."""
 
-    def read(self, name: str) -> bytes: ...
+    def read(self, name: str) -> bytes:
+        """FileMissing: there is no such file."""
 
     def write(self, name: str, data: bytes) -> None:
-        """When it returns, the file survives a loss of power."""
+        """When it returns, the file survives a loss of power. DiskFull: the place has no room."""
 
     def remove(self, name: str) -> None:
         """The file need not exist."""
@@ -45,10 +60,17 @@ def _trying(what: str, place: Place) -> Iterator[None]:
     try:
         yield
     except OSError as error:
-        raise StorageError(f"cannot {what} {place.name}: {error}") from None
+        message = f"cannot {what} {place.name}: {error}"
+        if error.errno in (errno.ENOSPC, errno.EDQUOT) or (error.errno is None and _FULL.search(str(error))):
+            raise DiskFull(message) from None
+        if error.errno is None and _EXPIRED.search(str(error)):
+            message += "; AWS_SESSION_TOKEN is read only at the start, so start again with a new one"
+        raise (FileMissing if isinstance(error, FileNotFoundError) else StorageError)(message) from None
 
 
 class Folder:
+    is_atomic = True
+
     def __init__(self, path: str) -> None:
         self._path = Path(path).absolute()
         self.name = str(self._path)
@@ -72,9 +94,12 @@ class Folder:
             if not self._path.exists():
                 self._path.mkdir(0o700)  # without parents: a disk may not be mounted
                 _sync(self._path.parent)
-            unfinished.write_bytes(data)
-            _sync(unfinished)
-            unfinished.replace(self._path / name)
+            try:
+                unfinished.write_bytes(data)
+                _sync(unfinished)
+                unfinished.replace(self._path / name)
+            finally:  # on a full disk it would take the last room
+                unfinished.unlink(missing_ok=True)
             _sync(self._path)
 
     def remove(self, name: str) -> None:
@@ -92,6 +117,8 @@ def _sync(path: Path) -> None:
 
 class Bucket:
     """The client gets endpoint, region and credentials, so that it asks no other host for them."""
+
+    is_atomic = False
 
     def __init__(self, text: str) -> None:
         try:
@@ -113,7 +140,7 @@ class Bucket:
         from pyarrow import fs
 
         self._path = "/".join(filter(None, (url.netloc, *unquote(url.path).split("/"))))
-        self.name = f"s3://{self._path}"
+        self.name, self._bucket = f"s3://{self._path}", url.netloc
         self._selector = fs.FileSelector(self._path, allow_not_found=True)
         self._files = fs.S3FileSystem(
             access_key=key,
@@ -121,7 +148,7 @@ class Bucket:
             session_token=os.environ.get("AWS_SESSION_TOKEN") or None,
             region=region,
             scheme=endpoint.scheme,
-            endpoint_override=endpoint.netloc,
+            endpoint_override=endpoint.netloc + endpoint.path.rstrip("/"),
             background_writes=False,
             connect_timeout=CONNECT_S,
             request_timeout=SILENCE_S,
@@ -129,7 +156,18 @@ class Bucket:
 
     def sizes(self) -> dict[str, int]:
         with _trying("list", self):
-            return {file.base_name: file.size for file in self._files.get_file_info(self._selector) if file.is_file}
+            sizes = {file.base_name: file.size for file in self._files.get_file_info(self._selector) if file.is_file}
+        if not sizes and self._lacks_bucket():  # pyarrow lists that as it lists an empty folder
+            raise FileMissing(f"cannot list {self.name}: the endpoint has no bucket {self._bucket}")
+        return sizes
+
+    def _lacks_bucket(self) -> bool:
+        from pyarrow import fs
+
+        try:
+            return bool(self._files.get_file_info(self._bucket).type == fs.FileType.NotFound)
+        except OSError:  # the credentials may be good for one folder only
+            return False
 
     def read(self, name: str) -> bytes:
         with _trying("read from", self), self._files.open_input_file(f"{self._path}/{name}") as file:
@@ -142,3 +180,42 @@ class Bucket:
     def remove(self, name: str) -> None:
         with _trying("remove from", self), suppress(FileNotFoundError):
             self._files.delete_file(f"{self._path}/{name}")
+
+
+class Patient:
+    """A place whose listings and reads are repeated, with growing pauses, while the storage says that it is busy. A
+    storage that cannot be reached is waited for only if it has answered before: the endpoint may be mistyped.
+    `waiting` is told the error before each pause."""
+
+    def __init__(self, place: Place, waiting: Callable[[StorageError], object]) -> None:
+        self._place, self._waiting, self._has_answered = place, waiting, False
+        self.name, self.is_atomic = place.name, place.is_atomic
+
+    def sizes(self) -> dict[str, int]:
+        return self._repeated(self._place.sizes)
+
+    def read(self, name: str) -> bytes:
+        return self._repeated(lambda: self._place.read(name))
+
+    def write(self, name: str, data: bytes) -> None:
+        self._place.write(name, data)
+
+    def remove(self, name: str) -> None:
+        self._place.remove(name)
+
+    def _repeated(self, request: Callable[[], T]) -> T:
+        end_s, pause_s = time.monotonic() + PATIENCE_S, PAUSE_MIN_S
+        while True:
+            try:
+                answer = request()
+            except StorageError as error:
+                reason = str(error).replace(self.name.removeprefix("s3://"), "")
+                may_pass = _BUSY.search(reason) or (self._has_answered and _UNREACHABLE.search(reason))
+                if not may_pass or time.monotonic() >= end_s:
+                    raise
+                self._waiting(error)
+                time.sleep(pause_s)
+                pause_s = min(2 * pause_s, PAUSE_MAX_S)
+            else:
+                self._has_answered = True
+                return answer

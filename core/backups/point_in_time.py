@@ -8,14 +8,16 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.storage.keyspace import KeySpace, Snapshot
-from phantomdb.core.database import Database
-from phantomdb.core.errors import FileAlreadyExists, InvalidArgument, SnapshotTooOld, StorageError
+from phantomdb.core.errors import InvalidArgument, SnapshotTooOld
 from phantomdb.core.options import Options
 from phantomdb.core.storage import stored_options
-from phantomdb.core.storage.file_names import CURRENT, is_ours
+from phantomdb.core.storage.building import building, new_store
+from phantomdb.core.storage.history import begin_history, database_of
+from phantomdb.core.storage.limits import FORMAT_REPLICATED
 from phantomdb.core.storage.timestamps import moment_of, timestamp_of
 
 if TYPE_CHECKING:
+    from phantomdb.core.database import Database
     from phantomdb.core.storage.store import LocalStore
     from phantomdb.core.storage.timestamps import AsOf
 
@@ -42,31 +44,22 @@ def restore_as_of(source: Database, path: str | os.PathLike[str], as_of: AsOf) -
             f"the newest commit there is from {moment_of(source.timestamp):%Y-%m-%d %H:%M:%S} UTC; "
             "a later backup may have that moment"
         )
-    files = source.store.file_system
-    if files.exists(target) and files.list_dir(target):
-        raise FileAlreadyExists("a new or empty folder is needed", path=target)
-    restored = Database(
-        target,
-        Options(partitions=source.options.partitions, file_system=source.options.file_system).with_values(
-            source.store.stored.known
-        ),
-    )
-    try:
+    store = source.store
+    options = Options(partitions=store.options.partitions, file_system=store.options.file_system)
+    with building(store.file_system, target):
         try:
-            with everything_at(source.store, moment) as kinds:
+            with (
+                everything_at(store, moment) as kinds,
+                new_store(target, options.with_values(store.stored.known_at(moment))) as restored,
+            ):
+                restored.raise_format(store.format if store.format > FORMAT_REPLICATED else 0)
                 for prefix, snapshot in kinds:
                     if prefix != stored_options.PREFIX:  # a cluster's; the new database has its own
-                        restored.store.ingest(prefix, snapshot.scan())
+                        restored.ingest(prefix, snapshot.scan())
         except SnapshotTooOld:
             oldest = moment_of(source.stats()["oldest_readable_ts"])
             raise SnapshotTooOld(
                 f"the oldest moment that is kept there is {oldest:%Y-%m-%d %H:%M:%S} UTC; a larger "
                 "retention_s, when the database is opened, keeps more"
             ) from None
-        restored.close()
-    except BaseException:
-        restored.close()
-        with contextlib.suppress(StorageError):
-            for name in sorted(filter(is_ours, files.list_dir(target)), key=CURRENT.__ne__):
-                files.unlink(os.path.join(target, name))
-        raise
+        begin_history(store.file_system, target, database_of(store))

@@ -4,85 +4,136 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Iterator
-from contextlib import closing
 from itertools import groupby
 from operator import itemgetter
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING, NamedTuple, TypeVar
+
+import msgspec
 
 from phantomdb.core._ext.storage.disk.files import PosixFileSystem
 from phantomdb.core._ext.storage.keyspace import KeySpace
-from phantomdb.core.backups.archive import Changes, Contents, File, Head, Part, Write, read
-from phantomdb.core.errors import CorruptionError, InvalidArgument, NewerFormat, SnapshotTooOld
-from phantomdb.core.options import Options
+from phantomdb.core.backups.archive import Archive
+from phantomdb.core.backups.contents import Contents, shown
+from phantomdb.core.backups.files import Changes, File, Head, Label, Part, Write, read
+from phantomdb.core.errors import CorruptionError, FileMissing, InvalidArgument, NewerFormat, SnapshotTooOld
+from phantomdb.core.options import Options, StoredValue
+from phantomdb.core.storage.building import building, discard, new_store
+from phantomdb.core.storage.history import History, begin_history
 from phantomdb.core.storage.limits import FORMAT_VERSION
-from phantomdb.core.storage.spread.backup import building, forget_past
-from phantomdb.core.storage.store import LocalStore
-from phantomdb.core.storage.timestamps import AsOf, moment_of, timestamp_of
+from phantomdb.core.storage.timestamps import AsOf, timestamp_of
 
 if TYPE_CHECKING:
     from phantomdb.core.backups.places import Place
+    from phantomdb.core.storage.store import LocalStore
 
 T = TypeVar("T")
 Progress = Callable[[str, int, int], None]
 BATCH_BYTES, PAIR_BYTES = 1 << 20, 50  # of one commit to the new database; what a pair counts besides its bytes
 
 
-def shown(timestamp: int) -> str:
-    """As `restore --at` takes it."""
-    return f"{moment_of(timestamp):%Y-%m-%dT%H:%M:%S.%f}Z"
+class Restored(NamedTuple):
+    moment: int
+    source: str  # the history that had this state
+    history: History  # the one that the new database begins
 
 
-def restore(place: Place, path: str | os.PathLike[str], as_of: AsOf = None, progress: Progress | None = None) -> int:
-    """Creates a database in a new or empty folder, and returns the moment that it shows; without `as_of`, the newest.
+class Unusable(Exception):
+    """A file is damaged, gone, or not what its name says."""
+
+    def __init__(self, file: File, reason: str) -> None:
+        super().__init__(f"{file.name} {reason}")
+        self.file = file
+
+
+def read_of(archive: Archive, history: str, file: File, kind: type[T]) -> tuple[Label | None, T]:
+    """Reads a file of that history. Raises Unusable, NewerFormat, StorageError."""
+    try:
+        label, content = read(archive.place, file, kind)
+    except CorruptionError:
+        raise Unusable(file, "is damaged") from None
+    except FileMissing:
+        raise Unusable(file, "is gone") from None
+    if label is not None and label.history != history:
+        raise Unusable(file, f"is of history {label.history}, not of {history}")
+    return label, content
+
+
+def histories_to_restore(archive: Archive, history: str | None) -> list[str]:
+    """The one that is named, or else Archive.line(). Raises InvalidArgument."""
+    if history is not None and history not in archive.histories:
+        there = ", ".join(archive.by_age()) or "none"
+        raise InvalidArgument(f"{archive.place.name} has no history {history}; it has {there}")
+    histories = archive.line() if history is None else [history]
+    if not histories:
+        raise InvalidArgument(f"there is no finished backup in {archive.place.name}")
+    return histories
+
+
+def restore(
+    place: Place,
+    path: str | os.PathLike[str],
+    as_of: AsOf = None,
+    progress: Progress | None = None,
+    history: str | None = None,
+) -> Restored:
+    """Creates a database in a new or empty folder; without `as_of`, as of the newest moment that the place tells of.
     Raises InvalidArgument or SnapshotTooOld if the archive lacks the moment, CorruptionError, StorageError."""
-    contents = Contents(place.sizes())
-    if not contents.bases:
-        raise InvalidArgument(f"there is no finished backup in {place.name}")
-    moment = _newest(contents) if as_of is None else timestamp_of(as_of)
-    bases = [base for base in contents.whole_bases if _reaches(contents, base, moment)]
-    if not bases:
-        raise _lacking(contents, moment, is_named=as_of is not None)
-    series = bases[-1].series
-    bases = [base for base in bases if base.series == series]
-    while True:
-        try:
-            with building(PosixFileSystem(), os.path.abspath(path)) as folder:
-                _Restore(place, contents, bases.pop(), moment, progress).into(folder)
-        except CorruptionError as error:  # an earlier base, with more changes, gives the same
-            if not bases or "-changes-" in os.path.basename(error.path or ""):
-                raise
-        else:
-            return moment
+    archive, files, target = Archive(place), PosixFileSystem(), os.path.abspath(path)
+    histories = histories_to_restore(archive, history)
+    if as_of is None:
+        histories = histories[-1:]
+    moment = archive.newest_moment(histories[-1]) if as_of is None else timestamp_of(as_of)
+    unusable: dict[File, str] = {}
+    attempt = _Restore(archive, *_source(archive, histories, moment, unusable), moment, progress)
+    with building(files, target):
+        while True:
+            try:
+                attempt.into(target)
+            except Unusable as error:  # an earlier base, or another leader's upload, may give the same state
+                unusable[error.file] = str(error)
+                discard(files, target)
+                attempt = _Restore(archive, *_source(archive, [attempt.history], moment, unusable), moment, progress)
+            else:
+                database = archive.histories[attempt.history].database
+                return Restored(moment, attempt.history, begin_history(files, target, database))
 
 
-def _newest(contents: Contents) -> int:
-    base = contents.bases[-1]
-    return max([base.end, *(file.end for file in contents.changes[base.series])])
-
-
-def _reaches(contents: Contents, base: File, moment: int) -> bool:
-    # A time that a user names stands for a whole microsecond.
-    first, last = contents.span(base)
-    return first <= moment and (
-        moment <= last
-        or shown(moment) == shown(last)
-        or any(moment <= later.end and contents.leads_to(base, later) for later in contents.bases)
-    )
-
-
-def _lacking(contents: Contents, moment: int, *, is_named: bool) -> Exception:
-    spans = contents.spans()
-    there = "; ".join(f"{shown(first)} to {shown(last)}" for first, last in spans) or "none"
-    if not is_named or not spans:
-        return CorruptionError(f"files of the newest backup are missing; the moments that --at can restore: {there}")
-    if moment > spans[-1].last:
-        return InvalidArgument(f"the newest moment in the backups is {shown(spans[-1].last)}; without --at you get it")
-    return SnapshotTooOld(f"the backups do not have {shown(moment)}; they have {there}")
+def _source(
+    archive: Archive, histories: list[str], moment: int, unusable: dict[File, str]
+) -> tuple[str, Contents, File]:
+    """The history and the base from which to restore the moment. The error says what could be restored instead."""
+    listed = {history: archive.contents(history, unusable) for history in histories}
+    for history, contents in reversed(listed.items()):
+        for base in reversed(contents.whole_bases):
+            first, last = contents.span(base)
+            # A time that a user names stands for a whole microsecond.
+            if first <= moment and (moment <= last or shown(moment) == shown(last)):
+                return history, contents, base
+        if contents.bases and contents.bases[0].end <= moment <= archive.newest_moment(history):
+            break  # the moment is this history's, and a former owner's state must not pass for it
+    spans = sorted(span for contents in listed.values() for span in contents.spans())
+    there, newest = "; ".join(map(str, spans)) or "none", max(map(archive.newest_moment, histories))
+    if unusable:
+        faults = "; ".join(unusable.values())
+        raise CorruptionError(f"in {archive.place.name}, {faults}. Without that, --at can restore: {there}")
+    if spans and moment > newest == spans[-1].last:
+        raise InvalidArgument(f"the newest moment in the backups is {shown(newest)}; without --at you get it")
+    if not spans or moment > spans[-1].last:
+        raise CorruptionError(
+            f"the backups went on until {shown(newest)}, but files are missing, or a base is not finished; "
+            f"--at can restore: {there}"
+        )
+    raise SnapshotTooOld(f"the backups do not have {shown(moment)}; they have {there}")
 
 
 class _Restore:
-    def __init__(self, place: Place, contents: Contents, base: File, moment: int, progress: Progress | None) -> None:
-        self._place, self._base, self._moment, self._progress = place, base, moment, progress
+    """One attempt, from one base. Raises Unusable."""
+
+    def __init__(
+        self, archive: Archive, history: str, contents: Contents, base: File, moment: int, progress: Progress | None
+    ) -> None:
+        self._archive, self.history, self._contents = archive, history, contents
+        self._base, self._moment, self._progress = base, moment, progress
         self._parts = contents.parts(base)
         self._changes = [file for file in contents.following(base) if file.start < moment]
         self._done, self._total = 0, sum(file.size for file in (base, *self._parts, *self._changes))
@@ -91,28 +142,40 @@ class _Restore:
         if self._progress is not None:
             self._progress("", self._done, self._total)
         self._done += file.size
-        return read(self._place, file, kind)
+        return read_of(self._archive, self.history, file, kind)[1]
 
     def into(self, folder: str) -> None:
         head = self._read(self._base, Head)
-        with closing(LocalStore(folder, Options(partitions=head.partitions).with_values(head.options))) as store:
+        with new_store(folder, Options(partitions=head.partitions).with_values(self._options(head))) as store:
             _raise_format(store, head.format)
             for prefix, parts in groupby((self._read(file, Part) for file in self._parts), itemgetter(0)):
                 store.ingest(prefix, (pair for _, pairs in parts for pair in pairs))
             _apply(store, self._writes(store))
-            store.flush()
-            forget_past(store)
+
+    def _options(self, head: Head) -> dict[str, StoredValue]:
+        """The stored options of the moment. Any file that was written at that moment or later has them."""
+        witnesses = [self._changes[-1] if self._changes else self._base]
+        if witnesses[0].end < self._moment:
+            later = [base for base in self._contents.later_bases(self._base) if base.end >= self._moment]
+            witnesses = [file for base in later for file in (base, *self._contents.parts(base))] or witnesses
+        for witness in witnesses:
+            try:
+                label, _ = read_of(self._archive, self.history, witness, msgspec.Raw)
+            except Unusable as error:
+                fault = error
+            else:
+                return head.options if label is None else label.options.known_at(self._moment)
+        raise fault
 
     def _writes(self, store: LocalStore) -> Iterator[tuple[int, list[Write]]]:
-        reached = self._base.start
+        after = self._base.start
         for file in self._changes:
             changes = self._read(file, Changes)
+            if file.start < after and all(timestamp != after for timestamp, _ in changes.commits):
+                raise Unusable(file, "was written by another copy of the database than the base")
             _raise_format(store, changes.format)
             for timestamp, writes in changes.commits:
-                if timestamp > self._moment:
-                    return
-                if timestamp > reached:
-                    reached = timestamp
+                if after < timestamp <= self._moment:
                     yield from writes
 
 

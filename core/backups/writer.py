@@ -1,68 +1,216 @@
-"""Adds to an archive: the commits since the last call, or a base."""
+"""Adds to an archive: the commits since the last call, or a base. Removes what is outdated."""
 
 from __future__ import annotations
 
-import os
+import time
 from collections.abc import Callable, Iterator
-from contextlib import closing, suppress
-from typing import TYPE_CHECKING
+from contextlib import suppress
+from typing import TYPE_CHECKING, TypeVar
+
+from msgspec.structs import replace
 
 from phantomdb.core._ext.storage.keyspace import KeySpace
-from phantomdb.core.backups.archive import BASE, CHANGES, PART, Changes, Commit, Contents, File, Head, Part, encoded
+from phantomdb.core.backups.archive import Archive, claim
 from phantomdb.core.backups.commits import KEYSPACES, Commits, snapshot_of
-from phantomdb.core.errors import FeedLost, SnapshotTooOld
-from phantomdb.core.storage.store import commit_clock_ts
-from phantomdb.core.storage.timestamps import LOGICAL_BITS
+from phantomdb.core.backups.contents import Contents
+from phantomdb.core.backups.continuation import admit, commits_after
+from phantomdb.core.backups.files import (
+    BASE,
+    CHANGES,
+    PART,
+    Changes,
+    Commit,
+    File,
+    Head,
+    Label,
+    Part,
+    encoded,
+    read,
+    read_label,
+)
+from phantomdb.core.errors import (
+    CorruptionError,
+    DiskFull,
+    FeedLost,
+    FileAlreadyExists,
+    FileMissing,
+    StorageError,
+    WritesStopped,
+)
+from phantomdb.core.storage.history import new_id, save
+from phantomdb.core.storage.timestamps import LOGICAL_BITS, clock_ts
 
 if TYPE_CHECKING:
     from phantomdb.core.backups.places import Place
     from phantomdb.core.storage.store import LocalStore
 
+T = TypeVar("T")
 FILE_BYTES = 8 << 20  # before compression; a commit is never divided
 PAIR_BYTES = 50  # what a pair counts besides its key and value
+SERIES_REMEMBERED = 16
+
+
+class NoRoomForBase(Exception):
+    """The place is too full for a base. The writer has removed the parts, and can go on with changes."""
 
 
 class Writer:
-    """Continues the newest series if it is this store's history, and otherwise begins one, which needs a base. For one
-    thread, but any may call contents(). After an error it can only be closed."""
+    """Claims a place for the store's history. It continues the newest series if the store has all commits since, and
+    otherwise begins one, which needs a base.
 
-    def __init__(self, store: LocalStore, place: Place, *, continues: bool = True) -> None:
-        self._store, self._place = store, place
-        self._sizes = place.sizes()
+    `keep_s`: how far back restores must reach; None: nothing is outdated. `again(error, seconds so far)` says whether
+    to repeat a write. FileAlreadyExists, at any time: the place is another's. After an error other than NoRoomForBase
+    the writer can only be closed. It is for one thread, but any may call contents()."""
+
+    def __init__(
+        self,
+        store: LocalStore,
+        place: Place,
+        *,
+        continues: bool = True,
+        keep_s: float | None = None,
+        again: Callable[[StorageError, float], bool] = lambda _error, _so_far_s: False,
+    ) -> None:
+        self._store, self._place, self._keep_s, self._again = store, place, keep_s, again
+        archive = Archive(place)
+        self._sizes, self._earlier_claims = archive.sizes, archive.claims
+        self._claim: File | None = None
+        self.history, self._owners = admit(store, archive)
+        self._lost_until = self._owners[-1].reached  # the place once had this moment
         self.base: File | None = None  # the newest of its series
-        contents = self.contents()
-        for base in contents.whole_bases[-1:]:
-            self._position = contents.reach(base)
-            if continues and self._has_commit(self._position):
-                self._series, self.base, self._commits = base.series, base, Commits(store, self._position)
-                return
-        with snapshot_of(store) as now:
-            self._series, self._position = os.urandom(8).hex(), now.timestamp
-            self._commits = Commits(store, now.timestamp)
+        self._base_options: object = None
+        self._running: File | None = None  # the base whose parts are being written
+        if not (continues and self._continue()):
+            self._begin_series()
+        try:
+            self._remember(self._position)
+            if self.base is not None:  # a first base should have its snapshot even while the place is out of order
+                self._patiently(self._require_claim)
+        except BaseException:
+            self.close()
+            raise
 
-    def _has_commit(self, timestamp: int) -> bool:
-        """No other history has a commit in the same microsecond: not a restored copy, nor another database."""
-        with snapshot_of(self._store) as now, suppress(FeedLost, SnapshotTooOld):
-            if timestamp >> LOGICAL_BITS == 0:  # every database begins so
-                return False
-            if timestamp == now.timestamp:
-                return True
-            if timestamp < now.timestamp:
-                with closing(Commits(self._store, timestamp - 1)) as commits:
-                    return any(True for _ in commits.until(timestamp))
-        return False
+    def _continue(self) -> bool:
+        contents = self._own_contents()
+        if not contents.whole_bases or contents.newest is None:
+            return False
+        base = contents.whole_bases[-1]
+        if base.series != contents.newest.series:
+            return False
+        try:
+            head = read(self._place, base, Head)[1]
+        except CorruptionError:
+            return False
+        commits = commits_after(self._store, self.history, base.series, contents.reach(base))
+        if commits is None:
+            return False
+        self._series, self._position, self._commits = base.series, contents.reach(base), commits
+        self._predecessor: File | None = [base, *contents.following(base)][-1]
+        self.base = base
+        self._base_options = head.options
+        return True
+
+    def _begin_series(self) -> None:
+        with snapshot_of(self._store) as now:
+            self._series, self._position = new_id(), now.timestamp
+            self._commits = Commits(self._store, now.timestamp)
+        self._predecessor = self._own_contents().newest
+        self._owners[-1] = replace(self._owners[-1], series=(*self._owners[-1].series, self._series))
 
     def close(self) -> None:
         self._commits.close()
 
     def contents(self) -> Contents:
-        return Contents(self._sizes.copy())
+        """Of this history, and of the former owners that are histories of the same database."""
+        owners = [owner for owner in self._owners if owner.database == self.history.database]
+        return Contents(self._sizes.copy(), {series for owner in owners for series in owner.series})
 
-    def _write(self, file: File, content: object) -> File:
-        file, data = encoded(file, content)
-        self._place.write(file.name, data)
+    def _own_contents(self) -> Contents:
+        return Contents(self._sizes, self._owners[-1].series)
+
+    @property
+    def needs_base(self) -> bool:
+        """A change of the stored options is no commit, so only a base brings it into the archive at once. Nor can
+        commits make up for a newer base that was lost."""
+        if self.base is None or self._base_options != self._store.stored.known:
+            return True
+        return max(self._position, self.base.end) < self._lost_until
+
+    # ---------------------------------------------------------------- owning the place
+
+    def _require_claim(self) -> None:
+        if self._claim is None:
+            self._claim = claim(self._place, self._owners, self._earlier_claims)
+            return
+        try:
+            read_label(self._place, self._claim)
+        except (FileMissing, CorruptionError):
+            self._list()
+
+    def _list(self, *, renews_claim: bool = False) -> None:
+        """Lists the place anew. A claim that was lost is written again."""
+        own = self._claim = self._claim or claim(self._place, self._owners, self._earlier_claims)
+        archive = Archive(self._place)
+        rivals = {*archive.claims} - {own}
+        if archive.is_disputed or any(rival.number >= own.number for rival in rivals):
+            raise FileAlreadyExists(f"another server has claimed {self._place.name}, or it was assigned to another")
+        if archive.owners and archive.owners[-1] != self.history.id:
+            raise FileAlreadyExists(f"another database has claimed {self._place.name}")
+        self._sizes = archive.sizes
+        if renews_claim or own not in archive.claims or not archive.owners:
+            self._claim = claim(self._place, self._owners, [*rivals, own])
+
+    def seal(self) -> None:
+        """Notes in the claim how far the uploads have come, so that a restore notices if the last ones get lost."""
+        reached = max(self._position, 0 if self.base is None else self.base.end)
+        if reached > self._owners[-1].reached:
+            self._owners[-1] = replace(self._owners[-1], reached=reached)
+            self._list(renews_claim=True)
+
+    def _remember(self, position: int) -> None:
+        """Called before commits up to `position` are uploaded. Neither a loss of power nor a restart may later make
+        the store look older than its backups."""
+        uploaded = dict(self.history.uploaded)
+        uploaded[self._series] = max(position, uploaded.pop(self._series, 0))
+        with suppress(StorageError, WritesStopped):  # backups matter most when the database's own disk fails
+            self._store.sync()
+            remembered = dict([*uploaded.items()][-SERIES_REMEMBERED:])
+            self.history = save(self._store, replace(self.history, uploaded=remembered))
+
+    # ---------------------------------------------------------------- adding files
+
+    def _write(self, file: File, predecessor: File | None, content: object) -> File:
+        follows = None if predecessor is None else predecessor.name
+        file, data = encoded(file, Label(self.history.database, self.history.id, follows, self._store.stored), content)
+
+        def write() -> None:
+            self._require_claim()
+            self._place.write(file.name, data)
+
+        self._patiently(write, is_of_base=file.kind != CHANGES)
         self._sizes[file.name] = file.size
         return file
+
+    def _patiently(self, write: Callable[[], T], *, is_of_base: bool = False) -> T:
+        """In a full place, outdated files go first, and then the running base: commits must not wait behind it."""
+        began_s = time.monotonic()
+        while True:
+            try:
+                return write()
+            except FileAlreadyExists:
+                raise
+            except StorageError as error:
+                if isinstance(error, DiskFull):
+                    if self._remove(self._outdated()):
+                        continue
+                    if self._running is not None:
+                        self._running = None
+                        self._remove(self._outdated())
+                        if is_of_base:
+                            raise NoRoomForBase(str(error)) from None
+                        continue
+                if not self._again(error, time.monotonic() - began_s):
+                    raise
 
     def add_changes(self) -> None:
         """Afterwards the archive has all that was committed before the call."""
@@ -88,46 +236,70 @@ class Writer:
 
     def _write_changes(self, commits: list[Commit]) -> None:
         if commits:
-            last = commits[-1][0]
-            self._write(File(self._series, CHANGES, self._position, last), Changes(self._store.format, commits))
-            self._position = last
+            file = File(self._series, CHANGES, self._position, commits[-1][0])
+            if self._store.replica is None:  # a cluster loses no commit, and its last upload must need no majority
+                self._remember(file.end)
+            self._predecessor = self._write(file, self._predecessor, Changes(self._store.format, commits))
+            self._position = file.end
 
     def add_base(self, between: Callable[[], object] = lambda: None) -> None:
         """`between` is called after each part. It may add changes, so that a long base does not hold them up."""
-        store, taken = self._store, commit_clock_ts()
+        store, taken = self._store, clock_ts()
         with snapshot_of(store) as now:
             self._add_changes(now.timestamp)
             # Nothing that an archive holds was committed between the position and the snapshot.
-            taken = max(taken, now.timestamp, 0 if self.base is None else self.base.end + 1)
-            base = File(self._series, BASE, self._position, taken)
-            for part in _parts(store, now.timestamp):
-                self._write(base._replace(kind=PART), part)
-                base = base._replace(number=base.number + 1)
-                between()
-        self.base = self._write(base, Head(store.format, store.manifest.partitions, store.stored.known))
+            earlier = [base.end + 1 for base in self._own_contents().bases]
+            base = File(self._series, BASE, self._position, max([taken, now.timestamp, self._lost_until, *earlier]))
+            self._running, last, options = base, self._predecessor, store.stored.known
+            try:
+                for part in _parts(store, now.timestamp):
+                    last = self._write(base._replace(kind=PART), last, part)
+                    base = base._replace(number=base.number + 1)
+                    between()
+                    if self._running is None:
+                        raise NoRoomForBase(f"{self._place.name} is full: a base had to give way to commits")
+                self.base = self._write(base, last, Head(store.format, store.manifest.partitions, options))
+            finally:
+                self._running = None
+        self._base_options = options
+        if self._position == base.start:
+            self._predecessor = self.base
+
+    # ---------------------------------------------------------------- upkeep
 
     def check(self) -> str | None:
         """Lists the archive anew. If a restore would not give all that was added, it returns why, and needs a base."""
-        self._sizes = self._place.sizes()
-        contents, base = self.contents(), self.base
-        if base is None:
-            return None
-        if base not in contents.whole_bases or contents.reach(base) < self._position:
-            fault = f"files of the newest backup have disappeared from {self._place.name}"
-        elif contents.bases[-1].series != self._series:
-            fault = f"another database has written its backups to {self._place.name}; give each its own place"
-        else:
+        self._list()
+        contents, base = self._own_contents(), self.base
+        if base is None or (base in contents.whole_bases and contents.reach(base) >= self._position):
             return None
         self.base = None
-        return fault
+        return f"files of the newest backup have disappeared from {self._place.name}"
 
-    def remove_outdated(self, kept_from: int, between: Callable[[], object] = lambda: None) -> None:
-        """Leaves what a restore to the timestamp `kept_from`, or any later one, needs."""
-        self._sizes = self._place.sizes()
-        for name in list(self.contents().outdated(kept_from)):
+    def remove_outdated(self, between: Callable[[], object] = lambda: None) -> None:
+        """Leaves what a restore within `keep_s` needs, and all files of other databases."""
+        self._list()
+        self._remove(self._outdated(), between)
+
+    def _outdated(self) -> list[str]:
+        kept_from = 0 if self._keep_s is None else clock_ts() - (int(self._keep_s * 1000) << LOGICAL_BITS)
+        own = self._own_contents()
+        names = [*own.outdated(kept_from), *own.abandoned(self._running)]
+        for owner in self._owners[:-1]:
+            if owner.database == self.history.database:
+                former = Contents(self._sizes, owner.series)
+                ended = max((file.end for file in former.files), default=0)
+                is_succeeded = any(ended < base.end <= kept_from for base in own.whole_bases)
+                names += former.names() if is_succeeded else former.outdated(kept_from)
+        return [*dict.fromkeys(names)]
+
+    def _remove(self, names: list[str], between: Callable[[], object] = lambda: None) -> bool:
+        """Returns whether there was anything to remove."""
+        for name in names:
             self._place.remove(name)
-            del self._sizes[name]
+            self._sizes.pop(name, None)
             between()
+        return bool(names)
 
 
 def _parts(store: LocalStore, timestamp: int) -> Iterator[Part]:

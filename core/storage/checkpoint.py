@@ -4,13 +4,10 @@ Tables and value files never change once they are in the tree, so hard links ser
 and takes no space, and the first database may remove its own names at any time. Memtables are flushed first; the copy
 begins without a log. Links cannot cross file systems; there, files are copied, unless an earlier copy on the target has
 the same file, which then gets a second name. A database in memory is copied to the disk.
-
-CURRENT is written last. After a crash before that, the copy cannot be opened.
 """
 
 from __future__ import annotations
 
-import contextlib
 import errno
 import os
 from collections.abc import Callable
@@ -19,9 +16,10 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 
 from phantomdb.core._ext.storage.disk.files import CREATE, READ, FileSystem, PosixFileSystem
-from phantomdb.core.errors import FileAlreadyExists, StorageError
+from phantomdb.core.errors import StorageError
 from phantomdb.core.storage import stored_options
-from phantomdb.core.storage.file_names import CURRENT, is_ours, table_name, values_name
+from phantomdb.core.storage.building import building
+from phantomdb.core.storage.file_names import table_name, values_name
 from phantomdb.core.storage.limits import FORMAT_REPLICATED
 from phantomdb.core.storage.manifest import Manifest, format_of, write_format
 
@@ -43,46 +41,49 @@ def checkpoint(
     """Creates a database at `path`, which must not exist or must be an empty folder, with everything committed before
     the call. Commits continue meanwhile. `since`: an earlier copy, with which this one shares files. `part` makes
     the copy's tree from the whole, and says where its log begins."""
-    files = PosixFileSystem() if store.is_in_memory else store.file_system
     target = os.path.abspath(os.fspath(path))
-    with store.use():
-        if files.exists(target) and files.list_dir(target):
-            raise FileAlreadyExists("a checkpoint needs a new or empty folder", path=target)
-        files.make_dir(target)
-        files.sync_dir(os.path.dirname(target))
-        try:
-            with store.pinned(flushed=True) as whole:
-                tree = whole if part is None else part(whole)
-                store.control.roll_value_file()  # later values go to files that the copy does not share
-                alive = tuple(file for file in tree.value_files if file.garbage_bytes < file.total_bytes)
-                for name in [
-                    *(table_name(table.number) for table in tree.tables()),
-                    *(values_name(file.number) for file in alive),
-                ]:
-                    store.check_usable()
-                    earlier = None if since is None else os.path.join(os.path.abspath(os.fspath(since)), name)
-                    source = store.path(name)
-                    if store.is_in_memory:
-                        copy_file(files, source, os.path.join(target, name), store.file_system)
-                        continue
-                    if _is_real(files) and os.path.islink(source):  # as the files of a read-only store are
-                        source = os.path.realpath(source)
-                    link_or_copy(files, source, os.path.join(target, name), earlier)
-                if store.replica is not None and part is None:
-                    from phantomdb.core.storage.replication import copied
+    with store.use(), building(files_of_copies(store), target):
+        link_files(store, target, since, part)
 
-                    tree = copied(store, tree)
-                    store.follow_options()
-            if store.stored.version:
-                stored_options.write(files, target, store.stored)
-            write_format(files, target, max(format_of(tree), store.format if store.format > FORMAT_REPLICATED else 0))
-            Manifest.begin(files, target, replace(tree, first_log_segment=0, value_files=alive)).close()
-        except BaseException:
-            with contextlib.suppress(StorageError):
-                names = filter(is_ours, files.list_dir(target))
-                for name in sorted(names, key=CURRENT.__ne__):  # CURRENT last
-                    files.unlink(os.path.join(target, name))
-            raise
+
+def files_of_copies(store: LocalStore) -> FileSystem:
+    return PosixFileSystem() if store.is_in_memory else store.file_system
+
+
+def link_files(
+    store: LocalStore,
+    target: str,
+    since: str | os.PathLike[str] | None = None,
+    part: Callable[[Tree], Tree] | None = None,
+) -> None:
+    """The work of checkpoint(), for a caller that is inside store.use() and building()."""
+    files = files_of_copies(store)
+    with store.pinned(flushed=True) as whole:
+        tree = whole if part is None else part(whole)
+        store.control.roll_value_file()  # later values go to files that the copy does not share
+        alive = tuple(file for file in tree.value_files if file.garbage_bytes < file.total_bytes)
+        for name in [
+            *(table_name(table.number) for table in tree.tables()),
+            *(values_name(file.number) for file in alive),
+        ]:
+            store.check_usable()
+            earlier = None if since is None else os.path.join(os.path.abspath(os.fspath(since)), name)
+            source = store.path(name)
+            if store.is_in_memory:
+                copy_file(files, source, os.path.join(target, name), store.file_system)
+                continue
+            if _is_real(files) and os.path.islink(source):  # as the files of a read-only store are
+                source = os.path.realpath(source)
+            link_or_copy(files, source, os.path.join(target, name), earlier)
+        if store.replica is not None and part is None:
+            from phantomdb.core.storage.replication import copied
+
+            tree = copied(store, tree)
+            store.follow_options()
+    if store.stored.version:
+        stored_options.write(files, target, store.stored)
+    write_format(files, target, max(format_of(tree), store.format if store.format > FORMAT_REPLICATED else 0))
+    Manifest.begin(files, target, replace(tree, first_log_segment=0, value_files=alive)).close()
 
 
 def link_or_copy(files: FileSystem, source: str, target: str, earlier: str | None = None) -> None:

@@ -52,6 +52,7 @@ from phantomdb.core.storage.file_names import (
     CURRENT,
     FORMAT,
     MANIFEST_NAME,
+    UNFINISHED,
     all_numbered,
     is_unfinished,
     manifest_name,
@@ -75,6 +76,14 @@ T = TypeVar("T")
 def database_exists(file_system: FileSystem, directory: str | os.PathLike[str]) -> bool:
     """CURRENT is the last file that a new database gets, so a folder without it has no database."""
     return file_system.exists(os.path.join(directory, CURRENT))
+
+
+def require_finished(file_system: FileSystem, directory: str) -> None:
+    """CorruptionError: a copy or a restore into the folder is not complete (building.py)."""
+    if file_system.exists(marker := os.path.join(directory, UNFINISHED)):
+        raise CorruptionError(
+            "a restore or a backup into this folder was stopped, or still runs; run that command again", path=marker
+        )
 
 
 def holds_files(file_system: FileSystem, directory: str | os.PathLike[str]) -> bool:

@@ -18,7 +18,9 @@ from typing import TYPE_CHECKING
 from phantomdb.core._ext.storage.disk.folders import take
 from phantomdb.core.errors import DatabaseLocked, FileMissing
 from phantomdb.core.storage.file_names import CURRENT, LOCK, is_ours, numbered
+from phantomdb.core.storage.manifest import require_finished
 from phantomdb.core.storage.store import LocalStore
+from phantomdb.core.storage.store_files import as_file_system
 from phantomdb.core.support.temporary import TemporaryFolder
 
 if TYPE_CHECKING:
@@ -30,6 +32,7 @@ class ReadOnlyStore(LocalStore):
 
     def __init__(self, directory: str | os.PathLike[str], options: Options) -> None:
         home = os.path.abspath(os.fspath(directory))
+        require_finished(as_file_system(None), home)
         if not os.path.exists(os.path.join(home, CURRENT)):
             raise FileMissing("there is no database", path=home)
         self._reading = _lock_file(os.path.join(home, LOCK))

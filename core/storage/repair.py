@@ -51,6 +51,7 @@ from phantomdb.core.storage.file_names import (
     table_name,
     values_name,
 )
+from phantomdb.core.storage.history import begin_history
 from phantomdb.core.storage.manifest import Manifest, check_format, salvage_records, write_format
 from phantomdb.core.storage.salvage import DamagedTable, Entry, FileReport, Loss, RepairReport, Tombstone
 from phantomdb.core.storage.tree import Edit, TableMeta, Tree, ValueFileMeta, table_meta, table_properties
@@ -153,6 +154,7 @@ class _Repair:
         self._save()
         if not has_format:
             write_format(self.files, self.directory)
+        begin_history(self.files, self.directory)  # its backups have what it has lost
         self.files.sync_dir(self.directory)
         # The repaired database is no longer a replica: the other nodes have the data that it lost.
         tree = replace(

@@ -34,7 +34,15 @@ from phantomdb.core.storage.file_names import (
     table_name,
     values_name,
 )
-from phantomdb.core.storage.manifest import Manifest, check_format, database_exists, holds_files, orphans, write_format
+from phantomdb.core.storage.manifest import (
+    Manifest,
+    check_format,
+    database_exists,
+    holds_files,
+    orphans,
+    require_finished,
+    write_format,
+)
 from phantomdb.core.storage.term import Term
 from phantomdb.core.storage.tree import Edit, LogStart, TableMeta, Tree, ValueFileMeta, table_properties
 
@@ -74,6 +82,8 @@ class StoreFiles:
     """`mutex` guards tree, manifest and handles; it is never held while waiting for a lock of the engine that a writer
     may hold for long."""
 
+    is_being_built = False  # by building.py, which alone may open an unfinished folder
+
     def __init__(self, directory: str | os.PathLike[str], options: Options) -> None:
         self.directory = os.path.abspath(os.fspath(directory))
         self.home = self.directory  # the path that the program gave
@@ -85,6 +95,8 @@ class StoreFiles:
         self._users: list[int] = []  # threads inside use(); mutex
         self._unused = threading.Condition(self.mutex)
         self.is_closed = self._is_released = False
+        if not self.is_being_built:
+            require_finished(self.file_system, self.directory)
         if not database_exists(self.file_system, self.directory) and self.file_system.exists(self.path(REPLACE)):
             from phantomdb.core.storage.replacement import finish_replacement
 

@@ -1,6 +1,6 @@
 """The options that belong to the data, such as retention_s. Whoever names one changes it; all others get it.
 
-    OPTIONS      {"version":3,"options":{"retention_s":86400}}, and in a second line the crc of the first
+    OPTIONS      {"version":3,"options":{"retention_s":86400},"earlier":[...]}, then a line with its crc
 
 A cluster has the same bytes under a key, too, so that they reach every node by the log. A node takes them into its file
 when their version is higher than the file's: right after a start, the key that it can read may be an older one.
@@ -17,11 +17,13 @@ from phantomdb.core._ext.storage.hashing import crc32c_of
 from phantomdb.core.errors import CorruptionError, InvalidArgument
 from phantomdb.core.options import STORED, Options, StoredValue
 from phantomdb.core.storage.file_names import OPTIONS
+from phantomdb.core.storage.timestamps import clock_ts
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.disk.files import FileSystem
 
 PREFIX, KEY = 0x6F, b"options"  # b"o"
+EARLIER_MAX = 16
 
 
 class StoredOptions(NamedTuple):
@@ -29,22 +31,34 @@ class StoredOptions(NamedTuple):
 
     version: int
     values: Mapping[str, StoredValue]
+    earlier: tuple[tuple[int, Mapping[str, StoredValue]], ...] = ()  # (until, values) of former versions, oldest first
 
     @property
     def known(self) -> dict[str, StoredValue]:
-        return {name: value for name, value in self.values.items() if name in STORED}
+        return _known(self.values)
+
+    def known_at(self, timestamp: int) -> dict[str, StoredValue]:
+        """What a restore to that moment stores."""
+        return _known(next((values for until, values in self.earlier if timestamp < until), self.values))
 
     def changed(self, named: Mapping[str, StoredValue]) -> StoredOptions:
         """The next version; this one, if it has these values already."""
         values = {**self.values, **named}
-        return self if values == self.values else StoredOptions(self.version + 1, values)
+        if values == self.values:
+            return self
+        return StoredOptions(self.version + 1, values, (*self.earlier, (clock_ts(), self.values))[-EARLIER_MAX:])
+
+
+def _known(values: Mapping[str, StoredValue]) -> dict[str, StoredValue]:
+    return {name: value for name, value in values.items() if name in STORED}
 
 
 NONE = StoredOptions(0, {})
 
 
 def encode(stored: StoredOptions) -> bytes:
-    line = json.dumps({"version": stored.version, "options": stored.values}, separators=(",", ":")).encode()
+    content = {"version": stored.version, "options": stored.values, "earlier": stored.earlier}
+    line = json.dumps(content, separators=(",", ":")).encode()
     return b"%s\n%08x\n" % (line, crc32c_of(line))
 
 
@@ -53,7 +67,8 @@ def decode(data: bytes, path: str) -> StoredOptions:
     line, _, rest = data.partition(b"\n")
     try:
         content = json.loads(line)
-        stored = StoredOptions(content["version"], dict(content["options"]))
+        earlier = tuple((int(until), dict(values)) for until, values in dict(content).get("earlier", ()))
+        stored = StoredOptions(content["version"], dict(content["options"]), earlier)
         Options().with_values(stored.known)
         if rest == b"%08x\n" % crc32c_of(line) and type(stored.version) is int:
             return stored

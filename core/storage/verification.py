@@ -41,7 +41,7 @@ from phantomdb.core.storage.file_names import (
     table_name,
     values_name,
 )
-from phantomdb.core.storage.manifest import Manifest, check_format, database_exists, holds_files
+from phantomdb.core.storage.manifest import Manifest, check_format, database_exists, holds_files, require_finished
 from phantomdb.core.storage.tree import TableMeta, Tree
 
 if TYPE_CHECKING:
@@ -275,7 +275,8 @@ class Verification:
 
 
 def require_database(files: FileSystem, directory: str) -> None:
-    """FileMissing: the folder has no file of a database."""
+    """FileMissing: the folder has no file of a database. CorruptionError: it is an unfinished copy."""
+    require_finished(files, directory)
     if not files.exists(directory) or not holds_files(files, directory):
         raise FileMissing("there is no database", path=directory)
 

@@ -5,7 +5,7 @@
     phantomdb export DIR T FILE   a table or the rows of a query into a file
 
     phantomdb backup DIR BACKUP   a consistent copy; restore BACKUP DIR brings it back
-    phantomdb backups PLACE       what `serve --backup-to PLACE` has saved
+    phantomdb backups PLACE       what `serve --backup-to PLACE` has saved; backups verify PLACE proves it
 
     phantomdb serve DIR           the database over HTTP
     phantomdb keys add|list|remove DIR    who may use it over the network

@@ -114,6 +114,12 @@ def compact(directory: Directory) -> None:
     maintenance.compact(directory)
 
 
+HistoryId = Annotated[
+    str | None,
+    typer.Option("--history", metavar="ID", help="Use this history, not the place's owner.", show_default=False),
+]
+
+
 @app.command()
 def restore(
     backup: Annotated[str, typer.Argument(metavar="BACKUP", help="The folder of a backup, or what --backup-to names.")],
@@ -130,12 +136,18 @@ def restore(
             "--at", metavar="TIME", help="Restore as of this time: 2026-12-24T18:30:00 (UTC).", show_default=False
         ),
     ] = None,
+    history: HistoryId = None,
 ) -> None:
-    """Create a database from a backup, which stays unchanged. DIR is never overwritten."""
+    """Create a database from a backup, which stays unchanged. DIR is never overwritten.
+
+    A restore that was stopped leaves nothing that opens, and can be run again.
+    """
     from phantomdb.cli import backups, maintenance
 
     if backups.is_archive(backup):
-        backups.restore(backup, target, None if moment is None else maintenance.time_of(moment))
+        backups.restore(backup, target, None if moment is None else maintenance.time_of(moment), history)
+    elif history is not None:
+        raise typer.BadParameter("only scheduled backups have several histories", param_hint="--history")
     elif "://" in target:
         maintenance.restore_into_cluster(Path(backup), target, moment)
     else:
@@ -143,14 +155,39 @@ def restore(
 
 
 @app.command("backups")
-def list_backups(
-    place: Annotated[str, typer.Argument(metavar="PLACE", help="What `serve --backup-to` names.")],
+def scheduled_backups(
+    words: Annotated[
+        list[str],
+        typer.Argument(metavar="[verify|assign] PLACE [HISTORY|DIR]", help="PLACE is what `serve --backup-to` names."),
+    ],
+    history: HistoryId = None,
+    scratch: Annotated[
+        Path | None,
+        typer.Option(help="For verify: a folder with room for the database.", exists=True, file_okay=False),
+    ] = None,
     as_json: AsJson = False,
 ) -> None:
-    """Show the scheduled backups in a folder or bucket, and the moments that they can restore."""
+    """Show the scheduled backups in a folder or bucket, and the moments that they can restore.
+
+    `verify PLACE` reads every file and restores the newest moment; a problem is exit status 1.
+
+    `assign PLACE HISTORY|DIR` gives the place to a restored database, whose server may then write there.
+    """
     from phantomdb.cli import backups
 
-    backups.show(place, as_json=as_json)
+    is_plain = history is None and scratch is None
+    match words:
+        case ["verify", place]:
+            backups.verify(place, history, scratch, as_json=as_json)
+        case ["assign", place, to] if is_plain and not as_json:
+            backups.assign(place, to)
+        case [place] if is_plain:
+            backups.show(place, as_json=as_json)
+        case _:
+            raise typer.BadParameter(
+                "write PLACE [--json], verify PLACE [--history ID] [--scratch DIR] [--json], "
+                "or assign PLACE HISTORY|DIR"
+            )
 
 
 Target = Annotated[

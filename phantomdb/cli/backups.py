@@ -2,51 +2,126 @@
 
 from __future__ import annotations
 
+import shlex
 from datetime import datetime
 from pathlib import Path
 
-from phantomdb.cli.output import console, print_json, print_table, progress, size
-from phantomdb.core.backups.archive import Contents
-from phantomdb.core.backups.places import place_at
+import typer
+
+import phantomdb
+from phantomdb.cli.exit_status import EXIT_FAILED, fail
+from phantomdb.cli.output import console, print_facts, print_json, print_table, progress, size
+from phantomdb.core.backups import archive as archives
+from phantomdb.core.backups import verification
+from phantomdb.core.backups.archive import Archive
+from phantomdb.core.backups.contents import Span, shown
+from phantomdb.core.backups.files import file_named
+from phantomdb.core.backups.places import Patient, Place, place_at
 from phantomdb.core.backups.restore import restore as restore_archive
-from phantomdb.core.backups.restore import shown
 from phantomdb.core.errors import InvalidArgument
+from phantomdb.core.storage.history import history_of
 
 
 def is_archive(where: str) -> bool:
     """Otherwise it may be the copy of a database that `phantomdb backup` makes."""
     if "://" in where:
         return True
-    contents = Contents(place_at(where).sizes())
-    return bool(contents.files or contents.unfinished) and not Path(where, "CURRENT").exists()
+    return any(map(file_named, place_at(where).sizes())) and not Path(where, "CURRENT").exists()
+
+
+def _place(where: str) -> Place:
+    return Patient(place_at(where), lambda error: fail(f"{error}; trying again"))
+
+
+def _spans(spans: list[Span]) -> list[dict[str, str]]:
+    return [{"first": shown(first), "last": shown(last)} for first, last in spans]
+
+
+def _print_spans(spans: list[Span]) -> None:
+    print_table("can be restored", ["from", "to"], [[shown(first), shown(last)] for first, last in spans])
 
 
 def show(where: str, *, as_json: bool) -> None:
-    place = place_at(where)
-    contents = Contents(place.sizes())
-    if not contents.bases:
-        raise InvalidArgument(f"there is no finished backup of `serve --backup-to` in {place.name}")
-    spans, bases = contents.spans(), contents.whole_bases
+    archive = Archive(_place(where))
+    contents = {history: archive.contents(history) for history in archive.by_age()}
+    if not any(of_history.files for of_history in contents.values()):
+        raise InvalidArgument(f"there is no finished backup of `serve --backup-to` in {archive.place.name}")
+    line, warning = [], None
+    try:
+        line = archive.line()
+    except InvalidArgument as error:
+        warning = str(error)
+    spans = sorted(span for history in line for span in contents[history].spans())
+    if line and (newest := archive.newest_moment(line[-1])) > max((span.last for span in spans), default=0):
+        warning = f"the backups went on until {shown(newest)}, but files are missing, or a base is not finished"
+    bases = [(shown(base.end), contents[name].size(base)) for name in line for base in contents[name].whole_bases]
+    histories = [
+        {
+            "history": history,
+            "database": archive.histories[history].database,
+            "role": _role(archive, history),
+            "spans": _spans(of_history.spans()),
+        }
+        for history, of_history in contents.items()
+    ]
     if as_json:
-        print_json(
-            {
-                "spans": [{"first": shown(first), "last": shown(last)} for first, last in spans],
-                "bases": [{"taken": shown(base.end), "bytes": contents.size(base)} for base in bases],
-            }
-        )
+        taken = [{"taken": moment, "bytes": count} for moment, count in bases]
+        print_json({"spans": _spans(spans), "bases": taken, "histories": histories, "warning": warning})
+        return
+    _print_spans(spans)
+    print_table("\nbase backups", ["taken", "size>"], [[moment, size(count)] for moment, count in bases])
+    columns = ["history", "database", "role"]
+    print_table("\nhistories", columns, [[str(history[column]) for column in columns] for history in histories])
+    if warning is not None:
+        fail(warning)
+
+
+def _role(archive: Archive, history: str) -> str:
+    if history not in archive.owners:
+        return "no claim"
+    return "owner" if history == archive.owners[-1] else "former owner"
+
+
+def verify(where: str, history: str | None, scratch: Path | None, *, as_json: bool) -> None:
+    """Reports each problem on a line of standard error, and then exits with status 1."""
+    with progress("verifying:") as report:
+        found = verification.verify(_place(where), history, None if scratch is None else str(scratch), report)
+    moment = None if found.moment is None else shown(found.moment)
+    if as_json:
+        facts = {"files": found.files, "restored": moment, "database": found.counts}
+        print_json({**facts, "spans": _spans(found.spans), "problems": found.problems})
     else:
-        print_table("can be restored", ["from", "to"], [[shown(first), shown(last)] for first, last in spans])
-        print_table(
-            "\nbase backups", ["taken", "size>"], [[shown(base.end), size(contents.size(base))] for base in bases]
-        )
+        _print_spans(found.spans)
+        restored = "failed" if moment is None else f"as of {moment}, with sound tables and indexes"
+        print_facts({"files read": found.files, "restore": restored, "problems": len(found.problems) or "none"})
+    for problem in found.problems:
+        fail(problem)
+    if found.problems:
+        raise typer.Exit(EXIT_FAILED)
 
 
-def restore(where: str, target: str, as_of: datetime | None) -> None:
+def assign(where: str, to: str) -> None:
+    """`to`: a history, or the folder of a database that is not open."""
+    place = _place(where)
+    if Path(to).is_dir():
+        with phantomdb.open(to, create=False) as db:
+            to = history_of(db.store).id
+    archives.assign(place, to)
+    console().print(f"{place.name} now belongs to history {to}", markup=False)
+
+
+def restore(where: str, target: str, as_of: datetime | None, history: str | None) -> None:
     if "://" in target:
         raise InvalidArgument(
             "scheduled backups need a folder: restore into one, and then that folder into the cluster"
         )
-    place = place_at(where)
+    place = _place(where)
     with progress("restoring") as report:
-        moment = restore_archive(place, target, as_of, report)
-    console().print(f"{target} has what {place.name} had at {shown(moment)}", markup=False)
+        restored = restore_archive(place, target, as_of, report, history)
+    console().print(
+        f"{target} has what {place.name} had at {shown(restored.moment)}, in history {restored.source}\n"
+        "If it replaces the database that wrote there, give it the place:\n"
+        f"  phantomdb backups assign {shlex.quote(where)} {restored.history.id}",
+        markup=False,
+        soft_wrap=True,
+    )

@@ -165,8 +165,8 @@ def checkpoint_crashes(partitions: int, stride: int) -> int:
                         found = dict(copy.kv.scan())
                         if found != expected and (found or copy.store.tree.last_ts):
                             failures.append(f"{number} {name} {path} {mode}: {len(found)} rows")
-            except CorruptionError as error:  # files, and no CURRENT: it does not pass for a database
-                if "CURRENT" not in str(error):
+            except CorruptionError as error:  # it does not pass for a database
+                if "UNFINISHED" not in str(error):
                     failures.append(f"{number} {name} {path} {mode}: {error}")
 
     disk.before_operation = look

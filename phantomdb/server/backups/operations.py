@@ -59,7 +59,7 @@ class Base(msgspec.Struct):
 
 class Backups(msgspec.Struct):
     """`place`: null if no backups are scheduled. `age_s`: since they last had every commit. `error`: of the last
-    attempt."""
+    attempt. `database`, `history`: the ids in the files; null unless the server owns the place."""
 
     place: str | None
     every_s: float
@@ -71,12 +71,14 @@ class Backups(msgspec.Struct):
     bytes: int = 0
     spans: list[Span] = []
     bases: list[Base] = []
+    database: str | None = None
+    history: str | None = None
 
 
 def _state(schedule: Schedule) -> Backups:
-    from phantomdb.core.backups.restore import shown
+    from phantomdb.core.backups.contents import shown
 
-    contents, options = schedule.contents(), schedule.options
+    contents, options, history = schedule.contents(), schedule.options, schedule.history
     place = options.backup_to if "://" in (options.backup_to or "") else schedule.place.name  # with its endpoint
     return Backups(
         place,
@@ -89,6 +91,8 @@ def _state(schedule: Schedule) -> Backups:
         sum(file.size for file in contents.files),
         [Span(shown(first), shown(last)) for first, last in contents.spans()],
         [Base(shown(base.end), contents.size(base)) for base in contents.whole_bases],
+        None if history is None else history.database,
+        None if history is None else history.id,
     )
 
 

@@ -11,23 +11,21 @@ from typing import TYPE_CHECKING
 
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
 
-from phantomdb.core.backups.archive import Contents
-from phantomdb.core.backups.places import Place, place_at
-from phantomdb.core.backups.writer import Writer
-from phantomdb.core.errors import FeedLost, PhantomError, SnapshotTooOld, StorageError
-from phantomdb.core.storage.store import commit_clock_ts
-from phantomdb.core.storage.timestamps import LOGICAL_BITS, moment_of
+from phantomdb.core.backups.contents import Contents
+from phantomdb.core.backups.places import PATIENCE_S, place_at
+from phantomdb.core.backups.writer import NoRoomForBase, Writer
+from phantomdb.core.errors import DiskFull, FeedLost, FileAlreadyExists, PhantomError, SnapshotTooOld, StorageError
+from phantomdb.core.storage.timestamps import moment_of
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
+    from phantomdb.core.storage.history import History
     from phantomdb.core.storage.store import LocalStore
     from phantomdb.server.cluster.database_host import DatabaseHost
     from phantomdb.server.options import ServerOptions
 
 LOOK_S = 1.0  # between checks whether this node leads
 RETRY_S = 5.0
-PATIENCE_S = 900.0  # for one upload; meanwhile the database keeps its log and versions for us
+REFUSED_S = 30.0  # at most, between listings of a place that is another's
 CHECK_EVERY = 30  # intervals of uploads between two listings, which are slow in a large bucket
 END_S = 10.0  # for the last changes when the server stops
 log = logging.getLogger("phantomdb.server")
@@ -37,46 +35,20 @@ class _Interrupted(Exception):
     """The server stops, or this node no longer leads."""
 
 
-class _Patient:
-    """A place whose writes are repeated while `again(error, seconds so far)` says so."""
-
-    def __init__(self, place: Place, again: Callable[[StorageError, float], bool]) -> None:
-        self._place, self._again, self.name = place, again, place.name
-
-    def sizes(self) -> dict[str, int]:
-        return self._place.sizes()
-
-    def read(self, name: str) -> bytes:
-        return self._place.read(name)
-
-    def remove(self, name: str) -> None:
-        self._place.remove(name)
-
-    def write(self, name: str, data: bytes) -> None:
-        began_s = time.monotonic()
-        while True:
-            try:
-                self._place.write(name, data)
-            except StorageError as error:
-                if not self._again(error, time.monotonic() - began_s):
-                    raise
-            else:
-                return
-
-
 class Schedule:
     """Runs from start() to close(). Any thread may read its public attributes; it is a collector of Prometheus."""
 
     def __init__(self, store: LocalStore, options: ServerOptions, host: DatabaseHost | None) -> None:
         self._store, self.options, self._host = store, options, host
-        self.place = _Patient(place_at(options.backup_to or ""), self._again)
+        self.place = place_at(options.backup_to or "")
         self.error: str | None = None  # of the last attempt
         self.is_base_wanted = self.is_base_running = False
         self._failures = 0
         self._writer: Writer | None = None
         self._last: Writer | None = None  # stays after an error: it knows what the archive has
         self._complete_at: float | None = None  # the archive has all that was committed before this time
-        self._changes_due_s = self._check_due_s = 0.0
+        self._changes_due_s = self._check_due_s = self._base_due_s = 0.0
+        self._base_error: str | None = None  # the place had no room for the last base; changes may go on
         self._has_ended_well = False
         self._woken, self._ending = threading.Event(), threading.Event()
         self._thread = threading.Thread(target=self._run, name="phantomdb-backups", daemon=True)
@@ -113,6 +85,11 @@ class Schedule:
         return Contents({}) if self._last is None else self._last.contents()
 
     @property
+    def history(self) -> History | None:
+        """Whose backups this server writes. None: it does not own the place."""
+        return None if self._last is None else self._last.history
+
+    @property
     def age_s(self) -> float | None:
         """How much a restore would lack now. None: no backup is known."""
         if self._complete_at is not None:
@@ -143,19 +120,23 @@ class Schedule:
             try:
                 if not self.is_in_charge:
                     self._drop_writer()
-                    self._last = self._complete_at = self.error = None
+                    self._last = self._complete_at = self.error = self._base_error = None
                     self._has_ended_well = is_last
                 elif not is_last:
                     self._turn()
                 elif self._writer is not None and self._writer.base is not None:
                     self._writer.add_changes()
                     self._has_ended_well = True
+                    self._writer.seal()
             except _Interrupted:
                 continue
             except Exception as error:  # noqa: BLE001 - backups must go on, whatever has failed
                 self._note(error)
                 self._drop_writer()
-                if not isinstance(error, FeedLost | SnapshotTooOld):
+                if isinstance(error, FileAlreadyExists):  # the backups there are not this server's
+                    self._last = self._complete_at = None
+                    pause_s = max(RETRY_S, min(REFUSED_S, self.options.backup_changes_s * 3))
+                elif not isinstance(error, FeedLost | SnapshotTooOld):
                     pause_s = RETRY_S
             if is_last:
                 self._drop_writer()
@@ -163,34 +144,51 @@ class Schedule:
             self._woken.wait(pause_s)
 
     def _turn(self) -> None:
-        if self._writer is None:
-            if self._host is not None:
-                self._host.require()  # a new leader may not have applied all commits yet
-            self._writer = self._last = Writer(self._store, self.place)
-        writer, options = self._writer, self.options
+        writer = self._writer or self._new_writer()
         try:
-            if writer.base is None or self.is_base_wanted or _age_s(writer.base.end) >= options.backup_every_s:
+            if self._is_base_due(writer):
                 self._add_base(writer)
             self._keep_up()
             self._check(writer)
         except (FeedLost, SnapshotTooOld):  # the next writer would meet the same commit
             self._drop_writer()
-            self._writer = self._last = Writer(self._store, self.place, continues=False)
+            self._new_writer(continues=False)
             log.warning("backup", extra={"facts": {"is": "beginning anew: a commit is too large, or is gone"}})
             self._woken.set()
 
+    def _new_writer(self, *, continues: bool = True) -> Writer:
+        if self._host is not None:
+            self._host.require()  # a new leader may not have applied all commits yet
+        keep_s = self.options.backup_keep_s
+        writer = Writer(self._store, self.place, continues=continues, keep_s=keep_s, again=self._again)
+        self._writer = self._last = writer
+        return writer
+
+    def _is_base_due(self, writer: Writer) -> bool:
+        if self.is_base_wanted:
+            return True
+        if time.monotonic() < self._base_due_s:
+            return False
+        return writer.base is None or writer.needs_base or _age_s(writer.base.end) >= self.options.backup_every_s
+
     def _add_base(self, writer: Writer) -> None:
-        began = time.time()
+        began, options = time.time(), self.options
         self.is_base_running, self.is_base_wanted = True, False
         try:
             writer.add_base(self._keep_up)
+        except NoRoomForBase as error:
+            self._note(DiskFull(f"{error}; make room there, or shorten --backup-keep-s"))
+            self._base_error = self.error
+            self._base_due_s = time.monotonic() + min(options.backup_every_s, CHECK_EVERY * options.backup_changes_s)
+            return
         finally:
             self.is_base_running = False
-        self._complete_at, self.error = max(began, self._complete_at or 0), None
+        self._complete_at, self.error, self._base_error = max(began, self._complete_at or 0), None, None
         log.info("backup", extra={"facts": {"to": self.place.name, "seconds": round(time.time() - began, 3)}})
-        kept_ts = int(self.options.backup_keep_s * 1000) << LOGICAL_BITS
         try:
-            writer.remove_outdated(commit_clock_ts() - kept_ts, self._keep_up)
+            writer.remove_outdated(self._keep_up)
+        except FileAlreadyExists:
+            raise
         except StorageError as error:  # the next base tries again
             self._note(error)
             writer.add_changes()
@@ -202,15 +200,17 @@ class Schedule:
             self._changes_due_s, began = time.monotonic() + self.options.backup_changes_s, time.time()
             self._writer.add_changes()
             if self._writer.base is not None:
-                self._complete_at, self.error = began, None
+                self._complete_at, self.error = began, self._base_error
 
     def _check(self, writer: Writer) -> None:
-        """Uploads go on succeeding after somebody has emptied the place, or has begun to share it."""
+        """Uploads go on succeeding after somebody has emptied the place."""
         if time.monotonic() < self._check_due_s:
             return
         self._check_due_s = time.monotonic() + CHECK_EVERY * self.options.backup_changes_s
         try:
             fault = writer.check()
+        except FileAlreadyExists:
+            raise
         except StorageError as error:  # the writer keeps its place in the log
             self._note(error)
             return
@@ -224,6 +224,7 @@ class Schedule:
             writer.close()
 
     def _again(self, error: StorageError, so_far_s: float) -> bool:
+        """Whether to repeat an upload. Meanwhile the database keeps its log and versions for us."""
         if so_far_s >= PATIENCE_S or not self.is_in_charge:
             return False
         self._note(error)

@@ -8,19 +8,25 @@ from collections.abc import Iterator
 from contextlib import closing
 from datetime import UTC, datetime
 from pathlib import Path
-from tempfile import mkdtemp
 
 import pytest
 
 import phantomdb
 from phantomdb.core.backups import writer as writing
-from phantomdb.core.backups.archive import Contents
+from phantomdb.core.backups.contents import Contents
 from phantomdb.core.backups.places import Folder, place_at
 from phantomdb.core.backups.restore import restore
-from phantomdb.core.backups.writer import Writer
-from phantomdb.core.errors import CorruptionError, FileAlreadyExists, InvalidArgument, SnapshotTooOld, StorageError
-from phantomdb.core.storage.store import commit_clock_ts
-from phantomdb.core.storage.timestamps import AsOf
+from phantomdb.core.backups.verification import verify
+from phantomdb.core.backups.writer import NoRoomForBase, Writer
+from phantomdb.core.errors import (
+    CorruptionError,
+    DiskFull,
+    FileAlreadyExists,
+    InvalidArgument,
+    SnapshotTooOld,
+    StorageError,
+)
+from tests.support.backups import Limited, keys_at, restored
 from tests.support.paths import TESTS
 
 SAMPLE = TESTS / "samples" / "archive-1"
@@ -29,7 +35,7 @@ SAMPLE = TESTS / "samples" / "archive-1"
 class Breaking(Folder):
     """After `whole` more writes, one leaves half its file under the final name, as a stream to S3 may."""
 
-    whole = -1
+    whole, is_atomic = -1, False
 
     def write(self, name: str, data: bytes) -> None:
         self.whole -= 1
@@ -49,16 +55,6 @@ def db(tmp_path: Path) -> Iterator[phantomdb.Database]:
 def place(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Breaking:
     monkeypatch.setattr(writing, "FILE_BYTES", 2000)
     return Breaking(str(tmp_path / "archive"))
-
-
-def restored(place: Folder, as_of: AsOf = None) -> phantomdb.Database:
-    restore(place, folder := mkdtemp(dir=Path(place.name).parent), as_of)
-    return phantomdb.open(folder)
-
-
-def keys_at(place: Folder, as_of: AsOf = None) -> dict[bytes, bytes]:
-    with restored(place, as_of) as copy:
-        return dict(copy.kv.scan())
 
 
 def state(db: phantomdb.Database) -> object:
@@ -141,23 +137,26 @@ def test_an_upload_that_breaks_off_is_not_believed(db: phantomdb.Database, place
             writer.add_base()
     assert len(Contents(place.sizes()).bases) == 1
     assert keys_at(place) == (before | {b"new": b""} if whole else before)
-    with closing(Writer(db.store, place)) as writer:
+    with closing(Writer(db.store, place, keep_s=0)) as writer:
         writer.add_base()
-        writer.remove_outdated(commit_clock_ts())
-    assert len(place.sizes()) == 5
+        writer.remove_outdated()
+    assert len(place.sizes()) == 6  # the claim, the base and its parts
     assert keys_at(place) == before | {b"new": b""}
 
 
-def test_pruning_keeps_the_files_that_retained_moments_need(db: phantomdb.Database, place: Folder) -> None:
+def test_pruning_keeps_the_files_that_retained_moments_need(
+    db: phantomdb.Database, place: Folder, monkeypatch: pytest.MonkeyPatch
+) -> None:
     moments = []
-    with closing(Writer(db.store, place)) as writer:
+    with closing(Writer(db.store, place, keep_s=0)) as writer:
         for number in range(4):
             writer.add_base()
             db.kv.put(b"k", b"%d" % number)
             moments.append(db.timestamp)
         writer.add_changes()
         place.write("notes.txt", b"somebody else's")
-        writer.remove_outdated(moments[2] - 1)
+        monkeypatch.setattr(writing, "clock_ts", lambda: moments[2] - 1)
+        writer.remove_outdated()
     assert sorted(file.kind for file in Contents(place.sizes()).files) == sorted(["base", "changes", "part"] * 2)
     assert "notes.txt" in place.sizes()
     assert [keys_at(place, moment) for moment in moments[2:]] == [{b"k": b"2"}, {b"k": b"3"}]
@@ -167,38 +166,91 @@ def test_pruning_keeps_the_files_that_retained_moments_need(db: phantomdb.Databa
         keys_at(place, datetime(2999, 1, 1, tzinfo=UTC))
 
 
-def test_a_database_goes_on_with_its_series_and_a_restored_one_begins_another(tmp_path: Path, place: Folder) -> None:
-    with phantomdb.open(tmp_path / "db") as db, closing(Writer(db.store, place)) as writer:
-        writer.add_base()
-        db.kv.put(b"a", b"")
-        fork = db.timestamp
-        db.kv.put(b"b", b"")
-        writer.add_changes()
-        db.kv.put(b"c", b"")
-        missed = db.timestamp
-    with phantomdb.open(tmp_path / "db") as db, closing(Writer(db.store, place)) as writer:
-        assert writer.base is not None
-        writer.add_changes()
-    with restored(place, fork) as db, closing(Writer(db.store, place)) as writer:
-        assert writer.base is None
-        writer.add_base()
-        db.kv.put(b"d", b"")
-        writer.add_changes()
-    assert [*keys_at(place, missed)] == [b"a", b"b", b"c"]
-    assert [*keys_at(place)] == [b"a", b"d"]
+def test_stored_options_are_those_of_the_moment(tmp_path: Path, place: Folder) -> None:
+    moments = {}
+    with phantomdb.open(tmp_path / "db") as db:
+        db.kv.put(b"k", b"")
+    for retention_s in (100, 200, 300, 400):
+        with phantomdb.open(tmp_path / "db", retention_s=retention_s) as db:
+            if retention_s == 200:  # no server runs
+                db.kv.put(b"k", b"200")
+                moments[200] = db.timestamp
+                continue
+            with closing(Writer(db.store, place)) as writer:
+                assert writer.needs_base
+                if retention_s == 300:  # the server is stopped before its base
+                    db.kv.put(b"k", b"300")
+                    moments[300] = db.timestamp
+                    writer.add_changes()
+                else:
+                    writer.add_base()
+                    assert writer.base is not None and not writer.needs_base
+                    moments[retention_s] = writer.base.end
+    for retention_s, moment in [*moments.items(), (400, None)]:
+        with restored(place, moment) as copy:
+            assert copy.options.retention_s == retention_s
 
 
-def test_two_writers_of_one_history_may_overlap(db: phantomdb.Database, place: Folder) -> None:
-    with closing(Writer(db.store, place)) as old:
-        old.add_base()
-        db.kv.put(b"k", b"0")
-        old.add_changes()
-        with closing(Writer(db.store, place)) as new:
-            assert new.base == old.base
-            for number, writer in enumerate((old, new, old, new), 1):
-                db.kv.put(b"k", b"%d" % number)
-                writer.add_changes()
-    assert keys_at(place) == {b"k": b"4"}
+def test_a_full_place_gives_up_what_is_outdated(db: phantomdb.Database, tmp_path: Path) -> None:
+    place = Limited(str(tmp_path / "archive"))
+    db.kv.put(b"large", random.Random(1).randbytes(10_000))
+    with closing(Writer(db.store, place)) as writer:
+        writer.add_base()
+        writer.add_base()
+    place.room = sum(place.sizes().values())
+    db.kv.put(b"small", b"")
+    with pytest.raises(DiskFull):
+        Writer(db.store, place, keep_s=3600)
+    with closing(Writer(db.store, place, keep_s=0)) as writer:
+        writer.add_changes()
+    assert b"small" in keys_at(place)
+
+
+def test_commits_are_uploaded_while_no_base_fits(db: phantomdb.Database, place: Folder) -> None:
+    place = Limited(place.name)
+    db.kv.write({b"%d" % number: random.Random(number).randbytes(3000) for number in range(5)})
+    with closing(Writer(db.store, place, keep_s=0)) as writer:
+        writer.add_base()
+        before = place.sizes()
+        place.room = sum(before.values()) + 8000
+        with pytest.raises(NoRoomForBase):
+            writer.add_base()
+        assert place.sizes() == before
+
+        def commit() -> None:
+            db.kv.put(b"new", random.Random(9).randbytes(6000))
+            writer.add_changes()
+
+        with pytest.raises(NoRoomForBase, match="give way"):
+            writer.add_base(commit)
+    assert keys_at(place) == dict(db.kv.scan()) and b"new" in db.kv
+
+
+@pytest.mark.parametrize("loss", ["the last base", "the last changes", "their end"])
+def test_a_restore_is_never_old_without_a_word(db: phantomdb.Database, place: Folder, loss: str) -> None:
+    place = Folder(place.name)
+    for value in (b"1", b"2"):
+        with closing(Writer(db.store, place, continues=False)) as writer:
+            writer.add_base()
+            db.kv.put(b"k", value)
+            writer.add_changes()
+            if loss == "the last changes":
+                writer.seal()
+    contents = Contents(place.sizes())
+    lost = Path(place.name, (contents.bases[-1] if loss == "the last base" else contents.newest).name)
+    if loss == "their end":
+        lost.write_bytes(lost.read_bytes()[:-1])
+    else:
+        lost.unlink()
+    with pytest.raises(CorruptionError, match="--at can restore") as caught:
+        keys_at(place)
+    offered = datetime.fromisoformat(str(caught.value).split()[-1])
+    assert keys_at(place, offered) == {b"k": b"1"}
+    with closing(Writer(db.store, place)) as writer:  # the next start mends it
+        writer.add_changes()
+        if writer.needs_base:
+            writer.add_base()
+    assert keys_at(place) == {b"k": b"2"}
 
 
 def test_restore_falls_back_or_fails_on_damaged_files(db: phantomdb.Database, place: Folder, tmp_path: Path) -> None:
@@ -211,7 +263,7 @@ def test_restore_falls_back_or_fails_on_damaged_files(db: phantomdb.Database, pl
     part.write_bytes(part.read_bytes()[:-1] + b"?")
     assert keys_at(place) == {b"k": b"2"}  # from the earlier base
     changes[0].write_bytes(changes[1].read_bytes())
-    with pytest.raises(CorruptionError):
+    with pytest.raises(CorruptionError, match="--at can restore: 20"):
         restore(place, tmp_path / "new")
     assert not [*(tmp_path / "new").iterdir()]
     part.unlink()
@@ -225,8 +277,11 @@ def test_restore_refuses_to_overwrite_a_database(db: phantomdb.Database) -> None
         restore(Folder(str(SAMPLE)), db.path)
 
 
-def test_the_stored_sample_is_restored(tmp_path: Path) -> None:
-    restore(Folder(str(SAMPLE)), tmp_path / "new")
+@pytest.mark.parametrize("version", [1, 2])
+def test_the_stored_sample_is_restored(tmp_path: Path, version: int) -> None:
+    sample = Folder(str(SAMPLE.with_name(f"archive-{version}")))
+    assert verify(sample).problems == []
+    restore(sample, tmp_path / "new")
     with phantomdb.open(tmp_path / "new") as db:
         assert db.sql("SELECT * FROM t").fetchall() == [(2, "changes")]
 

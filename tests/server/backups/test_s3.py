@@ -18,12 +18,11 @@ import httpx
 import pytest
 
 import phantomdb
-from phantomdb.core.backups.archive import Contents
+from phantomdb.core.backups.contents import Contents
 from phantomdb.core.backups.places import place_at
 from phantomdb.core.backups.restore import restore
 from phantomdb.core.backups.writer import Writer
 from phantomdb.core.errors import StorageError
-from phantomdb.core.storage.store import commit_clock_ts
 from tests.support.server.served import serving
 from tests.support.waiting import until
 
@@ -170,10 +169,10 @@ def test_uploads_that_break_off_leave_the_last_good_state(port: int, tmp_path: P
         assert cutter.cuts >= 2 and len(Contents(direct.sizes()).bases) == 1
         restore(direct, tmp_path / "before")
         cutter.most = 1 << 60
-        with closing(Writer(db.store, place)) as writer:
+        with closing(Writer(db.store, place, keep_s=0)) as writer:
             writer.add_base()
-            writer.remove_outdated(commit_clock_ts())
-    assert len(direct.sizes()) == 2
+            writer.remove_outdated()
+    assert len(direct.sizes()) == 3
     restore(direct, tmp_path / "after")
     with phantomdb.open(tmp_path / "before") as before, phantomdb.open(tmp_path / "after") as after:
         assert dict(before.kv.scan()) == {b"old": large, b"small": b""}

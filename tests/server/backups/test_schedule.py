@@ -6,7 +6,7 @@ import json
 import re
 import socket
 from collections.abc import Callable
-from contextlib import ExitStack, closing, suppress
+from contextlib import ExitStack, suppress
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -17,9 +17,8 @@ from typer.testing import CliRunner, Result
 import phantomdb
 from phantomdb.cli.app import app
 from phantomdb.core.backups import commits
-from phantomdb.core.backups.archive import Contents
+from phantomdb.core.backups.contents import Contents
 from phantomdb.core.backups.places import Folder
-from phantomdb.core.backups.writer import Writer
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.roles import role_named
 from phantomdb.core.storage.timestamps import timestamp_of
@@ -111,16 +110,47 @@ def test_files_that_disappear_lead_to_a_new_base(tmp_path: Path, lost: str, erro
     assert "have disappeared" in errors() and "stops before" not in errors()
 
 
-def test_backups_add_a_base_after_another_database_wrote_there(tmp_path: Path, errors: Callable[[], str]) -> None:
+def test_another_database_writes_nothing_until_it_is_assigned_the_place(
+    tmp_path: Path, errors: Callable[[], str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(schedule, "RETRY_S", 0.05)
+    archive = tmp_path / "b"
+    with served(f"{TABLE}; INSERT INTO t VALUES (1)", backup_to=str(archive), backup_changes_s=0.05) as first:
+        until(lambda: first.get("/backups").json()["bases"])
+        owner, files = first.get("/backups").json()["history"], {*archive.iterdir()}
+        with served(TABLE, backup_to=str(archive), backup_changes_s=0.05, backup_keep_s=0.0) as second:
+            refusal = until(lambda: second.get("/backups").json()["error"])
+            assert metric(second, "age_seconds") == float("inf") and {*archive.iterdir()} == files
+            [history] = re.findall(r"backups assign PLACE (\w+)", refusal)
+            assert command("backups", "assign", archive, history).exit_code == 0
+            until(lambda: second.get("/backups").json()["bases"])
+            first.sql("INSERT INTO t VALUES (2)")
+            until(lambda: first.get("/backups").json()["error"])
+    assert rows(archive, tmp_path / "second") == (0,)
+    assert rows(archive, tmp_path / "first", "--history", owner) == (1,)
+    listed = json.loads(command("backups", "--json", archive).output)["histories"]
+    assert {one["history"]: one["role"] for one in listed} == {owner: "former owner", history: "owner"}
+    assert "another database" in errors()
+
+
+def test_verify_restores_the_archive_and_names_each_fault(tmp_path: Path) -> None:
     archive = tmp_path / "b"
     with served(TABLE, backup_to=str(archive), backup_changes_s=0.05) as client:
-        client.sql("INSERT INTO t VALUES (1)")
         until(lambda: client.get("/backups").json()["bases"])
-        with phantomdb.open(tmp_path / "other") as other, closing(Writer(other.store, Folder(str(archive)))) as writer:
-            writer.add_base()
-        until(lambda: len(client.get("/backups").json()["bases"]) > 2)
-    assert rows(archive, tmp_path / "now") == (1,)
-    assert "another database" in errors()
+        for number in range(3):
+            moment = datetime.now(UTC)
+            client.sql(f"INSERT INTO t VALUES ({number})")
+            until(lambda moment=moment: has(archive, moment))
+    done = command("backups", "verify", archive, "--json", "--scratch", tmp_path)
+    assert done.exit_code == 0 and json.loads(done.output)["database"]["rows"] == 3
+    assert [*tmp_path.iterdir()] == [archive]
+    first, _, last = sorted(archive.glob("*-changes-*"))
+    first.unlink()
+    last.write_bytes(bytes(last.stat().st_size))
+    done = command("backups", "verify", archive)
+    assert done.exit_code == 1 and f": {first.name}" in done.stderr and f"{last.name} is damaged" in done.stderr
+    assert "files are missing" in command("backups", archive).stderr
+    assert command("backups", "check", archive).exit_code == 2
 
 
 def test_a_server_that_stops_without_its_last_upload_says_so(tmp_path: Path, errors: Callable[[], str]) -> None:
@@ -244,6 +274,7 @@ def test_a_cluster_is_backed_up_by_its_leader_through_spreading_and_failover(tmp
         transfer(nodes[0][2])
         transfer(nodes[1][2])
         until(lambda: has(archive, moments[4]))
+    assert len(json.loads(command("backups", archive, "--json").stdout)["histories"]) == 1
     for number, moment in enumerate(moments[:5], 1):
         assert rows(
             archive,

@@ -254,7 +254,7 @@ def check_copies(image: MemoryFileSystem, run: Run, copies: dict[str, list[int]]
     """Copies made by checkpoint(): whole once it returned; before, whole or not there."""
     for path, (lowest, highest) in copies.items():
         finished = lowest == highest
-        if not image.exists(f"{path}/CURRENT"):
+        if not image.exists(f"{path}/CURRENT") or image.exists(f"{path}/UNFINISHED"):
             assert not finished, f"the checkpoint {path} is gone"
             continue
         options = {**run.options, "create": False}

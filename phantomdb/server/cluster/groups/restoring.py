@@ -2,7 +2,7 @@
 
     one commit      the rules of the declared tables, the backup's counters, and a note that a restore is under way
     many commits    the rows
-    one commit      the catalog: only now is anything visible. The note goes
+    one commit      the catalog and the last of db.kv: only now is a table visible. The note goes
 
 After an interruption the note allows the same command again, which removes what the last one has left.
 """
@@ -14,6 +14,8 @@ import threading
 from collections.abc import Iterable, Iterator
 from functools import partial
 
+from msgspec.structs import replace
+
 from phantomdb.cluster.groups.map import PREFIX as NOTE_PREFIX
 from phantomdb.core._ext.storage.keyspace import KeySpace
 from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
@@ -23,6 +25,7 @@ from phantomdb.core.database import Database
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.instance import KV_PREFIX
 from phantomdb.core.options import Options
+from phantomdb.core.storage.history import database_of, history_of, save
 from phantomdb.core.storage.spread import rules
 from phantomdb.core.storage.transactions import KeyTransaction, run
 from phantomdb.core.tables.spread_rules import has_groups, rules_of, write_rules
@@ -41,25 +44,43 @@ class Restoring:
     def __init__(self) -> None:
         self.done = self.total = 0
         self._mutex = threading.Lock()
+        self._finished: list[str] = []  # the paths
 
     def restore(self, database: Database, path: object) -> None:
         """`path`: a backup on this machine. Raises InvalidArgument, and the errors of opening and of commits."""
         if not isinstance(path, str) or not os.path.isabs(path):
             raise InvalidArgument("the path of a backup has to be absolute: it begins with /")
-        with self._mutex, Database(path, Options(read_only=True, block_cache_bytes=8 << 20)) as backup:
-            if backup.store.engine.has_rules:
-                raise InvalidArgument(f"{path} is a node's folder, and has only a share of the spread tables")
-            self.done, self.total = 0, sum(table.raw_bytes for table in backup.store.tree.tables())
-            commit = partial(
-                run, partial(KeyTransaction, database.store, CATALOG_PREFIX, "serializable"), timeout_s=TIMEOUT_S
-            )
-            note = commit(partial(_begin, backup))
-            for prefix in (ROWS_PREFIX, KV_PREFIX):
-                for part in _parts(KeySpace(backup.store.engine, prefix).scan()):
-                    commit(partial(_write, note, prefix, part))
-                    self.done += sum(len(key) + len(value) for key, value in part)
-            commit(partial(_end, backup, note))
-            database.store.share_options(backup.store.stored.known)
+        finished_before = len(self._finished)
+        with self._mutex:
+            # The node goes on when the command is stopped. The same command, run again meanwhile, waits for the end.
+            if path not in self._finished[finished_before:]:
+                with Database(path, Options(read_only=True, block_cache_bytes=8 << 20)) as backup:
+                    self._load(database, backup)
+                self._finished.append(path)
+
+    def _load(self, database: Database, backup: Database) -> None:
+        if backup.store.engine.has_rules:
+            raise InvalidArgument(f"{backup.store.home} is a node's folder, and has only a share of the spread tables")
+        self.done, self.total = 0, sum(table.raw_bytes for table in backup.store.tree.tables())
+        commit = partial(
+            run, partial(KeyTransaction, database.store, CATALOG_PREFIX, "serializable"), timeout_s=TIMEOUT_S
+        )
+        note = commit(partial(_begin, backup))
+
+        def write(prefix: int, part: list[Pair]) -> None:
+            commit(partial(_write, note, prefix, part))
+            self.done += sum(len(key) + len(value) for key, value in part)
+
+        for part in _parts(KeySpace(backup.store.engine, ROWS_PREFIX).scan()):
+            write(ROWS_PREFIX, part)
+        last_keys: list[Pair] = []  # no catalog hides db.kv, so as much as possible of it waits for the last commit
+        for part in _parts(KeySpace(backup.store.engine, KV_PREFIX).scan()):
+            if last_keys:
+                write(KV_PREFIX, last_keys)
+            last_keys = part
+        database.store.share_options(backup.store.stored.known)
+        save(database.store, replace(history_of(database.store), database=database_of(backup.store)))
+        commit(partial(_end, backup, note, last_keys))
 
 
 def _begin(backup: Database, transaction: KeyTransaction) -> bytes:
@@ -99,8 +120,8 @@ def _write(note: bytes, prefix: int, part: list[Pair], transaction: KeyTransacti
     TransactionKeySpace(transaction.core, prefix).write(part)
 
 
-def _end(backup: Database, note: bytes, transaction: KeyTransaction) -> None:
-    _require_undisturbed(note, transaction)
+def _end(backup: Database, note: bytes, last_keys: list[Pair], transaction: KeyTransaction) -> None:
+    _write(note, KV_PREFIX, last_keys, transaction)
     transaction.kv.delete_range()
     transaction.kv.write(KeySpace(backup.store.engine, CATALOG_PREFIX).scan())
     TransactionKeySpace(transaction.core, NOTE_PREFIX).delete(NOTE)

@@ -1,0 +1,79 @@
+"""A restore or a backup that is stopped leaves nothing that opens, and can be run again."""
+
+from __future__ import annotations
+
+import shutil
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+import phantomdb
+from phantomdb.core.backups.places import Folder
+from phantomdb.core.backups.point_in_time import restore_as_of
+from phantomdb.core.backups.restore import restore
+from phantomdb.core.errors import CorruptionError, DatabaseLocked
+from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.maintenance import repair, verify
+from tests.support.backups import back_up
+
+PAIRS = {b"small": b"1", b"large": bytes(5000)}
+WAYS: dict[str, Callable[[phantomdb.Database], None]] = {
+    "checkpoint": lambda db: db.checkpoint("/copy"),
+    "as of": lambda db: restore_as_of(db, "/copy", db.timestamp),
+}
+
+
+@pytest.mark.parametrize("mode", ["kept", "lost", "torn"])
+@pytest.mark.parametrize("way", WAYS)
+def test_a_crash_at_any_step_leaves_the_whole_copy_or_none(way: str, mode: str) -> None:
+    disk, images = MemoryFileSystem(), []
+    with phantomdb.open("/db", file_system=disk, log_segment_bytes=1 << 16) as db:
+        db.kv.write(PAIRS)
+        db.flush()
+
+        def crash(number: int, operation: str, path: str) -> None:
+            if path.startswith("/copy") and operation in ("sync_dir", "rename", "unlink", "link"):
+                images.append(disk.crash_image(mode, seed=number))
+
+        disk.before_operation = crash
+        WAYS[way](db)
+        disk.before_operation = None
+        images.append(disk.crash_image(mode, seed=0))
+    repeated = 0
+    for image in images:
+        if not image.exists("/copy/CURRENT") or image.exists("/copy/UNFINISHED"):
+            assert image is not images[-1]
+            if image.exists("/copy") and image.list_dir("/copy"):
+                with pytest.raises(CorruptionError, match="run that command again"):
+                    phantomdb.open("/copy", file_system=image)
+                repeated += 1
+            with phantomdb.open("/db", file_system=image) as db:
+                WAYS[way](db)
+        with phantomdb.open("/copy", file_system=image, create=False) as copy:
+            assert dict(copy.kv.scan()) == PAIRS
+    assert repeated
+
+
+def test_what_a_killed_restore_of_an_archive_leaves_is_refused_and_replaced(tmp_path: Path) -> None:
+    place, target, left = Folder(str(tmp_path / "archive")), tmp_path / "new", []
+    with phantomdb.open(tmp_path / "db") as db:
+        for key, value in PAIRS.items():
+            db.kv.put(key, value)
+            back_up(db, place)
+
+    def kill(_what: str, done: int, _total: int) -> None:
+        left.append(shutil.copytree(target, tmp_path / f"left{done}", ignore=shutil.ignore_patterns("*.log")))
+        if not done:
+            with pytest.raises(DatabaseLocked):  # a second restore must not remove the first one's files
+                restore(place, target)
+
+    restore(place, target, progress=kill)
+    assert len(left) == 3
+    for folder in left:
+        for use in (phantomdb.open, lambda path: phantomdb.open(path, read_only=True), verify, repair):
+            with pytest.raises(CorruptionError, match="was stopped"):
+                use(folder)
+        restore(place, folder)
+        with phantomdb.open(folder) as db:
+            assert dict(db.kv.scan()) == PAIRS
