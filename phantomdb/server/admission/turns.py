@@ -18,6 +18,7 @@ from collections.abc import Callable
 
 from phantomdb.protocol.errors import Overloaded
 from phantomdb.server.admission.quotas import Capacity
+from phantomdb.server.interpreter import switch_interval
 
 _NEW, _QUEUED, _RUNNING, _BLOCKED, _ENDED = range(5)  # not an enum, whose members are slow to look up
 
@@ -71,6 +72,7 @@ class Turns:
     def _count(self, turn: Turn, change: int) -> None:
         """Under the mutex: the turn begins or ceases to run."""
         self._running.add(turn.is_reader, change)
+        switch_interval.note_running(change)
         if turn.user is not None:
             self._running_of[turn.user] += change
             if not self._running_of[turn.user]:

@@ -1,0 +1,52 @@
+"""A process that serves hands the GIL on the sooner, the fewer statements run."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Iterator
+
+import pytest
+
+from phantomdb.server.admission import turns
+from phantomdb.server.admission.quotas import Capacity
+from phantomdb.server.interpreter import SwitchInterval
+
+
+@pytest.fixture
+def interval(monkeypatch: pytest.MonkeyPatch) -> Iterator[SwitchInterval]:
+    before = sys.getswitchinterval()
+    monkeypatch.setattr(turns, "switch_interval", SwitchInterval())
+    yield turns.switch_interval
+    sys.setswitchinterval(before)
+
+
+def started(count: int) -> list[turns.Turn]:
+    all_turns = turns.Turns(Capacity(None))
+    made = [turns.Turn(all_turns, is_reader=False) for _ in range(count)]
+    assert all(turn.try_start() for turn in made)
+    return made
+
+
+def interval_ms() -> float:
+    return round(sys.getswitchinterval() * 1000, 2)
+
+
+def test_the_switch_interval_follows_the_statements_that_run(interval: SwitchInterval) -> None:
+    interval.is_managed = True
+    first, second, *others = started(100)
+    assert interval_ms() == 5
+    for turn in others:
+        turn.end()
+    assert interval_ms() == 0.2
+    second.set_blocked(True)
+    assert interval_ms() == 0.1
+    first.end()
+    second.end()
+    assert interval_ms() == 1
+
+
+@pytest.mark.usefixtures("interval")
+def test_a_mounted_application_leaves_the_switch_interval_alone() -> None:
+    before = sys.getswitchinterval()
+    started(1)
+    assert sys.getswitchinterval() == before
