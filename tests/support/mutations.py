@@ -15,6 +15,25 @@ class Mutation(NamedTuple):
 _SWEEP = "tests/crash/test_crash_sweep.py::test_sampled_crashes_lose_nothing"
 
 MUTATIONS = {
+    # backups
+    "a copied folder passes for its original": Mutation(
+        "core/storage/history.py",
+        "return original is not None and original.id == history.id",
+        "return False",
+        "tests/core/backups/test_ownership.py::test_a_copy_is_the_same_database_with_a_history_of_its_own",
+    ),
+    "a chain of changes passes over a missing file": Mutation(
+        "core/backups/contents.py",
+        "return self._following[base]",
+        "return [file for file in self.changes[base.series] if file.end > base.start]",
+        "tests/property/test_archives.py::test_a_restore_is_exact_or_fails[0]",
+    ),
+    "a folder that a restore has left unfinished opens": Mutation(
+        "core/storage/store_files.py",
+        "if not self.is_being_built:",
+        "if False:",
+        "tests/core/backups/test_stopped.py::test_what_a_killed_restore_of_an_archive_leaves_is_refused_and_replaced",
+    ),
     # formats and pages
     "a record's size is left out of the manifest's checksum": Mutation(
         "core/storage/manifest.py",
