@@ -8,12 +8,12 @@ from typing import TYPE_CHECKING, NamedTuple
 from phantomdb.core._ext.spread.own_data import logged_changes
 from phantomdb.core._ext.storage.feed import FeedCursor
 from phantomdb.core.errors import CorruptionError, FeedLost, StorageError
+from phantomdb.core.storage.spread.messages import Write
 from phantomdb.core.storage.spread.moved_rows import without_moved_rows
 
 if TYPE_CHECKING:
     from phantomdb.core.storage.store import LocalStore
 
-Write = tuple[bytes, bytes | None, bytes | None]  # as feed.Change
 Commit = tuple[int, list[Write]]
 
 WRITE_BYTES = 300  # what a write counts besides its key and value, as in the engine

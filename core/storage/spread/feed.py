@@ -26,8 +26,8 @@ from phantomdb.core._ext.spread.batches import encode_range
 from phantomdb.core._ext.spread.state import rules_state
 from phantomdb.core._ext.storage.keyspace import KeySpace, Snapshot
 from phantomdb.core.errors import DatabaseClosed, FeedLost, SnapshotTooOld
-from phantomdb.core.storage.spread.changes import UNMOVED_ROWS, Changes, Commit, Page, Write, size_of, too_large
-from phantomdb.core.storage.spread.messages import Read, encode_request
+from phantomdb.core.storage.spread.changes import UNMOVED_ROWS, Changes, Commit, Page, size_of, too_large
+from phantomdb.core.storage.spread.messages import Read, Write, encode_request
 from phantomdb.core.storage.spread.moved_rows import moved_ids, real_changes
 from phantomdb.core.storage.spread.pages import groups_of
 from phantomdb.core.storage.spread.router import ALL_TREES, ROOT, TreesMoved

@@ -9,6 +9,8 @@ from typing import Final, NamedTuple
 
 from phantomdb.core.errors import InvalidArgument
 
+Write = tuple[bytes, bytes | None, bytes | None]  # in an answer with changes; as feed.Change
+
 _PART = struct.Struct("<QQIIB")
 _REQUEST = struct.Struct("<BIQQ")
 _SIZE = struct.Struct("<I")

@@ -20,7 +20,7 @@ from phantomdb.core.storage.spread.rules import ID_BYTES
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.keyspace import KeySpace
-    from phantomdb.core.storage.spread.changes import Write
+    from phantomdb.core.storage.spread.messages import Write
 
 Pairs = Iterator[tuple[bytes, bytes]]
 
