@@ -164,12 +164,12 @@ def subscribe(socket: ClientConnection, user: str, fields: list[str]) -> None:
 
 
 def measure_turns(top: Path) -> None:
-    with server_of(top) as (_, address):
+    with server_of(top) as (_, address), httpx.Client(base_url=address) as client:
         url, protocols = f"{address.replace('http', 'ws', 1)}/graphql", [Subprotocol("graphql-transport-ws")]
 
         def change(user: str, mutation: str) -> None:
             body = {"query": f"mutation {{ {mutation} {{ id }} }}"}
-            assert "errors" not in httpx.post(f"{address}/graphql", json=body, headers=headers_of(user)).json()
+            assert "errors" not in client.post("/graphql", json=body, headers=headers_of(user)).json()
 
         with connect(url, subprotocols=protocols) as hers, connect(url, subprotocols=protocols) as his:
             subscribe(hers, "ada", ["noteById(id: 1) { body }"])

@@ -124,7 +124,9 @@ class QueryExecutor:
         if row_plan is None:
             raise MemoryBudgetExceeded("the memory of this query cannot be kept within the budget of a request")
         # These zeros stand in the budget for what DuckDB still holds. They take no memory, as nothing touches them.
-        _held = bytes((budget.limit_bytes - budget.used_bytes) // 2 if isinstance(reason, Outgrown) else 0)
+        # A quarter of the budget is always left, since other requests may have caused the growth.
+        grown_bytes = reason.grown_bytes if isinstance(reason, Outgrown) else 0
+        _held = bytes(min(grown_bytes, (budget.limit_bytes - budget.used_bytes) * 3 // 4))
         return self._to_the_end(row_plan, rows, parameters)
 
     def _to_the_end(self, row_plan: RowPlan, rows: RowTransaction, parameters: Sequence[Any]) -> list[Row]:

@@ -7,6 +7,7 @@ no limit may refuse it. Aliases and types inside types multiply an answer: a que
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import nullcontext
 from typing import Any
 
 import msgspec
@@ -26,7 +27,7 @@ from graphql import (
 from phantomdb.frontends.graphql.errors import BAD_USER_INPUT, RequestError
 from phantomdb.frontends.graphql.planning.compiler import Compiler
 from phantomdb.plugin.errors import PhantomError
-from phantomdb.plugin.sessions import context
+from phantomdb.plugin.sessions import charged_to, context
 
 ROOTS = {"__schema": SchemaMetaFieldDef, "__type": TypeMetaFieldDef}
 _REFERENCES = frozenset({"type", "ofType", "interfaces", "possibleTypes"})  # they lead from one type to another
@@ -68,9 +69,10 @@ def introspect(
     )
     document = DocumentNode(definitions=(alone, *compiler.fragments.values()))
     try:
-        result = execute_sync(
-            compiler.schema.graphql, document, variable_values=dict(inputs), middleware=[resolve_counted]
-        )
+        with nullcontext() if is_counted else charged_to(None):  # it builds all types, which later requests share
+            result = execute_sync(
+                compiler.schema.graphql, document, variable_values=dict(inputs), middleware=[resolve_counted]
+            )
     except _Stopped as stopped:
         raise stopped.error from None
     check()

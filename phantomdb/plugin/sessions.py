@@ -19,7 +19,7 @@ __all__, __getattr__ = publish(
         "phantomdb.core": "context",
         "phantomdb.core.context": "Configuration",
         "phantomdb.core.support.cancellation": "Cancellation",
-        "phantomdb.core.support.budgets": "explained",
+        "phantomdb.core.support.budgets": "charged_to, explained",
         "phantomdb.core.activity.history": "TEXT_MAX, Statement as ObservedStatement",
         "phantomdb.core.activity.texts": "normalized",
     },

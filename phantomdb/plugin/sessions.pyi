@@ -15,7 +15,7 @@ from phantomdb.core.notifications.hub import Listener
 from phantomdb.core import context
 from phantomdb.core.context import Configuration
 from phantomdb.core.support.cancellation import Cancellation
-from phantomdb.core.support.budgets import explained
+from phantomdb.core.support.budgets import charged_to, explained
 from phantomdb.core.activity.history import TEXT_MAX, Statement as ObservedStatement
 from phantomdb.core.activity.texts import normalized
 
@@ -42,6 +42,7 @@ __all__ = [
     "Transaction",
     "Tries",
     "Workspace",
+    "charged_to",
     "context",
     "explained",
     "listen",

@@ -368,3 +368,12 @@ def test_names_that_clients_invent_are_not_in_the_metrics(serve: Serve) -> None:
     assert code_of(server.client(Node).call, "invented") == "invalid_argument"
     assert code_of(lambda: server.client(Mongo).command(invented=1)) != "ok"
     assert server.figure("requests_total", route="other") == 2
+
+
+@pytest.mark.parametrize("kind", [Http, Node, Postgres, Flight], ids=lambda kind: kind.protocol)
+def test_a_budget_of_memory_holds_for_each_protocol(serve: Serve, kind: type[Client]) -> None:
+    client = serve(request_memory_bytes=32 << 20).client(kind)
+    client.insert()
+    text = "UPDATE item SET name = md5(repeat(name || random(), {}))"
+    assert code_of(client.sql, text.format(10_000_000)) in ("memory_budget_exceeded", "53200")
+    client.sql(text.format(10))

@@ -7,7 +7,7 @@ whose vectors are certain to be small, and is stopped when the process grows too
     bounds_of()                              BoundedTables                       at most (watch.py)
 
 Otherwise OutOfBounds says that the row executor must run the query, where the budget counts exactly. So growth that
-other requests have caused slows a query down and leaves it half of its budget, but does not refuse it.
+other requests have caused slows a query down and leaves it less of its budget, but does not refuse it.
 """
 
 from __future__ import annotations
@@ -42,6 +42,10 @@ class OutOfBounds(MemoryBudgetExceeded):
 
 class Outgrown(OutOfBounds):
     """DuckDB was stopped because the process grew. Its allocator keeps that memory for a while."""
+
+    def __init__(self, grown_bytes: int) -> None:
+        super().__init__()
+        self.grown_bytes = grown_bytes
 
 
 class Bounds(NamedTuple):

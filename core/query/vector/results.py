@@ -83,7 +83,7 @@ class VectorResult(ArrowRows):
             size += batch.nbytes
             row_count += batch.num_rows
             if not bytes_max:
-                self.watch.resident_bytes_max = None  # it is too late for another executor
+                self.watch.growth_bytes_max = None  # it is too late for another executor
                 return
             if size > bytes_max:
                 raise OutOfQueryMemory("the result is larger than query_memory_bytes; stream it, or ask for less")
@@ -140,7 +140,7 @@ class VectorResult(ArrowRows):
             self._connection.failure()
             or (error if isinstance(error, PhantomError) else None)
             or self.watch.cancellation.reason()
-            or (Outgrown() if self.watch.has_outgrown else None)
+            or (Outgrown(self.watch.grown_bytes) if self.watch.has_outgrown else None)
         )
         if known is not None:
             return known
@@ -162,7 +162,7 @@ class VectorResult(ArrowRows):
 
         def read() -> pa.RecordBatch | None:
             if self.watch.has_outgrown:
-                raise Outgrown
+                raise Outgrown(self.watch.grown_bytes)
             self.watch.cancellation.check()  # the watchdog may be later than this reader
             try:
                 return reader.read_next_batch()

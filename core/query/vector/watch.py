@@ -36,7 +36,8 @@ class Watch:
         self.connection, self.cancellation = connection, cancellation
         self.is_running = True
         self.is_closing = False  # the database is closing
-        self.resident_bytes_max: int | None = None  # of the process; None: its size is not watched
+        self.growth_bytes_max: int | None = None  # of the process; None: its size is not watched
+        self.first_resident_bytes = 0
         self.has_outgrown = False
         self.reader: pa.RecordBatchReader | None = None
         self.functions: StatementFunctions | None = None
@@ -47,8 +48,12 @@ class Watch:
         self._on_cancel = callback
         self.cancellation.add(callback)
 
+    @property
+    def grown_bytes(self) -> int:
+        return max(0, resident_bytes() - self.first_resident_bytes)
+
     def must_stop(self) -> bool:
-        if (most := self.resident_bytes_max) is not None and resident_bytes() > most:
+        if (most := self.growth_bytes_max) is not None and self.grown_bytes > most:
             self.has_outgrown = True
         return self.has_outgrown or self.cancellation.reason() is not None
 
@@ -112,7 +117,7 @@ class Watchdog:
             self._wake(watch, watch.cancellation.deadline)
 
     def limit_growth(self, watch: Watch, growth_bytes: int) -> None:
-        watch.resident_bytes_max = resident_bytes() + growth_bytes
+        watch.first_resident_bytes, watch.growth_bytes_max = resident_bytes(), growth_bytes
         self._wake(watch, time.monotonic() + GROWTH_INTERVAL_S)
 
     def remove(self, watch: Watch) -> None:
@@ -147,7 +152,7 @@ class Watchdog:
             if watch.must_stop():
                 watch.interrupt()
                 self._wake(watch, time.monotonic() + INTERRUPT_INTERVAL_S)
-            elif watch.resident_bytes_max is not None:
+            elif watch.growth_bytes_max is not None:
                 self._wake(watch, time.monotonic() + GROWTH_INTERVAL_S)
 
     def close(self) -> None:

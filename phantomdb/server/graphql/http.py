@@ -45,6 +45,7 @@ JOINED_BYTES = 1 << 20  # the answers of a larger batch are sent one by one, to 
 KEEP_ALIVE_S = 12.0  # of silence in an event stream; proxies close idle connections after 30 to 60
 JSON, RESPONSE, EVENTS = "application/json", "application/graphql-response+json", "text/event-stream"
 _UNBUFFERED = {"Cache-Control": "no-store", "X-Accel-Buffering": "no"}  # the second is for nginx
+_COMPLETE = b"event: complete\ndata:\n\n"
 _MEANT = {"*/*": JSON, "application/*": JSON, JSON: JSON, RESPONSE: RESPONSE, "text/*": EVENTS, EVENTS: EVENTS}
 
 
@@ -78,6 +79,8 @@ def routes(service: Service) -> Iterable[BaseRoute]:
             begun = await requests.begin(
                 partial(service.run, request), caller, operation, may_change=request.method == "POST"
             )
+            if media_type == EVENTS and not isinstance(begun, Subscription):  # no stream, so a user's ticket stays
+                return Response(_next_event(begun.json) + _COMPLETE, 200, _UNBUFFERED, EVENTS)
             if media_type == EVENTS:
                 request.scope["state"]["is_endless"] = True
                 return StreamingResponse(_events(requests.results(begun, caller)), 200, _UNBUFFERED, EVENTS)
@@ -188,7 +191,7 @@ def answer_type(accept: str, offered: Collection[str] = (JSON, RESPONSE, EVENTS)
 
 
 async def _events(results: AsyncGenerator[GraphqlResult, None]) -> AsyncIterator[bytes]:
-    """Our JSON has no line breaks, so each result is one line of data. A comment keeps a quiet stream open."""
+    """A comment keeps a quiet stream open."""
     waiting = asyncio.ensure_future(anext(results, None))
     try:
         while True:
@@ -197,11 +200,16 @@ async def _events(results: AsyncGenerator[GraphqlResult, None]) -> AsyncIterator
             elif (result := waiting.result()) is None:
                 break
             else:
-                yield b"event: next\ndata: " + result.json + b"\n\n"
+                yield _next_event(result.json)
                 waiting = asyncio.ensure_future(anext(results, None))
     except PhantomError as error:
-        yield b"event: next\ndata: " + msgspec.json.encode({"errors": errors_of(error)}) + b"\n\n"
+        yield _next_event(msgspec.json.encode({"errors": errors_of(error)}))
     finally:
         if not waiting.cancel():  # otherwise the cancellation ends the generator
             await results.aclose()
-    yield b"event: complete\ndata:\n\n"
+    yield _COMPLETE
+
+
+def _next_event(json: bytes) -> bytes:
+    """Our JSON has no line breaks, so each result is one line of data."""
+    return b"event: next\ndata: %b\n\n" % json
