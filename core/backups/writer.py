@@ -80,11 +80,12 @@ class Writer:
         self.base: File | None = None  # the newest of its series
         self._base_options: object = None
         self._running: File | None = None  # the base whose parts are being written
-        if not (continues and self._continue()):
+        is_continued = continues and self._continue()
+        if not is_continued:
             self._begin_series()
         try:
             self._remember(self._position)
-            if self.base is not None:  # a first base should have its snapshot even while the place is out of order
+            if is_continued:  # a first base should have its snapshot even while the place is out of order
                 self._patiently(self._require_claim)
         except BaseException:
             self.close()

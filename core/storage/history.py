@@ -4,7 +4,8 @@ A history is one line of commits. A copy has the commits of its original and the
 database and begins a history. Backups use the two ids to keep the lines apart.
 
 A standalone database has its History in the file HISTORY, together with the folder that the file was written for: that
-is how a copy made by `cp -r` is recognized. A cluster has its History under a key, so every leader finds the same.
+is how a copy made by `cp -r` is recognized. A cluster has its History under a key, so every leader finds the same. A
+node's file only says where its folder was: a leader whose folder is a copy takes the whole cluster for a copy.
 """
 
 from __future__ import annotations
@@ -73,14 +74,23 @@ def database_of(store: LocalStore) -> str:
 
 def history_of(store: LocalStore) -> History:
     """The history that the store's next commit belongs to. In a cluster only the leader may call this."""
-    if store.replica is not None:
-        return _shared(store) or save(store, History(new_id(), new_id()))
-    history, here = _read(store.file_system, store.directory), _home(store.file_system, store.home)
+    own, here = _read(store.file_system, store.directory), _home(store.file_system, store.home)
+    is_copy = own is not None and _is_copy(store.file_system, own, here)
+    history = own if store.replica is None else _shared(store)
     if history is None:
-        return save(store, _first(store))
-    if _is_copy(store.file_system, history, here):
-        return branch(store, history)
-    return history if history.home == here else save(store, replace(history, home=here))
+        history = save(store, _first(store) if store.replica is None else History(new_id(), new_id()))
+    elif is_copy:
+        history = branch(store, history)
+    note_home(store)
+    return replace(history, home=here)
+
+
+def note_home(store: LocalStore) -> None:
+    """From now on the folder counts as an original. A node calls this once it follows a leader: the folder may have
+    been copied, but the node is then part of a cluster whose history the leader has settled."""
+    own, here = _read(store.file_system, store.directory), _home(store.file_system, store.home)
+    if own is None or own.home != here:
+        store.file_system.write_file_atomically(store.path(HISTORY), _encode(replace(own or _first(store), home=here)))
 
 
 def branch(store: LocalStore, history: History) -> History:

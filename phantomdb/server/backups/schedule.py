@@ -15,6 +15,7 @@ from phantomdb.core.backups.contents import Contents
 from phantomdb.core.backups.places import PATIENCE_S, place_at
 from phantomdb.core.backups.writer import NoRoomForBase, Writer
 from phantomdb.core.errors import DiskFull, FeedLost, FileAlreadyExists, PhantomError, SnapshotTooOld, StorageError
+from phantomdb.core.storage.history import note_home
 from phantomdb.core.storage.timestamps import moment_of
 
 if TYPE_CHECKING:
@@ -49,7 +50,7 @@ class Schedule:
         self._complete_at: float | None = None  # the archive has all that was committed before this time
         self._changes_due_s = self._check_due_s = self._base_due_s = 0.0
         self._base_error: str | None = None  # the place had no room for the last base; changes may go on
-        self._has_ended_well = False
+        self._has_ended_well = self._has_followed = False
         self._woken, self._ending = threading.Event(), threading.Event()
         self._thread = threading.Thread(target=self._run, name="phantomdb-backups", daemon=True)
 
@@ -122,6 +123,7 @@ class Schedule:
                     self._drop_writer()
                     self._last = self._complete_at = self.error = self._base_error = None
                     self._has_ended_well = is_last
+                    self._note_home()
                 elif not is_last:
                     self._turn()
                 elif self._writer is not None and self._writer.base is not None:
@@ -142,6 +144,12 @@ class Schedule:
                 self._drop_writer()
                 return
             self._woken.wait(pause_s)
+
+    def _note_home(self) -> None:
+        member = None if self._host is None else self._host.member
+        if not self._has_followed and member is not None and member.elsewhere().leader:
+            note_home(self._store)
+            self._has_followed = True
 
     def _turn(self) -> None:
         writer = self._writer or self._new_writer()

@@ -5,14 +5,18 @@ from __future__ import annotations
 import os
 import re
 import shutil
-from collections.abc import Callable
-from contextlib import closing
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import closing, contextmanager
 from pathlib import Path
 
 import pytest
 
 import phantomdb
 from phantomdb.cli import backups, maintenance
+from phantomdb.cluster.log import State
+from phantomdb.cluster.members import Members
+from phantomdb.cluster.store_log import StoreLog
 from phantomdb.core.backups.archive import Archive, assign
 from phantomdb.core.backups.contents import Contents
 from phantomdb.core.backups.places import Folder
@@ -23,8 +27,9 @@ from phantomdb.core.backups.writer import Writer
 from phantomdb.core.errors import FileAlreadyExists, InvalidArgument, SnapshotTooOld
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.maintenance import repair
-from phantomdb.core.storage.history import history_of
+from phantomdb.core.storage.history import history_of, note_home, share_history
 from tests.support.backups import back_up, keys_at, make_version_1
+from tests.support.waiting import until
 
 
 @pytest.fixture
@@ -187,6 +192,48 @@ def test_a_repaired_database_begins_a_history(shop: Path, place: Folder) -> None
 def test_a_nodes_folder_outside_its_cluster_begins_a_history(shop: Path, place: Folder) -> None:
     phantomdb.open(shop, replicated=True).close()
     refused(shop, place)
+
+
+@contextmanager
+def leading(folder: Path) -> Iterator[phantomdb.Database]:
+    """The folder as the only node of a cluster."""
+    is_over = threading.Event()
+    with phantomdb.open(folder, replicated=True) as db:
+        log = StoreLog(db.store)
+        term = log.state().term + 1
+        log.save(State(term, 1))
+        log.lead(term, Members((1,), newest_id=1))
+
+        def agree() -> None:
+            while not is_over.wait(0.001):
+                log.sync()
+                log.commit(log.last)
+
+        (thread := threading.Thread(target=agree)).start()
+        try:
+            until(lambda: db.store.engine.visible_timestamp >= log.last - 1)  # a mark's timestamp is odd
+            yield db
+        finally:
+            is_over.set()
+            thread.join()
+
+
+def test_a_cluster_goes_on_with_its_first_nodes_history_and_a_copy_of_it_does_not(shop: Path, place: Folder) -> None:
+    with phantomdb.open(shop) as db:
+        share_history(db.store)
+    with leading(shop) as db:
+        back_up(db, place)
+    for name in ("copy", "follower"):
+        shutil.copytree(shop, shop.with_name(name))
+    with leading(shop.with_name("copy")) as db, pytest.raises(FileAlreadyExists):
+        back_up(db, place)
+    with leading(shop.with_name("follower")) as db:
+        note_home(db.store)
+        db.kv.put(b"next leader", b"")
+        back_up(db, place)
+    assert b"next leader" in keys_at(place) and len(Archive(place).histories) == 1
+    with leading(shop) as db, pytest.raises(FileAlreadyExists, match="older copy"):
+        back_up(db, place)
 
 
 def test_a_writer_that_was_replaced_writes_and_removes_nothing(shop: Path, place: Folder) -> None:
