@@ -437,6 +437,10 @@ def test_a_copy_stays_right_when_its_table_is_spread(db: phantomdb.Database) -> 
             assert by_copy(db, text) == [(200 - number, 200 - number)]
             assert by_copy(db) == [(ROWS - number, ROWS - number)]
             tend(db)
+        db.sql("BEGIN; ALTER TABLE s REMOVE PARTITIONING; UPDATE s SET a = 4 WHERE id = 9; COMMIT")
+        assert by_copy(db, text) == [(197, 200)]
+        db.sql("BEGIN; DELETE FROM s WHERE id = 9; ALTER TABLE s PARTITION BY HASH (id); COMMIT")
+        assert by_copy(db, text) == [(196, 196)]
         assert ask(db, f"BEGIN; TRUNCATE s; {text}") == [(0, None)]
         db.close()
     finally:

@@ -14,6 +14,7 @@ from phantomdb.core._ext.spread.batches import encode, encode_range
 from phantomdb.core._ext.spread.own_data import own_rows
 from phantomdb.core._ext.spread.state import ROOM
 from phantomdb.core.options import Options
+from phantomdb.core.storage.file_names import UNFINISHED
 from phantomdb.core.storage.manifest import database_exists
 from phantomdb.core.storage.memory_disk import MemoryFileSystem
 from phantomdb.core.storage.spread.messages import Part, Read, encode_request
@@ -171,7 +172,7 @@ def test_after_a_crash_at_any_moment_the_upper_half_is_whole_or_known_to_be_gone
         with closing(opened(image, "/parent")) as parent:
             StoreLog(parent).commit(StoreLog(parent).last)
             assert rows_of(parent, LOWER) == lower
-            folders = ["/child"] * database_exists(image, "/child")
+            folders = ["/child"] * (database_exists(image, "/child") and not image.exists(f"/child/{UNFINISHED}"))
             assert folders or image in copying[:-1]
             try:
                 copy_trees(parent, "/again", UPPER, stamp)
