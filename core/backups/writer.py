@@ -47,7 +47,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 FILE_BYTES = 8 << 20  # before compression; a commit is never divided
 PAIR_BYTES = 50  # what a pair counts besides its key and value
-SERIES_REMEMBERED = 16
+SERIES_REMEMBERED = 16  # besides those of this place: the server may return to an earlier place
 
 
 class NoRoomForBase(Exception):
@@ -80,16 +80,14 @@ class Writer:
         self.base: File | None = None  # the newest of its series
         self._base_options: object = None
         self._running: File | None = None  # the base whose parts are being written
-        is_continued = continues and self._continue()
-        if not is_continued:
-            self._begin_series()
-        try:
-            self._remember(self._position)
-            if is_continued:  # a first base should have its snapshot even while the place is out of order
+        if continues and self._continue():
+            try:
                 self._patiently(self._require_claim)
-        except BaseException:
-            self.close()
-            raise
+            except BaseException:
+                self.close()
+                raise
+        else:  # the first write claims the place, so the base gets its snapshot even while the place is out of order
+            self._begin_series()
 
     def _continue(self) -> bool:
         contents = self._own_contents()
@@ -139,9 +137,14 @@ class Writer:
 
     # ---------------------------------------------------------------- owning the place
 
+    def _make_first_claim(self) -> File:
+        self._claim = claim(self._place, self._owners, self._earlier_claims)
+        self._remember(self._position)
+        return self._claim
+
     def _require_claim(self) -> None:
         if self._claim is None:
-            self._claim = claim(self._place, self._owners, self._earlier_claims)
+            self._make_first_claim()
             return
         try:
             read_label(self._place, self._claim)
@@ -150,7 +153,7 @@ class Writer:
 
     def _list(self, *, renews_claim: bool = False) -> None:
         """Lists the place anew. A claim that was lost is written again."""
-        own = self._claim = self._claim or claim(self._place, self._owners, self._earlier_claims)
+        own = self._claim or self._make_first_claim()
         archive = Archive(self._place)
         rivals = {*archive.claims} - {own}
         if archive.is_disputed or any(rival.number >= own.number for rival in rivals):
@@ -173,9 +176,10 @@ class Writer:
         the store look older than its backups."""
         uploaded = dict(self.history.uploaded)
         uploaded[self._series] = max(position, uploaded.pop(self._series, 0))
+        wanted = {*self._owners[-1].series, *[*uploaded][-SERIES_REMEMBERED:]}
+        remembered = {series: reached for series, reached in uploaded.items() if series in wanted}
         with suppress(StorageError, WritesStopped):  # backups matter most when the database's own disk fails
             self._store.sync()
-            remembered = dict([*uploaded.items()][-SERIES_REMEMBERED:])
             self.history = save(self._store, replace(self.history, uploaded=remembered))
 
     # ---------------------------------------------------------------- adding files

@@ -28,7 +28,7 @@ from phantomdb.core.storage.timestamps import clock_ts
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.disk.files import FileSystem
-    from phantomdb.core.storage.store import LocalStore
+    from phantomdb.core.storage.store_files import StoreFiles
 
 KEY: Final = b"history"
 ID_BYTES: Final = 8
@@ -65,14 +65,14 @@ def begin_history(files: FileSystem, folder: str, database: str | None = None) -
     return history
 
 
-def database_of(store: LocalStore) -> str:
+def database_of(store: StoreFiles) -> str:
     """The id of the database. Nothing is written."""
     if store.replica is None and (own := _read(store.file_system, store.directory)) is not None:
         return own.database
     return (_shared(store) or _first(store)).database
 
 
-def history_of(store: LocalStore) -> History:
+def history_of(store: StoreFiles) -> History:
     """The history that the store's next commit belongs to. In a cluster only the leader may call this."""
     own, here = _read(store.file_system, store.directory), _home(store.file_system, store.home)
     is_copy = own is not None and _is_copy(store.file_system, own, here)
@@ -85,7 +85,7 @@ def history_of(store: LocalStore) -> History:
     return replace(history, home=here)
 
 
-def note_home(store: LocalStore) -> None:
+def note_home(store: StoreFiles) -> None:
     """From now on the folder counts as an original. A node calls this once it follows a leader: the folder may have
     been copied, but the node is then part of a cluster whose history the leader has settled."""
     own, here = _read(store.file_system, store.directory), _home(store.file_system, store.home)
@@ -93,12 +93,12 @@ def note_home(store: LocalStore) -> None:
         store.file_system.write_file_atomically(store.path(HISTORY), _encode(replace(own or _first(store), home=here)))
 
 
-def branch(store: LocalStore, history: History) -> History:
+def branch(store: StoreFiles, history: History) -> History:
     """Begins a history in an open store that has turned out to be a copy."""
     return save(store, History(history.database, new_id(), clock_ts(), _home(store.file_system, store.home)))
 
 
-def save(store: LocalStore, history: History) -> History:
+def save(store: StoreFiles, history: History) -> History:
     if store.replica is None:
         store.file_system.write_file_atomically(store.path(HISTORY), _encode(history))
     else:
@@ -106,14 +106,14 @@ def save(store: LocalStore, history: History) -> History:
     return history
 
 
-def share_history(store: LocalStore) -> None:
+def share_history(store: StoreFiles) -> None:
     """Called before a standalone database becomes the first node of a cluster, which goes on with its history. The
     copy of a node still has the key of its former cluster, which must not count in the new one."""
     if store.file_system.exists(store.path(HISTORY)) or _shared(store) is not None:
         KeySpace(store.engine, PREFIX).put(KEY, _encode(history_of(store)))
 
 
-def leave_cluster(store: LocalStore) -> None:
+def leave_cluster(store: StoreFiles) -> None:
     """Called when a node's folder, or a copy of one, is first opened outside its cluster."""
     shared, own = _shared(store), _read(store.file_system, store.directory)
     has_begun_one = own is not None and own.began > (0 if shared is None else shared.began)
@@ -138,7 +138,7 @@ def _is_copy(files: FileSystem, history: History, here: Home) -> bool:
     return original is not None and original.id == history.id
 
 
-def _first(store: LocalStore) -> History:
+def _first(store: StoreFiles) -> History:
     """The ids follow from the folder, so a store that cannot write has the same ones at each opening."""
     home = _home(store.file_system, store.home)
     derived = blake2b(f"{store.manifest.database_id} {home.inode}".encode(), digest_size=2 * ID_BYTES).digest()
@@ -153,7 +153,7 @@ def _home(files: FileSystem, folder: str) -> Home:
     return Home(socket.gethostname(), os.path.realpath(folder).encode(errors="replace").decode(), inode)
 
 
-def _shared(store: LocalStore) -> History | None:
+def _shared(store: StoreFiles) -> History | None:
     with KeySpace(store.engine, PREFIX).snapshot_at(store.engine.visible_timestamp) as snapshot:
         return _decode(snapshot.get(KEY) or b"")
 

@@ -24,7 +24,7 @@ from phantomdb.core.backups.point_in_time import restore_as_of
 from phantomdb.core.backups.restore import restore
 from phantomdb.core.backups.verification import verify
 from phantomdb.core.backups.writer import Writer
-from phantomdb.core.errors import FileAlreadyExists, InvalidArgument, SnapshotTooOld
+from phantomdb.core.errors import FileAlreadyExists, InvalidArgument, SnapshotTooOld, StorageError
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.maintenance import repair
 from phantomdb.core.storage.history import history_of, note_home, share_history
@@ -145,6 +145,16 @@ def test_a_database_that_has_forgotten_its_last_upload_goes_on_with_a_base(shop:
     forget_old_commits(shop)
     run(shop, place, b"again")
     assert len(Archive(place).histories) == 1 and [*keys_at(place)] == [b"again", b"base", b"changes", b"later"]
+
+
+def test_a_long_outage_of_the_place_does_not_cost_its_owner_the_place(shop: Path, place: Folder) -> None:
+    with phantomdb.open(shop) as db:
+        for _ in range(20):
+            with pytest.raises(StorageError):
+                back_up(db, Folder(str(shop.with_name("not mounted") / "archive")))
+    forget_old_commits(shop)
+    run(shop, place, b"again")
+    assert b"again" in keys_at(place)
 
 
 def test_a_server_that_only_reads_makes_backups_too(shop: Path, place: Folder) -> None:
