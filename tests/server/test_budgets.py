@@ -8,6 +8,7 @@ import socket
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -75,7 +76,7 @@ def tight(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Client]:
     options = {"user_memory_bytes": BUDGET_BYTES, "user_seconds_per_minute": 1000}
     with served(SETUP, jwt_keys=key_file(tmp_path_factory.mktemp("keys")), **options) as client:
         database = client.service.database
-        assert database.graphql("{ repeated(n: 1) stubborn: __typename }").errors is None
+        assert database.graphql("{ repeated(n: 1) }").errors is None
         assert list(database.collection("note").aggregate([{"$limit": 1}]))
         yield client
 
@@ -121,8 +122,12 @@ def test_a_batch_is_answered_in_a_type_that_its_client_accepts(tight: Client, ac
     assert (answer.headers["content-type"], answer.json()) == (media_type, [{"data": notes(1)}] * 2)
 
 
-def test_a_large_message_before_the_login_closes_the_socket(tight: Client) -> None:
+def test_a_message_that_is_large_beside_its_request_closes_the_socket(tight: Client) -> None:
     with socket_of(tight, ADA | {"padding": "x" * 100_000}) as link:
+        assert heard(link) == 4400
+    with socket_of(tight, ADA) as link:
+        heard(link)
+        link.send(json.dumps({"type": "subscribe", "id": "x" * 100_000, "payload": {"query": "{ __typename }"}}))
         assert heard(link) == 4400
 
 
@@ -208,6 +213,15 @@ def test_a_greedy_subscription_ends_with_the_code(tight: Client) -> None:
             assert subscribe(link, query=f"subscription {query}")[0]["extensions"]["code"] == EXCEEDED
 
 
+def test_the_subscriptions_of_a_user_keep_only_so_much_together(tight: Client) -> None:
+    query = "subscription {{ page(limit: 40, offset: {}) {{ body }} }}"
+    with socket_of(tight, bearer(token("c"))) as link:
+        heard(link)
+        results = [subscribe(link, str(number), query.format(number)) for number in range(60)]
+        assert "data" in results[0] and "may keep 32 MiB" in results[-1][0]["message"]
+    until(lambda: not tight.service._allowances.of("sub c")._kept_bytes)
+
+
 @pytest.mark.parametrize(("option", "code"), [("user_memory_bytes", None), ("request_memory_bytes", EXCEEDED)])
 def test_a_key_has_a_budget_only_if_all_requests_have_one(
     serve: Serve, admin: str, option: str, code: str | None
@@ -245,7 +259,7 @@ def test_the_user_with_the_fewest_running_requests_goes_first() -> None:
     running = [Turn(turns, True, "bob") for _ in range(2)]
     assert all(turn.try_start() for turn in running)
     for user in ("bob", "bob", "ada"):
-        assert not Turn(turns, True, user).start(lambda user=user: started.append(user), None, False)  # type: ignore[misc]
+        assert not Turn(turns, True, user).start(partial(started.append, user), None, False)
     running[0].end()
     running[1].end()
     assert started == ["ada", "bob"]

@@ -391,8 +391,8 @@ MUTATIONS = {
     ),
     "a subscription runs again without a budget": Mutation(
         "server/graphql/reruns.py",
-        "Budget(self._memory_bytes // 2)",
-        "None",
+        "run_budgeted(self._watchdog, budget,",
+        "run_budgeted(self._watchdog, None,",
         "tests/server/test_budgets.py::test_a_greedy_subscription_ends_with_the_code",
     ),
     "waiting users are served in the order of arrival": Mutation(

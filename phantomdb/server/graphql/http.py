@@ -100,7 +100,7 @@ def routes(service: Service) -> Iterable[BaseRoute]:
         media_type = answer_type(accept, {JSON}) or answer_type(accept, {RESPONSE})
         if media_type is None:
             raise NotAcceptable(f"the answer to a batch is {JSON}")
-        parts = []
+        parts: list[bytes] = []
         for operation in operations:
             parts += [b"," if parts else b"[", await in_list(request, operation, is_first=not parts)]
         parts.append(b"]")

@@ -25,6 +25,7 @@ from phantomdb.core.roles import Role
 from phantomdb.core.tables.subscription import Subscription
 from phantomdb.server.failures import RequestError, code_of, encodable
 from phantomdb.server.graphql.reruns import Reruns
+from phantomdb.server.users.tickets import open_ticket
 
 if TYPE_CHECKING:
     from phantomdb.core.query.sessions.session import Session
@@ -130,15 +131,20 @@ class GraphqlRequests:
         return outcome
 
     def _count(self, caller: Caller, subscription: GraphqlSubscription) -> None:
-        """Counts a subscription until it is closed. Raises RateLimited."""
+        """Counts a subscription until it is closed. Raises RateLimited or MemoryBudgetExceeded."""
         release = self._service.hold(caller, "subscriptions", self._options.user_subscriptions)
         self._service.subscription_count += 1
+        allowance = self._service.allowance(caller)
 
         def closed() -> None:
             self._service.subscription_count -= 1
             release()
+            if allowance is not None:
+                allowance.forget(subscription)
 
         subscription.on_close = partial(self._reruns.readers.tell, asyncio.get_running_loop(), closed)
+        if (ticket := open_ticket()) is not None:
+            ticket.allowance.keep(subscription, "request", ticket.budget.used_bytes)
 
     async def results(
         self, begun: GraphqlResult | GraphqlSubscription, caller: Caller

@@ -57,7 +57,11 @@ class Reruns:
             """In the thread, which goes on even if the subscriber has left."""
             self._of_users.tell(loop, partial(allowance.end_rerun, duration_s))
 
-        return await self._of_users.take(_Run(self._service, caller, subscription, ended))
+        run = _Run(self._service, caller, subscription, ended)
+        result = await self._of_users.take(run)
+        if result is not None and not subscription.is_closed:
+            allowance.keep(subscription, "result", run.kept_bytes)
+        return result
 
 
 class _Run(Subscription["GraphqlResult"]):
@@ -72,16 +76,19 @@ class _Run(Subscription["GraphqlResult"]):
     ) -> None:
         super().__init__(source._catch_up)
         self._watchdog, self._source, self._ended = service.admission.watchdog, source, ended
-        self._memory_bytes, self._timeout_s = service.memory_bytes(caller), service.timeout_s(caller)
+        self._memory_bytes, self._limit_s = service.memory_bytes(caller), service.timeout_s(caller)
+        self.kept_bytes = 0  # that the run has left in memory
 
     def _take(self) -> GraphqlResult | None:
         if self._memory_bytes is None:
             return self._source._take()
         started_s, cancellation = time.monotonic(), Cancellation()
-        stop_timer = self._watchdog.after(self._timeout_s, cancellation.expire)
+        stop_timer = self._watchdog.after(self._limit_s, cancellation.expire)
+        budget = Budget(self._memory_bytes // 2)
         try:
-            return run_budgeted(self._watchdog, Budget(self._memory_bytes // 2), cancellation, self._source._take)
+            return run_budgeted(self._watchdog, budget, cancellation, self._source._take)
         finally:
+            self.kept_bytes = budget.used_bytes
             stop_timer()
             if self._ended is not None:
                 self._ended(time.monotonic() - started_s)

@@ -42,7 +42,7 @@ PROTOCOL = "graphql-transport-ws"
 INIT_TIMEOUT_S = 10.0
 PAUSE_MAX_S = 5.0  # without reading; the answers to uvicorn's pings must still be seen in time
 OPERATIONS_MAX = 1000  # at a time, of one connection
-CONTROL_BYTES_MAX = 64 << 10  # of connection_init, ping and pong; as for the head of an HTTP request
+CONTROL_BYTES_MAX = 64 << 10  # of a message without its GraphQL request; as for the head of an HTTP request
 REASON_BYTES = 120  # a close frame has room for 123
 
 BAD_MESSAGE, NOT_INITIALISED, FORBIDDEN, WRONG_PROTOCOL = 4400, 4401, 4403, 4406
@@ -92,7 +92,7 @@ class _Broken(Exception):
         self.code, self.reason = code, reason
 
 
-def _decoded(decoder: msgspec.json.Decoder[T], text: str | bytes | msgspec.Raw) -> T:
+def _decoded(decoder: msgspec.json.Decoder[T], text: bytes | msgspec.Raw) -> T:
     try:
         return decode_typed(decoder, bytes(text)) if isinstance(text, msgspec.Raw) else decoder.decode(text)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
@@ -100,8 +100,6 @@ def _decoded(decoder: msgspec.json.Decoder[T], text: str | bytes | msgspec.Raw) 
 
 
 def _members(message: Init | Ping | Pong) -> dict[str, Any]:
-    if len(message.payload) > CONTROL_BYTES_MAX:
-        raise _Broken(BAD_MESSAGE, f"Invalid message received: its payload may have {CONTROL_BYTES_MAX:,} bytes")
     return _decoded(_members_decoder, message.payload) or {}
 
 
@@ -172,10 +170,12 @@ class GraphqlSocket:
         message = await self._socket.receive()
         if message["type"] == "websocket.disconnect":
             raise WebSocketDisconnect(message["code"])
-        text = message.get("text") or message.get("bytes") or b""
-        if self._caller is None and len(text) > CONTROL_BYTES_MAX:
+        text = message.get("bytes") or (message.get("text") or "").encode()
+        decoded = _decoded(_decoder, text)
+        request_bytes = len(decoded.payload) if isinstance(decoded, Subscribe) else 0
+        if len(text) - request_bytes > CONTROL_BYTES_MAX:
             raise _Broken(BAD_MESSAGE, f"Invalid message received: it may have {CONTROL_BYTES_MAX:,} bytes")
-        return _decoded(_decoder, text)
+        return decoded
 
     async def _take(self, message: Any) -> None:
         match message:

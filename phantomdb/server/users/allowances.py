@@ -12,6 +12,7 @@ from collections import Counter
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
+from phantomdb.core.errors.statements import MemoryBudgetExceeded
 from phantomdb.server.failures import RateLimited
 
 if TYPE_CHECKING:
@@ -19,6 +20,7 @@ if TYPE_CHECKING:
 
 FREE_S = 0.02  # of each request: the rate limits short ones, and a busy server slows them all
 WAITING_MAX = 100  # requests of one user that wait for the earlier ones
+LARGE_BYTES = 64 << 10  # a subscription that keeps less is not ended for the memory of the others
 PRUNED_FROM = 1000  # users; from here on those at rest are forgotten whenever their number doubles
 
 
@@ -49,6 +51,7 @@ class Allowance:
         self._running = asyncio.Semaphore(options.user_threads)
         self.reruns = asyncio.Semaphore(max(1, options.user_threads // 2))  # of subscriptions, at a time
         self._held = Counter[str]()
+        self._kept_bytes: dict[object, dict[str, int]] = {}  # by subscription, and by what it keeps
 
     async def begin(self, patience_s: float) -> Callable[[], None]:
         """Counts a request, and waits while too many others of the user run. Call the result at its end. Raises
@@ -96,6 +99,20 @@ class Allowance:
                 "minute (--user-seconds-per-minute)",
                 wait_s,
             )
+
+    def keep(self, subscription: object, what: str, size_bytes: int) -> None:
+        """Notes the memory that a subscription keeps for its request or its last result, until forget(). Together a
+        user's subscriptions may keep as much as the user's running requests may take. Raises MemoryBudgetExceeded."""
+        self._kept_bytes.setdefault(subscription, {})[what] = size_bytes
+        most = self._options.user_threads * self._options.user_memory_bytes
+        if size_bytes >= LARGE_BYTES and sum(sum(kept.values()) for kept in self._kept_bytes.values()) > most:
+            raise MemoryBudgetExceeded(
+                f"the subscriptions of a user may keep {most / (1 << 20):g} MiB of memory together: end some, or ask "
+                "for fewer rows"
+            )
+
+    def forget(self, subscription: object) -> None:
+        self._kept_bytes.pop(subscription, None)
 
     def end_rerun(self, duration_s: float) -> None:
         self.charge(duration_s)
