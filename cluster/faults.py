@@ -14,4 +14,12 @@ from phantomdb.core.errors import CorruptionError, StorageError, WritesStopped
 Fault = Literal["stopping", "disk_full", "disk_fails", "differs", "clock", "copying"]
 FAULTS: tuple[Fault, ...] = get_args(Fault)
 PASSING: tuple[Fault, ...] = "stopping", "copying"  # the map keeps the share of such a node
+REASONS: dict[Fault, str] = {
+    "stopping": "it is stopping",
+    "disk_full": "its disk is full or nearly full",
+    "disk_fails": "its disk fails, is read-only, or has damaged files",
+    "differs": "its data differs from the others'",
+    "clock": "its clock is wrong",
+    "copying": "it is far behind, and gets the others' data",
+}
 STORE_ERRORS = StorageError, WritesStopped, CorruptionError  # of one replica's files; another node may do better

@@ -128,7 +128,8 @@ class Serving:
             except DatabaseClosed:
                 raise NotLeader from None
             except STORE_ERRORS as error:
-                if self.on_error(leadership.group, error):
+                # The end of the root's term would end the caller's transaction too, and with a less clear error.
+                if self.on_error(leadership.group, error) and leadership.group != ROOT:
                     await self._await_successor(leadership)
                 raise
 

@@ -59,9 +59,14 @@ class Handover:
                 while self.is_paused:
                     time.sleep(QUICK_LOOK_S)
 
-    def _pause(self, _leader: int, seconds: float) -> list[Open]:
+    def _pause(self, leader: int, seconds: float) -> list[Open]:
         root = self._node.root
-        root.call(lambda _raft, now: root.pause(now + min(seconds, LONGEST_DRAIN_S + TRANSFER_S)))
+
+        def pause(raft: Raft, now: float) -> None:
+            if raft.leader == leader:  # one that was deposed meanwhile must not hold up its successor's clients
+                root.pause(now + min(seconds, LONGEST_DRAIN_S + TRANSFER_S))
+
+        root.call(pause)
         is_admitting = root.is_paused and (self.working or time.monotonic() < root.paused_at + ADMITTED_S)
         found = [UNNAMED] if is_admitting else []
         for backend in self._backends().all():
@@ -110,7 +115,8 @@ class Handover:
                 raft.transfer(successor, now)
             return successor
 
-        successor = self._node.call(begin)
+        if not (successor := self._node.call(begin)):
+            return 0
         until = time.monotonic() + TRANSFER_S
         # A successor that was told to take over may still do so after consensus has given up waiting for it.
         while (leading := self._node.raft.leading) and (leading.transferee or leading.has_sent_take_over):

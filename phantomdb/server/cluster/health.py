@@ -17,6 +17,7 @@ from contextlib import suppress
 from math import inf
 from typing import TYPE_CHECKING
 
+from phantomdb.cluster.faults import REASONS
 from phantomdb.cluster.groups import steering
 from phantomdb.cluster.leader import ChangeRefused
 from phantomdb.cluster.transactions.draining import PATIENCE_S
@@ -45,14 +46,6 @@ UNREAD_S = 3.0  # a node that has had a leader for so long, but no clocks of a m
 LAST_TRY_S = 2.5  # for the hand-overs that begin at the deadline of a stop
 RESERVE_FILES = 64  # that a disk should be able to create
 OF_DISKS = "disk_full", "disk_fails"
-REASONS: dict[Fault, str] = {
-    "stopping": "it is stopping",
-    "disk_full": "its disk is full or nearly full",
-    "disk_fails": "its disk fails, is read-only, or has damaged files",
-    "differs": "its data differs from the others'",
-    "clock": "its clock is wrong",
-    "copying": "it is far behind, and gets the others' data",
-}
 log = logging.getLogger("phantomdb.server")
 
 

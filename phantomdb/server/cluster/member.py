@@ -18,7 +18,7 @@ import msgspec
 
 from phantomdb.cluster import members as formats
 from phantomdb.cluster.activity import ClusterActivity
-from phantomdb.cluster.faults import PASSING
+from phantomdb.cluster.faults import PASSING, REASONS
 from phantomdb.cluster.groups.folders import Folders
 from phantomdb.cluster.groups.keeper import Groups
 from phantomdb.cluster.identity import Identity, packed
@@ -55,7 +55,7 @@ from phantomdb.server.cluster.groups.comparison import GroupComparison
 from phantomdb.server.cluster.groups.restoring import Restoring
 from phantomdb.server.cluster.groups.spreading import Spreading
 from phantomdb.server.cluster.handover import Handover
-from phantomdb.server.cluster.health import REASONS, Health
+from phantomdb.server.cluster.health import Health
 from phantomdb.server.cluster.options import SharedOptions
 from phantomdb.server.keys import FILE_NAME
 from phantomdb.server.node.gate import SECRET_FILE

@@ -7,6 +7,7 @@ import asyncio
 import msgspec
 from starlette.responses import Response
 
+from phantomdb.cluster.faults import REASONS
 from phantomdb.core.errors import DatabaseClosed
 from phantomdb.server.failures import RequestError
 from phantomdb.server.routes.operations import Call, HttpOperation, json_response
@@ -43,11 +44,12 @@ async def ready(call: Call[None]) -> Response:
         raise DatabaseClosed
     await health(call)
     member = None if call.service.host is None else call.service.host.member
-    fault, reason = (None, "") if member is None else (member.health.fault, member.health.reason)
+    fault = None if member is None else member.health.fault
+    reason = None if fault is None else REASONS[fault]  # without the names of files, since anybody may ask
     if member is not None and member.health.sends_clients_away:
         raise NodeUnfit(f"this node is not ready, as {reason}; send requests to the others")
     await asyncio.to_thread(call.service.require, reads_anywhere=True)
-    return json_response(Health("ready", fault, reason or None))
+    return json_response(Health("ready", fault, reason))
 
 
 OPERATIONS = (

@@ -336,3 +336,11 @@ def test_impossible_drain_move_lead_and_balance_orders_are_refused() -> None:
     refused("does not answer", "lead", 8, 2)
     refused("has no leader", "move", 8, 1, 4)
     refused("has no leader", "drain", 2)
+
+
+def test_a_node_with_a_fault_gets_no_replica_and_gives_up_its_leaders() -> None:
+    world = World(0, 3)
+    world.join()
+    view = world.view._replace(faulty=frozenset({1, 4}))
+    *_, last = balancer.steps_ahead(world.map, view)
+    assert all(group.leader in (2, 3) and 4 not in group.nodes for group in last.after.groups)

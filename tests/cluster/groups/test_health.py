@@ -69,6 +69,7 @@ def test_a_node_without_room_leads_nothing_until_it_has_room(cluster: Cluster, m
     assert fault(cluster, 3) is None
 
 
+@pytest.mark.long
 def test_a_read_only_disk_is_found_before_a_write(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(health, "is_writable", lambda directory: not is_on(cluster, 1, directory))
     eventually(lambda: status(cluster.any)["leader"] != 1 and not led(cluster, 1))
@@ -112,6 +113,7 @@ def fail_syncs(monkeypatch: pytest.MonkeyPatch, replicas: list[LocalReplica]) ->
     monkeypatch.setattr(StoreLog, "sync", failing)
 
 
+@pytest.mark.long
 def test_a_failed_store_ends_only_its_replica_which_is_made_anew(
     cluster: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -123,6 +125,7 @@ def test_a_failed_store_ends_only_its_replica_which_is_made_anew(
     assert cluster.nodes[3].host.failure is None
 
 
+@pytest.mark.long
 def test_no_row_is_lost_when_all_stores_of_a_group_fail_at_once(
     cluster: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -147,6 +150,7 @@ def test_damage_at_a_groups_leader_fails_no_read(cluster: Cluster) -> None:
     eventually(cluster.is_whole)
 
 
+@pytest.mark.long
 def test_a_node_starts_with_a_damaged_group_and_gets_a_new_copy(cluster: Cluster) -> None:
     damaged = led(cluster, 3)[0]
     cluster.stop(3)

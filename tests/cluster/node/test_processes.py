@@ -231,6 +231,8 @@ def test_what_is_committed_is_visible_here_before_others_hear_of_it() -> None:
         is_leading=False,
         _is_recovering=False,
         _arrived=None,
+        _pause=(0, 0.0),
+        failure=None,
     )
     vars(node).update(root=root, replicas={ROOT: root}, transport=steps.transport)
     node._turn()

@@ -513,3 +513,44 @@ def test_a_leader_waits_longer_for_followers_and_a_disk_that_write_a_large_entry
         group.wait(0.1)
         group[1].tick(group.now)
     assert not group[1].leading
+
+
+def with_unfit(*nodes: int) -> Group:
+    """Replica 1 leads."""
+    group = Group()
+    group.campaign(1)
+    for raft in group.rafts.values():
+        raft.unfit = frozenset(nodes)
+    return group
+
+
+def test_an_unfit_replica_does_not_take_over_unless_all_are_unfit() -> None:
+    for unfit, leader in (((2,), 1), ((1, 2, 3), 2)):
+        group = with_unfit(*unfit)
+        group[1].transfer(2, group.now)
+        group.exchange()
+        assert group.leaders() == [leader]
+
+
+@pytest.mark.parametrize(("unfit", "fit"), [(2, 3), (3, 2)])
+def test_a_fit_replica_is_chosen_for_a_transfer(unfit: int, fit: int) -> None:
+    group = with_unfit(unfit)
+    group[1].transfer(0, group.now)
+    group.exchange()
+    assert group.leaders() == [fit]
+
+
+@pytest.mark.parametrize(("unfit", "fit"), [(2, 3), (3, 2)])
+def test_an_unfit_replica_wins_an_election_only_if_no_other_can(unfit: int, fit: int) -> None:
+    for has_more, leader in ((False, fit), (True, unfit)):
+        group = with_unfit(unfit)
+        if has_more:
+            group.commit(1, b"a")
+            group.exchange([1, unfit])
+        group.isolate(1)
+        for _ in range(60):
+            group.wait(0.1)
+            for raft in group.rafts.values():
+                raft.tick(group.now)
+            group.exchange()
+        assert group.leaders() == [leader]

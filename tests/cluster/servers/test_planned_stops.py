@@ -77,6 +77,17 @@ def test_a_stop_gives_up_on_a_transaction_at_its_deadline(three: Cluster) -> Non
             link.execute("COMMIT")
 
 
+def test_a_stop_waits_for_no_subscription_or_idle_session(three: Cluster) -> None:
+    with three.connect() as db, postgres(three.nodes[2].address) as link:
+        link.execute("CREATE TABLE item (id int PRIMARY KEY)")
+        link.execute("LISTEN news")
+        with db.live("SELECT id FROM item") as live, db.changes(["item"]):
+            assert live.next(HOUR_S) is not None
+            with leaving(three, 1) as left:
+                eventually(left.done)
+        link.execute("INSERT INTO item VALUES (1)")
+
+
 def test_nodes_that_all_stop_do_not_wait_for_each_other(three: Cluster) -> None:
     with postgres(three.nodes[1].address) as link, ThreadPoolExecutor(3) as threads:
         link.execute("BEGIN")

@@ -141,6 +141,7 @@ def test_a_leader_whose_clock_jumps_stamps_nothing_by_it_and_hands_over(
         eventually(lambda: any(replica.is_leading for replica in cluster.groups(1).held()))
 
 
+@pytest.mark.long
 def test_a_node_that_joins_with_a_wrong_clock_serves_and_leads_no_group(
     tmp_path: Path, ahead_s: dict[int, float]
 ) -> None:
