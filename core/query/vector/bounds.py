@@ -3,8 +3,8 @@
 DuckDB has one limit for all statements, which leaves out the vectors that it is working on. So it only gets a query
 whose vectors are certain to be small, and is stopped when the process grows too much meanwhile:
 
-    the plan computes no long values   -->   the tables have none either   -->   the process grows by half the budget
-    bounds_of()                              BoundedTables                       at most (watch.py)
+    the plan computes no long values   -->   the tables have none either   -->   the process grows by a quarter of
+    bounds_of()                              BoundedTables                       the budget at most (watch.py)
 
 Otherwise OutOfBounds says that the row executor must run the query, where the budget counts exactly. So growth that
 other requests have caused slows a query down and leaves it less of its budget, but does not refuse it.
@@ -50,7 +50,7 @@ class Outgrown(OutOfBounds):
 
 class Bounds(NamedTuple):
     """`value_bytes`: of one value in a table. `total_bytes`: of the tables that are read at once, and of the growth of
-    the process after that."""
+    the process after that. It is a small part of the budget, since DuckDB goes on growing until it is stopped."""
 
     value_bytes: int
     total_bytes: int
@@ -69,14 +69,13 @@ def bounds_of(query: plan.Query, parameters: Sequence[Value], budget_bytes: int)
         sum(_has_any_length(item.column.type) for item in items),
         sum(_has_any_length(column.type) for column in query.columns),
     )
-    total_bytes = budget_bytes // 2
-    value_bytes = total_bytes // (VECTOR_ROWS * max(vectors, 1))
+    value_bytes = budget_bytes // 2 // (VECTOR_ROWS * max(vectors, 1))
     for part in walk(tuple(item.expression for item in items)):  # a constant of a condition is not repeated
         if isinstance(part, plan.Literal | plan.Parameter) and _has_any_length(part.type):
             value = part.value if isinstance(part, plan.Literal) else parameters[part.index]
             if len(str(value)) > value_bytes:
                 raise OutOfBounds
-    return Bounds(value_bytes, total_bytes)
+    return Bounds(value_bytes, budget_bytes // 4)
 
 
 def _has_any_length(type_: Type) -> bool:
