@@ -135,7 +135,9 @@ class GuardedChanges(ChangeStream):
             while True:
                 is_first = self._begins
                 batch = super()._take()
-                if is_first or self.is_closed:
+                if self.is_closed:
+                    return None
+                if is_first:
                     return batch
                 if batch is None:
                     self._follow_rules(self._token)

@@ -284,7 +284,7 @@ def test_sockets_and_streams_end_when_the_token_does(serve: Serve, monkeypatch: 
         events = (json.loads(line[5:]) for line in stream.iter_lines() if line.startswith("data: "))
         assert heard(socket) == heard(other) and subscribe(socket) == next(events) == {"data": notes(1)}
         for module in (tokens, user):
-            monkeypatch.setattr(module, "time", type("Later", (), {"time": lambda: 1 << 35}))
+            monkeypatch.setattr(module, "clock", type("Later", (), {"unix_s": lambda: 1 << 35}))
         assert heard(socket) == 4403
         assert [event["errors"][0]["message"] for event in events] == ["the token has expired"]
         assert subscribe(other) == {"data": notes(2)}

@@ -11,6 +11,7 @@ import pytest
 import phantomdb
 from phantomdb.core.access import changes, visible_rows
 from phantomdb.core.errors import FeedLost
+from phantomdb.core.query.live.hub import ChangeStream
 from tests.support.server.served import shared_database
 from tests.support.tables.notes import SUB, ids, user
 
@@ -180,3 +181,18 @@ def test_a_commit_that_shows_and_changes_a_row_tells_nothing_of_its_hidden_past(
     feed = user(db).changes(["task"])
     db.sql("INSERT INTO membership VALUES (2, 'ada'), (3, 'ada'); UPDATE task SET org = 3 WHERE id = 2")
     assert [(change.old, change.new[1]) for change in feed.next(0).changes] == [(None, 3)]
+
+
+def test_a_feed_that_is_closed_while_it_takes_a_batch_gives_no_hidden_row(
+    db: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    feed, take = user(db).changes(["task"]), ChangeStream._take
+
+    def closing(stream: ChangeStream) -> object:
+        batch = take(stream)
+        stream.close()
+        return batch
+
+    monkeypatch.setattr(ChangeStream, "_take", closing)
+    db.sql("INSERT INTO task VALUES (3, 2)")
+    assert feed.next(0) is None
