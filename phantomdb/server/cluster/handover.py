@@ -68,7 +68,11 @@ class Handover:
 
         root.call(pause)
         is_admitting = root.is_paused and (self.working or time.monotonic() < root.paused_at + ADMITTED_S)
-        found = [UNNAMED] if is_admitting else []
+        return [UNNAMED, *self.open_here()] if is_admitting else self.open_here()
+
+    def open_here(self) -> list[Open]:
+        """This node's transactions, and its statements outside of one."""
+        found = []
         for backend in self._backends().all():
             if any(session.in_transaction for session in backend.sessions):
                 found.append((backend.number, backend.transaction_started_s))

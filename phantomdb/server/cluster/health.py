@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING
 from phantomdb.cluster.faults import REASONS
 from phantomdb.cluster.groups import steering
 from phantomdb.cluster.leader import ChangeRefused
-from phantomdb.cluster.transactions.draining import PATIENCE_S
+from phantomdb.cluster.transactions.draining import LONGEST_DRAIN_S, PATIENCE_S
 from phantomdb.core._ext.spread.state import set_epoch
 from phantomdb.core.errors import CorruptionError, DiskFull, PhantomError
 from phantomdb.core.storage.timestamps import LOGICAL_BITS
@@ -100,6 +100,11 @@ class Health:
         root = self._node.root
         return self.fault in OF_DISKS and not root.raft.leading and root.is_held_back
 
+    @property
+    def takes_no_newcomers(self) -> bool:
+        """Whether it is about to stop, and another node leads the root: a transaction that began here would be lost."""
+        return self.fault == "stopping" and self._node.raft.leader not in (0, self._node.number)
+
     def close(self) -> None:
         self._is_ending.set()
         self._is_due.set()
@@ -113,6 +118,10 @@ class Health:
         while not self._is_ending.wait(HURRIED_LOOK_S) and self._node.failure is None:
             is_done = self.fault == "stopping" and not any(map(_can_leave, self._node.replicas.values()))
             if is_done or time.monotonic() > deadline + LAST_TRY_S:
+                break
+        until = min(deadline, time.monotonic() + LONGEST_DRAIN_S)  # for the short transactions of its own clients
+        while self._node.raft.leading is None and self._handover.open_here() and time.monotonic() < until:
+            if self._is_ending.wait(HURRIED_LOOK_S):
                 return
 
     # ---------------------------------------------------------------- looking

@@ -202,7 +202,11 @@ class Member:
             if not in_transaction:
                 self.handover.admit()
             term = self._current_term(reads_anywhere, max_staleness_s, needs_leader)
-            if in_transaction or not self.is_paused:  # a pause that began meanwhile has not seen this call
+            if in_transaction:
+                return term
+            if self.health.takes_no_newcomers:
+                raise self.elsewhere("this node is stopping")
+            if not self.is_paused:  # else the pause began meanwhile, and has not seen this call
                 return term
 
     def _current_term(self, reads_anywhere: bool, max_staleness_s: float, needs_leader: bool) -> Term | None:
@@ -293,8 +297,9 @@ class Member:
 
     @property
     def is_sound(self) -> bool:
-        """Whether clients may read this node's data, as far as it knows."""
-        return not (self.identity.differs or self.node.raft.is_recovering or self.health.is_stuck)
+        """Whether new clients may read this node's data, as far as it knows."""
+        is_unable = self.health.is_stuck or self.health.takes_no_newcomers
+        return not (self.identity.differs or self.node.raft.is_recovering or is_unable)
 
     @property
     def is_paused(self) -> bool:
@@ -319,7 +324,7 @@ class Member:
         with suppress(NotLeader, TimeoutError):
             while self.node.raft.term == term and self.expects_leader and time.monotonic() < deadline:
                 time.sleep(PAUSE_S)
-            self.require(reads_anywhere=True)
+            self._current_term(reads_anywhere=True, max_staleness_s=0, needs_leader=False)
             return self.node.call(is_last, ATTEMPT_S)
         return False
 

@@ -14,6 +14,7 @@ import psycopg
 import pytest
 
 import phantomdb
+from phantomdb.core.errors import NotLeader
 from phantomdb.core.support import stopping
 from phantomdb.server.node.calls import Calls
 from tests.support.cluster.servers import Server, are_equal, eventually, groups_are_whole, spread, status
@@ -63,6 +64,24 @@ def test_a_leader_waits_for_the_transactions_of_other_nodes_at_each_level(three:
         assert led_by(three, 1) == []
         three.stop(1)
         assert links[0].execute("SELECT sum(money) FROM account").fetchone() == (100 * ACCOUNTS + 13,)
+
+
+def test_the_roots_leader_waits_for_a_transaction_without_locks(
+    three: Cluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    handover, looks = three.nodes[2].host.member.handover, []
+    open_here = handover.open_here
+    monkeypatch.setattr(handover, "open_here", lambda: looks.append(None) or open_here())
+    with postgres(three.nodes[2].address) as link:
+        link.execute("CREATE TABLE item (id int PRIMARY KEY)")
+        link.execute("BEGIN ISOLATION LEVEL SERIALIZABLE")
+        link.execute("INSERT INTO item VALUES (1)")
+        with leaving(three, 1) as left:
+            eventually(lambda: len(looks) > 15 or left.done())
+            link.execute("COMMIT")
+            left.result()
+        with pytest.raises(NotLeader, match="stopping"):
+            three.nodes[1].host.require()
 
 
 def test_a_stop_gives_up_on_a_transaction_at_its_deadline(three: Cluster) -> None:
