@@ -11,7 +11,6 @@ node's file only says where its folder was: a leader whose folder is a copy take
 from __future__ import annotations
 
 import os
-import socket
 from contextlib import suppress
 from hashlib import blake2b
 from typing import TYPE_CHECKING, Final
@@ -150,7 +149,7 @@ def _home(files: FileSystem, folder: str) -> Home:
     if isinstance(files, PosixFileSystem):
         with suppress(OSError):  # the folder was renamed while it was open
             inode = os.stat(folder).st_ino
-    return Home(socket.gethostname(), os.path.realpath(folder).encode(errors="replace").decode(), inode)
+    return Home(os.uname().nodename, os.path.realpath(folder).encode(errors="replace").decode(), inode)
 
 
 def _shared(store: StoreFiles) -> History | None:
