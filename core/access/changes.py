@@ -172,8 +172,7 @@ class GuardedChanges(ChangeStream):
 def _snapshot(session: Session, catalog: Catalog, timestamp: int) -> Iterator[RowTransaction]:
     """The rows of a moment, with the given definitions."""
     tables = session.engine.tables
-    # Commits have even timestamps. A transaction at an odd one would take the next commit for its own writes.
-    transaction = KeyTransaction(tables.store, 0, "snapshot", as_of=timestamp & ~1)
+    transaction = KeyTransaction(tables.store, 0, "snapshot", as_of=timestamp)
     try:
         yield RowTransaction(transaction, catalog, tables.layouts, tables.sequences, lambda: moment_of(timestamp))
     finally:

@@ -78,3 +78,13 @@ def test_a_table_is_read_as_it_was_defined(db: phantomdb.Database, change: str) 
     then = changed(db)
     db.sql(change)
     assert db.sql(f"SELECT id FROM sale {then} WHERE amount = 7").fetchall() == [(7,)]
+
+
+@pytest.mark.parametrize("condition", ["true", "id = 1", "id < 5"])
+def test_the_timestamp_just_before_a_commit_does_not_have_it(db: phantomdb.Database, condition: str) -> None:
+    db.sql("CREATE TABLE counter (id integer PRIMARY KEY, n integer); INSERT INTO counter VALUES (1, 1)")
+    with db.changes(["counter"]) as changes:
+        db.sql("UPDATE counter SET n = 2")
+        committed = next(iter(changes)).timestamp
+    read = f"SELECT n FROM counter AS OF SYSTEM TIME {{}} WHERE {condition}"
+    assert [db.sql(read.format(committed - before)).scalar() for before in (2, 1, 0)] == [1, 1, 2]

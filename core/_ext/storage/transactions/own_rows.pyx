@@ -1,6 +1,6 @@
 """A transaction reads its own writes: the last one of each key, laid over the committed rows.
 
-Committed timestamps are even and a transaction reads at (snapshot + 1), a timestamp only its own rows
+Committed timestamps are even and a transaction reads at (snapshot | 1), a timestamp only its own rows
 carry, so the ordinary rule of visibility puts them on top.
 
     index of the write set    a@7 a@2 b@9 b@4 c@5 ...        keys ascending, sequence numbers descending

@@ -536,6 +536,7 @@ cdef class TransactionKeySpace:
         cdef Scan scan
         cdef int status
         cdef bint has_own
+        cdef uint64_t own_ts = core.snapshot_ts | 1         # odd, so that no commit has it; a snapshot may be odd, too
         core.require_open()
         core.has_read = True
         low.data = low.storage
@@ -543,17 +544,17 @@ cdef class TransactionKeySpace:
         try:
             bound_build(&low, self.prefix, start, False)
             bound_build(&high, self.prefix, stop, True)
-            status = own_rows_cursor(core.writes, low.data, low.size, high.data, high.size, core.snapshot_ts + 1, &own)
+            status = own_rows_cursor(core.writes, low.data, low.size, high.data, high.size, own_ts, &own)
             if status == 0 and write_set_count(core.writes):
                 status = write_set_tombstones(core.writes, &tombstones, &tombstone_count)
             if status < 0:
                 raise_status(status)
             if tombstone_count:
-                result.hidden = copy_tombstones(tombstones, tombstone_count, core.snapshot_ts + 1)
+                result.hidden = copy_tombstones(tombstones, tombstone_count, own_ts)
                 hidden = <RangeTombstone *> PyBytes_AS_STRING(result.hidden)
             has_own = own != NULL or tombstone_count != 0
             source, own = own, NULL                         # open_scan owns it from here on, even when it raises
-            scan = open_scan(core.engine, self.prefix, start, stop, reverse, limit, core.snapshot_ts + 1, source,
+            scan = open_scan(core.engine, self.prefix, start, stop, reverse, limit, own_ts, source,
                              hidden, tombstone_count)
             scan.owner = core
             if has_own:
