@@ -163,7 +163,8 @@ class Background:
 
     def tidy(self) -> None:
         """Folds together what earlier programs have left, before the threads start. A program may end before a thread
-        has finished anything, and a thousand such programs would leave a thousand log segments or tables."""
+        has finished anything, and a thousand such programs would leave a thousand log segments, tables or value
+        files."""
         if self.store.replica is None:  # a node learns only later which entries are committed; see _keep_log
             is_fragmented = self._is_log_fragmented()
             if is_fragmented or self.store.replayed_bytes > limits.REPLAY_BYTES:
@@ -173,6 +174,19 @@ class Background:
         for partition in range(self.store.manifest.partitions):
             while job := picker.pick_small(partition, self.store.tree.partitions[partition], self.options):
                 self._run(job)
+        if self.store.replica is None:  # the log that a node keeps for others points into value files, too
+            self._merge_small_value_files()
+
+    def _merge_small_value_files(self) -> None:
+        store = self.store
+        small = picker.value_files_to_merge(store.tree, self.control.oldest_value_file(), self.options)
+        if not small:
+            return
+        with self._holding_value_files():  # each removal of a file would also end the one that takes the values
+            for partition in range(store.manifest.partitions):
+                while job := picker.pick_pointing(partition, store.tree.partitions[partition], self.options, small):
+                    self._run(job, small)
+        store.drop_unused()
 
     def _is_log_fragmented(self) -> bool:
         """Whether the log has many more segments than its records would fill."""
@@ -334,15 +348,17 @@ class Background:
                 best = choice
         return best
 
-    def _run(self, job: Compaction) -> None:
-        """Runs a picked compaction whose tables are marked as busy."""
+    def _run(self, job: Compaction, emptied: frozenset[int] = frozenset()) -> None:
+        """Runs a picked compaction whose tables are marked as busy. It copies its values out of the value files that
+        are being collected, and out of those in `emptied`."""
         began = time.monotonic()
         try:
             if job.kind == "trivial_move":
                 moved = [replace(table, level=job.output_level) for table in job.tables]
                 self.store.change(added=moved, removed=job.tables)
             else:
-                self._merge(job)
+                with self._holding_value_files():  # no table points yet to the values that the merge has copied
+                    self._merge(job, emptied)
             self.compaction_count += 1
         finally:
             self.compaction_seconds += time.monotonic() - began
@@ -354,18 +370,20 @@ class Background:
         self.set_pressure()
         self.control.wake_workers(COMPACT)
 
-    def _merge(self, job: Compaction) -> None:
+    @contextlib.contextmanager
+    def _holding_value_files(self) -> Iterator[None]:
+        """Inside the block no value file is removed."""
         with self.store.mutex:
-            self.store.value_file_holds += 1  # keeps the value files it may write to until then
+            self.store.value_file_holds += 1
         try:
-            self._merge_tables(job)
+            yield
         finally:
             with self.store.mutex:
                 self.store.value_file_holds -= 1
 
-    def _merge_tables(self, job: Compaction) -> None:
+    def _merge(self, job: Compaction, emptied: frozenset[int]) -> None:
         snapshots, horizon = self._collectable()
-        collect = self._value_files_to_collect()
+        collect = self._value_files_to_collect() | emptied
         if collect and max(collect) >= self._values_ended_below:  # or values would be copied into their own file
             number = self.control.next_file_number()
             self.control.roll_value_file()

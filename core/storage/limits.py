@@ -63,6 +63,12 @@ REPLAY_BYTES: Final = 4 << 20
 SMALL_TABLE_PARTS: Final = 16
 # This many small tables side by side are merged at an opening.
 SMALL_TABLES: Final = 8
+# Each opening that writes a large value adds a value file. It is small if this many of its size fit into a full one.
+SMALL_VALUE_FILE_PARTS: Final = 64
+# This many small value files are merged at an opening,
+SMALL_VALUE_FILES: Final = 16
+# if the tables that point into them, which must be rewritten, take no more than this many of the target size.
+REPOINTED_TABLES: Final = 4
 
 # ---- waste that is not worth a rewrite: up to one part in so many
 VALUE_WASTE_PARTS: Final = 2  # of a value file

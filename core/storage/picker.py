@@ -35,7 +35,16 @@ from msgspec import Struct
 
 from phantomdb.core.options import Options
 from phantomdb.core.storage import limits
-from phantomdb.core.storage.tree import Level, Levels, TableMeta, ValueFileMeta, level_bytes, overlapping, total_bytes
+from phantomdb.core.storage.tree import (
+    Level,
+    Levels,
+    TableMeta,
+    Tree,
+    ValueFileMeta,
+    level_bytes,
+    overlapping,
+    total_bytes,
+)
 
 Kind = Literal["level0", "level", "trivial_move", "rewrite"]
 Range = tuple[bytes | None, bytes | None]  # start inclusive, stop exclusive, None = open
@@ -152,6 +161,31 @@ def value_files_to_collect(
     return frozenset(wasteful[: max(limits.COLLECTED_FILES_MIN, len(files) // limits.COLLECTION_ROUNDS)])
 
 
+def value_files_to_merge(tree: Tree, before: int, options: Options) -> frozenset[int]:
+    """Small value files that are worth copying into one, or none. An opening waits for the merge, so the bytes of
+    values and of tables to rewrite are limited. The newest files come first, since their tables are the smallest.
+    Files from number `before` on are excluded, since memtables point into them."""
+    small_bytes = options.value_file_bytes // limits.SMALL_VALUE_FILE_PARTS
+    small = [file for file in tree.value_files if file.number < before and file.total_bytes < small_bytes]
+    if len(small) < limits.SMALL_VALUE_FILES:
+        return frozenset()
+    pointing: dict[int, list[TableMeta]] = {}
+    for table in tree.tables():
+        for number, _ in table.value_files:
+            pointing.setdefault(number, []).append(table)
+    value_budget, table_budget = limits.SMALL_VALUE_FILES * small_bytes, limits.REPOINTED_TABLES * options.table_bytes
+    chosen: set[int] = set()
+    rewritten: set[int] = set()
+    for file in reversed(small):
+        further = [table for table in pointing.get(file.number, ()) if table.number not in rewritten]
+        if file.number in pointing and file.total_bytes <= value_budget and total_bytes(further) <= table_budget:
+            chosen.add(file.number)
+            rewritten.update(table.number for table in further)
+            value_budget -= file.total_bytes
+            table_budget -= total_bytes(further)
+    return frozenset(chosen if len(chosen) >= limits.SMALL_VALUE_FILES else ())
+
+
 # ------------------------------------------------------------------ picks
 
 
@@ -217,6 +251,15 @@ def pick_small(partition: int, levels: Levels, options: Options) -> Compaction |
             if is_small and len(tables) >= limits.SMALL_TABLES:
                 fitting = bisect_right(list(accumulate(table.file_size for table in tables)), options.table_bytes)
                 return _Picker(partition, levels, options, frozenset()).join(tables[:fitting])
+    return None
+
+
+def pick_pointing(partition: int, levels: Levels, options: Options, value_files: Collection[int]) -> Compaction | None:
+    """The rewrite of a table that points into one of these value files, for a tree without busy tables."""
+    for level in levels:
+        for table in level:
+            if any(number in value_files for number, _ in table.value_files):
+                return _Picker(partition, levels, options, frozenset()).rewrite(table)
     return None
 
 

@@ -131,6 +131,50 @@ def test_large_values_are_replayed_only_once(tmp_path: Path) -> None:
         assert db.store.replayed_bytes < MIB and db.kv.get(b"key") == bytes(limits.REPLAY_BYTES + 1)
 
 
+@pytest.mark.parametrize("ending", [pytest.param("db.close()", marks=pytest.mark.long), CRASHES[2]])
+def test_many_runs_that_each_write_a_large_value_leave_few_value_files(tmp_path: Path, ending: str) -> None:
+    run_often(tmp_path, "db.kv.put(b'%03d' % run, bytes([run]) * 5000)", ending)
+    assert count(tmp_path, "values") <= limits.SMALL_VALUE_FILES + 1
+    with phantomdb.open(tmp_path) as db:
+        assert dict(db.kv.scan()) == {b"%03d" % run: bytes([run]) * 5000 for run in range(RUNS)}
+        db.verify()
+
+
+def test_a_log_that_points_into_merged_value_files_is_replayed(tmp_path: Path) -> None:
+    values = {b"%d" % run: bytes([run]) * 5000 for run in range(limits.SMALL_VALUE_FILES)}
+    for key, value in values.items():
+        db = phantomdb.open(tmp_path, durability="none")
+        db.kv.put(key, value)
+        db.close() if int(key) < limits.SMALL_VALUE_FILES - 2 else db.store.abandon()
+    for work in (f"db.kv.put(b'large', bytes({limits.REPLAY_BYTES + 1}))", "pass"):  # the second run flushes and merges
+        run_often(tmp_path, work, CRASHES[2], runs=1)
+    assert count(tmp_path, "values") == 2
+    with phantomdb.open(tmp_path) as db:
+        assert dict(db.kv.scan()) == {**values, b"large": bytes(limits.REPLAY_BYTES + 1)}
+
+
+def test_a_power_cut_at_any_step_of_a_merge_of_value_files_loses_no_version() -> None:
+    disk, images, states, state = MemoryFileSystem(), [], {}, {}
+    options = {"log_segment_bytes": 64 << 10, "retention_s": 3600, "partitions": 2}
+    for run in range(limits.SMALL_VALUE_FILES):
+        with phantomdb.open("/db", file_system=disk, **options) as db:
+            state[b"%d" % (run % 9)] = value = bytes([run]) * 5000
+            db.kv.put(b"%d" % (run % 9), value)
+            states[db.store.engine.visible_timestamp] = dict(state)
+
+    def cut_power(number: int, _operation: str, _path: str) -> None:
+        images.extend(disk.crash_image(mode, number) for mode in get_args(CrashMode))
+
+    disk.before_operation = cut_power
+    phantomdb.open("/db", file_system=disk, **options).store.abandon()
+    assert sum(name.endswith(".values") for name in disk.list_dir("/db")) == 1
+    for image in images:
+        with phantomdb.open("/db", file_system=image, **options) as db:
+            assert dict(db.kv.scan()) == state
+            with db.kv.snapshot(as_of=min(states)) as first:
+                assert dict(first.scan()) == states[min(states)]
+
+
 def test_segments_that_an_earlier_release_has_left_whole_shrink(tmp_path: Path) -> None:
     run_often(tmp_path / "db", "db.kv.put(b'%03d' % run, b'value')", "", runs=3)
     for path in (tmp_path / "db").glob("*.log"):
