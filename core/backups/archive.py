@@ -36,6 +36,7 @@ class Archive:
     def __init__(self, place: Place) -> None:
         self.place, self.sizes = place, place.sizes()
         self.claims = _claims(self.sizes)
+        self.damaged_claims: list[File] = []
         lists = [owners for claim in self.claims if (owners := self._owners_in(claim))]
         self.histories = {owner.history: owner for owners in lists for owner in owners}
         self.owners = [owner.history for owner in lists[-1]] if lists else []
@@ -46,8 +47,11 @@ class Archive:
     def _owners_in(self, claim: File) -> list[Owner]:
         try:
             return read(self.place, claim, list[Owner])[1]
-        except (CorruptionError, FileMissing):
-            return []
+        except CorruptionError:
+            self.damaged_claims.append(claim)
+        except FileMissing:  # a server has started meanwhile
+            pass
+        return []
 
     def _add_unlisted_series(self) -> None:
         listed = {series for history in self.histories.values() for series in history.series}
@@ -98,10 +102,17 @@ class Archive:
             raise InvalidArgument(
                 f"{self.place.name} has files of several histories, so choose one with --history: "
                 + "; ".join(map(self.described, written))
+                + f". {self._doubt()}; `phantomdb backups assign PLACE HISTORY` names the owner anew"
             )
         owners = owners or written[-1:]
         database = self.histories[owners[-1]].database
         return [history for history in owners if self.histories[history].database == database]
+
+    def _doubt(self) -> str:
+        """Why the owner is not known."""
+        if self.damaged_claims:
+            return f"The file that names the owner, {self.damaged_claims[-1].name}, is damaged"
+        return "Files of another place have been copied there" if self.owners else "No file names the owner"
 
     def described(self, history: str) -> str:
         spans = ", ".join(map(str, self.contents(history).spans())) or "nothing that can be restored"

@@ -78,24 +78,39 @@ def restore(
 ) -> Restored:
     """Creates a database in a new or empty folder; without `as_of`, as of the newest moment that the place tells of.
     Raises InvalidArgument or SnapshotTooOld if the archive lacks the moment, CorruptionError, StorageError."""
-    archive, files, target = Archive(place), PosixFileSystem(), os.path.abspath(path)
-    histories = histories_to_restore(archive, history)
-    if as_of is None:
-        histories = histories[-1:]
-    moment = archive.newest_moment(histories[-1]) if as_of is None else timestamp_of(as_of)
+    files, target = PosixFileSystem(), os.path.abspath(path)
     unusable: dict[File, str] = {}
-    attempt = _Restore(archive, *_source(archive, histories, moment, unusable), moment, progress)
+
+    def planned(archive: Archive) -> _Restore:
+        histories = histories_to_restore(archive, history)
+        if as_of is None:
+            histories = histories[-1:]
+        moment = archive.newest_moment(histories[-1]) if as_of is None else timestamp_of(as_of)
+        return _Restore(archive, *_source(archive, histories, moment, unusable), moment, progress)
+
+    attempt = planned(archive := Archive(place))
     with building(files, target):
         while True:
             try:
                 attempt.into(target)
-            except Unusable as error:  # an earlier base, or another leader's upload, may give the same state
+            except Unusable as error:  # another base, or another leader's upload, may give the same state
                 unusable[error.file] = str(error)
                 discard(files, target)
-                attempt = _Restore(archive, *_source(archive, [attempt.history], moment, unusable), moment, progress)
+                if _is_superseded(error.file, attempt, listed := Archive(place)):
+                    attempt = planned(archive := listed)
+                else:
+                    source = _source(archive, [attempt.history], attempt.moment, unusable)
+                    attempt = _Restore(archive, *source, attempt.moment, progress)
             else:
                 database = archive.histories[attempt.history].database
-                return Restored(moment, attempt.history, begin_history(files, target, database))
+                return Restored(attempt.moment, attempt.history, begin_history(files, target, database))
+
+
+def _is_superseded(file: File, attempt: _Restore, listed: Archive) -> bool:
+    """Whether a running server has removed the file, and a new listing reaches at least as far as the attempt."""
+    if file.name in listed.sizes or attempt.history not in listed.histories:
+        return False
+    return listed.newest_moment(attempt.history) >= attempt.moment
 
 
 def _source(
@@ -133,7 +148,7 @@ class _Restore:
         self, archive: Archive, history: str, contents: Contents, base: File, moment: int, progress: Progress | None
     ) -> None:
         self._archive, self.history, self._contents = archive, history, contents
-        self._base, self._moment, self._progress = base, moment, progress
+        self._base, self.moment, self._progress = base, moment, progress
         self._parts = contents.parts(base)
         self._changes = [file for file in contents.following(base) if file.start < moment]
         self._done, self._total = 0, sum(file.size for file in (base, *self._parts, *self._changes))
@@ -155,8 +170,8 @@ class _Restore:
     def _options(self, head: Head) -> dict[str, StoredValue]:
         """The stored options of the moment. Any file that was written at that moment or later has them."""
         witnesses = [self._changes[-1] if self._changes else self._base]
-        if witnesses[0].end < self._moment:
-            later = [base for base in self._contents.later_bases(self._base) if base.end >= self._moment]
+        if witnesses[0].end < self.moment:
+            later = [base for base in self._contents.later_bases(self._base) if base.end >= self.moment]
             witnesses = [file for base in later for file in (base, *self._contents.parts(base))] or witnesses
         for witness in witnesses:
             try:
@@ -164,7 +179,7 @@ class _Restore:
             except Unusable as error:
                 fault = error
             else:
-                return head.options if label is None else label.options.known_at(self._moment)
+                return head.options if label is None else label.options.known_at(self.moment)
         raise fault
 
     def _writes(self, store: LocalStore) -> Iterator[tuple[int, list[Write]]]:
@@ -175,7 +190,7 @@ class _Restore:
                 raise Unusable(file, "was written by another copy of the database than the base")
             _raise_format(store, changes.format)
             for timestamp, writes in changes.commits:
-                if after < timestamp <= self._moment:
+                if after < timestamp <= self.moment:
                     yield from writes
 
 

@@ -10,10 +10,10 @@ import msgspec
 
 from phantomdb.core.backups.archive import Archive
 from phantomdb.core.backups.contents import Contents, Span, shown
-from phantomdb.core.backups.files import CHANGES, File, Label, read_label
+from phantomdb.core.backups.files import CHANGES, File, Label
 from phantomdb.core.backups.restore import Progress, Unusable, histories_to_restore, read_of, restore
 from phantomdb.core.database import Database
-from phantomdb.core.errors import CorruptionError, FileMissing, SnapshotTooOld
+from phantomdb.core.errors import CorruptionError, SnapshotTooOld
 from phantomdb.core.options import Options
 from phantomdb.core.support.temporary import TemporaryFolder
 
@@ -48,7 +48,7 @@ def verify(
             unusable[file] = str(error)
     listed = place.sizes()  # a server may have removed outdated files meanwhile
     problems = [fault for file, fault in unusable.items() if file.name in listed]
-    problems += _damaged_claims(archive)
+    problems += [f"{claim.name} is damaged" for claim in archive.damaged_claims]
     for name in histories:
         problems += _broken_links(archive.contents(name), labels, is_atomic=place.is_atomic)
     if history is None:
@@ -60,16 +60,6 @@ def verify(
     except (CorruptionError, SnapshotTooOld) as error:
         return Verification(len(files), spans, None, {}, [*problems, str(error)])
     return Verification(len(files), spans, moment, counts, problems)
-
-
-def _damaged_claims(archive: Archive) -> Iterator[str]:
-    for claim in archive.claims:
-        try:
-            read_label(archive.place, claim)
-        except CorruptionError:
-            yield f"{claim.name} is damaged"
-        except FileMissing:  # a server has started meanwhile
-            pass
 
 
 def _broken_links(contents: Contents, labels: dict[File, Label | None], *, is_atomic: bool) -> Iterator[str]:

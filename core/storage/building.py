@@ -22,6 +22,8 @@ if TYPE_CHECKING:
     from phantomdb.core._ext.storage.disk.files import FileSystem
     from phantomdb.core.options import Options
 
+OF_NEW_VOLUME = "lost+found"  # a disk that has just been formatted with ext4 has this folder, and counts as empty
+
 
 @contextmanager
 def building(files: FileSystem, target: str) -> Iterator[None]:
@@ -29,7 +31,7 @@ def building(files: FileSystem, target: str) -> Iterator[None]:
     FileAlreadyExists unless the folder is new, empty or unfinished, and DatabaseLocked if another builder is there."""
     marker = os.path.join(target, UNFINISHED)
     names = files.list_dir(target) if files.exists(target) else []
-    if names and UNFINISHED not in names:
+    if {*names} - {OF_NEW_VOLUME} and UNFINISHED not in names:
         raise FileAlreadyExists("a new or empty folder is needed", path=target)
     files.make_dir(target)
     files.sync_dir(os.path.dirname(target))

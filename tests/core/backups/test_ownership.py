@@ -276,6 +276,20 @@ def test_a_lost_claim_does_not_free_the_place(shop: Path, place: Folder) -> None
     assert len(Contents(place.sizes()).bases) == 1 and b"again" in keys_at(place)
 
 
+@pytest.mark.parametrize("is_lost", [False, True])
+def test_a_restore_that_lacks_the_claim_says_so_and_what_helps(shop: Path, place: Folder, is_lost: bool) -> None:
+    heir = restore(place, shop.with_name("heir")).history.id
+    assign(place, heir)
+    run(shop.with_name("heir"), place, b"later")
+    claim = Path(place.name, Archive(place).claims[0].name)
+    claim.unlink() if is_lost else claim.write_bytes(bytes(claim.stat().st_size))
+    cause = "No file names the owner" if is_lost else f"{claim.name}, is damaged"
+    with pytest.raises(InvalidArgument, match=f"{cause}; `phantomdb backups assign"):
+        verify(place)
+    assign(place, heir)
+    assert verify(place).problems == [] and b"later" in keys_at(place)
+
+
 @pytest.mark.parametrize("copied", ["*", "*-[bp]a*"])
 def test_files_from_another_place_do_not_pass_for_the_owners(shop: Path, place: Folder, copied: str) -> None:
     [owner] = Archive(place).owners

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shutil
 from collections.abc import Callable
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -12,6 +13,7 @@ import phantomdb
 from phantomdb.core.backups.places import Folder
 from phantomdb.core.backups.point_in_time import restore_as_of
 from phantomdb.core.backups.restore import restore
+from phantomdb.core.backups.writer import Writer
 from phantomdb.core.errors import CorruptionError, DatabaseLocked
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.maintenance import repair, verify
@@ -77,3 +79,36 @@ def test_what_a_killed_restore_of_an_archive_leaves_is_refused_and_replaced(tmp_
         restore(place, folder)
         with phantomdb.open(folder) as db:
             assert dict(db.kv.scan()) == PAIRS
+
+
+def test_a_new_volume_counts_as_an_empty_folder(tmp_path: Path) -> None:
+    place = Folder(str(tmp_path / "archive"))
+    for volume in ("restored", "saved"):
+        (tmp_path / volume / "lost+found").mkdir(parents=True)
+    with phantomdb.open(tmp_path / "db") as db:
+        db.kv.write(PAIRS.items())
+        back_up(db, place)
+        db.checkpoint(tmp_path / "saved")
+    restore(place, tmp_path / "restored")
+    for volume in ("restored", "saved"):
+        with phantomdb.open(tmp_path / volume) as db:
+            assert dict(db.kv.scan()) == PAIRS and (tmp_path / volume / "lost+found").is_dir()
+
+
+def test_a_restore_goes_on_if_the_server_replaces_its_base_meanwhile(tmp_path: Path) -> None:
+    place = Folder(str(tmp_path / "archive"))
+    with phantomdb.open(tmp_path / "db") as db, closing(Writer(db.store, place, keep_s=0)) as writer:
+        db.kv.write(PAIRS.items())
+        writer.add_base()
+        outdated = writer.base
+
+        def replace_base(*_: object) -> None:
+            if writer.base == outdated:
+                db.kv.put(b"later", b"2")
+                writer.add_base()
+                writer.remove_outdated()
+
+        restore(place, tmp_path / "restored", progress=replace_base)
+    assert outdated.name not in place.sizes()
+    with phantomdb.open(tmp_path / "restored") as db:
+        assert dict(db.kv.scan()) == {**PAIRS, b"later": b"2"}
