@@ -10,6 +10,7 @@ The errors are those of our casts, prefixed with the location of the row.
 from __future__ import annotations
 
 import datetime
+import math
 from collections.abc import Callable, Sequence
 from decimal import Decimal
 from typing import TYPE_CHECKING, Any
@@ -209,8 +210,8 @@ def _is_list(kind: pa.DataType) -> bool:
     ) and not pa.types.is_map(kind)
 
 
-def _documents(column: pa.Array) -> list[Any]:
-    """Nested data as JSON."""
+def json_text(value: Any, *, nan_is_null: bool = False) -> str:
+    """Dicts, lists and NumPy arrays of any Python values, as JSON. In pandas, NaN stands for a missing value."""
 
     def plain(value: Any) -> Any:
         if isinstance(value, dict):
@@ -218,13 +219,21 @@ def _documents(column: pa.Array) -> list[Any]:
                 key if isinstance(key, str) else write_json(plain(key)).strip('"'): plain(item)
                 for key, item in value.items()
             }
-        return [plain(item) for item in value] if isinstance(value, list) else own_value(value)
+        if isinstance(value, list | tuple) or getattr(value, "ndim", 0) > 0:
+            return [plain(item) for item in value]
+        value = own_value(value)
+        return None if nan_is_null and isinstance(value, float) and math.isnan(value) else value
 
+    return write_json(plain(value))
+
+
+def _documents(column: pa.Array) -> list[Any]:
+    """Nested data as JSON."""
     try:
         values = column.to_pylist(maps_as_pydicts="strict")
     except (KeyError, ValueError) as error:
         raise DatatypeMismatch(f"JSON cannot hold the data: {error.args[0]}") from None
-    return [None if value is None else read_json(write_json(plain(value))) for value in values]
+    return [None if value is None else read_json(json_text(value)) for value in values]
 
 
 def fits(column: pa.Array, source: Type, target: Type) -> bool:

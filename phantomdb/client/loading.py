@@ -42,7 +42,8 @@ async def load(
     import tempfile
 
     from phantomdb.core.files.arguments import check_load
-    from phantomdb.core.files.loading.load import column_definitions, reader_of
+    from phantomdb.core.files.formats.frames import reader_of
+    from phantomdb.core.files.loading.load import column_definitions
     from phantomdb.core.files.names import Name
 
     check_load(columns, form, is_file=False)

@@ -36,10 +36,12 @@ from phantomdb.core.errors.statements import (
     UndefinedColumn,
     UndefinedTable,
 )
+from phantomdb.core.files.documents import WHOLE, documents_of, import_documents
 from phantomdb.core.files.formats.columnar import columns_of
+from phantomdb.core.files.formats.frames import reader_of
 from phantomdb.core.files.loading.runs import Pair, SortedRuns
 from phantomdb.core.files.loading.whole_rows import WholeRows, suits, whole_rows
-from phantomdb.core.files.names import find_table, name_of
+from phantomdb.core.files.names import Name, as_collection, find_table, name_of
 from phantomdb.core.files.values import Batch, RowInErrors, column_type, values_or_errors
 from phantomdb.core.functions.text.quoting import quote_ident
 from phantomdb.core.support.stopping import check
@@ -50,6 +52,7 @@ from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.rows import DEFAULT, RowTransaction
 from phantomdb.core.tables.statement import RowStatement
 from phantomdb.core.tables.writer import TableWriter
+from phantomdb.core.values import JSON
 
 if TYPE_CHECKING:
     import pyarrow as pa
@@ -79,6 +82,8 @@ def load(
     if len(names) != len(fields):
         raise DatatypeMismatch(f"{len(names)} columns are named, but the data has {len(fields)}")
     if (match := find_table(session, name)) is not None:
+        if match[1].is_flexible:
+            return _load_documents(session, match[0], reader, fields, names)
         return load_batches(session, match[1], names, _arrow_batches(reader, fields, names))
     if execute is None:
         raise UndefinedTable(f'relation "{table}" does not exist; create=True makes it', table=table)
@@ -94,30 +99,17 @@ def load(
         raise
 
 
-def reader_of(data: Any) -> pa.RecordBatchReader:
-    """The columns of a frame or of Arrow data. DatatypeMismatch: it has none."""
-    import pyarrow as pa
-
-    if hasattr(data, "to_frame") or not (hasattr(data, "iloc") or hasattr(data, "__arrow_c_stream__")):
-        more = (
-            "; to_frame() makes one of it"
-            if hasattr(data, "to_frame")
-            else (
-                "; dicts go by collection(table).insert_many(), tuples by executemany() of a cursor (phantomdb.dbapi)"
-                if hasattr(data, "__iter__")
-                else ""
-            )
-        )
-        raise DatatypeMismatch(f"a load takes Arrow data or a data frame, not {type(data).__name__}{more}")
-    index: Any = getattr(data, "index", None)
-    if type(index).__name__ == "RangeIndex" and index.name is not None:
-        data = data.reset_index()  # or Arrow would get only the index's first number
-    try:
-        return pa.RecordBatchReader.from_stream(
-            data if hasattr(data, "__arrow_c_stream__") else pa.Table.from_pandas(data)
-        )
-    except (pa.ArrowInvalid, pa.ArrowTypeError) as error:
-        raise DatatypeMismatch(f"Arrow cannot take the data: {', '.join(map(str, error.args))}") from None
+def _load_documents(
+    session: Session, collection: Name, reader: pa.RecordBatchReader, fields: Sequence[str], names: Sequence[str]
+) -> int:
+    """Each row becomes a document, as the rows of a file do."""
+    types = [
+        JSON if name == WHOLE else column_type(reader.schema.field(field).type)
+        for name, field in zip(names, fields, strict=True)
+    ]
+    documents = documents_of(_stoppable(_arrow_batches(reader, fields, names)), names, types)
+    with as_collection(session, collection) as name:
+        return import_documents(session, name, documents, replaces=False, batch_rows=None, report=lambda _count: None)
 
 
 def column_definitions(reader: pa.RecordBatchReader, columns: Sequence[str] | None = None) -> str:
