@@ -334,6 +334,7 @@ class Importer:
                 raise UndefinedColumn(f'the file has no column "{unknown}"; it has {", ".join(source.names)}')
             self.fields = [source.names.index(name) if name in source.names else fields.index(name) for name in names]
             self.targets = names
+            source.unused = [name for position, name in enumerate(source.names) if position not in self.fields]
         elif len(names) != len(fields):
             raise UndefinedColumn(
                 f"the file has {len(fields)} columns ({', '.join(fields)}), and "

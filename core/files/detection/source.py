@@ -120,6 +120,7 @@ class SourceFile:
     is_named = True
     is_extended = False  # it is Extended JSON, which has documents
     table = ""  # of a SQLite database
+    unused: Sequence[str] = ()  # names of the columns that an import leaves out
 
     def __init__(self, detected: Recognized, form: Form, option: Option) -> None:
         self.path, self.kind, self.form, self.option = detected.path, detected.kind, form, option
@@ -365,7 +366,7 @@ class _Columnar(SourceFile):
         self.types = [column_type(schema.field(name).type) for name in self.names]
 
     def rows(self, report: Report | None) -> Iterator[Batch]:
-        return columnar.batches(self.path, self.kind, self.names, True, report)[1]
+        return columnar.batches(self.path, self.kind, self.names, True, report, self.unused)[1]
 
     def look(self, report: Report | None = None, targets: Sequence[Type | None] | None = None) -> list[Type]:
         return self.types

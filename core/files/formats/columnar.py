@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from functools import partial
 from typing import IO, TYPE_CHECKING
 
-from phantomdb.core.errors.statements import BadFileFormat, UndefinedColumn
+from phantomdb.core.errors.statements import BadFileFormat, DatatypeMismatch, UndefinedColumn
 from phantomdb.core.files.files import BATCH_ROWS, Report, location_of, opened
 from phantomdb.core.files.values import Batch
 
@@ -22,8 +22,14 @@ _PANDAS_INDEX = re.compile(r"__index_level_\d+__")
 
 
 def batches(
-    path: str, kind: str, names: Sequence[str], is_named: bool, report: Report | None = None
+    path: str,
+    kind: str,
+    names: Sequence[str],
+    is_named: bool,
+    report: Report | None = None,
+    unused: Collection[str] = (),
 ) -> tuple[Sequence[str], Iterator[Batch]]:
+    """`unused`: columns that the caller will drop, so their types do not matter."""
     file = opened(path, report=report)
     try:
         schema, read = _opened(file, kind)
@@ -36,6 +42,7 @@ def batches(
             if field not in fields or name not in names:
                 where = "the file has no column" if field not in fields else "the file has another column,"
                 raise UndefinedColumn(f'{where} "{field}"', column=field)
+        refuse_periods(schema, {*field_by_column.values()} - {*unused})
     except BaseException:
         file.close()
         raise
@@ -79,6 +86,20 @@ def columns_of(schema: pa.Schema) -> list[str]:
         or not _has_unnamed_index(schema, name)
         or not pa.types.is_integer(schema.field(name).type)
     ]
+
+
+def refuse_periods(schema: pa.Schema, names: Collection[str]) -> None:
+    """DatatypeMismatch: one of these columns has periods of pandas, which Arrow holds as counts since 1970. Unless the
+    program has made pandas register the type, only the field's metadata tells."""
+    for field in schema:
+        type_ = getattr(field.type, "value_type", field.type)  # of a categorical column
+        unregistered = (field.metadata or {}).get(b"ARROW:extension:name", b"").decode(errors="replace")
+        if field.name in names and getattr(type_, "extension_name", unregistered) == "pandas.period":
+            raise DatatypeMismatch(
+                f'column "{field.name}" has periods of pandas, which would arrive as plain numbers; '
+                "convert them with astype(str) or to_timestamp()",
+                column=field.name,
+            )
 
 
 def _has_unnamed_index(schema: pa.Schema, name: str) -> bool:

@@ -37,7 +37,7 @@ from phantomdb.core.errors.statements import (
     UndefinedTable,
 )
 from phantomdb.core.files.documents import WHOLE, documents_of, import_documents
-from phantomdb.core.files.formats.columnar import columns_of
+from phantomdb.core.files.formats.columnar import columns_of, refuse_periods
 from phantomdb.core.files.formats.frames import reader_of
 from phantomdb.core.files.loading.runs import Pair, SortedRuns
 from phantomdb.core.files.loading.whole_rows import WholeRows, suits, whole_rows
@@ -78,6 +78,7 @@ def load(
     session, a missing table is created, and dropped again if the load fails."""
     reader, name = reader_of(data), name_of(session, table, schema)
     fields = columns_of(reader.schema)
+    refuse_periods(reader.schema, fields)
     names = fields if columns is None else list(columns)
     if len(names) != len(fields):
         raise DatatypeMismatch(f"{len(names)} columns are named, but the data has {len(fields)}")

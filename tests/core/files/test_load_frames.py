@@ -6,6 +6,7 @@ import datetime
 from collections.abc import Iterator
 from contextlib import closing
 from decimal import Decimal
+from pathlib import Path
 from typing import Any
 
 import numpy as np
@@ -15,6 +16,7 @@ import pytest
 
 import phantomdb
 from phantomdb.core.errors.statements import DatatypeMismatch
+from phantomdb.core.files.formats.columnar import refuse_periods
 from tests.support.server.relays import Served
 
 ID = 2**60 + 1  # no float has these digits
@@ -42,6 +44,21 @@ def test_periods_arrive_as_their_text(db: Any) -> None:
     for data in (frame, frame.set_index("a"), frame.set_index(["a", "b"])):
         assert loaded(db, data, "a") == [{"a": "2020-01"}, {"a": None}]
     assert frame["a"].dtype == MONTHS.dtype
+
+
+def test_periods_that_arrow_has_made_counts_of_are_refused(db: Any, tmp_path: Path) -> None:
+    frame = pd.DataFrame({"a": MONTHS, "b": [1, 2]})
+    frame.to_parquet(path := tmp_path / "months.parquet")
+    for data in (path, pa.table(frame), frame.astype("category")):
+        with pytest.raises(DatatypeMismatch, match='"a" has periods'):
+            loaded(db, data)
+    assert db.load("t", path, ["b"], create=True) == 2
+
+
+def test_periods_are_recognized_in_a_program_without_pandas() -> None:
+    schema = pa.schema([pa.field("a", pa.int64(), metadata={"ARROW:extension:name": "pandas.period"})])
+    with pytest.raises(DatatypeMismatch):
+        refuse_periods(schema, ["a"])
 
 
 @pytest.mark.parametrize(
