@@ -18,8 +18,8 @@ OPENING = {
     "core": "_ext catalog database errors instance options roles storage support transactions",
     "core._ext": "storage",
     "core._ext.storage": """
-        census constants control cursors disk engine guard hashing keys keyspace log memtable replicas routed sstable
-        status transactions tree value_log""",
+        budget census constants control cursors disk engine guard hashing keys keyspace log memtable replicas routed
+        sstable status transactions tree value_log""",
     "core._ext.storage.cursors": "gaps merge read_cursor scan",
     "core._ext.storage.disk": "bridge files folders",
     "core._ext.storage.log": "cut reader recovery replay segments writer",
@@ -56,7 +56,7 @@ STATEMENT = {
     "core.query.planning.optimizer": "fields lists nulls pruning pushdown subqueries walks",
     "core.query.rows": "ahead common executor parts",
     "core.query.sessions": "routines services session state",
-    "core.support": "bounded cancellation pattern",
+    "core.support": "bounded budgets cancellation pattern",
     "core.tables": "collections layout_cache rows subscription temporary",
     "core.values": "coercion dynamic_types numbers ordering parameters time_zones",
     "plugin": "_names access catalog documents errors fast frontend plans postgres rows sessions text values",
