@@ -25,7 +25,7 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import CONTEXT, SUBQUERY, facts
-from phantomdb.core.query.changes.policies import RowChecks
+from phantomdb.core.query.changes.policies import RowChecks, Verdicts
 from phantomdb.core.tables.rows import DEFAULT, HIDDEN, PendingChecks, RowTransaction
 from phantomdb.core.tables.writer import TableWriter
 
@@ -51,11 +51,16 @@ class RowTest:
             )
         )
         self._checks = RowChecks(
-            table.name, self.guarded.statement, {column.id: position for position, column in enumerate(table.columns)}
+            table,
+            guard.catalog,
+            self.guarded.statement,
+            {column.id: position for position, column in enumerate(table.columns)},
         )
         self.needs_rows = any(facts(check.condition).traits & (CONTEXT | SUBQUERY) for check in self.guarded.statement)
 
-    def failed(self, session: SessionState, rows: RowTransaction | None, row: Sequence[Any]) -> str | None:
+    def failed(
+        self, session: SessionState, rows: RowTransaction | None, row: Sequence[Any], verdicts: Verdicts | None = None
+    ) -> str | None:
         """The message of the policy that the row fails. `rows`: what subqueries read, if it `needs_rows`."""
         if not self.needs_rows:
             return self._checks.failed(self.guarded.parameters(session, ()), None, *self._what, row)
@@ -63,7 +68,7 @@ class RowTest:
         running: Any = session  # a Session, whose module imports this one
         with running.context(rows):
             return self._checks.failed(
-                self.guarded.parameters(session, ()), partial(running.query_unguarded, rows), *self._what, row
+                self.guarded.parameters(session, ()), partial(running.query_unguarded, rows), *self._what, row, verdicts
             )
 
 
@@ -113,17 +118,47 @@ def _forwarded(name: str) -> Any:
     return property(attrgetter(f"_unguarded.{name}"))
 
 
+class _SnapshotVerdicts:
+    """At "read committed" a cursor may outlive its snapshot, and the verdicts must not."""
+
+    def __init__(self) -> None:
+        self._timestamp = -1
+        self._verdicts: Verdicts = {}
+
+    def of(self, rows: RowTransaction) -> Verdicts:
+        timestamp = rows.transaction.core.snapshot_timestamp
+        if timestamp != self._timestamp:
+            self._timestamp, self._verdicts = timestamp, {}
+        return self._verdicts
+
+
 class GuardedRows(RowTransaction):
     """The rows of a transaction as its session's role may use them. All state is that of `unguarded`."""
 
-    __slots__ = ("_masks", "_unguarded", "session")
+    __slots__ = ("_last_writer", "_masks", "_unguarded", "_verdicts", "session")
+    _last_writer: GuardedRows | None  # by its own rows
     _masks: dict[int, Callable[[Row], Row] | None]
     _unguarded: RowTransaction
+    _verdicts: _SnapshotVerdicts | None
     session: SessionState
 
-    def __init__(self, session: SessionState, rows: RowTransaction) -> None:
-        for name, value in (("session", session), ("_unguarded", rows), ("_masks", {})):
+    def __init__(self, session: SessionState, rows: RowTransaction, verdicts: _SnapshotVerdicts | None = None) -> None:
+        own = {"session": session, "_unguarded": rows, "_masks": {}, "_verdicts": verdicts, "_last_writer": None}
+        for name, value in own.items():
             object.__setattr__(self, name, value)
+
+    def for_statement(self) -> GuardedRows:
+        """The same rows for a statement that reads or changes many of one table. It runs a policy's subqueries once for
+        all rows with the same values, so use it no longer once another table may have changed."""
+        return GuardedRows(self.session, self._unguarded, _SnapshotVerdicts())
+
+    def for_writer(self, before: GuardedRows | None) -> GuardedRows:
+        """for_statement(), or the rows that a writer had `before` if no other writer has had a turn since."""
+        if before is not None and before is self._last_writer:
+            return before
+        rows = self.for_statement()
+        object.__setattr__(self, "_last_writer", rows)
+        return rows
 
     @property
     def space(self) -> NoReturn:
@@ -168,7 +203,8 @@ class GuardedRows(RowTransaction):
             return None
         if command != "select":
             self._unguarded.fence_all(test.guarded.used, writes=True)
-        return test.failed(self.session, self._unguarded, row)
+        verdicts = self._verdicts.of(self._unguarded) if self._verdicts is not None and test.needs_rows else None
+        return test.failed(self.session, self._unguarded, row, verdicts)
 
     def mask(self, table: Table) -> Callable[[Row], Row] | None:
         """As masking(). InsufficientPrivilege: the role may read nothing of the table."""
@@ -216,12 +252,22 @@ class GuardedWriter(TableWriter):
     WHERE: so it takes SELECT, and the new row must be visible. A row that it may not change is left as it is."""
 
     def __init__(self, rules: TableRules, rows: GuardedRows, unfinished: Unfinished) -> None:
-        self._guarded, self._table, self._rights = rows, rules.table, rows.rights
+        self._shared, self._table, self._rights = rows, rules.table, rows.rights
+        self._own: GuardedRows | None = None
         self._rights.require_use(rules.table)
         rows.session.require_writing("change rows")
         super().__init__(rules, rows.unguarded, unfinished)
         rows.fence_all(self._rights.role_ids, writes=True)
         self._mask = masking(self._rights, rules.table)
+
+    @property
+    def _guarded(self) -> GuardedRows:
+        """The writers of a nested mutation take turns, and one may have changed what the policies of another read."""
+        self._own = self._shared.for_writer(self._own)
+        return self._own
+
+    def get(self, row_key: bytes) -> Row | None:
+        return self._guarded.get(self.layout, row_key)
 
     def insert(self, values: Sequence[object]) -> Row | None:
         table = self._table
@@ -263,7 +309,8 @@ class GuardedWriter(TableWriter):
 
     def _checked(self, change: Callable[..., Row | None], *arguments: object) -> Row | None:
         """The policies are checked for this row alone, not for those that its foreign keys change."""
-        set_checks(self, ((None, self._require),) if self._rights.has_policies(self._table) else ())
+        require = partial(self._require, self._guarded)
+        set_checks(self, ((None, require),) if self._rights.has_policies(self._table) else ())
         try:
             row = change(*arguments)
         except QueryError as error:
@@ -273,6 +320,6 @@ class GuardedWriter(TableWriter):
             set_checks(self, ())
         return row if row is None or self._mask is None else self._mask(row)
 
-    def _require(self, command: str, is_new: bool, row: Sequence[Any]) -> None:
-        if (message := self._guarded.failed(self._table, command, row, is_new=is_new)) is not None:
+    def _require(self, rows: GuardedRows, command: str, is_new: bool, row: Sequence[Any]) -> None:
+        if (message := rows.failed(self._table, command, row, is_new=is_new)) is not None:
             raise InsufficientPrivilege(message, table=self._table.name)

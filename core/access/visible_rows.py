@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core.access.guard import Guard, Guarded
 from phantomdb.core.access.rights import rights_of
-from phantomdb.core.catalog.objects import Function, Table, View
+from phantomdb.core.catalog.objects import Table, View
 from phantomdb.core.errors import FeedLost
 from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.plans import plan
@@ -23,6 +23,7 @@ from phantomdb.core.plans.facts import ROUTINE, SUBQUERY, facts
 from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.live.hub import WatchedTable, Watcher
 from phantomdb.core.query.planning.dependencies import Dependency, dependencies_of, follows_clock
+from phantomdb.core.query.planning.function_inputs import named_by_functions
 from phantomdb.core.values import BIGINT, BYTES
 
 if TYPE_CHECKING:
@@ -56,7 +57,7 @@ class VisibleRows:
         catalog, query = self.catalog, self._query()
         for dependency in self._dependencies(query):
             self._watched.setdefault(dependency.table, WatchedTable()).add(dependency, watcher)
-        functions, self._of_functions = _named_by_functions(catalog, query.statement)
+        functions, self._of_functions = named_by_functions(catalog, query.statement)
         others = self._of_functions.union(self._watched)
         relations = sorted(others | {number for number in query.used if isinstance(catalog.get(number), View)})
         self.rules += (list(catalog.roles()), functions, [catalog.get(number) for number in relations])
@@ -130,40 +131,3 @@ def _reads_more(condition: plan.Expression) -> bool:
         isinstance(part, plan.Call) and re.fullmatch(r"pg_has_role|has_\w+_privilege", part.name)
         for part in walk(condition)
     )
-
-
-def _named_by_functions(catalog: Catalog, tree: object) -> tuple[list[Function | View], frozenset[int]]:
-    """(the functions that a plan may call and the views that these may read, directly or not; the tables that they may
-    read). It may find too many, but never too few."""
-    found: dict[int, object] = {}
-    waiting = _called(tree)
-    while waiting:
-        if (number := waiting.pop()) in found:
-            continue
-        item = found[number] = catalog.get(number)
-        if isinstance(item, Function):
-            waiting += _named_in(f"{item.text} {item.block}".lower(), catalog)
-        elif isinstance(item, View):
-            waiting += (*item.depends_on, *_called(item.query))
-        elif isinstance(item, Table):  # a function without SECURITY DEFINER reads it under its policies
-            for policy in item.policies:
-                waiting += (*policy.depends_on, *_called(policy.using.bound)) if policy.using else ()
-    return (
-        [item for _, item in sorted(found.items()) if isinstance(item, Function | View)],
-        frozenset(number for number, item in found.items() if isinstance(item, Table)),
-    )
-
-
-def _called(tree: object) -> list[int]:
-    return [number for part in walk(tree) if (number := plan.called_routine(part)) is not None]
-
-
-def _named_in(text: str, catalog: Catalog) -> list[int]:
-    """The ids of what the body of a function may name. With EXECUTE that is anything."""
-    words = set(re.findall(r"\w+", text))
-    return [
-        item.id
-        for item in catalog.objects.values()
-        if isinstance(item, Table | View | Function)
-        and ("execute" in words or words.issuperset(re.findall(r"\w+", item.name.lower())))
-    ]

@@ -23,11 +23,15 @@ class TableWriter(RowWriter):
 
     def __init__(self, rules: TableRules, rows: RowTransaction, unfinished: Unfinished) -> None:
         super().__init__(rules, rows.transaction.core, rows, rows.sequences, unfinished)
-        self.layout, self._space = rules.layout, rows.space
+        self.layout, self._transaction_rows, self._space = rules.layout, rows, rows.space
         self.last_key = b""  # the row key of the row that was last inserted or updated
         self._all = tuple(range(len(rules.table.columns)))
         self._touched: set[bytes] = set()  # row keys that this statement has changed
         rows.fence_all(rules.fences, writes=True)
+
+    def get(self, row_key: bytes) -> Row | None:
+        """The row as it is now, for update()."""
+        return self._transaction_rows.get(self.layout, row_key)
 
     def insert(self, values: Sequence[object]) -> Row | None:
         """Adds a row and returns it as stored; None if a trigger does not want it."""

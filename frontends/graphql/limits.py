@@ -26,6 +26,8 @@ _ADVICE = {
     TOO_COSTLY: "give its lists a smaller `limit` (connections: `first`), or ask for fewer fields",
     PAGE_TOO_LARGE: "ask for the next rows with `offset`, or use the connection",
 }
+READ_FEWER = "ask for fewer with limit, and for the next ones with offset, or use the connection"
+WRITE_FEWER = "a mutation answers with each of its rows, so nothing has changed; change fewer rows at a time"
 
 
 class Limits(PublicStruct, frozen=True):
@@ -82,8 +84,7 @@ class Meter:
         self._cost += value_count
         _require(self._cost, self.limits.cost, TOO_COSTLY, "values in its response")
 
-    @property
-    def check_page(self) -> Callable[[list[Any]], list[Any]] | None:
+    def check_page(self, advice: str) -> Callable[[list[Any]], list[Any]] | None:
         """A function that returns a list unchanged, or raises an error if it has too many rows."""
         most = self.limits.page_rows
         if most is None:
@@ -92,8 +93,7 @@ class Meter:
         def check(rows: list[Any]) -> list[Any]:
             if len(rows) > most:
                 raise GraphQLError(
-                    f"there are more than {most} rows: ask for fewer with limit, and for the next ones "
-                    "with offset, or use the connection",
+                    f"there are more than {most} rows: {advice}",
                     extensions={"code": TOO_MANY_ROWS},
                 )
             return rows

@@ -224,6 +224,7 @@ def test_keys_are_fetched_from_a_provider(serve: Serve, monkeypatch: pytest.Monk
             offered.clear()
             assert (ask(client, token(kid="three")), ask(client, token("b"))) == (401, notes(2)), "the old ones stay"
             monkeypatch.setattr(key_set, "PAUSE_S", 3600)
+            assert ask(client, token(kid="three")) == 401  # waits for a fetch that has begun in the background
             fetches.clear()
             assert {ask(client, token(kid=str(number))) for number in range(5)} == {401} and not fetches
         finally:

@@ -52,6 +52,7 @@ class _Compiler:
 
     def __init__(self, statement: plan.Change, engine: QueryEngine, catalog: Catalog) -> None:
         self.statement, self.numbers = statement, engine.tables.sequences
+        self.catalog = catalog
         self.rules = rules_of(engine.tables.layouts, catalog, statement.table)
         require_changeable(self.rules.table)
         self.positions = self.rules.layout.positions
@@ -203,7 +204,7 @@ class _Compiler:
         if not isinstance(statement, plan.Delete) and statement.policies:
             from phantomdb.core.query.changes.policies import RowChecks
 
-            row_checks = RowChecks(self.rules.table.name, statement.policies, self.positions)
+            row_checks = RowChecks(self.rules.table, self.catalog, statement.policies, self.positions)
             self.expressions += [check.condition for check in statement.policies]
             if isinstance(change, RowChange) and not row_checks.has_queries:
                 change.require = row_checks.require

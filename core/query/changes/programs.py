@@ -143,7 +143,8 @@ class ChangeProgram(Struct, frozen=True):
         )
         if self.row_checks is None:
             return checks
-        return (None, partial(self.row_checks.require, tail[:-1] if self.subqueries else tail, run)), *checks
+        parameters = tail[:-1] if self.subqueries else tail
+        return (None, partial(self.row_checks.require, parameters, run, verdicts={})), *checks
 
 
 def _with_tail(expression: RowExpression, tail: Row, row: Sequence[Any]) -> object:

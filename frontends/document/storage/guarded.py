@@ -81,7 +81,9 @@ class GuardedDocuments(RowDocuments):
 
     def _rows(self, access: AccessPath) -> Iterator[tuple[bytes, Row]]:
         table, layout, rows = self.table.table, self.table.layout, self._guarded.unguarded
+        guarded, core = self._guarded.for_statement(), rows.transaction.core
         found: Iterable[tuple[bytes, Row | None]]
+        tested_at = None  # the snapshot in which the planner has tested all the policies that apply
         if (
             access.index is None
             and access.ranges == [layout.range()]
@@ -89,10 +91,15 @@ class GuardedDocuments(RowDocuments):
             and (self._hidden.isdisjoint(table.primary_key))
         ):
             found = ((key, rows.get(layout, key)) for key in sorted(self._visible_keys(), reverse=access.is_reverse))
+            if self._command == "select":
+                tested_at = core.snapshot_timestamp
         else:
             found = super()._rows(access)
+        mask = guarded.mask(table)
         for key, row in found:
-            if (shown := self._guarded.shown(table, row, self._command)) is not None:
+            if row is not None and tested_at == core.snapshot_timestamp:
+                yield key, row if mask is None else mask(row)
+            elif (shown := guarded.shown(table, row, self._command)) is not None:
                 yield key, shown
 
     def _visible_keys(self) -> list[bytes]:

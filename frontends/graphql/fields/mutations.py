@@ -37,6 +37,7 @@ from msgspec import Struct
 from phantomdb.frontends.graphql.fields.basic import key_test, require_conditions, where
 from phantomdb.frontends.graphql.fields.writing import MutationWriter, changes_of
 from phantomdb.frontends.graphql.library import VariableValues, argument, get_argument_values
+from phantomdb.frontends.graphql.limits import WRITE_FEWER
 from phantomdb.frontends.graphql.planning.compiler import (
     SCHEMA_FIELD,
     Arguments,
@@ -236,7 +237,7 @@ class MutationField(SchemaField, Struct, frozen=True):
         return CompiledMutation(
             name,
             nodes,
-            shape if self.key is not None else compiler.list_shape(shape),
+            shape if self.key is not None else compiler.list_shape(shape, advice=WRITE_FEWER),
             self.key is not None,
             self,
             schema,

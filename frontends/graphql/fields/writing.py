@@ -134,7 +134,7 @@ class MutationWriter:
         for values in given:
             wanted = tuple([values.get(place) for place in places])
             key = None if None in wanted else writer.holder(index, wanted)
-            old = None if key is None else self._run.rows.get(writer.layout, key)
+            old = None if key is None else writer.get(key)
             if key is None or old is None:
                 row = writer.insert(_changed(entity, values)(None))
                 if row is None:
@@ -183,7 +183,7 @@ class MutationWriter:
         change = _changed(entity, values) if not increments else _incremented(entity, values, increments)
         updated: list[tuple[bytes, Row, Row]] = []
         for key in keys:
-            old = self._run.rows.get(writer.layout, key)
+            old = writer.get(key)
             row = None if old is None else writer.update(key, old, change(old))
             if old is not None and row is not None:
                 updated.append((writer.last_key, old, row))
@@ -195,7 +195,7 @@ class MutationWriter:
     def delete(self, entity: Entity, keys: Sequence[bytes]) -> set[bytes]:
         """Returns the keys of the rows that a trigger has kept."""
         writer = self._statement.writer(entity.table.id)
-        kept = {key for key in keys if not writer.delete(key) and self._run.rows.get(writer.layout, key) is not None}
+        kept = {key for key in keys if not writer.delete(key) and writer.get(key) is not None}
         self._note(entity, len(keys) - len(kept))
         return kept
 

@@ -40,7 +40,7 @@ from msgspec import Struct, field
 from msgspec.structs import replace
 
 from phantomdb.frontends.graphql.library import VariableValues, get_argument_values, get_directive_values
-from phantomdb.frontends.graphql.limits import Meter
+from phantomdb.frontends.graphql.limits import READ_FEWER, Meter
 from phantomdb.frontends.graphql.planning.conditions import value_of
 from phantomdb.frontends.graphql.schema.base import SchemaBase
 from phantomdb.frontends.graphql.schema.model import DOCUMENT, Attribute, Entity, Relation
@@ -421,8 +421,8 @@ class Compiler:
         )
         return node if any(getattr(catalog.get(number), "is_flexible", False) for number in used) else result
 
-    def list_shape(self, element: JsonShape, *, has_nulls: bool = False) -> JsonShape:
+    def list_shape(self, element: JsonShape, *, has_nulls: bool = False, advice: str = READ_FEWER) -> JsonShape:
         """The shape of a list of rows, which raises an error for more rows than the limits allow."""
         shape = ListShape(element, has_nulls)
-        check = self.meter.check_page
+        check = self.meter.check_page(advice)
         return shape if check is None else ConvertedShape(check, shape, False)

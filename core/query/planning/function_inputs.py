@@ -1,0 +1,50 @@
+"""Estimates what the functions of a plan read, from the names in their bodies."""
+
+from __future__ import annotations
+
+import re
+from typing import TYPE_CHECKING
+
+from phantomdb.core.catalog.objects import Function, Table, View
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.rewrite import walk
+
+if TYPE_CHECKING:
+    from phantomdb.core.catalog.catalog import Catalog
+
+
+def named_by_functions(catalog: Catalog, tree: object) -> tuple[list[Function | View], frozenset[int]]:
+    """(the functions that a plan may call and the views that these may read, directly or not; the tables that they may
+    read). It may find too many, but never too few."""
+    found: dict[int, object] = {}
+    waiting = _called(tree)
+    while waiting:
+        if (number := waiting.pop()) in found:
+            continue
+        item = found[number] = catalog.get(number)
+        if isinstance(item, Function):
+            waiting += _named_in(f"{item.text} {item.block}".lower(), catalog)
+        elif isinstance(item, View):
+            waiting += (*item.depends_on, *_called(item.query))
+        elif isinstance(item, Table):  # a function without SECURITY DEFINER reads it under its policies
+            for policy in item.policies:
+                waiting += (*policy.depends_on, *_called(policy.using.bound)) if policy.using else ()
+    return (
+        [item for _, item in sorted(found.items()) if isinstance(item, Function | View)],
+        frozenset(number for number, item in found.items() if isinstance(item, Table)),
+    )
+
+
+def _called(tree: object) -> list[int]:
+    return [number for part in walk(tree) if (number := plan.called_routine(part)) is not None]
+
+
+def _named_in(text: str, catalog: Catalog) -> list[int]:
+    """The ids of what the body of a function may name. With EXECUTE that is anything."""
+    words = set(re.findall(r"\w+", text))
+    return [
+        item.id
+        for item in catalog.objects.values()
+        if isinstance(item, Table | View | Function)
+        and ("execute" in words or words.issuperset(re.findall(r"\w+", item.name.lower())))
+    ]
