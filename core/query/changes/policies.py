@@ -1,6 +1,6 @@
 """Tests single rows against the conditions of policies (plan.PolicyCheck), for changes and for core/access.
 
-A subquery or a function costs a hundred times as much as a comparison, and the rows of a statement mostly have the same
+A subquery or a function costs far more than a comparison, and the rows of a statement mostly have the same
 few tenants or owners. So a statement keeps the verdict for each combination of the values that a condition reads.
 """
 

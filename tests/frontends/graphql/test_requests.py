@@ -117,6 +117,17 @@ def test_requests_beyond_a_limit_are_refused(
         session.limits = Limits()
 
 
+def test_a_mutation_of_too_many_rows_says_what_to_do(db: phantomdb.Database) -> None:
+    session = db.frontend("graphql")
+    session.limits = Limits(page_rows=1)
+    try:
+        [error] = db.graphql('mutation { updateAirline(where: {}, set: {name: "Same"}) { code } }').errors
+    finally:
+        session.limits = Limits()
+    assert "change fewer rows" in error["message"] and "offset" not in error["message"]
+    assert db.sql("SELECT FROM airline WHERE name = 'Same'").fetchall() == []
+
+
 def test_bad_requests_end_in_time(db: phantomdb.Database) -> None:
     """Whatever a text does to be slow is refused, or done, within a few seconds."""
     deep = "{ flight { airlineByAirlineCode " * 200
