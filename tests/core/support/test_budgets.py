@@ -3,9 +3,13 @@
 from __future__ import annotations
 
 import random
+import sys
 import threading
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from importlib import import_module
+from importlib.machinery import SourceFileLoader
+from pathlib import Path
 
 import pytest
 
@@ -90,3 +94,24 @@ def test_a_thread_is_not_interrupted_while_it_is_charged_to_nobody() -> None:
         budget.interrupt(thread_ids[0], ZeroDivisionError)
         may_go_on.set()
         assert done.result()
+
+
+def test_loading_a_module_is_neither_counted_nor_interrupted(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    name = "loaded_within_a_budget"
+    (tmp_path / f"{name}.py").write_text(
+        "import sys, threading\n"
+        "TABLE = 'x' * (16 << 20)\n"
+        "sys.modules['the_budget'].interrupt(threading.get_ident(), TimeoutError)\n"
+        "TOTAL = sum(number for number in range(1000))\n"
+    )
+    budget = Budget(4 * MIB)
+    monkeypatch.syspath_prepend(tmp_path)
+    monkeypatch.setitem(sys.modules, "the_budget", budget)
+
+    def work() -> None:
+        module = import_module(name)
+        del sys.modules[name]
+        assert module.TOTAL == 499_500 and not budget.is_spent and current_budget() is budget
+        assert isinstance(module.__loader__, SourceFileLoader) and module.__spec__.loader is module.__loader__
+
+    run_within(budget, work)
