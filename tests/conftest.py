@@ -7,7 +7,7 @@ import signal
 import sys
 from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 # Compiled modules are kept, whatever the surroundings say: tests start hundreds of processes, and each would compile
 # everything anew.
@@ -18,9 +18,7 @@ import pytest  # noqa: E402
 from hypothesis import HealthCheck, settings  # noqa: E402
 
 import phantomdb  # noqa: E402
-
-if TYPE_CHECKING:
-    from tests.support.released import Release
+from tests.support.released import COMMITS, Release, built  # noqa: E402
 
 # Timings never decide a test: a slow machine is not a bug. `make test` draws the same examples every time; other runs
 # draw new ones and keep what failed in .hypothesis.
@@ -70,12 +68,10 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         skip_what_needs_the_root(items)
 
 
-@pytest.fixture(scope="session")
-def released() -> Release:
-    """The newest released commit, built. For long tests."""
-    from tests.support.released import built
-
-    return built()
+@pytest.fixture(scope="session", params=COMMITS)
+def released(request: pytest.FixtureRequest) -> Release:
+    """Each release that has clients and clusters, built. For long tests."""
+    return built(request.param)
 
 
 @pytest.fixture

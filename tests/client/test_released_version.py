@@ -1,4 +1,4 @@
-"""Clients and servers of this version and of the released one work with each other, as during a rolling upgrade.
+"""Clients and servers of this version and of each released one work with each other, as during a rolling upgrade.
 
 The quick twins: tests/protocol/protocol.json has sessions of version 1 as bytes, and test_files.py a client held to it.
 """
@@ -16,7 +16,7 @@ from tests.support.released import Release
 
 pytestmark = pytest.mark.long
 
-# It uses only what both versions have.
+# It uses only what all versions have.
 PROGRAM = """
 import asyncio, datetime, decimal, pathlib, sys
 import phantomdb, phantomdb.aio, phantomdb.dbapi, pyarrow

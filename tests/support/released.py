@@ -1,6 +1,6 @@
-"""A released version beside the present one, for tests of what was promised. conftest.py has the fixture `released`.
+"""Released versions beside the present one, for tests of what was promised. conftest.py has the fixture `released`.
 
-Its commit is taken from git's history and compiled into build/released/ once, which takes minutes: such tests are long.
+A release is taken from git's history and compiled into build/released/ once, which takes minutes: such tests are long.
 It runs with this interpreter and its packages.
 """
 
@@ -17,7 +17,9 @@ import pytest
 
 from tests.support.paths import ROOT
 
-COMMIT = "799e944"
+BEFORE_GROUPS = "799e944"
+WITH_GROUPS = "f251e1f"
+COMMITS = BEFORE_GROUPS, WITH_GROUPS  # all releases that have clients and clusters
 
 
 class Release:
@@ -28,7 +30,7 @@ class Release:
         self.python = ["env", f"PYTHONPATH={folder}", "PYTHONSAFEPATH=1", sys.executable]
 
 
-def built(commit: str = COMMIT) -> Release:
+def built(commit: str) -> Release:
     """Skips the test if git's history does not have the commit."""
     release = Release(ROOT / "build" / "released" / commit)
     release.folder.parent.mkdir(parents=True, exist_ok=True)

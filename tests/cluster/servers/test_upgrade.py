@@ -1,4 +1,4 @@
-"""A cluster of the released version is upgraded node by node, while its programs go on."""
+"""A cluster of a released version is upgraded node by node, while its programs go on."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from phantomdb.protocol.questions import ask, nodes_at
 from phantomdb.server.listening import reserve
 from tests.support.cluster.isolation_checker import Workload
 from tests.support.cluster.servers import Server, are_equal, eventually, groups_are_whole, spread, status
-from tests.support.released import Release
+from tests.support.released import BEFORE_GROUPS, WITH_GROUPS, Release, built
 
 pytestmark = pytest.mark.long
 
@@ -28,21 +28,37 @@ def stack() -> Iterator[ExitStack]:
         yield made
 
 
-@pytest.mark.parametrize("order", [(3, 2, 1), (1, 2, 3)], ids=["the leader last", "the leader first"])
-def test_a_rolling_upgrade_loses_no_acknowledged_write(
-    released: Release, tmp_path: Path, stack: ExitStack, order: tuple[int, ...]
-) -> None:
+def three_nodes(released: Release, folder: Path, stack: ExitStack) -> tuple[dict[int, Server], str]:
+    """The servers by their numbers, and the cluster's URL. Each keeps its ports when it starts again."""
     servers: dict[int, Server] = {}
     for number in (1, 2, 3):
         node, peer = (stack.enter_context(reserve("127.0.0.1")).getsockname()[1] for _ in range(2))
         join = [f"--join={servers[1].address}"] if servers else []
         servers[number] = Server(
-            tmp_path / str(number), f"--node-port={node}", f"--peer-port={peer}", *join, python=released.python
+            folder / str(number), f"--node-port={node}", f"--peer-port={peer}", *join, python=released.python
         )
-        stack.callback(servers[number].kill)
+        stack.callback(lambda server=servers[number]: server.process.poll() is not None or server.kill())
     eventually(lambda: are_equal(servers[1], 3))
-    url = "phantomdb://" + ",".join(server.address for server in servers.values())
-    # The released version can lose an update at READ COMMITTED when its leader changes.
+    return servers, "phantomdb://" + ",".join(server.address for server in servers.values())
+
+
+def let_lead(url: str, server: Server, number: int) -> None:
+    eventually(lambda: status(server)["leader"] == number or ask(nodes_at(url), "transfer", number) == number)
+
+
+def assert_equal_groups(url: str) -> None:
+    digests = compared_groups(url)
+    assert len(digests) == 4
+    for group in digests.values():
+        assert len(group) == 3 and len({*group.values()}) == 1 and None not in group.values()
+
+
+@pytest.mark.parametrize("order", [(3, 2, 1), (1, 2, 3)], ids=["the leader last", "the leader first"])
+def test_a_rolling_upgrade_loses_no_acknowledged_write(
+    released: Release, tmp_path: Path, stack: ExitStack, order: tuple[int, ...]
+) -> None:
+    servers, url = three_nodes(released, tmp_path, stack)
+    # The first release with clusters can lose an update at READ COMMITTED when its leader changes.
     workload = Workload(url, tmp_path / "history", ["serializable", "snapshot", "statement"], released.python)
     stack.callback(workload.close)
     large: dict[bytes, bytes] = {}
@@ -56,15 +72,11 @@ def test_a_rolling_upgrade_loses_no_acknowledged_write(
     def each_leads() -> None:
         """And sends the others small entries and a large one."""
         for number, server in servers.items():
-            eventually(
-                lambda number=number, server=server: (
-                    status(server)["leader"] == number or ask(nodes_at(url), "transfer", number) == number
-                )
-            )
+            let_lead(url, server, number)
             workload.goes_on()
             with phantomdb.connect(url) as db:
                 db.kv.put(key := b"%d" % len(large), large.setdefault(key, os.urandom(3 << 20)))
-        eventually(lambda: status(servers[1])["leader"] == 1 or ask(nodes_at(url), "transfer", 1) == 1)
+        let_lead(url, servers[1], 1)
 
     restart(order[0])
     each_leads()
@@ -81,17 +93,9 @@ def test_a_rolling_upgrade_loses_no_acknowledged_write(
     assert len(digests) == 3 and len({*digests.values()}) == 1 and None not in digests.values()
 
 
-def test_an_upgraded_cluster_spreads_tables_after_finalize(released: Release, tmp_path: Path, stack: ExitStack) -> None:
-    servers: dict[int, Server] = {}
-    for number in (1, 2, 3):
-        node, peer = (stack.enter_context(reserve("127.0.0.1")).getsockname()[1] for _ in range(2))
-        join = [f"--join={servers[1].address}"] if servers else []
-        servers[number] = Server(
-            tmp_path / str(number), f"--node-port={node}", f"--peer-port={peer}", *join, python=released.python
-        )
-        stack.callback(lambda server=servers[number]: server.process.poll() is not None or server.kill())
-    eventually(lambda: are_equal(servers[1], 3))
-    url = "phantomdb://" + ",".join(server.address for server in servers.values())
+def test_an_upgraded_cluster_spreads_tables_after_finalize(tmp_path: Path, stack: ExitStack) -> None:
+    released = built(BEFORE_GROUPS)
+    servers, url = three_nodes(released, tmp_path, stack)
     workload = Workload(url, tmp_path / "history", ["serializable", "snapshot", "statement"], released.python)
     stack.callback(workload.close)
     for number, server in servers.items():
@@ -121,5 +125,39 @@ def test_an_upgraded_cluster_spreads_tables_after_finalize(released: Release, tm
     assert refused.returncode and "format" in refused.stderr.lower()
     servers[2].start()
     eventually(lambda: groups_are_whole(servers[1]))
-    digests = compared_groups(url)
-    assert len({one for group in digests.values() for one in group.values()} - {None}) == len(digests) == 4
+    assert_equal_groups(url)
+
+
+def test_a_rolling_upgrade_keeps_spread_tables_whole(tmp_path: Path, stack: ExitStack) -> None:
+    """Old and new nodes coordinate commits over each other's groups, at all levels, under a root of either version."""
+    released = built(WITH_GROUPS)
+    servers, url = three_nodes(released, tmp_path, stack)
+    spread(servers[1])
+    workload = Workload(url, tmp_path / "history", python=released.python, is_spread=True)
+    stack.callback(workload.close)
+    with phantomdb.connect(url) as db:
+        db.sql("CREATE TABLE file (id integer PRIMARY KEY, body bytea) PARTITION BY HASH (id)")
+        assert "Groups" in str(db.sql("EXPLAIN SELECT * FROM list").fetchall())
+    files: dict[int, bytes] = {}
+
+    def restart(number: int, **version: list[str]) -> None:
+        assert servers[number].stop() == 0
+        workload.goes_on()
+        servers[number].start(**version)
+        eventually(lambda: status(servers[number])["survives"] == 1 and groups_are_whole(servers[number]))
+        let_lead(url, servers[number], number)
+        workload.goes_on(30)
+        for server in servers.values():  # large values, through a node of each version
+            with phantomdb.connect(server.url) as db:
+                key = len(files)
+                files[key] = os.urandom(100_000)
+                db.sql("INSERT INTO file VALUES (?, ?)", [key, files[key]])
+
+    restart(3)
+    restart(3, python=released.python)  # it can still be downgraded
+    for number in servers:
+        restart(number)
+    workload.check()
+    with phantomdb.connect(url) as db:
+        assert dict(db.sql("SELECT id, body FROM file").fetchall()) == files
+    assert_equal_groups(url)
