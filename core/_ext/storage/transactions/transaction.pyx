@@ -24,7 +24,7 @@ from cpython.bytes cimport PyBytes_AS_STRING
 from libc.string cimport memset
 
 from ..batch cimport Operation, operation_get
-from ..sstable.block cimport KIND_DELETE, KIND_RANGE_DELETE
+from ..sstable.block cimport KIND_DELETE, KIND_PUT, KIND_RANGE_DELETE
 from .claims cimport Claims, claims_new
 from ..cursors.cursor cimport Cursor, RangeTombstone, VersionRef, compare_keys
 from ..engine cimport DURABILITY_COMMIT, Engine, Validation
@@ -56,6 +56,24 @@ def set_closed_error(error_class):
     """The exception class raised when a transaction is used after its end."""
     global _closed_error
     _closed_error = error_class
+
+
+cdef bint hold_value(TransactionCore core, uint8_t prefix, object key, object value) except -1:
+    """Keeps a large value that the disk has refused in the write set itself. A follower can do so, since leaders store
+    all its writes. False if the transaction began at a leader, or the write set has no room."""
+    cdef Key internal_key
+    cdef bytes data
+    cdef uint32_t slot
+    cdef bint began_at_follower = core.engine.has_router and core.engine.quorum != NULL and core.term == 0
+    if not began_at_follower:
+        return False
+    data = bytes(value)
+    key_build(&internal_key, prefix, key)
+    try:
+        slot = slot_of_hash(key_hash(internal_key.data + PREFIX_BYTES, internal_key.size - PREFIX_BYTES))
+        return write_set_add(core.writes, KIND_PUT, slot, internal_key.data, internal_key.size, data, len(data)) >= 0
+    finally:
+        key_free(&internal_key)
 
 
 @cython.no_gc_clear                  # __dealloc__ needs the engine, even in a garbage cycle
@@ -133,7 +151,12 @@ cdef class TransactionCore:
         if not self.value_turn:
             self.value_turn = self.engine.begin_values()
         try:
-            payload_add(self.engine, &encoded, prefix, key, value)
+            try:
+                payload_add(self.engine, &encoded, prefix, key, value)
+            except OSError:
+                if hold_value(self, prefix, key, value):
+                    return 0
+                raise
             operation_get(encoded.data, encoded.data + encoded.size, &operation)
             status = write_set_add(self.writes, operation.kind, operation.slot, operation.key, operation.key_size,
                                    operation.value, operation.value_size)
