@@ -6,6 +6,7 @@ No promise rests on any of this: it decides who should lead, never who may.
 
 from __future__ import annotations
 
+from collections.abc import Collection, Mapping
 from typing import Literal, get_args
 
 from phantomdb.core.errors import CorruptionError, StorageError, WritesStopped
@@ -14,6 +15,7 @@ from phantomdb.core.errors import CorruptionError, StorageError, WritesStopped
 Fault = Literal["stopping", "disk_full", "disk_fails", "differs", "clock", "copying"]
 FAULTS: tuple[Fault, ...] = get_args(Fault)
 PASSING: tuple[Fault, ...] = "stopping", "copying"  # the map keeps the share of such a node
+OF_DISKS: tuple[Fault, ...] = "disk_full", "disk_fails"
 REASONS: dict[Fault, str] = {
     "stopping": "it is stopping",
     "disk_full": "its disk is full or nearly full",
@@ -23,3 +25,11 @@ REASONS: dict[Fault, str] = {
     "copying": "it is far behind, and gets the others' data",
 }
 STORE_ERRORS = StorageError, WritesStopped, CorruptionError  # of one replica's files; another node may do better
+
+
+def failures_survived(sound: Collection[int], voter_count: int, faults: Mapping[int, Fault]) -> int:
+    """How many more voters may fail before commits wait; negative if they wait already. `sound` are the nodes of the
+    voters that take commits. One with a bad disk may stop at the next commit, so it does not count as a spare."""
+    spare = len(sound) - (voter_count // 2 + 1)
+    bad_disks = sum(faults.get(node) in OF_DISKS for node in sound)
+    return spare if spare < 0 else max(0, spare - bad_disks)

@@ -220,6 +220,8 @@ def _verdict(cluster: dict[str, Any]) -> str:
         return "Commits wait: too few voters take them."
     if voters < 3:
         return "Survives no failure yet: that takes three nodes."
+    if any(node.get("fault") in ("disk_full", "disk_fails") for node in cluster["nodes"]):
+        return "Survives no further failure until all disks can take more."
     if all(node["is_alive"] for node in cluster["nodes"]):
         return "Survives no further failure until all have the data."
     return "Survives no further failure: start the nodes that do not answer, or replace them."

@@ -17,7 +17,7 @@ from contextlib import suppress
 from math import inf
 from typing import TYPE_CHECKING
 
-from phantomdb.cluster.faults import REASONS
+from phantomdb.cluster.faults import OF_DISKS, REASONS
 from phantomdb.cluster.groups import steering
 from phantomdb.cluster.leader import ChangeRefused
 from phantomdb.cluster.transactions.draining import LONGEST_DRAIN_S, PATIENCE_S
@@ -45,7 +45,6 @@ NEARLY_FULL_PATIENCE_S = 5.0  # for open transactions, while writes still succee
 UNREAD_S = 3.0  # a node that has had a leader for so long, but no clocks of a majority, goes by those that it has
 LAST_TRY_S = 2.5  # for the hand-overs that begin at the deadline of a stop
 RESERVE_FILES = 64  # that a disk should be able to create
-OF_DISKS = "disk_full", "disk_fails"
 log = logging.getLogger("phantomdb.server")
 
 

@@ -653,19 +653,18 @@ class Member:
 
     def seen(self) -> status.Status:
         """This node's view of the cluster."""
+        faults = self.gossip.conditions.faults()
         seen = self.node.call(
             partial(
                 status.seen,
                 self.identity,
+                faults,
                 self.comparison.problems(),
                 self.comparison.compared_at,
                 self.transactions.agent.requests,
             )
         )
-        faults = self.gossip.conditions.faults()
-        for node in seen.nodes:
-            node.fault = faults.get(node.node) if node.is_alive else None
-        seen.spread = groups_status.seen(self.groups)
+        seen.spread = groups_status.seen(self.groups, faults)
         return seen
 
 

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Literal
 
 import msgspec
 
-from phantomdb.cluster.faults import Fault
+from phantomdb.cluster.faults import Fault, failures_survived
 from phantomdb.server.cluster.groups.status import Spread
 from phantomdb.server.cluster.membership import lag_ms
 
@@ -57,6 +57,7 @@ class Status(msgspec.Struct):
 
 def seen(
     identity: Identity,
+    faults: Mapping[int, Fault],
     problems: Mapping[int, Problem],
     compared_at: Mapping[int, float],
     requests: Requests,
@@ -67,12 +68,15 @@ def seen(
     members, leading = raft.members, raft.leading
     nodes = [_node(replica, identity, requests, raft, now) for replica in members.all]
     for node in nodes:
+        node.fault = faults.get(node.node) if node.is_alive else None
         node.problem = problems.get(node.node, node.problem)
         node.compared_s = round(now - compared_at[node.node], 1) if leading and node.node in compared_at else None
     sound = [
-        node for node in nodes if node.node in members.voters and node.is_alive and node.problem in (None, "disagrees")
+        node.node
+        for node in nodes
+        if node.node in members.voters and node.is_alive and node.problem in (None, "disagrees")
     ]
-    survives = len(sound) - (len(members.voters) // 2 + 1) if leading else None
+    survives = failures_survived(sound, len(members.voters), faults) if leading else None
     return Status(identity.cluster[:8], raft.term, raft.leader or None, survives, members.format, nodes)
 
 

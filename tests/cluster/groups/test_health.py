@@ -2,24 +2,30 @@
 
 from __future__ import annotations
 
+import errno
+import os
 from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 from typer.testing import CliRunner
 
+import phantomdb
 from phantomdb.cli.app import app
 from phantomdb.client.cluster import ask, nodes_at
+from phantomdb.cluster.faults import Fault, failures_survived
 from phantomdb.cluster.groups import keeper
 from phantomdb.cluster.replica import LocalReplica
 from phantomdb.cluster.store_log import StoreLog
+from phantomdb.core._ext.storage.disk.files import PosixFileSystem
 from phantomdb.core.errors import DiskFull, InvalidArgument, WritesStopped
+from phantomdb.core.filesystems import FaultyFileSystem
 from phantomdb.core.storage.file_names import table_name
 from phantomdb.core.storage.spread.participant import Participant
 from phantomdb.server.cluster import health
 from phantomdb.server.cluster.figures import ClusterFigures
-from tests.support.cluster.servers import eventually, status
-from tests.support.cluster.spread_nodes import ACCOUNTS, Cluster
+from tests.support.cluster.servers import Nearby, eventually, status
+from tests.support.cluster.spread_nodes import ACCOUNTS, SMALL_LOG, Cluster
 
 
 @pytest.fixture
@@ -58,6 +64,8 @@ def test_a_node_without_room_leads_nothing_until_it_has_room(cluster: Cluster, m
         change_all(cluster)
         said = CliRunner().invoke(app, ["cluster", "status", cluster.any.address], catch_exceptions=False).output
         assert "Node 3 has a disk that is full" in said
+        assert "Survives no further failure until all disks can take more" in said
+        assert "Spread tables survive no further failure" in said
         figures = {metric.name: metric for metric in ClusterFigures(cluster.nodes[3].host.member).collect()}
         assert [one.labels["fault"] for one in figures["phantomdb_cluster_fault"].samples if one.value] == ["disk_full"]
         with pytest.raises(InvalidArgument, match="node 3 should not lead now: its disk is full"):
@@ -67,6 +75,42 @@ def test_a_node_without_room_leads_nothing_until_it_has_room(cluster: Cluster, m
         assert not led(cluster, 3)
     eventually(lambda: led(cluster, 3))
     assert fault(cluster, 3) is None
+
+
+@pytest.mark.parametrize(
+    ("sound", "faults", "expected"),
+    [
+        ((1, 2, 3), {1: "clock", 2: "stopping"}, 1),
+        ((1, 2, 3), {3: "disk_fails"}, 0),
+        ((1, 2, 3), dict.fromkeys((1, 2, 3), "disk_full"), 0),  # they are nearly full, and still take commits
+        ((1, 2), {3: "disk_full"}, 0),
+        ((1,), {1: "disk_full"}, -1),
+    ],
+)
+def test_a_bad_disk_is_no_spare(sound: tuple[int, ...], faults: dict[int, Fault], expected: int) -> None:
+    assert failures_survived(sound, 3, faults) == expected
+
+
+def test_a_follower_without_room_for_large_values_serves_their_writers(cluster: Cluster) -> None:
+    disk = FaultyFileSystem(PosixFileSystem())
+    cluster.stop(3)
+    cluster.nodes[3] = Nearby(cluster.folder / "3", cluster.any.address, file_system=disk, **SMALL_LOG)
+    eventually(cluster.is_whole)
+    notes = {account: os.urandom(20_000) for account in range(1, 6)}
+    with phantomdb.connect(f"phantomdb://{cluster.nodes[3].address}?read=nearest") as db:
+        db.sql("CREATE COLLECTION event PARTITION BY HASH (_id)")
+        disk.fail("pwrite", ".values", errno=errno.ENOSPC, count=None)
+        db.collection("event").insert_one({"_id": 1, "note": notes[1]})
+        for account, level in enumerate(("serializable", "snapshot", "read committed"), 1):
+            with db.transaction(isolation=level) as transaction:
+                transaction.sql("UPDATE account SET note = ? WHERE id = ?", [notes[account], account])
+                assert transaction.sql("SELECT note FROM account WHERE id = ?", [account]).scalar() == notes[account]
+        db.sql("UPDATE account SET note = CASE id WHEN 4 THEN ? ELSE ? END WHERE id IN (4, 5)", [notes[4], notes[5]])
+    assert disk.failures >= len(notes)
+    with cluster.connect(1) as db:
+        assert dict(db.sql("SELECT id, note FROM account WHERE note IS NOT NULL").fetchall()) == notes
+        assert db.collection("event").find_one({"_id": 1})["note"] == notes[1]
+    eventually(cluster.is_whole)
 
 
 @pytest.mark.long

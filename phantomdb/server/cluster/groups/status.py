@@ -6,12 +6,16 @@ from typing import TYPE_CHECKING, Literal
 
 from msgspec import Struct
 
+from phantomdb.cluster.faults import failures_survived
 from phantomdb.cluster.groups.map import Phase
 from phantomdb.cluster.members import node_of
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.server.cluster.groups import moves
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from phantomdb.cluster.faults import Fault
     from phantomdb.cluster.frames import ReplicaReport
     from phantomdb.cluster.groups.keeper import Groups
     from phantomdb.cluster.groups.map import Group
@@ -55,17 +59,17 @@ class Spread(Struct):
     balance: moves.Balance
 
 
-def seen(groups: Groups) -> Spread | None:
+def seen(groups: Groups, faults: Mapping[int, Fault]) -> Spread | None:
     """None: the cluster is not spread. Every node sees about the same."""
     known, reports = groups.map, groups.reports
     if not known.groups:
         return None
     replicas = {(one.group, one.replica): one for report in reports.last().values() for one in report.replicas}
     leaders, alive = reports.of_leaders(), {*reports.recent()}
-    shown = [_group(group, leaders.get(group.number), replicas, alive) for group in known.groups]
+    shown = [_group(group, leaders.get(group.number), replicas, alive, faults) for group in known.groups]
     voters = groups.node.raft.members.voters
     counts = [group.survives for group in shown if group.survives is not None]
-    of_root = len(alive.intersection(voters)) - (len(voters) // 2 + 1)
+    of_root = failures_survived(alive.intersection(voters), len(voters), faults)
     return Spread(
         known.phase,
         known.copies,
@@ -76,10 +80,14 @@ def seen(groups: Groups) -> Spread | None:
 
 
 def _group(
-    group: Group, leader: ReplicaReport | None, reports: dict[tuple[int, int], ReplicaReport], alive: set[int]
+    group: Group,
+    leader: ReplicaReport | None,
+    reports: dict[tuple[int, int], ReplicaReport],
+    alive: set[int],
+    faults: Mapping[int, Fault],
 ) -> GroupStatus:
     voters = leader.members.voters if leader and leader.members else group.replicas
-    shown, sound = [], 0
+    shown, sound = [], []
     for replica in sorted(group.replicas + group.leaving, key=node_of):
         report = reports.get((group.number, replica))
         status = ReplicaStatus(node_of(replica), "follower", None, 0, 0.0, None)
@@ -96,14 +104,15 @@ def _group(
             status.problem = "lost" if report.is_lost else "differs"
         elif leader and replica not in leader.current:
             status.problem = "catching_up" if report is not None or replica in group.replicas else "lost"
-        sound += replica in voters and status.problem is None
+        if replica in voters and status.problem is None:
+            sound.append(status.node)
         shown.append(status)
     return GroupStatus(
         group.number,
         group.trees,
         node_of(leader.replica) if leader else None,
         group.leader,
-        sound - (len(voters) // 2 + 1) if leader else None,
+        failures_survived(sound, len(voters), faults) if leader else None,
         shown,
     )
 

@@ -33,6 +33,9 @@ export function verdict({survives, nodes}) {
     if (survives > 0) return [`Survives the failure of ${survives} ${survives > 1 ? "nodes" : "node"}.`, false]
     if (survives < 0) return ["Commits wait: too few voters take them.", true]
     if (voters < 3) return ["Survives no failure yet: that takes three nodes.", false]
+    if (nodes.some(node => ["disk_full", "disk_fails"].includes(node.fault))) {
+        return ["Survives no further failure until all disks can take more.", true]
+    }
     if (nodes.every(node => node.is_alive)) return ["Survives no further failure until all have the data.", true]
     return ["Survives no further failure: start the nodes that do not answer, or replace them.", true]
 }
