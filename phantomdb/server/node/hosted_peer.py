@@ -12,6 +12,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from phantomdb.core.errors import CommitUnknown
+from phantomdb.core.errors.statements import SessionTerminated
 from phantomdb.core.storage.spread.router import WouldBlock
 from phantomdb.server.node.mongo.peer import Conversation, WirePeer
 
@@ -60,6 +61,14 @@ class HostedPeer(WirePeer):
         self._blocked, self._is_busy = data, True
         self._server.soon(partial(self._server.brief_waits.add, self, obstacle))
         return True
+
+    def announce_stop(self) -> None:
+        """Tells an idle client why its connection ends. A busy one gets no error, which would deny a commit that may
+        still take effect."""
+        with self._mutex:
+            is_idle = self._is_admitted and not (self._is_busy or self._is_ending)
+            if is_idle and self._conversation is not None:
+                self._put(self._conversation.refusal(SessionTerminated("the server is stopping; connect again")))
 
     def leave(self) -> None:
         if self._end_commit is not None:  # the commit goes on without its session

@@ -224,6 +224,8 @@ class NodeServer(ServerState):
         if self.across_nodes is not None:
             self.across_nodes.close()
         for peer in list(self._peers.values()):
+            if isinstance(peer, HostedPeer):
+                peer.announce_stop()
             self._drop(peer)
         self.pool.close()
         for thing in (self._poller, self._waker, self._woken):

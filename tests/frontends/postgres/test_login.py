@@ -284,3 +284,11 @@ def test_the_server_ends_tls_before_it_closes(
             while data := encrypted.recv(1 << 16):  # without close_notify: SSLEOFError
                 pass
             assert data == b""
+
+
+def test_a_server_that_stops_tells_its_idle_clients(db: phantomdb.Database) -> None:
+    with served(db) as port:
+        client = psycopg.connect(host="127.0.0.1", port=port, dbname="main", user="any", autocommit=True)
+        client.execute("SELECT 1")
+    with closing(client), pytest.raises(psycopg.errors.AdminShutdown, match="the server is stopping"):
+        client.execute("SELECT 1")
