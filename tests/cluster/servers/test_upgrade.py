@@ -37,7 +37,7 @@ def three_nodes(released: Release, folder: Path, stack: ExitStack) -> tuple[dict
         servers[number] = Server(
             folder / str(number), f"--node-port={node}", f"--peer-port={peer}", *join, python=released.python
         )
-        stack.callback(lambda server=servers[number]: server.process.poll() is not None or server.kill())
+        stack.callback(lambda server=servers[number]: server.process.stdout.closed or server.kill())
     eventually(lambda: are_equal(servers[1], 3))
     return servers, "phantomdb://" + ",".join(server.address for server in servers.values())
 
