@@ -336,8 +336,8 @@ MUTATIONS = {
     ),
     "a feed judges an old row by the memberships after its commit": Mutation(
         "core/access/changes.py",
-        "timestamp & ~1",
-        "timestamp",
+        "as_of=timestamp)",
+        "as_of=timestamp + 1)",
         "tests/core/access/test_feeds.py::test_a_commit_that_shows_and_changes_a_row_tells_nothing_of_its_hidden_past",
     ),
     "a feed takes no notice of what the functions of policies read": Mutation(

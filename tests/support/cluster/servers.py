@@ -143,9 +143,10 @@ def groups_are_whole(server: Server | Nearby) -> bool:
     return is_whole(status(server)["spread"])
 
 
-def is_whole(found: dict[str, Any]) -> bool:
-    """Whether each group has a leader and all its replicas, and nothing is under way."""
-    return all(
+def is_whole(found: dict[str, Any] | None) -> bool:
+    """Whether each group has a leader and all its replicas, and nothing is under way. A node that has just started may
+    not know yet that its cluster is spread."""
+    return found is not None and all(
         group["leader"]
         and len(group["replicas"]) == found["copies"]
         and all(replica["role"] in ("leader", "follower") and not replica["problem"] for replica in group["replicas"])
