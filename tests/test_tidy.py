@@ -62,7 +62,8 @@ def layout(_path: Path, text: str) -> Iterator[Problem]:
             yield number, "a tab"
         if line != line.rstrip():
             yield number, "blanks at the end"
-    if len(lines) > FILE_LINES_MAX:
+    is_generated = any(line.startswith("Made by `python") for line in lines[:3])
+    if len(lines) > FILE_LINES_MAX and not is_generated:
         yield len(lines), f"over {FILE_LINES_MAX} lines: split it"
     if text and not text.endswith("\n"):
         yield len(lines), "no newline at the end"

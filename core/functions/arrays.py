@@ -17,8 +17,7 @@ from typing import Any
 from phantomdb.core.errors.statements import ArraySubscriptError, FeatureNotSupported, NullValueNotAllowed
 from phantomdb.core.functions import long_arrays
 from phantomdb.core.functions.forms import once
-from phantomdb.core.functions.numbers.arithmetic import scalar
-from phantomdb.core.functions.registry import DuckForm, Like, resolve
+from phantomdb.core.functions.registry import DuckForm, Like, resolve, scalar
 from phantomdb.core.values import BOOL, INT, TEXT, Kind, Type, array
 from phantomdb.core.values.casts import writer
 from phantomdb.core.values.lengths import joined

@@ -9,8 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from phantomdb.core.errors.statements import UndefinedFunction
-from phantomdb.core.functions.numbers.arithmetic import scalar
-from phantomdb.core.functions.registry import Like
+from phantomdb.core.functions.registry import Like, scalar
 from phantomdb.core.values import INT, Type
 
 

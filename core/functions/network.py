@@ -7,7 +7,7 @@ from ipaddress import ip_address, ip_interface
 from typing import Any
 
 from phantomdb.core.errors.statements import InvalidParameterValue, NumericValueOutOfRange
-from phantomdb.core.functions.numbers.arithmetic import scalar
+from phantomdb.core.functions.registry import scalar
 from phantomdb.core.values import BIGINT, BOOL, CIDR, INET, INT, TEXT, addresses
 from phantomdb.core.values.addresses import interface_of, network_text, write_inet
 from phantomdb.core.values.numbers import int_in_range

@@ -5,8 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from phantomdb.core.functions.numbers.arithmetic import scalar
-from phantomdb.core.functions.registry import Like
+from phantomdb.core.functions.registry import Like, scalar
 from phantomdb.core.values import BOOL, BYTES, TEXT, Type, array
 from phantomdb.core.values.casts import cast, to_text
 from phantomdb.core.values.ranks import rank_of

@@ -8,13 +8,15 @@ the two.
 
 Resolution follows PostgreSQL 15, chapter 10. It takes the overload that most arguments fit unchanged, then the one with
 the most preferred types. An untyped literal has the type of the other argument, else text, else a preferred type.
+
+A module of functions is loaded when a statement first calls one of them: index.py, which a script writes, says
+which module defines which names.
 """
 
 from __future__ import annotations
 
-import sys
-from bisect import bisect_right
-from collections.abc import Callable, Sequence
+import threading
+from collections.abc import Callable, Mapping, Sequence
 from enum import StrEnum
 from functools import cache, partial
 from importlib import import_module
@@ -23,7 +25,7 @@ from typing import Any, Protocol
 from msgspec.structs import replace
 
 from phantomdb.core.errors.statements import DatatypeMismatch, FeatureNotSupported, UndefinedFunction
-from phantomdb.core.functions.index import NAMES
+from phantomdb.core.functions.index import FOR_OWN_TYPES, NAMES
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.support.structs import PublicStruct
 from phantomdb.core.values import BOOL, Kind, Type, coercion
@@ -40,6 +42,13 @@ class Volatility(StrEnum):
     IMMUTABLE = "immutable"  # the value depends on the arguments alone, so planning may compute it
     STABLE = "stable"  # ... and is constant within a statement: now()
     VOLATILE = "volatile"  # random(), nextval()
+
+
+class Source(StrEnum):
+    """What the value of a function comes from, if not from its arguments."""
+
+    CLOCK = "clock"  # now(), current_date
+    USER = "user"  # current_user
 
 
 class Typed(Protocol):
@@ -84,6 +93,14 @@ class Overload(PublicStruct, frozen=True):
     columns: tuple[tuple[str, Type], ...] = ()
     # ... that depend on the argument types; resolve() puts them into `columns`; None: the types do not fit
     columns_of: Callable[[Sequence[Type]], tuple[tuple[str, Type], ...] | None] | None = None
+    # What planning may rely on. An overload that declares nothing is only ever called.
+    commutator: str = ""  # the operator that gives the same for swapped arguments: ">" for "<"
+    negator: str = ""  # the operator that gives the opposite for the same arguments: ">=" for "<"
+    is_leakproof: bool = False  # no argument makes it fail, so it may see the rows that a policy hides
+    is_traceless: bool = False  # although it is volatile, a call may be left out or made twice: random()
+    depends_on: Source | None = None
+    is_internal: bool = False  # only plans call it; SQL does not know its name
+    extension: str = ""  # SQL knows it only in a database that has this extension
 
     def accepts_count(self, count: int) -> bool:
         most = len(self.arguments)
@@ -106,42 +123,64 @@ class Resolved(PublicStruct, frozen=True):
 
 PYTHON_PREFIX = "python "  # of the names of a program's own functions: core/python_functions/declarations.py
 _OVERLOADS: dict[str, list[Overload]] = {}
-_RANKS = {module: rank for rank, module in enumerate(NAMES)}
-_RANKS_OF_OVERLOADS: dict[str, list[int]] = {}
+_REGISTERING = threading.Lock()
+_UNSORTED: set[str] = set()  # names with overloads that are not yet in the order of _precedence()
 _VOLATILITIES: dict[str, Volatility | None] = {}  # by name; None: its overloads differ
 CACHED_RESOLUTIONS = 4096
 _Key = tuple[str, tuple[Type, ...], tuple[bool, ...], tuple[str, ...]]
-_RESOLUTIONS: Bounded[_Key, tuple[Sequence[Overload] | None, int, Resolved | None]] = Bounded(CACHED_RESOLUTIONS)
+_RESOLUTIONS: Bounded[_Key, tuple[Sequence[Overload] | None, Resolved | None]] = Bounded(CACHED_RESOLUTIONS)
 
 
 def register(overload: Overload) -> Overload:
-    """Adds an overload; modules of functions call this while they load. Overloads of a name are kept in the order of
-    their modules in index.py, whichever was loaded first."""
-    rank = _RANKS.get(_defining_module(), len(_RANKS))
-    ranks = _RANKS_OF_OVERLOADS.setdefault(overload.name, [])
-    position = bisect_right(ranks, rank)
-    ranks.insert(position, rank)
-    _OVERLOADS.setdefault(overload.name, []).insert(position, overload)
+    """Adds an overload; modules of functions call this while they load."""
+    with _REGISTERING:
+        _OVERLOADS[overload.name] = [*_OVERLOADS.get(overload.name, ()), overload]
+        _UNSORTED.add(overload.name)
     if _VOLATILITIES.setdefault(overload.name, overload.volatility) is not overload.volatility:
         _VOLATILITIES[overload.name] = None
     return overload
 
 
-def _defining_module() -> str:
-    """The module whose top level called register(), directly or through helpers."""
-    frame = sys._getframe(2)
-    while frame.f_code.co_name != "<module>" and frame.f_back is not None:
-        frame = frame.f_back
-    name: str = frame.f_globals["__name__"]
-    return name.removeprefix("phantomdb.core.")
+def scalar(
+    name: str,
+    arguments: tuple[Pattern, ...],
+    result: Pattern | Callable[[Sequence[Type]], Type],
+    python: Callable[..., Any],
+    duckdb: DuckForm | None = None,
+    summary: str = "",
+    **properties: Any,
+) -> None:
+    """Adds a scalar function or an operator. `properties` are further fields of Overload."""
+    register(Overload(name, FunctionKind.SCALAR, arguments, result, python, duckdb, summary=summary, **properties))
+
+
+_GUESSED_FIRST = ("text", "timestamp with time zone", "inet")
+
+
+def _precedence(overload: Overload) -> tuple[bool, list[tuple[int, int, int, str]]]:
+    """The sort key that decides between overloads that fit equally well, as they do for untyped literals. It depends on
+    the overload alone, so the choice is the same in whichever order the modules were loaded."""
+
+    def of_pattern(pattern: Pattern) -> tuple[int, int, int, str]:
+        name = str(pattern)
+        if not isinstance(pattern, Type):
+            return 2, 0, 0, name
+        return int(name not in _GUESSED_FIRST), pattern.kind, pattern.bits, name
+
+    return bool(overload.extension), [of_pattern(pattern) for pattern in overload.arguments]
 
 
 def overloads(name: str) -> Sequence[Overload]:
+    """The overloads of a name. Those that a type adds to a common name are among them once that type is loaded."""
     if name in _waiting():
         _load(name)
     elif name.startswith(PYTHON_PREFIX):
         declared: Sequence[Overload] = import_module("phantomdb.core.python_functions.calls").overloads(name)
         return declared
+    if name in _UNSORTED:
+        with _REGISTERING:
+            _OVERLOADS[name] = sorted(_OVERLOADS[name], key=_precedence)
+            _UNSORTED.discard(name)
     return _OVERLOADS.get(name, ())
 
 
@@ -158,9 +197,9 @@ def volatility_of(name: str, arguments: Sequence[Typed]) -> Volatility:
 
 
 def all_overloads() -> list[Overload]:
-    for module in NAMES:
+    for module in (*NAMES, *FOR_OWN_TYPES):
         import_module(f"phantomdb.core.{module}")
-    return [overload for name in sorted(_OVERLOADS) for overload in _OVERLOADS[name]]
+    return [overload for name in sorted(_OVERLOADS) for overload in overloads(name)]
 
 
 # -------------------------------------------------------------------- the modules that register functions
@@ -173,10 +212,14 @@ def _waiting() -> set[str]:
 
 
 def _load(name: str) -> None:
-    for module, names in NAMES.items():
+    _import_modules(name, NAMES)
+    _waiting().discard(name)
+
+
+def _import_modules(name: str, index: Mapping[str, set[str]]) -> None:
+    for module, names in index.items():
         if name in names:
             import_module(f"phantomdb.core.{module}")
-    _waiting().discard(name)
 
 
 def resolve(
@@ -188,17 +231,16 @@ def resolve(
     candidates = overloads(name)
     key = (name, tuple(types), free, tuple([type_.aliases for type_ in types]))
     # the cached result holds as long as no overload has been added since
-    cached_candidates, count, resolved = _RESOLUTIONS.get(key, (None, 0, None))
-    if cached_candidates is candidates and count == len(candidates) and resolved is not None:
+    cached_candidates, resolved = _RESOLUTIONS.get(key, (None, None))
+    if cached_candidates is candidates and resolved is not None:
         return resolved
-    fits = [
-        fit
-        for overload in candidates
-        if overload.accepts_count(len(types)) and (fit := _fit(overload, types, free)) is not None
-    ]
-    if fits:
-        best = min(fits, key=lambda fit: fit[0])[1]  # min() takes the first registered of equal costs
-        _RESOLUTIONS.put(key, (candidates, len(candidates), best))
+    best = _best_fit(candidates, types, free)
+    if best is None or all(free):  # an untyped literal may stand for a type whose module nothing has loaded yet
+        _import_modules(name, FOR_OWN_TYPES)
+        candidates = overloads(name)
+        best = _best_fit(candidates, types, free)
+    if best is not None:
+        _RESOLUTIONS.put(key, (candidates, best))
         return best
     shown = ["unknown" if u else str(coercion.without_parameters(t)) for t, u in zip(types, free, strict=True)]
     if name in _FORMS:  # these parts of the language take values of one type
@@ -213,6 +255,15 @@ def resolve(
         raise UndefinedFunction(f"function {name}({', '.join(shown)}) does not exist{hint}", position=position)
     written = f" {operator} ".join(shown[:2]) if len(shown) > 1 else f"{operator} {shown[0]}"
     raise UndefinedFunction(f"operator does not exist: {written}{hint}", position=position)
+
+
+def _best_fit(candidates: Sequence[Overload], types: Sequence[Type], free: Sequence[bool]) -> Resolved | None:
+    fits = [
+        fit
+        for overload in candidates
+        if overload.accepts_count(len(types)) and (fit := _fit(overload, types, free)) is not None
+    ]
+    return min(fits, key=lambda fit: fit[0])[1] if fits else None  # min() takes the first of equal costs
 
 
 _OF_SEARCH = frozenset(

@@ -14,8 +14,7 @@ from typing import Any
 
 from phantomdb.core import context
 from phantomdb.core.errors.statements import FeatureNotSupported
-from phantomdb.core.functions.numbers.arithmetic import scalar
-from phantomdb.core.functions.registry import FunctionKind, Like, Overload, Volatility, register
+from phantomdb.core.functions.registry import FunctionKind, Like, Overload, Volatility, register, scalar
 from phantomdb.core.values import BIGINT, BOOL, INT, Type
 
 

@@ -12,8 +12,7 @@ from typing import Any
 from phantomdb.core.errors.statements import ArraySubscriptError, InvalidParameterValue, NullValueNotAllowed
 from phantomdb.core.functions.arrays import MAX_ITEMS, TEXTS
 from phantomdb.core.functions.json.documents import inner
-from phantomdb.core.functions.numbers.arithmetic import scalar
-from phantomdb.core.functions.registry import Like
+from phantomdb.core.functions.registry import Like, scalar
 from phantomdb.core.values import INT, JSON
 
 

@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import json
 import runpy
 import subprocess
 import sys
 
 import pytest
 
-from phantomdb.core.functions import index, registry
+from phantomdb.core.functions import registry
 from tests.support.paths import ROOT
 
 DOCS = ROOT / "docs"
@@ -27,35 +26,11 @@ def test_the_page_names_every_function_but_the_internal_ones() -> None:
     assert all(" " in name for name in left_out)
 
 
-DEFINED = """
-import json, sys
-from importlib import import_module
-from phantomdb.core.functions import index, registry
-
-found = {name: set() for name in index.NAMES}
-register = registry.register
-
-def noted(overload):
-    frame = sys._getframe(1)
-    while frame.f_code.co_name != "<module>":
-        frame = frame.f_back
-    found.setdefault(frame.f_globals["__name__"].removeprefix("phantomdb.core."), set()).add(overload.name)
-    return register(overload)
-
-registry.register = noted
-for module in sys.argv[1:]:
-    import_module("phantomdb.core." + module)
-print(json.dumps({module: sorted(names) for module, names in found.items() if names}))
-"""
-
-
 def test_index_names_what_each_module_defines() -> None:
-    """core/functions/index.py."""
-    core = DOCS.parent / "core"
-    paths = sorted([*core.glob("functions/**/[a-z]*.py"), *core.glob("query/functions/[a-z]*.py")])
-    modules = [*index.NAMES, *(".".join(path.relative_to(core).with_suffix("").parts) for path in paths)]
-    made = subprocess.run([sys.executable, "-c", DEFINED, *modules], capture_output=True, check=True).stdout
-    assert json.loads(made) == {module: sorted(names) for module, names in index.NAMES.items()}
+    program = "import runpy, sys; print(runpy.run_path(sys.argv[1])['index'](), end='')"
+    script = DOCS / "make_function_index.py"
+    made = subprocess.run([sys.executable, "-c", program, script], capture_output=True, check=True, text=True).stdout
+    assert (ROOT / "core/functions/index.py").read_text("utf-8") == made, f"make it again: python docs/{script.name}"
 
 
 @pytest.mark.parametrize("first", ["->", "@>", "sha256", "regexp_match", "now", "md5"])

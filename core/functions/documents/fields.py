@@ -13,8 +13,7 @@ from typing import Any, cast
 from phantomdb.core.errors.statements import DatatypeMismatch, NullValueNotAllowed, NumericValueOutOfRange
 from phantomdb.core.functions import long_arrays
 from phantomdb.core.functions.forms import fast
-from phantomdb.core.functions.numbers.arithmetic import scalar
-from phantomdb.core.functions.registry import Like, Volatility
+from phantomdb.core.functions.registry import Like, Volatility, scalar
 from phantomdb.core.values import ANY, BOOL, DOUBLE, JSON, JSON_NULL, TEXT, TIMESTAMP, TIMESTAMPTZ
 from phantomdb.core.values.dynamic_types import is_small_long
 from phantomdb.core.values.field_values import MAX_FLOAT_INT, short_float

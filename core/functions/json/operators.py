@@ -22,7 +22,6 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.functions.json import documents
 from phantomdb.core.functions.json.documents import inner, outer, text_of
-from phantomdb.core.functions.numbers.arithmetic import scalar
 from phantomdb.core.functions.registry import (
     DuckForm,
     FunctionKind,
@@ -31,6 +30,7 @@ from phantomdb.core.functions.registry import (
     Pattern,
     Volatility,
     register,
+    scalar,
 )
 from phantomdb.core.values import BOOL, INT, JSON, TEXT, JsonNull, Kind, Type, array
 from phantomdb.core.values.casts import fields_of, writer

@@ -26,8 +26,8 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.functions.json.documents import inner, kind_of, outer
 from phantomdb.core.functions.json.path_parser import Node, parse
-from phantomdb.core.functions.numbers.arithmetic import numeric_quotient, scalar
-from phantomdb.core.functions.registry import FunctionKind, Overload, register
+from phantomdb.core.functions.numbers.arithmetic import numeric_quotient
+from phantomdb.core.functions.registry import FunctionKind, Overload, register, scalar
 from phantomdb.core.functions.text.pattern_syntax import regular_expression
 from phantomdb.core.values import BOOL, JSON, TEXT
 from phantomdb.core.values.numbers import EXACT

@@ -15,8 +15,7 @@ from phantomdb.core import context
 from phantomdb.core.errors.statements import DatetimeOutOfRange, InvalidParameterValue
 from phantomdb.core.functions.moments import arithmetic, fields, formatting, forms, parsing, zones
 from phantomdb.core.functions.numbers import formats
-from phantomdb.core.functions.numbers.arithmetic import scalar
-from phantomdb.core.functions.registry import DuckForm, Pattern, Volatility
+from phantomdb.core.functions.registry import DuckForm, Pattern, Volatility, scalar
 from phantomdb.core.support.clock import utc_now
 from phantomdb.core.values import (
     BIGINT,

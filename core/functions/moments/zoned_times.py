@@ -8,8 +8,7 @@ from typing import Any
 
 from phantomdb.core import context
 from phantomdb.core.functions.moments import fields
-from phantomdb.core.functions.numbers.arithmetic import scalar
-from phantomdb.core.functions.registry import Volatility
+from phantomdb.core.functions.registry import Volatility, scalar
 from phantomdb.core.values import (
     BIGINT,
     DATE,

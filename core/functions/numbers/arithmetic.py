@@ -23,7 +23,7 @@ from phantomdb.core.functions.cast_forms import DECIMAL_DIGITS_MAX, FREE_SCALE, 
 from phantomdb.core.functions.forms import FINITE, PYTHON, fast, int_of
 from phantomdb.core.functions.numbers import scales, special
 from phantomdb.core.functions.numbers.scales import scale_of
-from phantomdb.core.functions.registry import DuckForm, FunctionKind, Overload, Pattern, register
+from phantomdb.core.functions.registry import DuckForm, scalar
 from phantomdb.core.values import BIGINT, DOUBLE, INT, NUMERIC, REAL, SMALLINT, Type, coercion, decimal
 from phantomdb.core.values.numbers import (
     DIGITS_AFTER_POINT_MAX,
@@ -38,19 +38,6 @@ from phantomdb.core.values.numbers import (
 )
 
 INTEGERS = (SMALLINT, INT, BIGINT)
-_Result = Pattern | Callable[[Sequence[Type]], Type]
-
-
-def scalar(
-    name: str,
-    arguments: tuple[Pattern, ...],
-    result: _Result,
-    python: Callable[..., Any],
-    duckdb: DuckForm | None = None,
-    summary: str = "",
-    **more: Any,
-) -> None:
-    register(Overload(name, FunctionKind.SCALAR, arguments, result, python, duckdb, summary=summary, **more))
 
 
 # -------------------------------------------------------------------- integers

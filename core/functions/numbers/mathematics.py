@@ -18,9 +18,9 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.functions.forms import FINITE, fast
 from phantomdb.core.functions.numbers import special
-from phantomdb.core.functions.numbers.arithmetic import INTEGERS, int_quotient, scalar
+from phantomdb.core.functions.numbers.arithmetic import INTEGERS, int_quotient
 from phantomdb.core.functions.numbers.scales import scale_of
-from phantomdb.core.functions.registry import DuckForm, Like, Volatility
+from phantomdb.core.functions.registry import DuckForm, Like, Volatility, scalar
 from phantomdb.core.values import BIGINT, DOUBLE, INT, NUMERIC, Type
 from phantomdb.core.values.numbers import EXACT, INT_LIMITS, NAN, int_in_range, numeric_in_range
 from phantomdb.core.values.ordering import sort_key

@@ -14,7 +14,7 @@ from phantomdb.core.errors.statements import (
     InvalidParameterValue,
     InvalidTextRepresentation,
 )
-from phantomdb.core.functions.numbers.arithmetic import scalar
+from phantomdb.core.functions.registry import scalar
 from phantomdb.core.functions.text.strings import hasher, overlay, substring
 from phantomdb.core.values import BIGINT, BYTES, INT, SMALLINT, TEXT, UUID_TYPE, casts
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import operator
 
 from phantomdb.core.errors.statements import ArraySubscriptError, InvalidParameterValue
-from phantomdb.core.functions.numbers.arithmetic import scalar
+from phantomdb.core.functions.registry import scalar
 from phantomdb.core.functions.text.strings import overlay, substring
 from phantomdb.core.values import BIGINT, BIT, INT, VARBIT
 from phantomdb.core.values.forms import combined_bits

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.errors.statements import InvalidParameterValue
 from phantomdb.core.functions.forms import ASCII, fast
-from phantomdb.core.functions.numbers.arithmetic import scalar
+from phantomdb.core.functions.registry import scalar
 from phantomdb.core.functions.text.pattern_syntax import like_pattern, regular_expression, similar_pattern
 from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values import BOOL, INT, TEXT, Type, array

@@ -18,8 +18,7 @@ from phantomdb.core.errors.statements import (
     InvalidParameterValue,
     ProgramLimitExceeded,
 )
-from phantomdb.core.functions.numbers.arithmetic import scalar
-from phantomdb.core.functions.registry import Volatility
+from phantomdb.core.functions.registry import Volatility, scalar
 from phantomdb.core.functions.text.strings import hasher
 from phantomdb.core.values import BYTES, INT, TEXT
 

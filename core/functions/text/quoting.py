@@ -7,8 +7,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from phantomdb.core.errors.statements import InvalidParameterValue, NullValueNotAllowed
-from phantomdb.core.functions.numbers.arithmetic import scalar
-from phantomdb.core.functions.registry import Like
+from phantomdb.core.functions.registry import Like, scalar
 from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values import BOOL, INT, TEXT, Type, array, casts
 from phantomdb.core.values.lengths import limited

@@ -19,8 +19,7 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.functions import cast_forms as cast_duckdb
 from phantomdb.core.functions.forms import ASCII, fast
-from phantomdb.core.functions.numbers.arithmetic import scalar
-from phantomdb.core.functions.registry import Like, Volatility
+from phantomdb.core.functions.registry import Like, Volatility, scalar
 from phantomdb.core.functions.text.hashes import hash_of_text
 from phantomdb.core.values import BIGINT, BOOL, INT, TEXT, Type, casts
 from phantomdb.core.values.lengths import joined, limited

@@ -6,8 +6,7 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core import context
 from phantomdb.core.errors.statements import FeatureNotSupported
-from phantomdb.core.functions.numbers.arithmetic import scalar
-from phantomdb.core.functions.registry import FunctionKind, Overload, Volatility, register
+from phantomdb.core.functions.registry import FunctionKind, Overload, Volatility, register, scalar
 from phantomdb.core.notifications import sessions
 from phantomdb.core.values import BIGINT, BOOL, INT, TEXT, VOID, array
 

@@ -23,8 +23,7 @@ from phantomdb.core.catalog.system.lookup import catalog as _catalog
 from phantomdb.core.catalog.system.lookup import relation as _relation
 from phantomdb.core.catalog.system.lookup import relation_oid as _regclass
 from phantomdb.core.errors.statements import UndefinedColumn, UndefinedTable
-from phantomdb.core.functions.numbers.arithmetic import scalar
-from phantomdb.core.functions.registry import FunctionKind, Like, Overload, Volatility, register
+from phantomdb.core.functions.registry import FunctionKind, Like, Overload, Volatility, register, scalar
 from phantomdb.core.functions.text.quoting import KEYWORDS
 from phantomdb.core.query.functions.object_names import define as _define
 from phantomdb.core.values import BIGINT, BOOL, INT, NAME, TEXT, Type, array

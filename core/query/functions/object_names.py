@@ -13,8 +13,7 @@ from phantomdb.core.catalog.objects import Function
 from phantomdb.core.catalog.system import lookup, oids, routines
 from phantomdb.core.catalog.system.types import TYPES
 from phantomdb.core.errors.statements import AmbiguousFunction, UndefinedFunction, UndefinedObject
-from phantomdb.core.functions.numbers.arithmetic import scalar
-from phantomdb.core.functions.registry import Pattern, Volatility
+from phantomdb.core.functions.registry import Pattern, Volatility, scalar
 from phantomdb.core.functions.text.quoting import parse_ident, quote_ident
 from phantomdb.core.values import BOOL, INT, OID, TEXT, Kind, Type
 

@@ -15,8 +15,7 @@ from phantomdb.core.catalog.objects import Table
 from phantomdb.core.catalog.system import lookup
 from phantomdb.core.catalog.system.ownership import current_rights
 from phantomdb.core.errors.statements import InvalidParameterValue
-from phantomdb.core.functions.numbers.arithmetic import scalar
-from phantomdb.core.functions.registry import Like, Volatility
+from phantomdb.core.functions.registry import Like, Volatility, scalar
 from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values import BIGINT, INT, NUMERIC, TEXT, Type
 

@@ -18,8 +18,7 @@ from phantomdb.core.errors.statements import (
     RaisedException,
     UndefinedObject,
 )
-from phantomdb.core.functions.numbers.arithmetic import scalar
-from phantomdb.core.functions.registry import Like, Volatility
+from phantomdb.core.functions.registry import Like, Volatility, scalar
 from phantomdb.core.values import BIGINT, BOOL, DOUBLE, INT, NAME, TEXT, TIMESTAMPTZ, UUID_TYPE, Kind, Type, array
 from phantomdb.core.version import __version__
 

@@ -1,0 +1,83 @@
+"""Writes core/functions/index.py, which says where each function is defined: `python docs/make_function_index.py`.
+
+The script loads every module that may define functions, and notes the module that is loading at each registration.
+"""
+
+from __future__ import annotations
+
+import inspect
+import json
+import sys
+from collections import defaultdict
+from importlib import import_module
+from pathlib import Path
+from types import SimpleNamespace
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from phantomdb.core.functions.registry import Overload
+
+CORE = Path(__file__).resolve().parent.parent / "core"
+INDEX = CORE / "functions" / "index.py"
+FOLDERS = ("functions", "query/functions", "types", "indexes")
+HEAD = '''"""Which module defines which functions, so that a statement loads only the modules that it needs.
+
+Made by `python docs/make_function_index.py`. Modules are named from phantomdb.core. FOR_OWN_TYPES has the overloads
+that the module of a type adds to common names such as `+`: they are loaded with that type, not at each call of `+`.
+"""
+
+from __future__ import annotations
+'''
+
+
+def definitions() -> dict[str, list[Overload]]:
+    """The overloads by the module that registers them. The process must not have loaded any of these modules."""
+    # The present index may be out of date, or hold the marks of a merge.
+    sys.modules["phantomdb.core.functions.index"] = SimpleNamespace(NAMES={}, FOR_OWN_TYPES={})
+    registry = import_module("phantomdb.core.functions.registry")
+    found = defaultdict(list)
+    register = registry.register
+
+    def noting(overload: Overload) -> Overload:
+        frame = inspect.currentframe()
+        while frame.f_code.co_name != "<module>":
+            frame = frame.f_back
+        found[frame.f_globals["__name__"].removeprefix("phantomdb.core.")].append(overload)
+        return register(overload)
+
+    registry.register = noting
+    for folder in FOLDERS:
+        for path in sorted((CORE / folder).rglob("[a-z]*.py")):
+            import_module(".".join(("phantomdb.core", *path.relative_to(CORE).with_suffix("").parts)))
+    return found
+
+
+def table(title: str, names_by_module: dict[str, set[str]]) -> str:
+    """One name a line, so that changes of different modules merge."""
+    lines = []
+    for module, names in sorted(names_by_module.items()):
+        if names:
+            lines += [f'    "{module}": {{', *(f"        {json.dumps(name)}," for name in sorted(names)), "    },"]
+    body = "\n".join(("{", *lines, "}")) if lines else "{}"
+    return f"\n{title}: dict[str, set[str]] = {body}\n"
+
+
+def index() -> str:
+    defined = definitions()
+    of_types = {module for module in defined if module.startswith(("types.", "indexes."))}
+    common = [overload for module, overloads in defined.items() if module not in of_types for overload in overloads]
+    common_names = {overload.name for overload in common}
+    common_patterns = {str(pattern) for overload in common for pattern in overload.arguments}
+
+    def needs_own_type(overload: Overload) -> bool:
+        return overload.name in common_names and not common_patterns.issuperset(map(str, overload.arguments))
+
+    names, for_own_types = {}, {}
+    for module, overloads in defined.items():
+        names[module] = {overload.name for overload in overloads if not needs_own_type(overload)}
+        for_own_types[module] = {overload.name for overload in overloads} - names[module]
+    return HEAD + table("NAMES", names) + table("FOR_OWN_TYPES", for_own_types)
+
+
+if __name__ == "__main__":
+    INDEX.write_text(index(), "utf-8")
