@@ -6,7 +6,6 @@ the pool                                '--> a turn --> work(): `with call.sessi
 
 from __future__ import annotations
 
-import base64
 import logging
 import threading
 from collections.abc import Callable, Iterator, Mapping
@@ -24,6 +23,7 @@ from phantomdb.server.admission.quotas import Capacity, Quota
 from phantomdb.server.callers import is_loopback
 from phantomdb.server.flight.leases import LOOK_S, Leases
 from phantomdb.server.flight.tickets import Seal
+from phantomdb.server.flight.tokens import Connections, Token, key_of
 from phantomdb.server.flight.transactions import Transactions
 
 if TYPE_CHECKING:
@@ -39,7 +39,6 @@ T = TypeVar("T")
 PROTOCOL = "flight"
 THREADS_MAX = 1_000_000  # each call may need one to wait in; turns limit those that run
 SNAPSHOTS_MAX = 10_000
-_IN_TRANSACTION = ";transaction="
 log = logging.getLogger("phantomdb.server")
 
 
@@ -51,6 +50,7 @@ class Service:
         self.options, self.limits = admission.options, admission.programs
         self._pool = ThreadPoolExecutor(THREADS_MAX, "phantomdb-flight")
         self.transactions = Transactions(Leases(admission.watchdog, self._release), self.options)
+        self.connections = Connections()
         self.results: Leases[pa.Table] = Leases(admission.watchdog, self._release)
         self.snapshots: Leases[int] = Leases(admission.watchdog, self._release)
         self.result_places = Quota(Capacity(self.options.results_max), "results", "--results-max")
@@ -94,27 +94,6 @@ class Service:
         self._pool.shutdown()
         for leases in (self.transactions.leases, self.results, self.snapshots):
             leases.close()
-
-
-def key_of(headers: Mapping[str, str]) -> str:
-    """A bearer token, or the password of a login."""
-    scheme, _, value = headers.get("authorization", "").partition(_IN_TRANSACTION)[0].partition(" ")
-    if scheme.lower() != "basic":
-        return value.strip()
-    try:
-        return base64.b64decode(f"{value}==").decode().partition(":")[2]  # Go leaves the padding out
-    except ValueError:
-        return ""
-
-
-def token_of(key: str, transaction: bytes = b"") -> str:
-    """The header "authorization" that a client is to send from now on.
-
-    ADBC's driver names no transaction in an ingestion, keeps statements that it has prepared in an earlier one, and
-    closes a connection without a rollback. But each of its connections adopts the token of an answer, so the token
-    says which transaction it is in."""
-    key = key if key and key.isascii() and key.isprintable() else "none"  # a server without keys takes any
-    return f"Bearer {key}{_IN_TRANSACTION}{transaction.hex()}" if transaction else f"Bearer {key}"
 
 
 class Call:
@@ -170,12 +149,14 @@ class Call:
         asked = self.number(flight_sql.LEASE_S, 0.1, float("inf"))
         return None if asked is None else min(asked, self.service.options.transaction_lease_s_max)
 
+    @property
+    def token(self) -> Token:
+        """Raises InvalidArgument."""
+        return Token.of(self._headers)
+
     def transaction_for(self, named: bytes) -> bytes:
-        """The transaction of the token (token_of), or else the named one. Raises InvalidArgument."""
-        try:
-            return bytes.fromhex(self._headers.get("authorization", "").partition(_IN_TRANSACTION)[2]) or named
-        except ValueError:
-            raise InvalidArgument("the token names no transaction") from None
+        """The transaction of the call's connection (tokens.py), or else the named one. Raises InvalidArgument."""
+        return self.service.connections.transaction_of(self.token, named)
 
     def require_size(self, size: int) -> None:
         """Of a message. Raises LimitExceeded."""

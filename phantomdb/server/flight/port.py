@@ -28,10 +28,11 @@ from phantomdb.protocol import flight_sql
 from phantomdb.protocol.errors import ConnectionLost, Overloaded, Unauthorized
 from phantomdb.server.admission.client import Kind
 from phantomdb.server.flight import changes, metadata, prepared, queries
-from phantomdb.server.flight.calls import Call, Service, key_of, token_of
+from phantomdb.server.flight.calls import Call, Service
 from phantomdb.server.flight.leases import LOOK_S
 from phantomdb.server.flight.prepared import Request
 from phantomdb.server.flight.tickets import Slice
+from phantomdb.server.flight.tokens import Token, key_of
 from phantomdb.server.listening import listen
 
 if TYPE_CHECKING:
@@ -78,7 +79,7 @@ class _Headers(flight.ServerMiddleware):  # type: ignore[misc]
 
     def sending_headers(self) -> dict[str, str]:
         is_login = self.values.get("authorization", "").lower().startswith("basic ")
-        return {"authorization": token_of(key_of(self.values))} if is_login else {}
+        return {"authorization": Token(key_of(self.values)).header} if is_login else {}
 
 
 class _HeaderReader(flight.ServerMiddlewareFactory):  # type: ignore[misc]
@@ -157,6 +158,8 @@ class FlightPort(flight.FlightServerBase):  # type: ignore[misc]
     def get_flight_info(self, context: Context, descriptor: flight.FlightDescriptor) -> flight.FlightInfo:
         with self._call(context, len(descriptor.command or b"")) as (call, run):
             name, command = flight_sql.unpack(descriptor.command or b"")
+            if call.is_adbc and not call.token.connection:
+                _record_transaction(context, call, call.token.transaction)
             if name in metadata.COMMANDS:
                 answer = run("metadata", lambda: queries.held(call, lambda: (_described(call, name, command), -1)))
             else:
@@ -262,8 +265,7 @@ class FlightPort(flight.FlightServerBase):  # type: ignore[misc]
                 raise InvalidArgument(f"{name} does not belong to the action {action.type}")
             if action.type == "BeginTransaction":
                 begun = run("begin", lambda: transactions.begin(call), Kind.CONTROL)
-                if call.is_adbc:
-                    context.add_header("authorization", token_of(call.key, begun))
+                _record_transaction(context, call, begun)
                 return [flight_sql.pack("ActionBeginTransactionResult", transaction_id=begun)]
             if action.type == "EndTransaction":
                 run(
@@ -272,12 +274,17 @@ class FlightPort(flight.FlightServerBase):  # type: ignore[misc]
                     Kind.TRANSFER,
                     command.transaction_id,
                 )
-                if call.is_adbc:
-                    context.add_header("authorization", token_of(call.key))
+                _record_transaction(context, call, b"")
             elif action.type == "CreatePreparedStatement":
                 request = Request(command.query, command.transaction_id)
                 return [run("prepare", lambda: prepared.prepare(call, request), Kind.STATEMENT, request.transaction)]
             return []
+
+
+def _record_transaction(context: Context, call: Call, transaction: bytes) -> None:
+    """Notes the transaction that a connection of ADBC's driver is in from now on, and sends its next token."""
+    if call.is_adbc:
+        context.add_header("authorization", call.service.connections.record(call.token, transaction).header)
 
 
 def _bracketed(host: str) -> str:

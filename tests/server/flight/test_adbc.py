@@ -7,6 +7,7 @@ import subprocess
 from collections.abc import Callable
 from decimal import Decimal
 from pathlib import Path
+from unittest.mock import Mock
 
 import httpx
 import pyarrow as pa
@@ -15,6 +16,7 @@ from adbc_driver_flightsql import dbapi
 from pyarrow import flight
 
 from phantomdb.protocol import flight_sql
+from phantomdb.server.flight.port import FlightPort
 from tests.support.server.flight import adbc
 from tests.support.server.protocols import Flight, Server, code_of
 from tests.support.server.served import serving
@@ -109,6 +111,32 @@ def test_an_upload_that_breaks_off_or_is_too_large_adds_nothing(serve: Callable[
     assert server.db.sql("SELECT count(*) FROM item").scalar() == 2
 
 
+@pytest.fixture(params=["", "BeginTransaction", "EndTransaction", "BeginTransaction EndTransaction"])
+def missed_tokens(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The driver does not get the tokens of these actions, as happens to it now and then."""
+    do_action = FlightPort.do_action
+
+    def without_token(port: FlightPort, context: flight.ServerCallContext, action: flight.Action) -> list[bytes]:
+        if action.type in request.param.split():
+            context = Mock(wraps=context, add_header=Mock())
+        return do_action(port, context, action)
+
+    monkeypatch.setattr(FlightPort, "do_action", without_token)
+
+
+@pytest.mark.usefixtures("missed_tokens")
+def test_a_first_ingestion_is_rolled_back_and_autocommit_follows(server: Server) -> None:
+    with adbc(server.flight, server.keys["writer"], autocommit=False) as (connection, cursor):
+        cursor.adbc_ingest("item", pa.table({"name": ["undone"]}), "append")
+        connection.rollback()
+        cursor.execute("INSERT INTO item (name) VALUES (?)", ["a"])
+        connection.adbc_connection.set_autocommit(True)
+        cursor.execute("INSERT INTO item (name) VALUES (?)", ["b"])  # prepared in the transaction
+        cursor.adbc_ingest("item", pa.table({"name": ["c"]}), "append")
+        assert server.db.sql("SELECT string_agg(name, '' ORDER BY id) FROM item").scalar() == "oneabc"
+
+
+@pytest.mark.usefixtures("missed_tokens")
 def test_statements_and_ingestions_commit_and_roll_back_together(server: Server) -> None:
     with adbc(server.flight, server.keys["writer"], autocommit=False) as (connection, cursor):
         for name, end in (("a", connection.commit), ("b", connection.rollback), ("c", connection.commit)):
