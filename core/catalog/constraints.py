@@ -3,7 +3,7 @@
     change = add_constraint(catalog, table_id, KeyDefinition(("a", "b"), is_primary=True))
 
 Each function takes a catalog and returns a Change: the new catalog, and the work to do on existing rows. A UNIQUE
-constraint is a unique index that is marked as a constraint.
+constraint is a unique index that is marked as a constraint, and an exclusion constraint is an index with operators.
 """
 
 from __future__ import annotations
@@ -94,11 +94,8 @@ class ReferenceDefinition(PublicStruct, frozen=True):
     name: str = ""
 
 
-ConstraintDefinition = KeyDefinition | CheckDefinition | ForeignKeyDefinition | ReferenceDefinition
-
-
 class IndexDefinition(PublicStruct, frozen=True):
-    """CREATE INDEX: columns by id, see objects.IndexColumn."""
+    """CREATE INDEX, or EXCLUDE if its columns have operators: columns by id, see objects.IndexColumn."""
 
     columns: tuple[IndexColumn, ...]
     name: str = ""
@@ -109,6 +106,11 @@ class IndexDefinition(PublicStruct, frozen=True):
     ttl_s: float | None = None
     included: tuple[int, ...] = ()
     method: str = "btree"
+    is_deferrable: bool = False
+    is_deferred: bool = False
+
+
+ConstraintDefinition = KeyDefinition | CheckDefinition | ForeignKeyDefinition | ReferenceDefinition | IndexDefinition
 
 
 # -------------------------------------------------------------------- adding
@@ -124,6 +126,8 @@ def add_constraint(catalog: Catalog, table: int, definition: ConstraintDefinitio
             table=of.name,
             constraint=definition.name,
         )
+    if isinstance(definition, IndexDefinition):
+        return create_index(catalog, table, definition)
     if isinstance(definition, CheckDefinition):
         return _add_check(catalog, of, definition)
     if isinstance(definition, ForeignKeyDefinition):
@@ -331,16 +335,25 @@ def create_index(catalog: Catalog, table: int, definition: IndexDefinition) -> C
     if definition.predicate and definition.predicate.bound.type.kind is not Kind.BOOL:
         raise DatatypeMismatch("argument of WHERE must be type boolean", table=of.name)
     _check_expiry(of, definition.columns, definition.ttl_s)
-    name = (
-        names.checked(definition.name)
-        if definition.name
-        else names.for_relation(catalog, of, names.index_columns(of, definition.columns, catalog), "idx")
+    is_exclusion = bool(definition.columns[0].exclusion)
+    if is_exclusion:
+        from phantomdb.core.catalog.exclusions import check_exclusion
+
+        check_exclusion(of, definition.method, definition.columns)
+    name = names.checked(
+        definition.name
+        or names.for_relation(
+            catalog, of, names.index_columns(of, definition.columns, catalog), "excl" if is_exclusion else "idx"
+        )
     )
     index = Index(
         catalog.new_id(),
         name,
         definition.columns,
         is_unique=definition.is_unique,
+        is_constraint=is_exclusion,
+        is_deferrable=definition.is_deferrable,
+        is_deferred=definition.is_deferred,
         nulls_distinct=definition.nulls_distinct,
         predicate=definition.predicate,
         is_multi_key=definition.is_multi_key,

@@ -17,6 +17,7 @@ from enum import StrEnum
 from msgspec import field
 from msgspec.structs import replace
 
+from phantomdb.core.plans import plan
 from phantomdb.core.plans.plan import Expression, Query
 from phantomdb.core.support.structs import PublicStruct
 from phantomdb.core.values import Composite, Enumeration, Type
@@ -135,6 +136,14 @@ class IndexColumn(PublicStruct, frozen=True):
     is_descending: bool = False
     nulls_first: bool = False
     operator_class: str = ""  # as declared; it has no effect
+    exclusion: str = ""  # in an exclusion constraint: the operator after WITH
+
+    def bound_in(self, table: Table) -> Expression:
+        """The expression, or the stored column as one."""
+        if self.expression is not None:
+            return self.expression.bound
+        column = table.column_by_id(self.column or 0)
+        return plan.Column(column.type, column.id, column.name)
 
 
 class Index(PublicStruct, frozen=True):
@@ -142,7 +151,7 @@ class Index(PublicStruct, frozen=True):
     name: str
     columns: tuple[IndexColumn, ...]
     is_unique: bool = False
-    is_constraint: bool = False  # created by UNIQUE: dropped as a constraint
+    is_constraint: bool = False  # created by UNIQUE or EXCLUDE: dropped as a constraint
     is_deferrable: bool = False
     is_deferred: bool = False  # initially
     nulls_distinct: bool = True
@@ -155,6 +164,10 @@ class Index(PublicStruct, frozen=True):
     comment: str = ""
     partition: int | None = None  # id of the partition that it belongs to: partitions/
     is_primary: bool = False  # ... as its primary key
+
+    @property
+    def is_exclusion(self) -> bool:
+        return bool(self.columns[0].exclusion)
 
 
 class Check(PublicStruct, frozen=True):

@@ -350,6 +350,10 @@ class InvalidTextRepresentation(QueryError):
     code, sqlstate = "invalid_text_representation", "22P02"
 
 
+class InvalidRange(QueryError):
+    code, sqlstate = "invalid_range", "22000"
+
+
 class InvalidBinaryRepresentation(QueryError):
     code, sqlstate = "invalid_binary_representation", "22P03"
 
@@ -473,6 +477,10 @@ class UniqueViolation(IntegrityViolation):
 
 class CheckViolation(IntegrityViolation):
     code, sqlstate = "check_violation", "23514"
+
+
+class ExclusionViolation(IntegrityViolation):
+    code, sqlstate = "exclusion_violation", "23P01"
 
 
 # ---- the session

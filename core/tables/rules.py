@@ -13,6 +13,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.rows.row_writer import RowWriter, Unfinished
+from phantomdb.core._ext.rows.statement_end import finish
 from phantomdb.core._ext.rows.write_rules import IndexRule, Operation, RowRules
 from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
 from phantomdb.core.catalog.keys import ROWS_PREFIX
@@ -33,6 +34,7 @@ if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.catalog.objects import StoredExpression
+    from phantomdb.core.tables.exclusions import Exclusion
     from phantomdb.core.tables.index_layout import IndexLayout
     from phantomdb.core.tables.layout_cache import LayoutCache
     from phantomdb.core.tables.partition_moves import PartitionMove
@@ -97,6 +99,21 @@ class TableRules(RowRules):
             Reference(self.layouts.of(child), key, self.layout) for child, key in self.catalog.referencing(self.number)
         ]
 
+    @cached_property
+    def exclusions(self) -> list[Exclusion]:
+        """The table's exclusion constraints."""
+        indexes = [index for index in self.layout.indexes if index.index.is_exclusion]
+        if not indexes:
+            return []
+        from phantomdb.core.tables.exclusions import Exclusion
+
+        return [Exclusion(self, index) for index in indexes]
+
+    def exclusion(self, catalog: Catalog, index: int) -> Exclusion:
+        """The exclusion constraint with this index, as this catalog or a later one defines it."""
+        rules = self if catalog is self.catalog else rules_of(self.layouts, catalog, self.number)
+        return next(exclusion for exclusion in rules.exclusions if exclusion.number == index)
+
     def of_table(self, table: int) -> TableRules:
         """The rules of another table, or of this one, for the actions of foreign keys."""
         return self if table == self.number else rules_of(self.layouts, self.catalog, table)
@@ -156,6 +173,7 @@ class TableRules(RowRules):
             generated=generated,
             checks=checks,
             indexes=[index for index in self.indexes if moves or changing(index.layout.inputs)],
+            exclusions=[exclusion for exclusion in self.exclusions if moves or changing(exclusion.inputs)],
             parents=[] if event == "DELETE" else parents,
             children=[key for key in self.children if changing(key.parent_positions)] if has_children else [],
             after_row=[trigger for trigger in for_rows if trigger.trigger.is_after],
@@ -204,10 +222,20 @@ class TableRules(RowRules):
         """Removes a row that holds a key if it has expired by the clock of `rows`; returns whether it had."""
         if rows is None or rows.get(self.layout, row_key) is not None:
             return False
+        writer = self._sweeper(rows, unfinished)
+        return writer.delete_one(writer.rules.deleting(), row_key)
+
+    def remove_if_expired(self, rows: RowTransaction | None, row_key: bytes) -> bool:
+        """sweep() as a statement of its own."""
+        unfinished = Unfinished()
+        if rows is None or self.layout.expiry is None or not self.sweep(rows.unguarded, row_key, unfinished):
+            return False
+        finish(self._sweeper(rows.unguarded, unfinished))
+        return True
+
+    def _sweeper(self, rows: RowTransaction, unfinished: Unfinished) -> RowWriter:
         rules = rules_of(self.layouts, self.catalog, self.number, fires_triggers=False)
-        return RowWriter(rules, rows.transaction.core, rows, rows.sequences, unfinished).delete_one(
-            rules.deleting(), row_key
-        )
+        return RowWriter(rules, rows.transaction.core, rows, rows.sequences, unfinished)
 
     def share_key(self, rows: RowTransaction | None, index: IndexLayout, entry: bytes, row: Sequence[Value]) -> None:
         """Lets a row share a unique key until a deferred check. Raises UniqueViolation if the constraint is not

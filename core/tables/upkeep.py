@@ -28,11 +28,10 @@ from phantomdb.core.catalog.keys import CATALOG_PREFIX, UPKEEP, after
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.catalog.work import BuildIndex
 from phantomdb.core.errors import DatabaseClosed, SnapshotTooOld
-from phantomdb.core.errors.statements import UniqueViolation
 from phantomdb.core.support import clock
 from phantomdb.core.tables.sweep import Swept, sweep_table
 from phantomdb.core.tables.temporary import left_ids, remove_left
-from phantomdb.core.tables.work import build_index, run_step, unfinished_builds
+from phantomdb.core.tables.work import CONFLICTING_ROWS, build_index, run_step, unfinished_builds
 
 if TYPE_CHECKING:
     from phantomdb.core.tables.rows import TableStore
@@ -97,10 +96,10 @@ class Upkeep:
 
     def build(self, item: BuildIndex) -> None:
         """Completes an index whose definition is committed. Errors as of build_index(); after all of them but
-        UniqueViolation, the thread tries again."""
+        CONFLICTING_ROWS, the thread tries again."""
         try:
             self._build(item)
-        except (UniqueViolation, DatabaseClosed):
+        except (*CONFLICTING_ROWS, DatabaseClosed):
             raise
         except BaseException:
             with self._condition:
@@ -187,7 +186,7 @@ class Upkeep:
             raise
         except Exception as error:  # noqa: BLE001  whatever it is: it must be told, and the thread must live
             self._errors[what] = f"{what}: {error}"
-            if not isinstance(error, UniqueViolation):  # after which the index is gone, and the message stays
+            if not isinstance(error, CONFLICTING_ROWS):  # after which the index is gone, and the message stays
                 return False
         else:
             self._errors.pop(what, None)

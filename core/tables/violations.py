@@ -8,15 +8,17 @@ from msgspec.structs import replace
 
 from phantomdb.core._ext.values.document import encode, to_json_text
 from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.objects import ForeignKey, Index, Table
+from phantomdb.core.catalog.objects import ForeignKey, Index, IndexState, Table
 from phantomdb.core.errors.statements import (
     CannotCoerce,
     CheckOptionViolation,
     CheckViolation,
+    ExclusionViolation,
     ForeignKeyViolation,
     NotNullViolation,
     UniqueViolation,
 )
+from phantomdb.core.plans import plan
 from phantomdb.core.values import Type, Value
 from phantomdb.core.values.casts import to_text
 
@@ -123,18 +125,34 @@ def duplicate_key(table: Table, values: Sequence[Value]) -> UniqueViolation:
 
 def duplicate_entry(table: Table, index: Index, types: Sequence[Type], values: Sequence[Value]) -> UniqueViolation:
     """A unique index already has these values."""
-    names = [
-        table.column_by_id(part.column).name
-        if part.column is not None
-        else f"({part.expression.text})"
-        if part.expression is not None
-        else ""
-        for part in index.columns
-    ]
-    names = [
-        name + "".join(f"[{step!r}]" for step in part.path) for name, part in zip(names, index.columns, strict=True)
-    ]
-    return _duplicate(table, index.name, names, types, values)
+    return _duplicate(table, index.name, _part_names(table, index), types, values)
+
+
+def excluded(
+    table: Table, index: Index, types: Sequence[Type], values: Sequence[Value], others: Sequence[Value]
+) -> ExclusionViolation:
+    """The values of a row conflict with those of another under an exclusion constraint."""
+    names = _part_names(table, index)
+    new, existing = _pairs(names, types, values), _pairs(names, types, others)
+    if index.state is IndexState.PUBLIC:
+        message = f'conflicting key value violates exclusion constraint "{index.name}"'
+        detail = f"Key {new} conflicts with existing key {existing}."
+    else:
+        message = f'could not create exclusion constraint "{index.name}"'
+        detail = f"Key {existing} conflicts with key {new}."
+    return ExclusionViolation(message, table=table.name, constraint=index.name, detail=detail)
+
+
+def _part_names(table: Table, index: Index) -> list[str]:
+    names = []
+    for part in index.columns:
+        if part.expression is None:
+            names.append(table.column_by_id(part.column or 0).name + "".join(f"[{step!r}]" for step in part.path))
+        else:
+            text, bound = part.expression.text, part.expression.bound
+            is_call = isinstance(bound, plan.Call) and text.lower().startswith(f"{plan.shown_name(bound)}(")
+            names.append(text if is_call else f"({text})")
+    return names
 
 
 def _duplicate(

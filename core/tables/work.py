@@ -42,7 +42,7 @@ from phantomdb.core.catalog.work import (
     ValidateForeignKey,
     ValidateNotNull,
 )
-from phantomdb.core.errors.statements import UniqueViolation
+from phantomdb.core.errors.statements import ExclusionViolation, UniqueViolation
 from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.storage.transactions import KeyTransaction, run
 from phantomdb.core.tables import partitions, violations
@@ -61,6 +61,7 @@ SMALL_TABLE_ROWS = 10_000  # up to this size, an index is built inside the trans
 BATCH_ROWS = 16_384
 SLOW_BATCH_ROWS = 500  # used if a row may have many entries, or if Python computes them
 STEP_TIMEOUT_S = 60.0
+CONFLICTING_ROWS = (UniqueViolation, ExclusionViolation)  # end a build, whose index is then dropped
 T = TypeVar("T")
 PROGRESS = b"b"  # under the catalog's prefix: b | index id -> whole key of the row to continue from
 
@@ -73,7 +74,7 @@ def execute(rows: RowTransaction, work: Iterable[RowWork]) -> Catalog:
     completed indexes are public. Skips RebindView, which the frontend handles, and EndAtCommit, which the session
     handles.
 
-    NotNullViolation, CheckViolation, UniqueViolation, ForeignKeyViolation; LimitExceeded: too much for one transaction.
+    IntegrityViolation: a row breaks a new constraint. LimitExceeded: too much for one transaction.
     """
     for item in work:
         match item:
@@ -165,7 +166,7 @@ def _add_entries(
             ],
             core.snapshot_timestamp,
         )
-    if is_alive is None:
+    if is_alive is None and not index.index.is_exclusion:
         mark, added = core.mark(), None
         if index.plain is not None:
             added = layout.format.add_entries(core, index.plain, start, stop, BATCH_ROWS)
@@ -278,8 +279,8 @@ def build_index(
     of rows added since the call began. `check`: called before each transaction; may raise to stop. Does nothing if the
     index was dropped or is complete.
 
-    UniqueViolation: two rows have the same key, and the index is dropped. RetryableConflict: no batch could commit for
-    STEP_TIMEOUT_S.
+    CONFLICTING_ROWS: two rows break the constraint, and the index is dropped. RetryableConflict: no batch could commit
+    for STEP_TIMEOUT_S.
     """
     total = 0
 
@@ -294,7 +295,7 @@ def build_index(
             total += count
             if progress is not None and count:
                 progress(total)
-    except UniqueViolation:
+    except CONFLICTING_ROWS:
         run_step(tables, lambda transaction: _drop(tables, transaction, table, index), "serializable")
         raise
     run_step(tables, lambda transaction: _publish(tables, transaction, table, index), "serializable")

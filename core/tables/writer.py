@@ -82,7 +82,11 @@ class TableWriter(RowWriter):
         return row
 
     def add_entries(self, index: IndexLayout, row: Row, row_key: bytes) -> None:
-        """Adds the entries of a stored row to an index that is being built. Raises UniqueViolation."""
+        """Adds the entries of a stored row to an index that is being built. Raises UniqueViolation or
+        ExclusionViolation."""
+        if index.index.is_exclusion:
+            exclusion = self.rules.exclusion(self.rules.catalog, index.index.id)
+            exclusion.require_free(self.core, self._transaction_rows, row, row_key)
         rule = next(rule for rule in self.rules.indexes if rule.layout is index)
         record = self.layout.record(row) if index.index.is_unique else b""
         for entry, value in index.entries(row, row_key).items():

@@ -33,6 +33,7 @@ __all__, __getattr__ = publish(
         StatementTimeout, StatementTooComplex, StringTooLong, SubstringError, SyntaxFailure, TooManyRows,
         TransactionAborted, TriggeredDataChange, UndefinedColumn, UndefinedCursor, UndefinedDatabase, UndefinedFunction,
         UndefinedObject, UndefinedParameter, UndefinedSchema, UndefinedStatement, UndefinedTable, UniqueViolation,
+        ExclusionViolation,
         UntranslatableCharacter, ViewNotUpdatable, InvalidRecursion, WindowingError, WrongObjectType""",
         "phantomdb.core.errors.sqlstates": "sqlstate_of",
         "phantomdb.core._ext.values.field_path": "FieldMismatch",

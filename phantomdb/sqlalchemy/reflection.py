@@ -240,7 +240,7 @@ def _unique_constraints(_reader: _Reader, of: Relation, _schema: str | None) -> 
             "dialect_options": {} if index.nulls_distinct else {"postgresql_nulls_not_distinct": True},
         }
         for index in sorted(of.indexes, key=lambda index: index.name)
-        if index.is_constraint
+        if index.is_constraint and index.is_unique
     ]
 
 

@@ -41,6 +41,7 @@ cdef class Unfinished:
     cdef list waiting                # (rules, then the arguments of write_waiting())
     cdef list cascades               # of deleted parents: (reference, start, stop, the row for SET DEFAULT)
     cdef list departures             # (reference, Departure) of other parents that may have children
+    cdef list excluded               # (exclusion constraint, row key) of the rows that it has yet to check
     cdef list orphans                # (reference, row key)
     cdef list changes                # (triggers AFTER each row, new row, old row)
     cdef dict announced              # (trigger FOR EACH STATEMENT, event)
@@ -82,6 +83,7 @@ cdef class RowWriter:
     cdef bytes row_key(self, Work *work)
     cdef bytes holder(self, IndexRule index, const char *key, size_t size)
     cdef bytes arbiter_of(self, Operation operation, int64_t arbiter, Work *work)
+    cdef bytes exclude(self, Operation operation, int64_t arbiter, Work *work)
     cdef int claim(self, IndexRule index, const char *key, size_t size, bint waits, Work *work) except -1
     cdef int remove_entry(self, IndexRule index, const char *key, size_t size, bint is_unique, bytes row_key) except -1
 

@@ -9,9 +9,9 @@ An Operation (write_rules.pyx) lists the steps that a change needs. Columns that
 
 A unique key is free if a read through the transaction finds nothing. The commit validates that read, so if two
 transactions write the same key, one of them fails. What can be decided only when the statement ends is recorded in
-Unfinished, for statement_end.pyx: a key that an update finds taken (SET x = x + 1), a missing parent, children
-of a removed row, and triggers AFTER a change. A call that raises may leave some of its writes, and the caller rolls
-back to a mark.
+Unfinished, for statement_end.pyx: a key that an update finds taken (SET x = x + 1), an updated row under an
+exclusion constraint, a missing parent, children of a removed row, and triggers AFTER a change. A call that raises may
+leave some of its writes, and the caller rolls back to a mark.
 """
 cimport cython
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
@@ -89,7 +89,7 @@ cdef class Unfinished:
 
     def __cinit__(self):
         self.waiting, self.cascades, self.departures, self.orphans, self.changes = [], [], [], [], []
-        self.announced = {}
+        self.excluded, self.announced = [], {}
 
 
 cdef class RowWriter:
@@ -345,6 +345,30 @@ cdef class RowWriter:
                     if entry_at(&work.replaced, i, &key, &size) and (
                             other := self.holder(index, key, size)) is not None:
                         return other
+        for exclusion in operation.exclusions:
+            if exclusion.number == arbiter and (
+                    found := exclusion.holder(self.core, self.rows, self.format.decode(&work.now, exclusion.inputs))):
+                return found[0]
+        return None
+
+    cdef bytes exclude(self, Operation operation, int64_t arbiter, Work *work):
+        """Checks the row to insert against the exclusion constraints. Returns as add_row()."""
+        cdef bint is_arbiter
+        cdef bytes other
+        work.written = NULL                                 # a check may remove expired rows
+        for exclusion in operation.exclusions:
+            is_arbiter = arbiter == ANY_ARBITER or arbiter == exclusion.number
+            if exclusion.is_deferrable and not is_arbiter:
+                self.later().excluded.append((exclusion, self.row_key(work)))
+                continue
+            row = self.format.decode(&work.now, exclusion.inputs)
+            if (found := exclusion.holder(self.core, self.rows, row)) is None:
+                continue
+            if is_arbiter:
+                return found[0]
+            if arbiter >= 0 and (other := self.arbiter_of(operation, arbiter, work)) is not None:
+                return other
+            raise exclusion.violation(row, found[1])
         return None
 
     cdef int claim(self, IndexRule index, const char *key, size_t size, bint waits, Work *work) except -1:
@@ -436,6 +460,8 @@ cdef class RowWriter:
                     return other
                 self.rules.share_key(self.rows, index.layout, outer_key(key, size), self.format.decode(&work.now, None))
                 shared = {i, *(shared or ())}
+        if operation.exclusions and (other := self.exclude(operation, arbiter, work)) is not None:
+            return other
         work.record.size = 0
         checked(self.format.put_record(&work.now, &work.record))
         add(core, KIND_PUT, work.key.data, work.key.size, work.record.data, work.record.size)
@@ -482,6 +508,9 @@ cdef class RowWriter:
                 self.exchange(index, row_key, moves, is_blocked, waits, work)
         if not is_blocked:
             add(self.core, KIND_PUT, work.key.data, work.key.size, work.record.data, work.record.size)
+        for exclusion in operation.exclusions:
+            if moves or differ(exclusion.inputs, &work.before, &work.now):
+                self.later().excluded.append((exclusion, self.row_key(work)))
         for reference in operation.parents:                 # a deferred check finds its row by the key
             if is_removed or differ(reference.child_positions, &work.before, &work.now) or (
                     moves and reference.is_deferrable):

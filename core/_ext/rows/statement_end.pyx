@@ -5,8 +5,8 @@
        create more work for 1 and 2
 
 All children of a round are found before the first is changed, because an update may exchange the keys of two parents.
-Then foreign keys are checked, since all rows of the statement exist by now; deferred ones wait for the commit. Last,
-the triggers AFTER the changes run.
+Then foreign keys and exclusion constraints are checked, since all rows of the statement exist by now; deferred ones
+wait for the commit. Last, the triggers AFTER the changes run.
 """
 from .keys_ahead cimport is_spread
 from .row_writer cimport RowWriter, Unfinished, Work
@@ -48,6 +48,8 @@ cpdef int finish(RowWriter writer) except -1:
             gone.setdefault(reference, []).append(reference.departure(old, None))
     for reference, departures in gone.items():
         reference.check_departures(writer.core, writer.rows, departures)
+    for exclusion, row_key in taken(unfinished.excluded):
+        exclusion.check(writer.core, writer.rows, row_key)
     for reference, row_key in taken(unfinished.orphans):
         reference.check_orphan(writer.core, writer.rows, row_key)
     for triggers, new, old in taken(unfinished.changes):

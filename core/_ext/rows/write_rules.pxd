@@ -80,6 +80,7 @@ cdef class Operation:                # an insert or update of some columns, or a
     cdef readonly tuple generated    # (position, expression)
     cdef readonly tuple checks       # (name, expression)
     cdef readonly tuple indexes      # IndexRule of those that may change
+    cdef readonly tuple exclusions   # the exclusion constraints among them
     cdef readonly tuple parents      # ReferenceRule of the table's foreign keys that may change
     cdef readonly tuple children     # ... of those that reference columns that may change
     cdef readonly tuple after_row    # triggers

@@ -11,6 +11,7 @@ from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core._ext.values.key_tuple import KeyCodec
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
 from phantomdb.core.tables.constraints import Reference
+from phantomdb.core.tables.exclusions import Exclusion
 from phantomdb.core.tables.index_layout import IndexLayout
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.partition_moves import PartitionMove
@@ -87,6 +88,7 @@ class Operation:
         generated: Iterable[tuple[int, RowExpression]],
         checks: Iterable[tuple[str, RowExpression]],
         indexes: Iterable[IndexRule],
+        exclusions: Iterable[Exclusion],
         parents: Iterable[Reference],
         children: Iterable[Reference],
         after_row: Iterable[BlockTrigger],
@@ -107,6 +109,8 @@ class Operation:
     def checks(self) -> Sequence[tuple[str, RowExpression]]: ...
     @property
     def indexes(self) -> Sequence[IndexRule]: ...
+    @property
+    def exclusions(self) -> Sequence[Exclusion]: ...
     @property
     def parents(self) -> Sequence[Reference]: ...
     @property

@@ -232,7 +232,7 @@ cdef class Operation:
     """One kind of change of a table, with the rules that it concerns."""
 
     def __cinit__(self, RowRules rules not None, str event not None, positions, *, writes, reads, before, generated,
-                  checks, indexes, parents, children, after_row, for_statement, move):
+                  checks, indexes, exclusions, parents, children, after_row, for_statement, move):
         cdef RowFormat row_format = rules.format
         cdef uint32_t i
         self.rules, self.event, self.positions, self.writes = rules, event, tuple(positions), tuple(writes)
@@ -243,7 +243,7 @@ cdef class Operation:
         self.before, self.generated, self.checks = tuple(before), tuple(generated), tuple(checks)
         self.indexes, self.parents, self.children = tuple(indexes), tuple(parents), tuple(children)
         self.after_row, self.for_statement = tuple(after_row), tuple(for_statement)
-        self.move = move
+        self.exclusions, self.move = tuple(exclusions), move
         self.has_steps = bool(self.before or self.generated or self.checks or move) or rules.collection is not None
         for i in range(0 if row_format.has_hidden_key else row_format.keys.count):
             self.sets_key = self.sets_key or row_format.key_positions[i] in self.writes

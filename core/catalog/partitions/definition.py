@@ -111,6 +111,11 @@ def _require_key_columns(root: Table, table: Table | View, partitioning: Partiti
                 f'it is part of the partition key of relation "{table.name}"',
                 table=table.name,
             )
+    if key and any(index.is_exclusion for index in table.indexes):
+        raise FeatureNotSupported(
+            "exclusion constraints are not supported on partitioned tables; declare one for each partition",
+            table=table.name,
+        )
     wanted = {part.id if isinstance(part, plan.Column) else -1 for part in key}
     unique = [{part.column for part in index.columns} for index in table.indexes if index.is_unique]
     if any(not wanted <= columns for columns in unique + [set(table.primary_key)] * (not table.has_hidden_key)):

@@ -134,10 +134,10 @@ def constraint_definition(catalog: Catalog, constraint: Constraint, *, is_pretty
         text = f"CHECK ({expression_text(catalog, owner, item.condition, is_pretty=is_pretty)})"
         return text + " NOT VALID" * (not item.is_valid)
     assert isinstance(owner, Table)
-    columns, timing = (
-        _names(owner, constraint.columns),
-        " DEFERRABLE" * item.is_deferrable + (" INITIALLY DEFERRED" * item.is_deferred),
-    )
+    timing = " DEFERRABLE" * item.is_deferrable + " INITIALLY DEFERRED" * item.is_deferred
+    if isinstance(item, Index) and item.is_exclusion:
+        return _exclusion(catalog, owner, item, is_pretty) + timing
+    columns = _names(owner, constraint.columns)
     if not isinstance(item, ForeignKey):
         word = "PRIMARY KEY" if item.is_primary else "UNIQUE" + " NULLS NOT DISTINCT" * (not item.nulls_distinct)
         included = f" INCLUDE ({_names(owner, item.included)})" if item.included else ""
@@ -148,6 +148,19 @@ def constraint_definition(catalog: Catalog, constraint: Constraint, *, is_pretty
     for event, action in (("UPDATE", item.on_update), ("DELETE", item.on_delete)):
         text += f" ON {event} {action.value.upper()}" * (action is not Action.NO_ACTION)
     return text + timing + " NOT VALID" * (not item.is_valid)
+
+
+def _exclusion(catalog: Catalog, table: Table, index: Index, is_pretty: bool) -> str:
+    parts = ", ".join(
+        f"{index_part(catalog, table, part, is_pretty=is_pretty)}{_ordering(part)} WITH {part.exclusion}"
+        for part in index.columns
+    )
+    text = f"EXCLUDE USING {index.method} ({parts})"
+    if index.included:
+        text += f" INCLUDE ({_names(table, index.included)})"
+    if index.predicate is not None:
+        text += f" WHERE ({expression_text(catalog, table, index.predicate, is_pretty=is_pretty)})"
+    return text
 
 
 def trigger_definition(catalog: Catalog, table: Table, trigger: Trigger, *, is_pretty: bool = False) -> str:

@@ -179,7 +179,7 @@ class Directory:
                         Constraint(
                             number,
                             table,
-                            "p" if index.is_primary else "u",
+                            "p" if index.is_primary else "x" if index.is_exclusion else "u",
                             tuple([part.column or 0 for part in index.columns]),
                             index,
                             entry.oid,

@@ -299,6 +299,10 @@ class ChangeBinder:
                 "ON CONFLICT DO UPDATE requires inference specification or constraint name",
                 position=body.get("location"),
             )
+        if any(item.id == index and item.is_exclusion for item in table.indexes):
+            raise WrongObjectType(
+                "ON CONFLICT DO UPDATE not supported with exclusion constraints", position=body.get("location")
+            )
         existing, proposed = (self._stored(table, name) for name in (alias, "excluded"))
         # a name without a qualifier means the existing row
         scope = Scope([*existing.scope.relations, *proposed.scope.relations], columns=existing.scope.columns)
@@ -319,7 +323,7 @@ class ChangeBinder:
             if name == table.primary_key_name and not table.has_hidden_key:
                 return table.id
             index = table.index(name)
-            if index is None or not index.is_unique:
+            if index is None or not (index.is_unique or index.is_exclusion):
                 raise UndefinedObject(f'constraint "{name}" for table "{table.name}" does not exist', position=position)
             return index.id
         wanted = {self._indexed(table, item["IndexElem"]) for item in body["indexElems"]}

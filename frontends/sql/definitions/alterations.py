@@ -16,10 +16,11 @@ from phantomdb.frontends.sql.binding.names import Relation
 from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions import filled
 from phantomdb.frontends.sql.definitions.column_types import change_type
-from phantomdb.frontends.sql.definitions.columns import bind_column, bind_constraint, bind_key, own_constraints
+from phantomdb.frontends.sql.definitions.columns import bind_column, bind_key, own_constraints
 from phantomdb.frontends.sql.definitions.composites import alter_attributes, rename_attribute
 from phantomdb.frontends.sql.definitions.domains import rename_domain
 from phantomdb.frontends.sql.definitions.enumerations import rename_type
+from phantomdb.frontends.sql.definitions.exclusions import bind_constraint_of
 from phantomdb.frontends.sql.definitions.indexes import expiry
 from phantomdb.frontends.sql.definitions.nodes import (
     QualifiedName,
@@ -146,8 +147,7 @@ def _add_constraint(work: Work, table: int, node: Node) -> _Ranked:
     is_for_new_rows = node.get("skip_validation", False)  # NOT VALID: VALIDATE checks the existing ones
 
     def apply(catalog: Catalog) -> Change:
-        bound = bind_constraint(work, work.names_in(catalog), node, x.Columns.of(catalog.table(table)))
-        change = ddl.add_constraint(catalog, table, bound)
+        change = ddl.add_constraint(catalog, table, bind_constraint_of(work, catalog, table, node))
         if is_for_new_rows and change.work and isinstance(test := change.work[0], _VALIDATIONS):
             return Change(ddl.set_validity(change.catalog, table, test.name, False))
         return change

@@ -165,13 +165,13 @@ def bind_key(work: Work, node: Node) -> KeyDefinition:
         tuple(names_of(node.get("keys", []))),
         node.get("conname", ""),
         node["contype"] == "CONSTR_PRIMARY",
-        *_timing(node),
+        *timing_of(node),
         "nulls_not_distinct" not in node,
         tuple(names_of(node.get("including", []))),
     )
 
 
-def _timing(node: Node) -> tuple[bool, bool]:
+def timing_of(node: Node) -> tuple[bool, bool]:
     """(deferrable, deferred)"""
     is_deferred = node.get("initdeferred", False)
     return is_deferred or node.get("deferrable", False), is_deferred
@@ -209,7 +209,7 @@ def _bind_foreign_key(
         )
     table = SELF if is_own else names.table(target.name, target.schema, target.position).id
     on_delete, on_update = _ACTIONS[node["fk_del_action"]], _ACTIONS[node["fk_upd_action"]]
-    timing = _timing(node)
+    timing = timing_of(node)
     if not work.statement.is_enforced(position or 0):
         if {on_delete, on_update} != {Action.NO_ACTION} or any(timing):
             raise SyntaxFailure(

@@ -90,7 +90,7 @@ def bind_create_index(work: Work, node: Node) -> None:
             written = Written.behind_word(work.statement, node["whereClause"])
             predicate = x.condition(work.queries, written, columns, x.PREDICATE)
         parts = tuple(
-            _bind_part(work, of, columns, item["IndexElem"], index == 0)
+            bind_part(work, of, columns, item["IndexElem"], index == 0)
             for index, item in enumerate(node["indexParams"])
         )
         included = tuple(item["IndexElem"]["name"] for item in node.get("indexIncludingParams", ()))
@@ -171,7 +171,7 @@ def _generated_name(catalog: Catalog, table: Table, parts: tuple[IndexColumn, ..
 # -------------------------------------------------------------------- columns, fields and expressions
 
 
-def _bind_part(work: Work, table: Table, columns: x.Columns, node: Node, is_first: bool) -> IndexColumn:
+def bind_part(work: Work, table: Table, columns: x.Columns, node: Node, is_first: bool) -> IndexColumn:
     only(work, node, "name", "expr", "collation", "opclass", "opclassopts", "ordering", "nulls_ordering")
     check_collation(node.get("collation", []))
     operator_class = "".join(names_of(node.get("opclass", []))[-1:])

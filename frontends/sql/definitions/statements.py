@@ -244,7 +244,7 @@ def _implicit(tag: str, before: Catalog, after: Catalog) -> Iterator[Notice]:
             yield from (
                 Notice(f'{tag} / UNIQUE will create implicit index "{index.name}" for table "{item.name}"', "DEBUG")
                 for index in item.indexes
-                if index.is_constraint and index.id not in known
+                if index.is_constraint and index.is_unique and index.id not in known
             )
 
 

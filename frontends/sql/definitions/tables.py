@@ -17,6 +17,7 @@ from phantomdb.frontends.sql.binding.datatypes import type_of
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.definitions import expressions as x
 from phantomdb.frontends.sql.definitions.columns import bind_column, bind_constraint, own_constraints
+from phantomdb.frontends.sql.definitions.exclusions import bind_constraint_of, is_exclusion
 from phantomdb.frontends.sql.definitions.filled import with_sequences
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only, option_text, options, pass_over
 from phantomdb.frontends.sql.definitions.spreading import spread, take_clause
@@ -44,7 +45,6 @@ from phantomdb.plugin.ddl import (
     IndexDefinition,
     KeyDefinition,
     add_constraint,
-    create_index,
     set_index_state,
 )
 from phantomdb.plugin.documents import compile_validator, validator_document
@@ -191,14 +191,17 @@ def _create(work: Work, catalog: Catalog, schema: int, name: str, elements: list
             constraints += own_constraints(element)
     constraints += [element for kind, element in elements if kind == "Constraint"]
     definition.constraints += [
-        bind_constraint(work, names, constraint, columns, (schema, name)) for constraint in constraints
+        bind_constraint(work, names, constraint, columns, (schema, name))
+        for constraint in constraints
+        if not is_exclusion(constraint)
     ]
     change = ddl.create_table(
         catalog, schema, ddl.TableDefinition(name, tuple(definition.columns), tuple(definition.constraints))
     )
     catalog = change.catalog
-    for index in definition.indexes:
-        added = create_index(catalog, change.created, index)
+    exclusions = [bind_constraint_of(work, catalog, change.created, node) for node in filter(is_exclusion, constraints)]
+    for index in (*exclusions, *definition.indexes):
+        added = add_constraint(catalog, change.created, index)
         catalog = set_index_state(added.catalog, change.created, added.created, IndexState.PUBLIC)
     return with_sequences(work.names, change.created, Change(catalog, change.work, change.created))
 
@@ -207,8 +210,7 @@ def with_constraints(work: Work, catalog: Catalog, table: int, elements: list[tu
     """Adds the constraints among the elements of a CREATE TABLE to a table without rows."""
     for kind, element in elements:
         for node in own_constraints(element) if kind == "ColumnDef" else [element]:
-            bound = bind_constraint(work, work.names_in(catalog), node, x.Columns.of(catalog.table(table)))
-            catalog = add_constraint(catalog, table, bound).catalog
+            catalog = add_constraint(catalog, table, bind_constraint_of(work, catalog, table, node)).catalog
     return catalog
 
 
@@ -254,7 +256,7 @@ def _copy(catalog: Catalog, source: Table, bits: int, definition: _TableParts) -
             KeyDefinition(tuple(source.column_by_id(number).name for number in source.primary_key), is_primary=True)
         )
     for index in source.indexes:
-        if index.is_constraint:
+        if index.is_constraint and index.is_unique:
             definition.constraints.append(
                 KeyDefinition(
                     tuple(source.column_by_id(part.column or 0).name for part in index.columns),
@@ -285,6 +287,8 @@ def _copy(catalog: Catalog, source: Table, bits: int, definition: _TableParts) -
                 index.ttl_s,
                 tuple([numbers[number] for number in index.included]),
                 index.method,
+                index.is_deferrable,
+                index.is_deferred,
             )
         )
 

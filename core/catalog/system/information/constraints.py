@@ -25,7 +25,7 @@ _TRIGGER = """trigger_catalog name, trigger_schema name, trigger_name name, {}ev
 def _of_tables(context: VirtualContext) -> Iterator[tuple[Table, Constraint, dict[str, object]]]:
     """Each with the columns that name it."""
     for item in context.directory.constraints.values():
-        if isinstance(item.owner, Table):
+        if isinstance(item.owner, Table) and item.kind in _KINDS:  # the standard has no exclusion constraints
             yield item.owner, item, named(context, "constraint", item.owner, item.name)
 
 

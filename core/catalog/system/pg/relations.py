@@ -284,7 +284,7 @@ def _operator_classes(context: VirtualContext) -> Iterator[Row]:
 @table(
     "pg_catalog.pg_index",
     """indexrelid oid, indrelid oid, indnatts smallint, indnkeyatts smallint, indisunique
-    bool, indnullsnotdistinct bool, indisprimary bool, indisexclusion bool=f, indimmediate bool, indisclustered bool=f,
+    bool, indnullsnotdistinct bool, indisprimary bool, indisexclusion bool, indimmediate bool, indisclustered bool=f,
     indisvalid bool, indcheckxmin bool=f, indisready bool=t, indislive bool=t, indisreplident bool=f, indkey
     int2vector, indcollation oidvector, indclass oidvector, indoption int2vector, indexprs text, indpred text""",
 )
@@ -302,6 +302,7 @@ def _index_row(context: VirtualContext, entry: IndexEntry) -> Row:
         "indnkeyatts": len(parts),
         "indisunique": index.is_unique,
         "indisprimary": index.is_primary,
+        "indisexclusion": index.is_exclusion,
         "indnullsnotdistinct": not index.nulls_distinct,
         "indimmediate": not index.is_deferrable,
         "indisvalid": index.state is IndexState.PUBLIC,

@@ -1,0 +1,44 @@
+"""Which exclusion constraints may be declared. core/tables/exclusions.py enforces them."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from phantomdb.core.catalog.objects import IndexColumn, Table
+from phantomdb.core.errors.statements import FeatureNotSupported, UndefinedObject, WrongObjectType
+from phantomdb.core.functions.registry import resolve
+
+# A conflict must not depend on which of two rows came first, so all of these are commutative.
+_OPERATORS = {
+    "btree": ("=",),
+    "hash": ("=",),
+    "gist": ("=", "<>", "&&", "-|-"),
+    "spgist": ("=", "<>", "&&", "-|-"),
+}
+_OTHER_METHODS = ("gin", "brin")
+
+
+def check_exclusion(table: Table, method: str, parts: Sequence[IndexColumn]) -> None:
+    """Raises FeatureNotSupported or UndefinedObject for the method, UndefinedFunction if a type lacks its operator, and
+    WrongObjectType if the method cannot search by the operator."""
+    if method in _OTHER_METHODS:
+        raise FeatureNotSupported(f'access method "{method}" does not support exclusion constraints', table=table.name)
+    if method not in _OPERATORS:
+        raise UndefinedObject(f'access method "{method}" does not exist')
+    if table.is_flexible or any(part.path for part in parts):
+        raise FeatureNotSupported(
+            "exclusion constraints over the fields of documents are not supported; use the columns of a table, or "
+            "expressions over them",
+            table=table.name,
+        )
+    for part in parts:
+        type_ = part.bound_in(table).type
+        resolve(part.exclusion, (type_, type_))
+        if part.exclusion not in _OPERATORS[method]:
+            raise WrongObjectType(
+                f"operator {part.exclusion} cannot be used in an exclusion constraint USING {method}",
+                table=table.name,
+                detail="The operator must be commutative: = with any method; <>, && and -|- with gist.",
+            )
+        if part.exclusion not in ("=", "<>"):
+            raise UndefinedObject(f'data type {type_} has no default operator class for access method "{method}"')

@@ -1,0 +1,198 @@
+"""Exclusion constraints: no two rows may satisfy all operators of `EXCLUDE (room WITH =, during WITH &&)`.
+
+    insert            the row writer calls holder() before it writes the row
+    update            the row writer records the row, and the statement's end calls check()
+    DEFERRABLE        the same for an insert; check() may pass the row on to the commit as an ExcludedRow
+
+The constraint is an index whose columns carry the operators. For a row, the index names the key ranges in which the
+entry of a conflicting row would lie. The rows behind the entries there are compared by the operators, and the ranges
+count as read at every isolation level. So of two concurrent writers of conflicting rows, each writes into a range that
+the other relies on, and the later one waits or fails as it does for a unique key. The ranges are as tight as the index
+can make them, so that writers of other rows do not meet.
+
+All rows count, also those that a policy hides: the keys are read from the transaction itself.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import TYPE_CHECKING, Protocol
+from weakref import WeakKeyDictionary
+
+from msgspec import Struct, field
+
+from phantomdb.core._ext.rows.row_expressions import EvaluationContext
+from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
+from phantomdb.core.catalog.keys import ROWS_PREFIX
+from phantomdb.core.catalog.objects import Index, Table
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import Builder
+from phantomdb.core.plans.evaluate import compile_expression
+from phantomdb.core.tables import violations
+from phantomdb.core.tables.index_layout import ByteRange, IndexLayout, Row, after
+from phantomdb.core.tables.rows import RowTransaction, cover_validated
+from phantomdb.core.values import Value
+
+if TYPE_CHECKING:
+    from phantomdb.core.catalog.catalog import Catalog
+    from phantomdb.core.tables.layout import TableLayout
+
+# Each range that a transaction relies on costs time at its later statements and at the commits of others. So a large
+# transaction relies on fewer and wider ones, as predicate locks are promoted in PostgreSQL.
+EXACT_ROWS_MAX = 128  # for later rows: all entries with the same values in the columns WITH =
+PREFIXES_MAX = 1024  # with more of these values, in a transaction that claims its reads: the whole index
+WRITES_PER_ROW = 8  # an estimate for a fast statement, which has no RowTransaction to count in
+
+
+class _Rules(Protocol):
+    """What a constraint needs of TableRules (rules.py), which makes it."""
+
+    layout: TableLayout
+
+    def exclusion(self, catalog: Catalog, index: int) -> Exclusion: ...
+    def remove_if_expired(self, rows: RowTransaction | None, row_key: bytes) -> bool: ...
+    def missing_row(self) -> Exception: ...
+
+
+class _Footprint(Struct):
+    """What one transaction has checked against one constraint."""
+
+    row_count: int = 0
+    prefixes: set[bytes] = field(default_factory=set)
+
+
+_FOOTPRINTS: WeakKeyDictionary[RowTransaction, dict[int, _Footprint]] = WeakKeyDictionary()  # by the id of the index
+
+
+class Exclusion:
+    """One exclusion constraint of a table; all threads share it. `rows` may be None unless the table's rows expire;
+    then nothing is deferred."""
+
+    def __init__(self, rules: _Rules, index: IndexLayout) -> None:
+        self._rules, self._layout, self.index = rules, rules.layout, index
+        definition = index.index
+        self.number, self.is_deferrable = definition.id, definition.is_deferrable
+        self.inputs = tuple(sorted(index.inputs))
+        parts = [part.bound_in(rules.layout.table) for part in definition.columns]
+        self._types = [part.type for part in parts]
+        context, builder = EvaluationContext(), Builder()
+        self._parts = [compile_expression(part, self._layout.positions, context) for part in parts]
+        is_exact = [part.exclusion == "=" for part in definition.columns][: index.keys.first_interval]
+        self._equal_count = [*is_exact, False].index(False)
+        pair = {0: 0, 1: 1}
+        self._operators = [
+            compile_expression(
+                builder.call(part.exclusion, [plan.Column(type_, side, "") for side in pair]), pair, context
+            )
+            for part, type_ in zip(definition.columns, self._types, strict=True)
+        ]
+
+    def holder(
+        self, core: TransactionCore, rows: RowTransaction | None, row: Sequence[Value], row_key: bytes | None = None
+    ) -> tuple[bytes, Row] | None:
+        """Returns the key and the values of a stored row that conflicts with `row`, other than the one at `row_key`.
+        The commit validates the answer."""
+        values = self._values(row)
+        if values is None:
+            return None
+        space = TransactionKeySpace(core, ROWS_PREFIX)
+        prefix = self.index.keys.prefix_of(values[: self._equal_count])
+        ranges = [(prefix, after(prefix))]
+        for start, stop in self._promoted(core, rows, prefix) or ranges:
+            cover_validated(space, start, stop)
+        tracks_reads = core.track_reads(False)  # a seek passes over keys that the answer does not depend on
+        try:
+            for other_key, other in self._candidates(space, ranges, row_key):
+                is_conflict = all(
+                    operator(pair) for operator, *pair in zip(self._operators, values, other, strict=True)
+                )
+                if is_conflict and not self._rules.remove_if_expired(rows, other_key):
+                    return other_key, other
+        finally:
+            core.track_reads(tracks_reads)
+        return None
+
+    def require_free(
+        self, core: TransactionCore, rows: RowTransaction | None, row: Sequence[Value], row_key: bytes | None = None
+    ) -> None:
+        """Raises ExclusionViolation if holder() finds a row."""
+        if (found := self.holder(core, rows, row, row_key)) is not None:
+            raise self.violation(row, found[1])
+
+    def violation(self, row: Sequence[Value], other: Row) -> Exception:
+        values = [part(row) for part in self._parts]
+        return violations.excluded(self._layout.table, self.index.index, self._types, values, other)
+
+    def check(self, core: TransactionCore, rows: RowTransaction | None, row_key: bytes) -> None:
+        """Verifies a written row now, or at the commit if the constraint is deferred."""
+        if not (
+            self.is_deferrable
+            and rows is not None
+            and rows.pending.defer(ExcludedRow(self._layout.table.id, self.number, row_key, self._rules))
+        ):
+            self.verify(core, rows, row_key)
+
+    def verify(self, core: TransactionCore, rows: RowTransaction | None, row_key: bytes) -> None:
+        """Raises ExclusionViolation if the row still exists and conflicts with another."""
+        space = TransactionKeySpace(core, ROWS_PREFIX)
+        if (row := self._stored(space, row_key)) is not None:
+            self.require_free(core, rows, row, row_key)
+            # An update may change what an operator sees and keep the entries. Concurrent writers must still meet it.
+            space.write(self.index.entries(row, row_key))
+
+    def _values(self, row: Sequence[Value]) -> Row | None:
+        """The values that the operators compare; None if the row conflicts with no other."""
+        if not self.index.covers(row):
+            return None
+        values = tuple([part(row) for part in self._parts])
+        return None if any(value is None for value in values) else values
+
+    def _stored(self, space: TransactionKeySpace, row_key: bytes) -> Row | None:
+        record = space.get(key := self._layout.key_of(row_key))
+        return None if record is None else self._layout.decode(key, record)
+
+    def _candidates(
+        self, space: TransactionKeySpace, ranges: Sequence[ByteRange], own_key: bytes | None
+    ) -> Iterator[tuple[bytes, Row]]:
+        seen = {own_key}
+        for key, value in space.scan(*ranges[0]):
+            if (row_key := self.index.row_key(key, value)) not in seen:
+                seen.add(row_key)
+                if (row := self._stored(space, row_key)) is None:
+                    raise self._rules.missing_row()
+                if (values := self._values(row)) is not None:
+                    yield row_key, values
+
+    def _promoted(self, core: TransactionCore, rows: RowTransaction | None, prefix: bytes) -> list[ByteRange]:
+        """The one range on which a large transaction relies for a row; none if the transaction is still small."""
+        if rows is None:
+            return [(prefix, after(prefix))] if core.write_count > EXACT_ROWS_MAX * WRITES_PER_ROW else []
+        footprint = _FOOTPRINTS.setdefault(rows.unguarded, {}).setdefault(self.number, _Footprint())
+        footprint.row_count += 1
+        if footprint.row_count <= EXACT_ROWS_MAX:
+            return []
+        if rows.transaction.settles:
+            if len(footprint.prefixes) >= PREFIXES_MAX:
+                return [(self.index.keys.start, self.index.keys.stop)]
+            footprint.prefixes.add(prefix)
+        return [(prefix, after(prefix))]
+
+
+class ExcludedRow(Struct, frozen=True):
+    """A written row whose check against an exclusion constraint is deferred."""
+
+    table: int
+    index: int
+    row_key: bytes
+    rules: _Rules  # as of the write; the transaction may change the table's definition afterwards
+
+    def constraint(self, rows: RowTransaction) -> tuple[Table, Index] | None:
+        table = rows.catalog.get(self.table)
+        if not isinstance(table, Table):
+            return None
+        return next(((table, index) for index in table.indexes if index.id == self.index), None)
+
+    def verify(self, rows: RowTransaction) -> None:
+        if self.constraint(rows) is not None:
+            exclusion = self.rules.exclusion(rows.catalog, self.index)
+            exclusion.verify(rows.transaction.core, rows, self.row_key)

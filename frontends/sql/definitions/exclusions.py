@@ -1,0 +1,62 @@
+"""Exclusion constraints in CREATE TABLE and ALTER TABLE. core/tables/exclusions.py enforces them.
+
+[CONSTRAINT name] EXCLUDE [USING method] (part WITH operator, ...) [INCLUDE (column, ...)] [WITH (option, ...)]
+    [WHERE (condition)] [DEFERRABLE [INITIALLY DEFERRED]]
+
+A part is a column or an expression, as in an index (indexes.py).
+"""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from phantomdb.frontends.sql.definitions import expressions as x
+from phantomdb.frontends.sql.definitions.columns import bind_constraint, timing_of
+from phantomdb.frontends.sql.definitions.indexes import bind_part
+from phantomdb.frontends.sql.definitions.nodes import Written, only, options, pass_over
+from phantomdb.frontends.sql.definitions.steps import Work
+from phantomdb.frontends.sql.syntax.parse import Node, names_of
+from phantomdb.plugin.catalog import Catalog, Table
+from phantomdb.plugin.ddl import ConstraintDefinition, IndexDefinition, columns_named
+from phantomdb.plugin.errors import FeatureNotSupported
+
+_CLAUSES = ("access_method", "exclusions", "including", "options", "where_clause", "deferrable", "initdeferred")
+
+
+def is_exclusion(node: Node) -> bool:
+    return bool(node["contype"] == "CONSTR_EXCLUSION")
+
+
+def bind_constraint_of(work: Work, catalog: Catalog, table: int, node: Node) -> ConstraintDefinition:
+    """Binds any constraint of a table that exists in the catalog."""
+    of = catalog.table(table)
+    if is_exclusion(node):
+        return _bind_exclusion(work, of, node)
+    return bind_constraint(work, work.names_in(catalog), node, x.Columns.of(of))
+
+
+def _bind_exclusion(work: Work, table: Table, node: Node) -> IndexDefinition:
+    only(work, node, "contype", "conname", *_CLAUSES)
+    if not work.statement.is_enforced(node.get("location", 0)):
+        raise FeatureNotSupported("only a foreign key may be NOT ENFORCED", position=node.get("location"))
+    pass_over(work, options(node.get("options", ())).values())
+    columns, parts = x.Columns.of(table), []
+    for position, item in enumerate(node["exclusions"]):
+        element, operator = item["List"]["items"]
+        part = bind_part(work, table, columns, element["IndexElem"], position == 0)
+        parts.append(replace(part, exclusion=names_of(operator["List"]["items"])[-1]))
+    predicate = None
+    if "where_clause" in node:
+        written = Written.enclosed(work.statement, node["where_clause"])
+        predicate = x.condition(work.queries, written, columns, x.PREDICATE)
+    included = columns_named(table, names_of(node["including"]), "index") if "including" in node else ()
+    is_deferrable, is_deferred = timing_of(node)
+    return IndexDefinition(
+        tuple(parts),
+        node.get("conname", ""),
+        predicate=predicate,
+        included=tuple([column.id for column in included]),
+        method=node["access_method"],
+        is_deferrable=is_deferrable,
+        is_deferred=is_deferred,
+    )
