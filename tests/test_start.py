@@ -39,7 +39,7 @@ OPENING = {
 }
 STATEMENT = {
     "": "frontends plugin",
-    "core": "activity context frontends functions plans query tables values version",
+    "core": "activity context frontends functions plans query tables types values version",
     "core._ext": "rows text values",
     "core._ext.rows": """
         common_rows plan_runs result_fields row_collectors row_expressions row_operators row_reader session_fields
@@ -59,8 +59,9 @@ STATEMENT = {
     "core.query.rows": "ahead common executor parts",
     "core.query.sessions": "definitions routines services session state",
     "core.storage.locks": "advisory",
-    "core.support": "bounded budgets cancellation interruptible nesting pattern",
+    "core.support": "bounded budgets cancellation encodings interruptible nesting pattern",
     "core.tables": "collections layout_cache rows subscription temporary",
+    "core.types": "index registry",
     "core.values": "coercion dynamic_types numbers ordering parameters time_zones",
     "plugin": "_names access catalog documents errors fast frontend plans postgres rows sessions text values",
 }

@@ -264,8 +264,8 @@ def _holds_all_of(new: Type, old: Type) -> bool:
     match new.kind:
         case Kind.TEXT:
             if (new.form, new.enumeration, new.composite) != (old.form, old.enumeration, old.composite) and (
-                new.form or new.enumeration or old.form == "inet"
-            ):  # whose text gets a mask
+                new.form or new.enumeration or (old.form and old.data_type.name)
+            ):
                 return False
             return new.length is None or (old.length is not None and old.length <= new.length)
         case Kind.INT:

@@ -4,7 +4,7 @@
 
 Every MessagePack array begins with a tag: "t" for a tuple, "l" for a list, the name of a class, or the kind of a value
 for which MessagePack has no form. A class is a struct or an enum of objects.py, plan.py ("plan.Column") or
-values.py. The table of classes is closed, so bytes can create nothing else. Fields are stored by name, and a field that
+core/types. The table of classes is closed, so bytes can create nothing else. Fields are stored by name. A field that
 equals its default is left out: older bytes give a field that was added later its default. Therefore the default of a
 field must never change.
 
@@ -26,6 +26,7 @@ from typing import TYPE_CHECKING, Any, TypeVar, cast
 from msgspec import NODEFAULT, Raw, Struct, msgpack
 from msgspec.structs import FieldInfo, fields
 
+from phantomdb.core import types as data_types
 from phantomdb.core import values
 from phantomdb.core.catalog import objects
 from phantomdb.core.errors import CorruptionError, InvalidArgument
@@ -47,7 +48,7 @@ _REQUIRED = object()  # marks a field that has no default
 _PLAIN = frozenset({type(None), bool, float, str, bytes})
 _WHOLE = _PLAIN | {int}  # types whose values need no decoding
 _INT_MIN, _INT_MAX = -(1 << 63), (1 << 64) - 1  # the range of MessagePack's integers
-_MODULES = ((objects, ""), (values, ""), (plan, "plan."))
+_MODULES = ((objects, ""), (data_types, ""), (plan, "plan."))
 
 
 class _Shape(Struct, frozen=True):

@@ -15,6 +15,8 @@ from collections.abc import Sequence
 
 from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.functions.forms import IS_UTC, LOCAL, PYTHON, local, moment, once
+from phantomdb.core.types import DataType
+from phantomdb.core.types.plain import Plain
 from phantomdb.core.values import TEXT, Kind, Type
 
 DECIMAL_DIGITS_MAX = 38
@@ -85,7 +87,8 @@ def native_cast(sql: str, source: Type, target: Type, is_explicit: bool) -> str 
     if source.kind is Kind.NULL:
         return f"CAST({sql} AS {duckdb_type(target)})"
     if source.form or target.form:
-        return sql if target == TEXT and source.form != "inet" else None
+        is_own_text = target == Type(source.kind) == TEXT and source.data_type.cast_to(TEXT) is None
+        return sql if is_own_text and type(source.data_type).format in (DataType.format, Plain.format) else None
     if source.kind is Kind.JSON and target.kind is Kind.ANY:
         return sql
     if target.precision is not None and target.kind is not Kind.DECIMAL:

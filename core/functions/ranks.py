@@ -1,4 +1,4 @@
-"""The functions by which plans compare rows, and arrays of values that have an order of their own: values/ranks.py."""
+"""The functions by which plans compare rows, and arrays of values that have an order of their own: types/keys.py."""
 
 from __future__ import annotations
 
@@ -6,9 +6,10 @@ from collections.abc import Sequence
 from typing import Any
 
 from phantomdb.core.functions.registry import Like, scalar
-from phantomdb.core.values import BOOL, BYTES, TEXT, Type, array
+from phantomdb.core.types.keys import key_of
+from phantomdb.core.types.keys import part_key as rank_of
+from phantomdb.core.values import BOOL, BYTES, INET, TEXT, Type, array
 from phantomdb.core.values.casts import cast, to_text
-from phantomdb.core.values.ranks import rank_of
 
 _SIZE_BYTES = 4
 
@@ -74,3 +75,22 @@ scalar(
     is_strict=False,
     takes_types=True,
 )
+scalar(
+    "sort key",
+    (Like.ANY,),
+    BYTES,
+    lambda types: key_of(types[0]),
+    None,
+    "bytes that compare as the values do",
+    is_made_for_types=True,
+)
+# Stored views and conditions of earlier releases call these.
+scalar(
+    "address rank",
+    (INET,),
+    TEXT,
+    lambda text: f"{rank_of(INET)(text).hex()} {text}",
+    None,
+    "the sort key of an address",
+)
+scalar("ranked address", (TEXT,), INET, lambda key: key.partition(" ")[2], None, "the address of a sort key")

@@ -228,6 +228,9 @@ def resolve(
     """The overload of `name` for arguments of `types`. `untyped[i]`: the argument is a quoted literal or a
     text parameter, which takes the type that the overload needs. UndefinedFunction: no overload fits."""
     free = tuple(untyped) if untyped is not None else tuple(type_.kind is Kind.NULL for type_ in types)
+    for type_ in types:
+        if type_.innermost.form:
+            _ = type_.innermost.data_type  # its module registers the type's overloads
     candidates = overloads(name)
     key = (name, tuple(types), free, tuple([type_.aliases for type_ in types]))
     # the cached result holds as long as no overload has been added since

@@ -83,8 +83,7 @@ _FIELD_KINDS = frozenset(
 
 
 # Forms of text with their own order: (type of the rank, function to the rank, function back from it).
-_OF_ADDRESS = TEXT, "address rank", "ranked address"
-_RANKS = {TIMETZ.form: (BIGINT, "clock rank", "ranked clock"), "inet": _OF_ADDRESS, "cidr": _OF_ADDRESS}
+_RANKS = {TIMETZ.form: (BIGINT, "clock rank", "ranked clock")}
 
 
 def is_untyped(expression: plan.Expression) -> bool:
@@ -102,6 +101,7 @@ def _has_rank(type_: Type) -> bool:
     return (
         type_.enumeration is not None
         or type_.form in _RANKS
+        or bool(type_.form and type_.data_type.has_key)
         or type_.composite is not None
         or (type_.element is not None and _has_rank(type_.element))
     )
@@ -113,6 +113,8 @@ def _has_spellings(type_: Type, *, is_field: bool = False) -> bool:
         return _has_spellings(type_.element, is_field=is_field)
     if type_.composite is not None:
         return any(_has_spellings(field, is_field=True) for field in type_.composite.types)
+    if type_.form:
+        return not type_.data_type.is_canonical
     return is_field and (type_.is_padded or type_.kind in _SPELLED)
 
 
@@ -337,11 +339,11 @@ class Builder:
         """The sort key of a value: the position of an enumeration's label, the moment of a time with a zone, ..."""
         if not _has_rank(expression.type):
             return expression
-        if expression.type.composite is not None or expression.type.element is not None:
-            return plan.Call(BYTES, "value rank", (expression,))
-        if expression.type.form:
+        if expression.type.form in _RANKS:
             type_, name, _ = _RANKS[expression.type.form]
             return plan.Call(type_, name, (expression,))
+        if expression.type.enumeration is None:
+            return plan.Call(BYTES, "value rank", (expression,))
         return plan.Call(INT, "enum rank", (expression,))
 
     def reversible_rank(self, expression: plan.Expression) -> plan.Expression:

@@ -389,6 +389,10 @@ def is_immutable_cast(source: Type, target: Type) -> bool:
     be "now"."""
     if (_element(target).form in ("timetz", *OBJECT_NAMES) or source.form in OBJECT_NAMES) and source != target:
         return False
+    if _element(source).form or _element(target).form:
+        found = target.innermost.data_type.find_cast(source.innermost)
+        if found is not None and not found.is_immutable:
+            return False
     kinds = [_element(source).kind, _element(target).kind]
     if kinds[0] is Kind.TEXT and kinds[1] in _MOMENTS:
         return False

@@ -26,48 +26,17 @@ import datetime
 import sys
 from collections.abc import Sequence
 from decimal import Decimal
-from enum import IntEnum
 from importlib import import_module
 from typing import TYPE_CHECKING, NamedTuple
 
-from msgspec import Struct
-from msgspec.structs import astuple, replace
-
 from phantomdb.core._ext.values import objects as _objects
-from phantomdb.core.support.structs import IgnoresLastField, PublicStruct
+from phantomdb.core.types import Composite as Composite
+from phantomdb.core.types import Enumeration as Enumeration
+from phantomdb.core.types import Kind as Kind
+from phantomdb.core.types import Type as Type
 
 MAX_DECIMAL_PRECISION = 1000  # declared; as PostgreSQL
 MAX_TEXT_LENGTH = 10_485_760  # declared, in characters; as PostgreSQL
-
-
-class Kind(IntEnum):
-    """On disk: never renumber."""
-
-    NULL = 0  # of a bare NULL: fits wherever a value fits
-    BOOL = 1
-    INT = 2
-    FLOAT = 3
-    DECIMAL = 4
-    TEXT = 5
-    BYTES = 6
-    DATE = 7
-    TIME = 8
-    TIMESTAMP = 9
-    TIMESTAMPTZ = 10
-    INTERVAL = 11
-    UUID = 12
-    JSON = 13
-    ARRAY = 14
-    ANY = 15  # a stored field of a flexible table: the value tells its own type
-    # Inside documents only; their classes are the document frontend's.
-    OBJECT_ID = 16
-    REGEX = 17
-    MIN_KEY = 18
-    MAX_KEY = 19
-    BSON_TIMESTAMP = 20
-    BINARY = 21  # bytes with a subtype other than 0
-    CODE = 22
-    ROW = 23  # a row as one value: in queries only, never on disk
 
 
 class Interval(NamedTuple):
@@ -169,131 +138,6 @@ def is_uuid(value: object) -> bool:
     uuid_type = uuid_class()
     return uuid_type is not None and isinstance(value, uuid_type)
 
-
-class Enumeration(IgnoresLastField, PublicStruct, frozen=True):
-    """CREATE TYPE name AS ENUM (labels): a catalog object, and part of the type of its values. The values are texts;
-    the plan builder makes them sort in the order of the labels (core/functions/enumerations.py)."""
-
-    id: int
-    schema: int
-    name: str
-    labels: tuple[str, ...] = ()
-    comment: str = ""
-
-
-class Composite(IgnoresLastField, PublicStruct, frozen=True):
-    """The fields of a row that is one value (core/values/records.py). CREATE TYPE name AS (fields) makes a
-    catalog object of it. The rows of a table or view have its id and name, and other rows the id 0."""
-
-    id: int
-    schema: int
-    name: str
-    names: tuple[str, ...]
-    types: tuple[Type, ...]
-    comment: str = ""
-
-
-_hash_of_fields = Struct.__hash__
-
-
-class Type(PublicStruct, frozen=True, cache_hash=True):
-    """A kind and its parameters. Use the constants and functions below."""
-
-    kind: Kind
-    bits: int = 0  # int: 16, 32, 64; float: 32, 64
-    precision: int | None = None  # decimal: total digits; time, timestamps: fractional digits; None: any
-    scale: int | None = None  # decimal: digits after the point
-    length: int | None = None  # text: characters at most
-    is_padded: bool = False  # text: character(n), blanks at the end do not count
-    element: Type | None = None  # array
-    parts: tuple[Type, ...] = ()  # row
-    enumeration: Enumeration | None = None  # text: one of its labels
-    form: str = ""  # text: "bit", "timetz", "inet", ...; core/values/forms.py
-    composite: Composite | None = None  # text of the form "record": its fields
-    # The name of a type of PostgreSQL that has the same values and operations here: "json", "oid", "varchar" without a
-    # length, ... Only clients see it (core/catalog/system/types.py).
-    alias: str = ""
-
-    # As IgnoresLastField, but quicker: planning compares and hashes types all the time.
-    def __eq__(self, other: object) -> bool:
-        if self is other:
-            return True
-        if not isinstance(other, Type):
-            return NotImplemented
-        return self.kind == other.kind and self.bits == other.bits and astuple(self)[:-1] == astuple(other)[:-1]
-
-    __ne__ = object.__ne__
-
-    def __hash__(self) -> int:
-        return _hash_of_fields(replace(self, alias="") if self.alias else self)
-
-    @property
-    def aliases(self) -> str:
-        """What tells equal types apart, for the keys of caches."""
-        return self.alias if self.element is None else f"{self.alias}[{self.element.aliases}]"
-
-    @property
-    def is_number(self) -> bool:
-        return self.kind in (Kind.INT, Kind.FLOAT, Kind.DECIMAL)
-
-    @property
-    def is_moment(self) -> bool:
-        return self.kind in (Kind.DATE, Kind.TIMESTAMP, Kind.TIMESTAMPTZ)
-
-    def __str__(self) -> str:
-        """As PostgreSQL spells it."""
-        if self.enumeration is not None:
-            return self.enumeration.name
-        if self.composite is not None:
-            return self.composite.name
-        if self.form:
-            return self._shown_form()
-        match self.kind:
-            case Kind.ARRAY:
-                return f"{self.element}[]"
-            case Kind.INT:
-                return {16: "smallint", 32: "integer", 64: "bigint"}[self.bits]
-            case Kind.FLOAT:
-                return {32: "real", 64: "double precision"}[self.bits]
-            case Kind.DECIMAL:
-                return "numeric" if self.precision is None else f"numeric({self.precision},{self.scale})"
-            case Kind.TEXT if self.is_padded:
-                return f"character({self.length})"
-            case Kind.TEXT if self.length is not None:
-                return f"character varying({self.length})"
-        if self.precision is None:
-            return _NAMES[self.kind]
-        word, *rest = _NAMES[self.kind].split(" ", 1)  # timestamp(3) with time zone
-        return " ".join([f"{word}({self.precision})", *rest])
-
-    def _shown_form(self) -> str:
-        if self.form == "timetz":
-            return f"time{'' if self.precision is None else f'({self.precision})'} with time zone"
-        return {"varbit": "bit varying"}.get(self.form, self.form) + f"({self.length})" * (self.length is not None)
-
-
-_NAMES = {
-    Kind.NULL: "unknown",
-    Kind.BOOL: "boolean",
-    Kind.TEXT: "text",
-    Kind.BYTES: "bytea",
-    Kind.DATE: "date",
-    Kind.TIME: "time without time zone",
-    Kind.TIMESTAMP: "timestamp without time zone",
-    Kind.TIMESTAMPTZ: "timestamp with time zone",
-    Kind.INTERVAL: "interval",
-    Kind.UUID: "uuid",
-    Kind.JSON: "jsonb",
-    Kind.ANY: "any",
-    Kind.OBJECT_ID: "objectid",
-    Kind.REGEX: "regex",
-    Kind.MIN_KEY: "minkey",
-    Kind.MAX_KEY: "maxkey",
-    Kind.BSON_TIMESTAMP: "bsontimestamp",
-    Kind.BINARY: "binary",
-    Kind.CODE: "javascript",
-    Kind.ROW: "record",
-}
 
 NULL = Type(Kind.NULL)
 BOOL = Type(Kind.BOOL)

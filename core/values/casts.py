@@ -28,6 +28,7 @@ from phantomdb.core.errors.statements import (
     StringTooLong,
 )
 from phantomdb.core.support.pattern import pattern
+from phantomdb.core.types import unchanged
 from phantomdb.core.values import (
     OBJECT_NAMES,
     TEXT,
@@ -64,14 +65,11 @@ def cast(value: Any, source: Type, target: Type, is_explicit: bool = False) -> A
 def caster(source: Type, target: Type, is_explicit: bool = False) -> Caster:
     """The function that converts a value; None stays None."""
     if source == target or source.kind is Kind.NULL or target.kind in (Kind.ANY, Kind.NULL):
-        return _same
+        return unchanged
     if target.composite is not None and source.kind is Kind.TEXT:
         return _optional(_record_caster(source, target.composite, is_explicit))
-    if source.form == "inet" and target.kind is Kind.TEXT and not target.form:
-        from phantomdb.core.values.addresses import interface_of
-
-        fit = _text_caster(TEXT, target, is_explicit)
-        return _optional(lambda value: fit(str(interface_of(value))))  # a cast to text always has the mask
+    if source.kind is not Kind.ANY and (_is_registered(source) or _is_registered(target)):
+        return _optional(_declared_caster(source, target, is_explicit))
     if (source.form or target.form) and source.kind is not Kind.ANY and target != TEXT:
         from phantomdb.core.values.forms import form_caster
 
@@ -84,9 +82,9 @@ def caster(source: Type, target: Type, is_explicit: bool = False) -> Caster:
         convert, fit = caster(source, Type(target.kind), is_explicit), rounder(target)
         return _optional(lambda value: fit(convert(value)))
     if source.kind is target.kind and source.kind in _MOMENTS:  # timestamp(3) is a timestamp
-        return _same
+        return unchanged
     if source.kind is Kind.ARRAY and target.kind is Kind.JSON:  # a list as parameter, see Builder.cast
-        return _same
+        return unchanged
     if source.kind is Kind.ANY:
         return lambda value: None if value is None else cast(value, type_of(value), target, is_explicit)
     if source.kind is Kind.TEXT and target.kind is Kind.TEXT:
@@ -107,17 +105,32 @@ def caster(source: Type, target: Type, is_explicit: bool = False) -> Caster:
     return _optional(factory(source, target, is_explicit))
 
 
-def _same(value: Any) -> Any:
-    return value
+def _is_registered(type_: Type) -> bool:
+    return bool(type_.form and type_.data_type.name)
+
+
+def _declared_caster(source: Type, target: Type, is_explicit: bool) -> Caster:
+    """The cast that one of the data types declares, followed by the modifiers of the target."""
+    found = target.data_type.find_cast(source)
+    if found is None:
+        raise CannotCoerce(f"cannot cast type {source} to {target}")
+    convert = found.convert
+    if target.length is None and target.precision is None:
+        return convert
+    if target.form:
+        fit = target.data_type.fit
+        return lambda value: fit(convert(value), is_explicit)
+    limit = caster(Type(target.kind, target.bits), target, is_explicit)
+    return lambda value: limit(convert(value))
 
 
 def keeps_values(function: Callable[[Any], Any]) -> bool:
     """Whether a function from caster() returns every value as it is."""
-    return function is _same
+    return function is unchanged
 
 
 def _optional(convert: Caster) -> Caster:
-    return convert if convert is _same else Strict(convert)
+    return convert if convert is unchanged else Strict(convert)
 
 
 # -------------------------------------------------------------------- text
@@ -126,7 +139,7 @@ def _optional(convert: Caster) -> Caster:
 def _text_caster(source: Type, target: Type, is_explicit: bool) -> Caster:
     length = target.length
     if target.enumeration is not None:
-        return _same if source.enumeration == target.enumeration else _label_reader(target.enumeration)
+        return unchanged if source.enumeration == target.enumeration else _label_reader(target.enumeration)
     if source.is_padded and not target.is_padded:  # the value of a character(n) excludes trailing blanks
         strip = lambda text: text.rstrip(" ")
         if length is None:
@@ -134,7 +147,7 @@ def _text_caster(source: Type, target: Type, is_explicit: bool) -> Caster:
         fit = _text_caster(TEXT, target, is_explicit)
         return lambda text: fit(text.rstrip(" "))
     if length is None or (source.length is not None and source.length <= length and not target.is_padded):
-        return _same
+        return unchanged
     pad = length if target.is_padded else 0
 
     def fit_length(text: str) -> str:
@@ -224,7 +237,7 @@ _READERS: dict[Kind, Callable[[Type], Caster]] = {
 
 def reader(target: Type) -> Caster:
     """The function that reads a value from its text form."""
-    return _READERS[target.kind](target)
+    return caster(TEXT, target) if _is_registered(target) else _READERS[target.kind](target)
 
 
 _WRITERS: dict[Kind, Callable[[Type], Callable[[Any], str]]] = {
@@ -232,7 +245,7 @@ _WRITERS: dict[Kind, Callable[[Type], Callable[[Any], str]]] = {
     Kind.INT: lambda _: str,
     Kind.FLOAT: lambda source: lambda value: numbers.write_float(value, source.bits),
     Kind.DECIMAL: lambda source: lambda value: numbers.write_numeric(value, source),
-    Kind.TEXT: lambda _: _same,
+    Kind.TEXT: lambda _: unchanged,
     Kind.BYTES: lambda _: lambda value: "\\x" + value.hex(),
     Kind.DATE: lambda _: moments.write_date,
     Kind.TIME: lambda _: moments.write_time,
@@ -247,14 +260,14 @@ _WRITERS: dict[Kind, Callable[[Type], Callable[[Any], str]]] = {
         else (lambda value: write_array(value, source, writer))
     ),
     Kind.ANY: lambda _: lambda value: to_text(value, type_of(value)),
-    Kind.NULL: lambda _: _same,
+    Kind.NULL: lambda _: unchanged,
     **dict.fromkeys((type_.kind for type_ in DOCUMENT_TYPES.values()), lambda _: text_of_json_string),
 }
 
 
 def writer(source: Type) -> Callable[[Any], str]:
     """The function that writes a value in its text form."""
-    return _WRITERS[source.kind](source)
+    return source.data_type.format if _is_registered(source) else _WRITERS[source.kind](source)
 
 
 def to_text(value: Any, type_: Type) -> str:
@@ -299,7 +312,7 @@ def _record_caster(source: Type, target: Composite, is_explicit: bool) -> Caster
         else list(range(len(target.types)))
     )
     casters = [
-        _same if place is None else caster(own.types[place], type_, is_explicit)
+        unchanged if place is None else caster(own.types[place], type_, is_explicit)
         for place, type_ in zip(places, target.types, strict=True)
     ]
 
@@ -328,11 +341,11 @@ def _to_bool(source: Type, _target: Type, _is_explicit: bool) -> Caster:
 
 
 def _int_to_int(source: Type, target: Type, _is_explicit: bool) -> Caster:
-    return _same if target.bits >= source.bits else lambda value: numbers.int_in_range(value, target.bits)
+    return unchanged if target.bits >= source.bits else lambda value: numbers.int_in_range(value, target.bits)
 
 
 def _float_to_float(source: Type, target: Type, _is_explicit: bool) -> Caster:
-    return _same if target.bits >= source.bits else lambda value: numbers.float_from_float(value, target.bits)
+    return unchanged if target.bits >= source.bits else lambda value: numbers.float_from_float(value, target.bits)
 
 
 def _to_numeric(source: Type, target: Type, _is_explicit: bool) -> Caster:
@@ -341,7 +354,7 @@ def _to_numeric(source: Type, target: Type, _is_explicit: bool) -> Caster:
             return lambda value: numbers.fit_numeric(Decimal(value), target)
         case Kind.FLOAT:
             return lambda value: numbers.fit_numeric(numbers.numeric_from_float(value, source.bits), target)
-    return _same if target.precision is None else lambda value: numbers.fit_numeric(value, target)
+    return unchanged if target.precision is None else lambda value: numbers.fit_numeric(value, target)
 
 
 def _midnight(value: datetime.date) -> datetime.datetime:

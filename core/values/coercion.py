@@ -12,8 +12,8 @@ a field work; `any` converts back by assignment. Pure: types in, types out.
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from enum import IntEnum
 
+from phantomdb.core.types import Context
 from phantomdb.core.values import (
     DOUBLE,
     MAX_DECIMAL_PRECISION,
@@ -48,14 +48,6 @@ __all__ = [
     "without_length",
     "without_parameters",
 ]
-
-
-class Context(IntEnum):
-    """Where a conversion stands; a larger one allows more."""
-
-    IMPLICIT = 0
-    ASSIGNMENT = 1
-    EXPLICIT = 2
 
 
 I, A, E = Context
@@ -109,18 +101,14 @@ _FORMS: dict[tuple[Kind | str, Kind | str], Context] = {
     (Kind.TIME, "timetz"): I,
     (Kind.TIMESTAMPTZ, "timetz"): A,
     ("timetz", Kind.TIME): A,
-    ("cidr", "inet"): I,
-    ("inet", "cidr"): A,
     ("regproc", "regprocedure"): I,
     ("regprocedure", "regproc"): I,
     **{(form, Kind.INT): I for form in OBJECT_NAMES},
     **{(Kind.INT, form): A for form in OBJECT_NAMES},
 }
+_CATEGORY_NAMES = {"S": "text", "N": "number", "D": "moment", "I": "network", "V": "bits"}
 _FORM_CATEGORIES = {
     "timetz": "moment",
-    "inet": "network",
-    "cidr": "network",
-    "macaddr": "macaddr",
     "record": "record",
     **dict.fromkeys(OBJECT_NAMES, "number"),
 }
@@ -128,12 +116,16 @@ _FORM_CATEGORIES = {
 
 def category(type_: Type) -> str:
     """Types of one category have a common type; PostgreSQL's typcategory."""
+    if type_.form and type_.data_type.name:
+        return _CATEGORY_NAMES.get(type_.data_type.category, type_.form)
     if type_.form:
         return _FORM_CATEGORIES.get(type_.form, "bits")
     return _CATEGORIES.get(type_.kind, type_.kind.name.lower())
 
 
 def is_preferred(type_: Type) -> bool:
+    if type_.form and type_.data_type.name:
+        return type_.data_type.is_preferred
     return type_.kind in _PREFERRED or type_ == DOUBLE
 
 
@@ -155,6 +147,9 @@ def _least_context(source: Type, target: Type) -> Context | None:
         one, other = source.composite, target.composite
         fits = one.id == other.id > 0 or (0 in (one.id, other.id) and len(one.types) == len(other.types))
         return I if fits else None
+    if (source.form and source.data_type.name) or (target.form and target.data_type.name):
+        found = target.data_type.find_cast(source)
+        return None if found is None else found.context
     if source.form != target.form and Kind.ARRAY not in (source.kind, target.kind):
         if target.kind is Kind.TEXT and not target.form:
             return A
@@ -201,7 +196,7 @@ def without_parameters(type_: Type) -> Type:
         return array(without_parameters(type_.element))
     if type_.precision is None and type_.length is None:
         return type_
-    return Type(type_.kind, is_padded=type_.is_padded, form=type_.form, alias=type_.alias)
+    return Type(type_.kind, type_.bits, is_padded=type_.is_padded, form=type_.form, alias=type_.alias)
 
 
 def without_length(type_: Type) -> Type:
@@ -271,7 +266,7 @@ def _meet(a: Type, b: Type) -> Type | None:
         return None if element is None else array(element)
     if category(a) != category(b):
         return TEXT if a.kind is b.kind and {a.form, b.form} <= {"", *OBJECT_NAMES} else None
-    if Kind.INT in (a.kind, b.kind) and (a.form or b.form):
+    if Kind.INT in (a.kind, b.kind) and (a.form in OBJECT_NAMES or b.form in OBJECT_NAMES):
         return OID
     if a.composite is not None and b.composite is not None and not a.composite.id:
         if b.composite.id or len(a.composite.types) != len(b.composite.types):
@@ -280,7 +275,7 @@ def _meet(a: Type, b: Type) -> Type | None:
             a.composite.names,
             [common_type(pair) or TEXT for pair in zip(a.composite.types, b.composite.types, strict=True)],
         )
-    if a.kind is b.kind is Kind.TEXT and not a.form:
+    if a.kind is b.kind is Kind.TEXT and not (a.form or b.form):
         return TEXT  # one is padded, the other is not
     if can_cast(b, a, I):
         return a

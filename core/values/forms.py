@@ -1,4 +1,4 @@
-"""Texts with a form of their own (Type.form): bit strings, times with a zone, and addresses (addresses.py).
+"""Texts with a form of their own (Type.form): bit strings and times with a zone.
 
     bit(4), bit varying     "0101"            ordered as texts are
     time with time zone     "08:30:00+02"     ordered by the moment, then from east to west: see clock_key()
@@ -23,7 +23,6 @@ from phantomdb.core.errors.statements import (
     StringTooLong,
 )
 from phantomdb.core.values import BIGINT, BIT, OBJECT_NAMES, TEXT, VARBIT, Kind, Type, moments
-from phantomdb.core.values.addresses import ADDRESSES, interface_of, network_text
 from phantomdb.core.values.infinite import Infinite, infinite
 
 _BITS = (BIT.form, VARBIT.form)
@@ -36,12 +35,6 @@ def form_caster(source: Type, target: Type, is_explicit: bool) -> Callable[[Any]
     """The conversion where `source` or `target` has a form; the value is not None. CannotCoerce: there is none."""
     if source.form in OBJECT_NAMES or target.form in OBJECT_NAMES:
         return _name_caster(source, target)
-    if target.form in ADDRESSES:
-        if source.form and target.form == "cidr":
-            return lambda text: network_text(interface_of(text))
-        if source.kind is Kind.TEXT and (not source.form or source.form in ADDRESSES):
-            return ADDRESSES[target.form]
-        raise CannotCoerce(f"cannot cast type {source} to {target}")
     if target.form in _BITS:
         if source.kind is Kind.INT:
             return lambda number: _bits_of_number(number, target.length or 1)

@@ -12,6 +12,7 @@ from typing import Any
 
 from phantomdb.core._ext.values.objects import register_conversion
 from phantomdb.core.errors.statements import DatetimeOutOfRange, StatementTooComplex
+from phantomdb.core.types import type_registry
 from phantomdb.core.values import Interval, is_uuid, uuid_class
 
 _OWN = frozenset({None.__class__, bool, int, float, str, bytes, Decimal, datetime.date, datetime.timedelta})
@@ -55,10 +56,10 @@ def own_value(value: Any) -> Any:
             return _of_numpy(value)
         case "pandas":
             return _of_pandas(value)
-        case "ipaddress":
-            return str(value)
         case "pyarrow":
             return own_value(value.as_py() if hasattr(value, "as_py") else value.to_pylist())
+        case "phantomdb" if kind.__module__.startswith("phantomdb.core.types."):
+            return _of_data_type(value)
         case "phantomdb" | "uuid":
             return value
         case "bson" if not isinstance(value, Mapping):  # documents tell these from their base classes
@@ -97,7 +98,13 @@ def _of_subclass(value: Any) -> Any:
         case Mapping():
             return own_value(dict(value))
     uuids = uuid_class()
-    return uuids(int=value.int) if uuids is not None and is_uuid(value) else value
+    return uuids(int=value.int) if uuids is not None and is_uuid(value) else _of_data_type(value)
+
+
+def _of_data_type(value: Any) -> Any:
+    """The text of an instance of a data type's Python class, such as an address; any other value is unchanged."""
+    definition = type_registry().of_class(type(value))
+    return value if definition is None else definition.from_python(value)
 
 
 def bound_value(value: Any) -> Any:

@@ -8,8 +8,9 @@ __all__, __getattr__ = publish(
         "phantomdb.core.context": "POSTGRESQL_VERSION",
         "phantomdb.core.catalog.system.oids": "ARRAY, TYPE, id_of, oid",
         "phantomdb.core.catalog.system.types": "TYPES, VOID_OID, type_modifier, type_row",
+        "phantomdb.core.support.encodings": "decoded, encoded",
         "phantomdb.core.catalog.system.binary_values": """
-        binary_reader, binary_writer, decoded, encoded, shown_oid, shown_type""",
+        binary_reader, binary_writer, shown_oid, shown_type""",
         "phantomdb.core.catalog.system": "find as find_system_table",
         "phantomdb.core.catalog.system.extensions": "EXTENSION_OF, EXTENSIONS",
         "phantomdb.core.catalog.system.lookup": "catalog as current_catalog, name_of, with_schema",

@@ -4,14 +4,8 @@
 from phantomdb.core.context import POSTGRESQL_VERSION
 from phantomdb.core.catalog.system.oids import ARRAY, TYPE, id_of, oid
 from phantomdb.core.catalog.system.types import TYPES, VOID_OID, type_modifier, type_row
-from phantomdb.core.catalog.system.binary_values import (
-    binary_reader,
-    binary_writer,
-    decoded,
-    encoded,
-    shown_oid,
-    shown_type,
-)
+from phantomdb.core.support.encodings import decoded, encoded
+from phantomdb.core.catalog.system.binary_values import binary_reader, binary_writer, shown_oid, shown_type
 from phantomdb.core.catalog.system import find as find_system_table
 from phantomdb.core.catalog.system.extensions import EXTENSION_OF, EXTENSIONS
 from phantomdb.core.catalog.system.lookup import catalog as current_catalog, name_of, with_schema

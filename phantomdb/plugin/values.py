@@ -11,6 +11,10 @@ __all__, __getattr__ = publish(
         REGCLASS, SHORT_CLOCK, SMALLINT, TEXT, TIME, TIMESTAMP, TIMESTAMPTZ, TIMETZ, TYPES_BY_CLASS, UUID_TYPE, VARBIT,
         VECTORS, VOID, Composite, Enumeration, Interval, Kind, Type, Value, array, char, composed, decimal, enumerated,
         record, row, uuid_class, varchar""",
+        "phantomdb.core.types": "Cast, DataType",
+        "phantomdb.core.types.keys": "part_key",
+        "phantomdb.core.types.registry": """
+        named as data_type_named, names as data_type_names, register as register_type""",
         "phantomdb.core.values.casts": "caster, fields_of, output_text, record_of, to_text, writer as text_writer",
         "phantomdb.core.values.coercion": """
         Context as CastContext, can_cast, category, common_type, is_preferred, same_shape, without_parameters""",

@@ -54,6 +54,9 @@ from phantomdb.core.values import (
     uuid_class,
     varchar,
 )
+from phantomdb.core.types import Cast, DataType
+from phantomdb.core.types.keys import part_key
+from phantomdb.core.types.registry import named as data_type_named, names as data_type_names, register as register_type
 from phantomdb.core.values.casts import caster, fields_of, output_text, record_of, to_text, writer as text_writer
 from phantomdb.core.values.coercion import (
     Context as CastContext,
@@ -110,8 +113,10 @@ __all__ = [
     "VARBIT",
     "VECTORS",
     "VOID",
+    "Cast",
     "CastContext",
     "Composite",
+    "DataType",
     "Enumeration",
     "Interval",
     "Kind",
@@ -126,6 +131,8 @@ __all__ = [
     "char",
     "common_type",
     "composed",
+    "data_type_named",
+    "data_type_names",
     "decimal",
     "enumerated",
     "fields_of",
@@ -136,10 +143,12 @@ __all__ = [
     "output_text",
     "own_value",
     "own_values",
+    "part_key",
     "read_interval",
     "read_numeric",
     "record",
     "record_of",
+    "register_type",
     "row",
     "same_shape",
     "text_writer",

@@ -9,7 +9,6 @@ big-endian, moments count from 2000-01-01. NULL is the caller's matter: it has n
 from __future__ import annotations
 
 import datetime
-import ipaddress
 import struct
 from collections.abc import Callable, Iterator, Sequence
 from decimal import Decimal
@@ -19,13 +18,12 @@ from uuid import UUID
 from phantomdb.core.catalog.system.types import type_oid
 from phantomdb.core.errors.statements import (
     ArraySubscriptError,
-    CharacterNotInRepertoire,
     DatatypeMismatch,
     DatetimeOutOfRange,
     FeatureNotSupported,
     InvalidBinaryRepresentation,
-    UntranslatableCharacter,
 )
+from phantomdb.core.support.encodings import decoded, encoded
 from phantomdb.core.values import (
     BIGINT,
     JSON,
@@ -67,27 +65,6 @@ _FIXED = {
 }
 
 
-def decoded(data: bytes, encoding: str = "utf-8") -> str:
-    """A client's bytes as text. May raise CharacterNotInRepertoire."""
-    try:
-        if 0 not in data:
-            return data.decode(encoding)
-        wrong = 0
-    except UnicodeDecodeError as error:
-        wrong = data[error.start]
-    raise CharacterNotInRepertoire(f'invalid byte sequence for encoding "{encoding.upper()}": 0x{wrong:02x}')
-
-
-def encoded(text: str, encoding: str) -> bytes:
-    """Text for a client. May raise UntranslatableCharacter."""
-    try:
-        return text.encode(encoding)
-    except UnicodeEncodeError as error:
-        raise UntranslatableCharacter(
-            f'character {text[error.start]!a} has no equivalent in encoding "{encoding.upper()}"'
-        ) from None
-
-
 def shown_oid(type_: Type) -> int:
     """The id under which values of a type travel. Those of `any` and of no type travel as text."""
     return type_oid(shown_type(type_))
@@ -119,6 +96,9 @@ def binary_writer(type_: Type, encoding: str = "utf-8") -> Writer:
         return _array_writer(type_, encoding)
     if type_.composite is not None:
         return _record_writer(type_.composite, encoding)
+    if type_.data_type.name:
+        send = type_.data_type.send
+        return lambda value: send(value, encoding)
     oid = shown_oid(type_)
     if oid in _FIXED:
         return _FIXED[oid].pack
@@ -178,17 +158,8 @@ def _bits_bytes(bits: str) -> bytes:
     return _INT32.pack(len(bits)) + int(bits.ljust(8 * size, "0") or "0", 2).to_bytes(size, "big")
 
 
-def _address_bytes(text: str, is_network: bool) -> bytes:
-    value = ipaddress.ip_interface(text)
-    packed = value.ip.packed
-    return bytes((2 if value.version == 4 else 3, value.network.prefixlen, is_network, len(packed))) + packed
-
-
 _WRITERS: dict[int, Writer] = {
     17: bytes,
-    650: lambda text: _address_bytes(text, True),
-    829: lambda text: bytes.fromhex(text.replace(":", "")),
-    869: lambda text: _address_bytes(text, False),
     1082: _date_bytes,
     1083: lambda value: _INT64.pack(moments.clock_of(value)),
     1114: _timestamp_bytes,
@@ -261,6 +232,9 @@ def _reader(type_: Type, encoding: str, oid: int) -> Reader:
         return _array_reader(_innermost(type_), encoding)
     if type_.composite is not None:
         return _record_reader(type_.composite, encoding)
+    if type_.data_type.name and oid == type_.data_type.oid:
+        receive = type_.data_type.receive
+        return lambda data: receive(data, encoding)
     if oid in _FIXED:
         unpack = _FIXED[oid].unpack
         return lambda data: unpack(data)[0]
@@ -339,12 +313,6 @@ def _bits_text(data: bytes) -> str:
     return f"{int.from_bytes(packed, 'big'):0{8 * len(packed)}b}"[:count]
 
 
-def _address_text(data: bytes) -> str:
-    if data[3] != len(data) - 4:
-        raise ValueError
-    return f"{ipaddress.ip_address(data[4:])}/{data[1]}"
-
-
 _READERS: dict[int, Reader] = {
     17: bytes,
     1082: _date,
@@ -356,9 +324,6 @@ _READERS: dict[int, Reader] = {
 }
 # These go through their text form, whose reader checks them.
 _TEXTS: dict[int, Callable[[bytes], str]] = {
-    650: _address_text,
-    829: bytes.hex,
-    869: _address_text,
     1266: _zoned_text,
     1560: _bits_text,
     1562: _bits_text,

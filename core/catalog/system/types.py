@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
 from phantomdb.core import values as v
 from phantomdb.core.catalog.objects import Domain, Table, View
-from phantomdb.core.catalog.system.oids import ARRAY, TYPE, oid
+from phantomdb.core.catalog.system.oids import ARRAY, FIRST, TYPE, oid
+from phantomdb.core.types import registry
 from phantomdb.core.values import MINUTE_TO_SECOND, Composite, Enumeration, Kind, Type
 
 UserType = Enumeration | Composite | Domain | Table | View
@@ -34,8 +36,8 @@ _BASE = [
     16 bool 1000 1 B boolean, 17 bytea 1001 -1 U, 18 char 1002 1 Z "char", 19 name 1003 64 S, 20 int8 1016 8 N bigint,
     21 int2 1005 2 N smallint, 22 int2vector 1006 -1 A, 23 int4 1007 4 N integer, 24 regproc 1008 4 N,
     25 text 1009 -1 S, 26 oid 1028 4 N, 28 xid 1011 4 U, 30 oidvector 1013 -1 A, 114 json 199 -1 U,
-    650 cidr 651 -1 I, 700 float4 1021 4 N real, 701 float8 1022 8 N double precision, 705 unknown 0 -2 X,
-    829 macaddr 1040 6 U, 869 inet 1041 -1 I, 1033 aclitem 1034 12 U, 1042 bpchar 1014 -1 S character,
+    700 float4 1021 4 N real, 701 float8 1022 8 N double precision, 705 unknown 0 -2 X,
+    1033 aclitem 1034 12 U, 1042 bpchar 1014 -1 S character,
     1043 varchar 1015 -1 S character varying, 1082 date 1182 4 D, 1083 time 1183 8 D time without time zone,
     1114 timestamp 1115 8 D timestamp without time zone, 1184 timestamptz 1185 8 D timestamp with time zone,
     1186 interval 1187 16 T, 1266 timetz 1270 12 D time with time zone, 1560 bit 1561 -1 V,
@@ -43,14 +45,42 @@ _BASE = [
     2206 regtype 2211 4 N, 2249 record 2287 -1 P, 2276 any 0 4 P "any", 2278 void 0 4 P, 2279 trigger 0 4 P,
     2950 uuid 2951 16 U, 3802 jsonb 3807 -1 U, 4089 regnamespace 4090 4 N, 4096 regrole 4097 4 N""".split(",")
 ]
-TYPES: dict[int, TypeRow] = {row.oid: row for row in _BASE}
-TYPES |= {
+_ROWS = {row.oid: row for row in _BASE}
+_ROWS |= {
     row.array: TypeRow(row.array, f"_{row.name}", 0, -1, "A", f"{row.shown}[]", row.oid) for row in _BASE if row.array
 }
-_OWN_NAMES = {row.name: row.oid for row in TYPES.values()}
+
+
+def _row_of(definition: registry.Definition) -> TypeRow:
+    shown = definition.sql_name or definition.name
+    return TypeRow(definition.oid, definition.name, definition.array_oid, definition.size, definition.category, shown)
+
+
+class _Types(Mapping[int, TypeRow]):
+    """The rows of all types that are not in the catalog, and of their arrays, by oid."""
+
+    def __getitem__(self, number: int) -> TypeRow:
+        if number not in _ROWS:
+            definition = registry.with_oid(number) if 0 < number < FIRST else None
+            if definition is None:
+                raise KeyError(number)
+            row = _row_of(definition)
+            _ROWS[number] = row if number == row.oid else array_row(row)
+        return _ROWS[number]
+
+    def __iter__(self) -> Iterator[int]:
+        registered = {number for each in registry.all_types() for number in (each.oid, each.array_oid) if number}
+        return iter(sorted({*_ROWS, *registered}))
+
+    def __len__(self) -> int:
+        return sum(1 for _ in self)
+
+
+TYPES = _Types()
+_OWN_NAMES = {row.name: row.oid for row in _ROWS.values()}
 _BY_NAME = (
     _OWN_NAMES
-    | {row.shown: row.oid for row in TYPES.values()}
+    | {row.shown: row.oid for row in _ROWS.values()}
     | {"int": 23, "decimal": 1700, "char": 1042, "float": 701, "time": 1083, "timestamp": 1114}
 )
 
@@ -90,7 +120,7 @@ def type_row(type_: Type) -> TypeRow:
     if (named := type_.enumeration or type_.composite) is not None and named.id:
         return user_type_row(named)
     if type_.form:
-        return TYPES[_OWN_NAMES[type_.form]]
+        return TYPES[type_.data_type.oid if type_.data_type.name else _OWN_NAMES.get(type_.form, 25)]
     if type_.kind is Kind.INT:
         return TYPES[{16: 21, 32: 23, 64: 20}[type_.bits]]
     if type_.kind is Kind.FLOAT:
@@ -117,6 +147,8 @@ def type_modifier(type_: Type) -> int:
     """atttypmod: length, or precision and scale, or digits of seconds; -1 for none."""
     if type_.element is not None:
         return type_modifier(type_.element)
+    if type_.form and type_.data_type.name:
+        return type_.data_type.typmod
     if type_.kind is Kind.TEXT and type_.length is not None:
         return -1 if type_.alias in ("name", "char") else type_.length + (0 if type_.form else _MODIFIER_HEADER)
     if type_.kind is Kind.DECIMAL and type_.precision is not None:
@@ -135,6 +167,8 @@ def format_type(oid: int | None, modifier: int | None) -> str | None:
         return "-" if oid == 0 else "???"
     if row.element:
         return f"{format_type(row.element, modifier)}[]"
+    if row.name not in _OWN_NAMES and (definition := registry.with_oid(oid)) is not None:
+        return definition.spell(-1 if modifier is None else modifier)
     if oid in _MOMENTS and modifier is not None and modifier >= 0:
         return str(Type(_MOMENTS[oid], precision=modifier))
     if oid in _SIZED_FORMS and modifier is not None and modifier >= 0:
@@ -160,6 +194,10 @@ def oid_of_name(name: str) -> int | None:
     if text.endswith("[]"):
         element = oid_of_name(text[:-2])
         return (element if TYPES[element].element else TYPES[element].array or None) if element else None
+    if (definition := registry.named(text.strip('"'))) is not None:
+        return definition.oid
+    if text.startswith("_") and (definition := registry.named(text[1:])) is not None:
+        return definition.array_oid or None
     return _BY_NAME.get(text) or _OWN_NAMES.get(text.strip('"'))
 
 

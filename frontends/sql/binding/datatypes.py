@@ -18,7 +18,7 @@ from phantomdb.plugin.errors import (
     UndefinedObject,
     UndefinedTable,
 )
-from phantomdb.plugin.values import Kind, Type
+from phantomdb.plugin.values import Kind, Type, data_type_named, data_type_names
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.binding.names import Names
@@ -91,7 +91,10 @@ def name_of_type(type_name: Node) -> str:
 
 def type_named(name: str) -> Type | None:
     """The type to which the function of the same name converts: date(x)."""
-    return _BY_NAME.get(name) if name not in _SERIALS else None
+    if name in _BY_NAME:
+        return None if name in _SERIALS else _BY_NAME[name]
+    definition = data_type_named(name)
+    return None if definition is None else definition.declare()
 
 
 def is_built_in(type_name: Node) -> bool:
@@ -122,7 +125,7 @@ def type_of(type_name: Node, names: Names | None = None) -> Type:
 def _names_array(type_name: Node) -> bool:
     """Whether it is the catalog's name of an array type, as drivers write it: pg_catalog._int4."""
     *schema, name = names_of(type_name["names"])
-    return schema == ["pg_catalog"] and name[:1] == "_" and name[1:] in _BY_NAME
+    return schema == ["pg_catalog"] and name[:1] == "_" and type_named(name[1:]) is not None
 
 
 def _element(type_name: Node, names: Names | None) -> Type:
@@ -130,7 +133,7 @@ def _element(type_name: Node, names: Names | None) -> Type:
     if "typmods" not in type_name and name in _BY_NAME and name != "bit":
         return _BY_NAME[name]
     if _names_array(type_name):
-        return v.array(_BY_NAME[name[1:]])
+        return v.array(type_named(name[1:]) or v.TEXT)
     modifiers = modifiers_of(type_name)
     if name == "interval":
         return interval_type(modifiers, position)
@@ -170,9 +173,13 @@ def _element(type_name: Node, names: Names | None) -> Type:
         return domain.type
     if names is not None and (composite := names.composite(names_of(type_name["names"]), position)) is not None:
         return v.composed(composite)
+    *schema, last = names_of(type_name["names"])
+    definition = data_type_named(last)  # after the catalog's types, which may have had the name first
+    if definition is not None and (definition.extension or schema in ([], ["pg_catalog"])):
+        return definition.declare(modifiers)
     if name.removeprefix("public.") in _KNOWN_TO_POSTGRESQL:
         raise FeatureNotSupported(f"type {name} is not supported", position=position)
-    here, known = hints.TYPES.get(name), [*_BY_NAME, "integer", "bigint", "smallint", "boolean"]
+    here, known = hints.TYPES.get(name), [*_BY_NAME, *data_type_names(), "integer", "bigint", "smallint", "boolean"]
     hint = f"; PostgreSQL's SQL has {here}" if here else hints.meant(name, known)
     raise UndefinedObject(f'type "{name}" does not exist{hint}', position=position)
 

@@ -17,6 +17,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from msgspec import Struct
 
+from phantomdb.core import types as data_types
 from phantomdb.core import values
 from phantomdb.core.catalog import codec, objects
 from phantomdb.core.catalog.codec import decode, encode
@@ -29,7 +30,7 @@ from tests.support.paths import ROOT
 
 CLASSES = [
     kind
-    for module in (objects, plan, values)
+    for module in (objects, plan, data_types)
     for kind in vars(module).values()
     if dataclasses.is_dataclass(kind) and isinstance(kind, type) and kind.__module__ == module.__name__
 ]

@@ -13,8 +13,7 @@ import phantomdb
 from phantomdb.core.catalog.codec import decode, encode
 from phantomdb.core.catalog.objects import Column
 from phantomdb.core.errors.statements import InvalidTextRepresentation, UndefinedFunction
-from phantomdb.core.values import BIT, TIMETZ, Kind, Type
-from phantomdb.core.values.addresses import address_key, address_of_key
+from phantomdb.core.values import BIT, INET, TIMETZ, Kind, Type
 from phantomdb.core.values.forms import clock_key, clock_of_key
 from phantomdb.frontends.sql.frontend import SqlSession
 from phantomdb.protocol.types import type_of_wire, type_to_wire
@@ -45,8 +44,7 @@ def test_zoned_times_sort_by_their_keys() -> None:
 
 def test_addresses_sort_by_their_keys() -> None:
     addresses = ["9.1.2.3", "10.0.0.0/8", "10.0.0.0/16", "10.0.0.7/16", "10.0.0.7", "::1", "2001:db8::/32"]
-    assert sorted(addresses, key=address_key) == addresses
-    assert [address_of_key(address_key(text)) for text in addresses] == addresses
+    assert sorted(addresses, key=INET.data_type.key) == addresses
 
 
 def test_addresses_are_taken_as_parameters_or_refused(sql: SqlSession) -> None:

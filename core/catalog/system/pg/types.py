@@ -21,9 +21,10 @@ from phantomdb.core.catalog.system.types import (
     type_row,
     user_type_row,
 )
+from phantomdb.core.types import registry
 from phantomdb.core.values import Enumeration
 
-_PREFERRED = ("bool", "text", "float8", "timestamptz", "interval", "oid", "inet", "varbit")
+_PREFERRED = ("bool", "text", "float8", "timestamptz", "interval", "oid", "varbit")
 
 
 def storage_of(row: TypeRow) -> str:
@@ -60,14 +61,17 @@ def _type(row: TypeRow) -> dict[str, object]:
 
 
 @cache
-def _built_in() -> list[Row]:
+def _built_in(row: TypeRow) -> Row:
     vectors = {"int2vector": {"typelem": 21}, "oidvector": {"typelem": 26}}
-    return [
-        _type(row)
-        | {"typtype": "p" if row.category in "PX" else "b", "typispreferred": row.name in _PREFERRED}
-        | vectors.get(row.name, {})
-        for row in TYPES.values()
-    ]
+    own = {"typtype": "p" if row.category in "PX" else "b", "typispreferred": row.name in _PREFERRED}
+    if (definition := registry.named(row.name)) is not None:
+        own = {"typtype": definition.typtype, "typispreferred": definition.is_preferred}
+    return _type(row) | own | vectors.get(row.name, {})
+
+
+def _extension_of(row: TypeRow) -> str:
+    definition = registry.with_oid(row.oid)
+    return "" if definition is None else definition.extension
 
 
 @table(
@@ -80,7 +84,11 @@ def _built_in() -> list[Row]:
     typdefault text, typacl text[]""",
 )
 def _types(context: VirtualContext) -> Iterator[Row]:
-    yield from _built_in()
+    database = context.directory.database
+    for row in TYPES.values():
+        extension = _extension_of(row)
+        if not extension or (database is not None and extension in database.extensions):
+            yield _built_in(row)
     for schema, item in context.directory.members:
         if isinstance(item, UserType):
             row = user_type_row(item)

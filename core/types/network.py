@@ -1,0 +1,209 @@
+"""Network addresses, each stored as its one canonical text.
+
+inet       10.0.0.7   10.0.0.7/24   2001:db8::1     an address, and the network it is in
+cidr       10.0.0.0/24                              a network: no bits behind its mask
+macaddr    08:00:2b:01:02:03
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+from ipaddress import IPv4Interface, IPv6Interface, ip_address, ip_interface
+from typing import Any
+
+from phantomdb.core.errors.statements import InvalidParameterValue, InvalidTextRepresentation, NumericValueOutOfRange
+from phantomdb.core.functions.registry import scalar
+from phantomdb.core.types import Cast, Context, DataType
+from phantomdb.core.types.registry import register
+from phantomdb.core.values import BIGINT, BOOL, CIDR, INET, INT, TEXT, Type
+from phantomdb.core.values.numbers import int_in_range
+
+Interface = IPv4Interface | IPv6Interface
+
+
+class _Address(DataType):
+    category = "I"
+
+    def key(self, value: str) -> bytes:
+        """Addresses are ordered by version, network, length of the mask, and address."""
+        address, _, mask = value.partition("/")
+        packed = ip_address(address).packed if ":" in address else bytes(map(int, address.split(".")))
+        size = len(packed)
+        host_bits = 8 * size - int(mask) if mask else 0
+        network = (int.from_bytes(packed) >> host_bits << host_bits).to_bytes(size)
+        return b"%c%b%c%b" % (size, network, 8 * size - host_bits, packed)
+
+    def send(self, value: str, encoding: str) -> bytes:
+        address = ip_interface(value)
+        family, packed = 2 if address.version == 4 else 3, address.ip.packed
+        return bytes((family, address.network.prefixlen, self.type == CIDR, len(packed))) + packed
+
+    def receive(self, data: bytes, encoding: str) -> Any:
+        if data[3] != len(data) - 4:
+            raise ValueError
+        return self.parse(f"{ip_address(data[4:])}/{data[1]}")
+
+
+@register
+class Inet(_Address):
+    name, oid, array_oid = "inet", 869, 1041
+    is_preferred = True
+    python_classes = ("ipaddress._IPAddressBase",)
+
+    def parse(self, text: str) -> str:
+        return write_inet(_read(text, "inet"))
+
+    def cast_from(self, source: Type) -> Cast | None:
+        return Cast(Context.IMPLICIT, self.parse) if source == CIDR else None
+
+    def cast_to(self, target: Type) -> Cast | None:
+        if target.is_text:  # a cast to text always has the mask
+            return Cast(Context.ASSIGNMENT, lambda value: str(ip_interface(value)))
+        return None
+
+
+@register
+class Cidr(_Address):
+    name, oid, array_oid = "cidr", 650, 651
+
+    def parse(self, text: str) -> str:
+        address, _, length = text.strip().partition("/")
+        if re.fullmatch(r"[0-9.]+", address) and address.count(".") < 3:  # 10.1 is 10.1.0.0/16
+            parts = address.strip(".").split(".")
+            address, length = ".".join([*parts, *["0"] * (4 - len(parts))]), length or str(8 * len(parts))
+        value = _read(f"{address}/{length}" if length else address, "cidr")
+        if value.ip != value.network.network_address:
+            raise InvalidTextRepresentation(f'invalid cidr value: "{text}"; it has bits set to right of mask')
+        return str(value.network)
+
+    def cast_from(self, source: Type) -> Cast | None:
+        return Cast(Context.ASSIGNMENT, _network) if source == INET else None
+
+
+@register
+class Macaddr(DataType):
+    name, oid, array_oid = "macaddr", 829, 1040
+    size = 6
+
+    def parse(self, text: str) -> str:
+        digits = re.sub(r"[-:.]", "", text.strip()).lower()
+        if not re.fullmatch(r"[0-9a-f]{12}", digits):
+            raise InvalidTextRepresentation(f'invalid input syntax for type macaddr: "{text}"')
+        return bytes.fromhex(digits).hex(":")
+
+    def send(self, value: str, encoding: str) -> bytes:
+        return bytes.fromhex(value.replace(":", ""))
+
+    def receive(self, data: bytes, encoding: str) -> str:
+        return self.parse(data.hex())
+
+
+def _read(text: str, kind: str) -> Interface:
+    """Raises InvalidTextRepresentation."""
+    address = text.strip()
+    try:
+        if "%" in address or address.count("/") > 1 or "." in address.partition("/")[2]:
+            raise ValueError
+        return ip_interface(address)
+    except ValueError:
+        raise InvalidTextRepresentation(f'invalid input syntax for type {kind}: "{text}"') from None
+
+
+def write_inet(value: Interface) -> str:
+    """The mask is left out where it covers the whole address."""
+    mapped = getattr(value.ip, "ipv4_mapped", None)
+    address = str(value.ip) if mapped is None else f"::ffff:{mapped}"
+    length = value.network.prefixlen
+    return address if length == value.max_prefixlen else f"{address}/{length}"
+
+
+# -------------------------------------------------------------------- functions
+
+
+def _network(text: str) -> str:
+    return str(ip_interface(text).network)
+
+
+def _is_inside(a: str, b: str, *, may_be_equal: bool) -> bool:
+    inner, outer = ip_interface(a).network, ip_interface(b).network
+    if inner.version != outer.version or (not may_be_equal and inner.prefixlen == outer.prefixlen):
+        return False
+    return inner.subnet_of(outer)  # type: ignore[arg-type]
+
+
+def _touch(a: str, b: str) -> bool:
+    one, other = ip_interface(a).network, ip_interface(b).network
+    return one.version == other.version and one.overlaps(other)
+
+
+def _with_length(text: str, length: int) -> str:
+    value = ip_interface(text)
+    if length == -1:
+        length = value.max_prefixlen
+    if not 0 <= length <= value.max_prefixlen:
+        raise InvalidParameterValue(f"invalid mask length: {length}")
+    return write_inet(ip_interface(f"{value.ip}/{length}"))
+
+
+def _moved(text: str, count: int) -> str:
+    value = ip_interface(text)
+    try:
+        return write_inet(ip_interface(f"{value.ip + count}/{value.network.prefixlen}"))
+    except ValueError:
+        raise NumericValueOutOfRange("result is out of range") from None
+
+
+def _distance(a: str, b: str) -> int:
+    one, other = ip_interface(a), ip_interface(b)
+    if one.version != other.version:
+        raise InvalidParameterValue("cannot subtract inet values of different sizes")
+    return int_in_range(int(one.ip) - int(other.ip), 64)
+
+
+def _abbreviated(text: str) -> str:
+    address, slash, length = text.partition("/")
+    if slash and ":" not in address:
+        address = ".".join(address.split(".")[: max(1, -(-int(length) // 8))])
+    return address + slash + length
+
+
+def _of_network(part: str) -> Callable[[str], str]:
+    return lambda text: str(getattr(ip_interface(text).network, part))
+
+
+def _broadcast(text: str) -> str:
+    network = ip_interface(text).network
+    return write_inet(ip_interface(f"{network.broadcast_address}/{network.prefixlen}"))
+
+
+for _symbol, _python, _summary in (
+    ("<<", lambda a, b: _is_inside(a, b, may_be_equal=False), "whether the first is inside the second"),
+    ("<<=", lambda a, b: _is_inside(a, b, may_be_equal=True), "whether the first is inside the second or equals it"),
+    (">>", lambda a, b: _is_inside(b, a, may_be_equal=False), "whether the second is inside the first"),
+    (">>=", lambda a, b: _is_inside(b, a, may_be_equal=True), "whether the second is inside the first or equals it"),
+    ("&&", _touch, "whether one contains the other"),
+):
+    _checked: Any = _python
+    scalar(_symbol, (INET, INET), BOOL, _checked, None, _summary)
+scalar("+", (INET, BIGINT), INET, _moved, None, "the address n after this one")
+scalar("-", (INET, BIGINT), INET, lambda text, count: _moved(text, -count), None, "the address n before this one")
+scalar("-", (INET, INET), BIGINT, _distance, None, "the number of addresses between the two")
+scalar("host", (INET,), TEXT, lambda text: text.partition("/")[0], None, "the address without its mask")
+scalar("abbrev", (INET,), TEXT, lambda text: text, None, "the shortest form")
+scalar("abbrev", (CIDR,), TEXT, _abbreviated, None, "the shortest form")
+scalar("family", (INET,), INT, lambda text: ip_interface(text).version, None, "4 or 6")
+scalar("masklen", (INET,), INT, lambda text: ip_interface(text).network.prefixlen, None, "the length of the mask")
+scalar("set_masklen", (INET, INT), INET, _with_length, None, "the address with another mask length")
+scalar("network", (INET,), CIDR, _network, None, "the network that the address is in")
+scalar("netmask", (INET,), INET, _of_network("netmask"), None, "the mask of its network")
+scalar("hostmask", (INET,), INET, _of_network("hostmask"), None, "the inverse of the network's mask")
+scalar("broadcast", (INET,), INET, _broadcast, None, "the last address of its network")
+scalar(
+    "inet_same_family",
+    (INET, INET),
+    BOOL,
+    lambda a, b: ip_address(a.partition("/")[0]).version == ip_address(b.partition("/")[0]).version,
+    None,
+    "whether both are of the same IP version",
+)

@@ -1,0 +1,92 @@
+"""The registry of data types. A type's module is loaded when the type is first asked for, so a process pays only for
+the types that it uses."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from importlib import import_module
+from typing import TypeVar
+
+from phantomdb.core.errors import InvalidArgument
+from phantomdb.core.types import DataType
+from phantomdb.core.types.index import MODULES
+from phantomdb.core.values import Type
+
+Definition = type[DataType]
+D = TypeVar("D", bound=Definition)
+
+_MODULE_OF = {name: module for module, names in MODULES.items() for name in names.split()}
+_BY_NAME: dict[str, Definition] = {}
+_BY_OID: dict[int, Definition] = {}  # also by the oid of the array
+_BY_CLASS: dict[str, Definition] = {}
+
+
+def register(definition: D) -> D:
+    """Adds a data type; use it as a decorator of the class. Raises InvalidArgument if a name or an oid is taken."""
+    names = (definition.name, *definition.other_names)
+    oids = [oid for oid in (definition.oid, definition.array_oid) if oid]
+    is_built_in = definition.__module__.startswith(f"{__package__}.")
+    if not is_built_in:
+        all_types()
+    taken = [name for name in names if name in _BY_NAME] + [f"oid {oid}" for oid in oids if oid in _BY_OID]
+    if taken:
+        raise InvalidArgument(f"cannot register the type {definition.name}: another type has {taken[0]}")
+    _BY_NAME.update(dict.fromkeys(names, definition))
+    _BY_OID.update(dict.fromkeys(oids, definition))
+    for name in definition.python_classes:
+        _BY_CLASS.setdefault(name, definition)
+    return definition
+
+
+def _load(module: str) -> None:
+    import_module(f"{__package__}.{module}")
+
+
+def named(name: str) -> Definition | None:
+    """Returns the data type that has this name, or None."""
+    if name in _MODULE_OF:
+        _load(_MODULE_OF[name])  # also if the name is known: another thread may be half through the module
+    return _BY_NAME.get(name)
+
+
+def names() -> list[str]:
+    """Returns the names of all data types, without loading any."""
+    return [*_MODULE_OF, *[name for name in _BY_NAME if name not in _MODULE_OF]]
+
+
+def _search(look: Callable[[], Definition | None]) -> Definition | None:
+    """Loads one module after the other until `look` finds a data type."""
+    for module in MODULES:
+        if (found := look()) is not None:
+            return found
+        _load(module)
+    return look()
+
+
+def with_oid(oid: int) -> Definition | None:
+    """Returns the data type that has this oid, or whose arrays have it; or None."""
+    return _search(lambda: _BY_OID.get(oid))
+
+
+def of_class(class_: type) -> Definition | None:
+    """Returns the data type that takes instances of a Python class, or None."""
+    bases = [f"{base.__module__}.{base.__qualname__}" for base in class_.__mro__]
+    return _search(lambda: next((_BY_CLASS[base] for base in bases if base in _BY_CLASS), None))
+
+
+def all_types() -> list[Definition]:
+    """Returns every data type, in the order of their oids."""
+    for module in MODULES:
+        _load(module)
+    return sorted(set(_BY_NAME.values()), key=lambda definition: definition.oid)
+
+
+def data_type_of(type_: Type) -> DataType:
+    """Returns the behaviour of a type. `Type.data_type` remembers the result."""
+    if type_.form in _MODULE_OF or type_.form in _BY_NAME:
+        definition = named(type_.form)
+        assert definition is not None
+        return definition(type_)
+    from phantomdb.core.types.plain import Plain
+
+    return Plain(type_)
