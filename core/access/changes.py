@@ -33,8 +33,8 @@ from phantomdb.core.tables.rows import HIDDEN, RowTransaction
 if TYPE_CHECKING:
     from phantomdb.core.access.rights import Rights
     from phantomdb.core.catalog.catalog import Catalog
+    from phantomdb.core.indexes.keys import Row
     from phantomdb.core.query.sessions.session import Session
-    from phantomdb.core.tables.index_layout import Row
 
 REVEALED_ROWS_MAX = 10_000  # that one commit shows or hides without changing them
 

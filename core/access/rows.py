@@ -32,8 +32,8 @@ from phantomdb.core.tables.writer import TableWriter
 if TYPE_CHECKING:
     from phantomdb.core._ext.rows.row_writer import Unfinished
     from phantomdb.core.catalog.catalog import Catalog
+    from phantomdb.core.indexes.keys import Row
     from phantomdb.core.query.sessions.state import SessionState
-    from phantomdb.core.tables.index_layout import Row
     from phantomdb.core.tables.layout import TableLayout
     from phantomdb.core.tables.rules import TableRules
 

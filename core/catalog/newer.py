@@ -36,7 +36,7 @@ _FIELDS = {
         "Schema": "grants comment",
         "Column": "collation",
         "IndexColumn": "operator_class",
-        "Index": "method partition is_primary comment",
+        "Index": "method partition is_primary comment structure key_formats",
         "Check": "is_valid partition comment",
         "ForeignKey": "is_valid partition condition comment",
         "Trigger": "on_truncate is_enabled partition comment",

@@ -135,7 +135,7 @@ class IndexColumn(PublicStruct, frozen=True):
     path: tuple[str | int, ...] = ()
     is_descending: bool = False
     nulls_first: bool = False
-    operator_class: str = ""  # as declared; it has no effect
+    operator_class: str = ""  # as declared
     exclusion: str = ""  # in an exclusion constraint: the operator after WITH
 
     def bound_in(self, table: Table) -> Expression:
@@ -160,10 +160,17 @@ class Index(PublicStruct, frozen=True):
     ttl_s: float | None = None  # rows expire this long after the moment in the column
     state: IndexState = IndexState.PUBLIC
     included: tuple[int, ...] = ()  # INCLUDE: listed, but not stored in entries
-    method: str = "btree"  # as declared; every index is an ordered one
+    method: str = "btree"  # as declared after USING
     comment: str = ""
     partition: int | None = None  # id of the partition that it belongs to: partitions/
     is_primary: bool = False  # ... as its primary key
+    structure: str = ""  # the name of the IndexMethod that keeps its entries; empty: an ordered or multi-key one
+    key_formats: tuple[str, ...] = ()  # of its parts in the entries: core/indexes/formats.py
+
+    @property
+    def is_ordered(self) -> bool:
+        """Whether the entries are the indexed values in their order."""
+        return not self.structure
 
     @property
     def is_exclusion(self) -> bool:

@@ -5,7 +5,7 @@
 
 Together the two checks prove equality, and neither holds more than a batch in memory. An index that is still being
 built is skipped, since it has the entries of some rows only. So is one over a Python function that this process lacks
-or has in another version, since its entries cannot be computed.
+or has in another version, or of a method that it lacks, since its entries cannot be computed.
 """
 
 from __future__ import annotations
@@ -16,7 +16,9 @@ from itertools import islice
 from phantomdb.core.catalog.objects import IndexState, Table
 from phantomdb.core.errors import CorruptionError
 from phantomdb.core.errors.statements import DatatypeMismatch, NotInThatState, UndefinedFunction
-from phantomdb.core.tables.index_layout import ID_BYTES, IndexLayout
+from phantomdb.core.indexes.keys import ID_BYTES
+from phantomdb.core.indexes.layout import IndexLayout
+from phantomdb.core.indexes.registry import method_of
 from phantomdb.core.tables.rows import RowTransaction
 
 BATCH_ROWS = 256
@@ -51,9 +53,8 @@ def _check_table(rows: RowTransaction, table: Table) -> dict[str, int]:
                 unchecked += 1
                 continue
             expected[index] += len(entries)
-            actual = rows.space.multi_get([key for key, _ in entries])
-            if any(value != there for (_, value), there in zip(entries, actual, strict=True)):
-                raise _disagreement(table, index, "lacks an entry of a row")
+            if (fault := method_of(index.index).verify(rows.space, entries)) is not None:
+                raise _disagreement(table, index, fault)
     for index, number in expected.items():
         there = sum(1 for _ in rows.space.scan(index.keys.start, index.keys.stop))
         if there != number:

@@ -22,8 +22,8 @@ from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX, VERSION_KEY, id_prefix
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.errors import FeedLost, SnapshotTooOld
+from phantomdb.core.indexes.keys import ID_BYTES, Row
 from phantomdb.core.storage.feed import Batch, Feed, batches_of, open_feed
-from phantomdb.core.tables.index_layout import ID_BYTES, Row
 from phantomdb.core.tables.old_rows import OldRows
 from phantomdb.core.tables.rows import HIDDEN, TableStore
 from phantomdb.core.values import Value

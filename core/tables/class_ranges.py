@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from decimal import Decimal
 from typing import Any
 
-from phantomdb.core.tables.index_layout import ByteRange, OrderedKeys, after
+from phantomdb.core.indexes.keys import ByteRange, OrderedKeys, after
 
 
 def class_range(keys: OrderedKeys, equal: Sequence[Any], low: Any, high: Any) -> ByteRange:

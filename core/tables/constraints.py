@@ -34,10 +34,11 @@ from phantomdb.core.catalog.dependencies import columns_of
 from phantomdb.core.catalog.keys import ROWS_PREFIX
 from phantomdb.core.catalog.objects import Action, ForeignKey, Index, IndexState, Table
 from phantomdb.core.errors.statements import QueryError
+from phantomdb.core.indexes.keys import after, picker
+from phantomdb.core.indexes.layout import IndexLayout
 from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.storage.locks import RowMode
 from phantomdb.core.tables import violations
-from phantomdb.core.tables.index_layout import IndexLayout, after, picker
 from phantomdb.core.tables.rows import RowTransaction, cover_validated
 from phantomdb.core.tables.unique_keys import beginning_with, holder, in_one_spelling
 from phantomdb.core.values import Type, Value
@@ -386,6 +387,7 @@ def _is_plain(index: Index) -> bool:
     return (
         index.state is IndexState.PUBLIC
         and index.predicate is None
+        and index.is_ordered
         and not index.is_multi_key
         and all(part.column is not None and not part.path for part in index.columns)
     )

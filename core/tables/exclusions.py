@@ -25,11 +25,12 @@ from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
 from phantomdb.core.catalog.keys import ROWS_PREFIX
 from phantomdb.core.catalog.objects import Index, Table
+from phantomdb.core.indexes.keys import ByteRange, Row, after
+from phantomdb.core.indexes.layout import IndexLayout
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import Builder
 from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.tables import violations
-from phantomdb.core.tables.index_layout import ByteRange, IndexLayout, Row, after
 from phantomdb.core.tables.rows import RowTransaction, cover_validated
 from phantomdb.core.values import Value
 

@@ -16,7 +16,8 @@ from phantomdb.core.catalog.objects import IndexState
 from phantomdb.core.values import Kind, Value
 
 if TYPE_CHECKING:
-    from phantomdb.core.tables.index_layout import ByteRange, IndexLayout
+    from phantomdb.core.indexes.keys import ByteRange
+    from phantomdb.core.indexes.layout import IndexLayout
 
 _FIRST = datetime.datetime.min
 

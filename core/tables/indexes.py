@@ -9,7 +9,8 @@ from collections.abc import Iterable, Iterator
 from itertools import islice
 
 from phantomdb.core.errors import CorruptionError
-from phantomdb.core.tables.index_layout import IndexLayout, Row
+from phantomdb.core.indexes.keys import Row
+from phantomdb.core.indexes.layout import IndexLayout
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.core.values import Value

@@ -1,4 +1,4 @@
-"""The conversion between the rows of a table and bytes; index_layout.py has their keys.
+"""The conversion between the rows of a table and bytes; core/indexes/keys.py has their keys.
 
 A row is a tuple of values in the order of `table.columns`. Its *row key* is the key tuple of its primary key, without
 the table's id.
@@ -33,10 +33,12 @@ from phantomdb.core.catalog.objects import (
     IndexState,
     Table,
 )
+from phantomdb.core.indexes.keys import ByteRange, OrderedKeys, Row, picker
+from phantomdb.core.indexes.layout import IndexLayout
+from phantomdb.core.indexes.registry import method_of
 from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.plans.plan import ROW_KEY, ROW_RECORD, FieldSource, Source
 from phantomdb.core.tables.expiry import Expiry
-from phantomdb.core.tables.index_layout import ByteRange, IndexLayout, OrderedKeys, Row, picker
 from phantomdb.core.tables.row_triggers import triggers_of
 from phantomdb.core.values import Kind, Type, Value
 from phantomdb.core.values.field_values import field_reader
@@ -107,7 +109,7 @@ class TableLayout:
         self._pick_row = picker([stored_at[column.id] for column in columns])
 
         self.indexes = tuple(
-            IndexLayout(index, table, self.positions)
+            method_of(index).layout(index, table, self.positions)
             for index in table.indexes
             if index.state is not IndexState.DROPPING
         )
@@ -161,11 +163,9 @@ class TableLayout:
         names = [column.name for column in table.columns]
         if not table.is_flexible or names != [FLEXIBLE_KEY, FLEXIBLE_FIELDS] or table.checks or table.foreign_keys:
             return None
-        from phantomdb.core.tables.documents import document_index
-
         indexes = []
         for index in self.indexes:
-            converted = document_index(index, table)
+            converted = index.document_index()
             if converted is None or index.owns_by_value:
                 return None
             indexes.append(converted)

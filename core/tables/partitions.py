@@ -11,8 +11,8 @@ from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Action
 from phantomdb.core.catalog.work import RefuseRows, TransferRows
 from phantomdb.core.errors.statements import CheckViolation
+from phantomdb.core.indexes.keys import Row
 from phantomdb.core.plans.evaluate import compile_expression
-from phantomdb.core.tables.index_layout import Row
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.core.tables.statement import RowStatement

@@ -30,9 +30,9 @@ from phantomdb.core.tables.layout_cache import LayoutCache
 if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.catalog.objects import ForeignKey, Index, Table
+    from phantomdb.core.indexes.keys import Row
     from phantomdb.core.storage.store import LocalStore
     from phantomdb.core.storage.transactions import KeyTransaction
-    from phantomdb.core.tables.index_layout import Row
     from phantomdb.core.tables.layout import TableLayout
 
 _ROWS = bytes([ROWS_PREFIX])

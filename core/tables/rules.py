@@ -30,12 +30,11 @@ from phantomdb.core.tables.unique_keys import holder
 from phantomdb.core.values import Kind, Type, Value, class_of
 
 if TYPE_CHECKING:
-    from phantomdb.core._ext.rows.documents.index import DocumentIndex
     from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.catalog.objects import StoredExpression
+    from phantomdb.core.indexes.layout import IndexLayout
     from phantomdb.core.tables.exclusions import Exclusion
-    from phantomdb.core.tables.index_layout import IndexLayout
     from phantomdb.core.tables.layout_cache import LayoutCache
     from phantomdb.core.tables.partition_moves import PartitionMove
     from phantomdb.core.tables.rows import RowTransaction
@@ -63,7 +62,7 @@ class TableRules(RowRules):
         self.table = catalog.table(table)
         self.fences = (table, *[key.target for key in self.table.foreign_keys])  # the definitions that it relies on
         self.layout = layout = layouts.of(self.table)
-        self.indexes = tuple([IndexRule(index, self._document_index(index)) for index in layout.indexes])
+        self.indexes = tuple([IndexRule(index, index.document_index()) for index in layout.indexes])
         self._operations: Bounded[tuple[Event, tuple[int, ...]], Operation] = Bounded(CACHED_OPERATIONS)
         columns = self.table.columns
         super().__init__(
@@ -75,13 +74,6 @@ class TableRules(RowRules):
                 for column in columns
             ],
         )
-
-    def _document_index(self, index: IndexLayout) -> DocumentIndex | None:
-        if not self.table.is_flexible:
-            return None
-        from phantomdb.core.tables.documents import document_index
-
-        return document_index(index, self.table)
 
     @cached_property
     def parents(self) -> list[Reference]:

@@ -16,8 +16,8 @@ from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.keys import id_prefix
 from phantomdb.core.catalog.objects import Index, Table
+from phantomdb.core.indexes.layout import IndexLayout
 from phantomdb.core.storage.spread import rules
-from phantomdb.core.tables.index_layout import IndexLayout
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.layout_cache import LayoutCache
 
@@ -49,7 +49,9 @@ def hashed_positions(table: Table, index: Index | None, *, with_row: bool = Fals
     plain = (
         table.primary_key
         if index is None
-        else [None if part.path or index.is_multi_key else part.column for part in index.columns]
+        else [
+            None if part.path or index.is_multi_key or not index.is_ordered else part.column for part in index.columns
+        ]
     )
     if set(hashed) <= set(plain):
         return tuple([plain.index(number) for number in hashed])

@@ -8,14 +8,14 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, cast
 
-from phantomdb.core.tables.index_layout import after
+from phantomdb.core.indexes.keys import after
 from phantomdb.core.tables.rows import cover_validated, get_validated
 from phantomdb.core.values import Interval, Value
 from phantomdb.core.values.ordering import equal_intervals
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
-    from phantomdb.core.tables.index_layout import OrderedKeys
+    from phantomdb.core.indexes.keys import OrderedKeys
 
 
 def holder(space: TransactionKeySpace, keys: OrderedKeys, key: bytes) -> tuple[bytes, bytes] | None:

@@ -43,12 +43,11 @@ from phantomdb.core.catalog.work import (
     ValidateNotNull,
 )
 from phantomdb.core.errors.statements import ExclusionViolation, UniqueViolation
+from phantomdb.core.indexes.layout import IndexLayout
 from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.storage.transactions import KeyTransaction, run
 from phantomdb.core.tables import partitions, violations
 from phantomdb.core.tables.constraints import reference_of
-from phantomdb.core.tables.documents import document_index
-from phantomdb.core.tables.index_layout import IndexLayout
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.rows import DEFAULT, RowTransaction, TableStore
 from phantomdb.core.tables.statement import RowStatement
@@ -170,7 +169,7 @@ def _add_entries(
         mark, added = core.mark(), None
         if index.plain is not None:
             added = layout.format.add_entries(core, index.plain, start, stop, BATCH_ROWS)
-        elif (documents := document_index(index, layout.table)) is not None:
+        elif (documents := index.document_index()) is not None:
             plain = DocumentRows(core.engine, layout.keys.prefix, layout.keys.codec, ())
             if (progress := plain.add_entries(core, documents, start, stop, SLOW_BATCH_ROWS)) is not None:
                 added = progress[0], progress[1] if progress[0] == SLOW_BATCH_ROWS else None

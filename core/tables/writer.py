@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING
 
 from phantomdb.core._ext.rows.keys_ahead import with_keys_ahead
 from phantomdb.core._ext.rows.row_writer import RowWriter, Unfinished
-from phantomdb.core.tables.index_layout import IndexLayout, Row
+from phantomdb.core.indexes.keys import Row
+from phantomdb.core.indexes.layout import IndexLayout
 from phantomdb.core.tables.rows import RowTransaction, get_validated
 
 if TYPE_CHECKING:

@@ -279,7 +279,7 @@ class Aggregation:
         is_indexed = any(
             of.index_keys(index)[0][0] == path
             for index in (None, *table.indexes)
-            if index is None or (index.state is IndexState.PUBLIC and index.predicate is None)
+            if index is None or (index.state is IndexState.PUBLIC and index.is_ordered and index.predicate is None)
         )
         if not is_indexed or not self._rows.sees_all(table):
             return LOOKUPS_WITHOUT_INDEX

@@ -16,7 +16,7 @@ __all__, __getattr__ = publish(
         "phantomdb.core.values.bson_classes": "DECIMAL_CONTEXT, InvalidDocument, write_regex",
         "phantomdb.core.functions.documents.matching": "NAME as MATCH_FUNCTION",
         "phantomdb.core.functions.documents.fields": "floats",
-        "phantomdb.core.tables.documents": "tree_in",
+        "phantomdb.core.indexes.documents": "tree_in",
         "phantomdb.core.tables.collections": "compile_validator, is_exact_in_keys, validator_document",
         "phantomdb.core.query.planning.known_fields": """
         DOCUMENT_COLUMN, MAX_FIELDS, Field, KnownFields, column_type, fields_of_collection, known_fields""",

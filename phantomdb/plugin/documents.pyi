@@ -12,7 +12,7 @@ from phantomdb.core._ext.rows.documents.writer import DocumentWriter
 from phantomdb.core.values.bson_classes import DECIMAL_CONTEXT, InvalidDocument, write_regex
 from phantomdb.core.functions.documents.matching import NAME as MATCH_FUNCTION
 from phantomdb.core.functions.documents.fields import floats
-from phantomdb.core.tables.documents import tree_in
+from phantomdb.core.indexes.documents import tree_in
 from phantomdb.core.tables.collections import compile_validator, is_exact_in_keys, validator_document
 from phantomdb.core.query.planning.known_fields import (
     DOCUMENT_COLUMN,

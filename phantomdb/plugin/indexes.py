@@ -1,15 +1,24 @@
-"""Indexes, for a frontend that reads them without a plan: the planner's choice and costs, and ranges of keys."""
+"""Indexes: how to add a method or an operator class; and for a frontend that reads indexes without a plan, the
+planner's choice and costs, and ranges of keys."""
 
 from phantomdb.plugin._names import publish
 
 __all__, __getattr__ = publish(
     globals(),
     {
-        "phantomdb.core.query.planning.access": "ENTRY_COST, START_COST, Access, Figures, candidates_for_terms",
-        "phantomdb.core.query.planning.access_terms": "Choice, Term",
-        "phantomdb.core.query.planning.selectivity": "fraction_of",
+        "phantomdb.core.query.planning.access": "candidates_for_terms",
+        "phantomdb.core.indexes.access": "ENTRY_COST, START_COST, Access, Figures",
+        "phantomdb.core._ext.rows.index_search": "EntryReader",
+        "phantomdb.core.indexes.method": "IndexMethod, Part, Search",
+        "phantomdb.core.indexes.operator_classes": "OperatorClass, register_operator_class",
+        "phantomdb.core.indexes.formats": "check_index",
+        "phantomdb.core.indexes.conditions": "Condition",
+        "phantomdb.core.indexes.registry": "has_index_method, register_index_method",
+        "phantomdb.core.indexes.terms": "Choice, Term",
+        "phantomdb.core.indexes.selectivity": "fraction_of",
         "phantomdb.core.query.rows.parts": "ROW_COST, SORT_COST",
-        "phantomdb.core.tables.index_layout": "ByteRange, IndexLayout, OrderedKeys",
+        "phantomdb.core.indexes.keys": "ByteRange, OrderedKeys",
+        "phantomdb.core.indexes.released": "EntryLayout, IndexLayout",
         "phantomdb.core.tables.class_ranges": "class_range, denied_ranges",
     },
 )

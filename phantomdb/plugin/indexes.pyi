@@ -1,11 +1,20 @@
 # Made by docs/make_plugin.py.
-"""Indexes, for a frontend that reads them without a plan: the planner's choice and costs, and ranges of keys."""
+"""Indexes: how to add a method or an operator class; and for a frontend that reads indexes without a plan, the
+planner's choice and costs, and ranges of keys."""
 
-from phantomdb.core.query.planning.access import ENTRY_COST, START_COST, Access, Figures, candidates_for_terms
-from phantomdb.core.query.planning.access_terms import Choice, Term
-from phantomdb.core.query.planning.selectivity import fraction_of
+from phantomdb.core.query.planning.access import candidates_for_terms
+from phantomdb.core.indexes.access import ENTRY_COST, START_COST, Access, Figures
+from phantomdb.core._ext.rows.index_search import EntryReader
+from phantomdb.core.indexes.method import IndexMethod, Part, Search
+from phantomdb.core.indexes.operator_classes import OperatorClass, register_operator_class
+from phantomdb.core.indexes.formats import check_index
+from phantomdb.core.indexes.conditions import Condition
+from phantomdb.core.indexes.registry import has_index_method, register_index_method
+from phantomdb.core.indexes.terms import Choice, Term
+from phantomdb.core.indexes.selectivity import fraction_of
 from phantomdb.core.query.rows.parts import ROW_COST, SORT_COST
-from phantomdb.core.tables.index_layout import ByteRange, IndexLayout, OrderedKeys
+from phantomdb.core.indexes.keys import ByteRange, OrderedKeys
+from phantomdb.core.indexes.released import EntryLayout, IndexLayout
 from phantomdb.core.tables.class_ranges import class_range, denied_ranges
 
 __all__ = [
@@ -16,12 +25,23 @@ __all__ = [
     "Access",
     "ByteRange",
     "Choice",
+    "Condition",
+    "EntryLayout",
+    "EntryReader",
     "Figures",
     "IndexLayout",
+    "IndexMethod",
+    "OperatorClass",
     "OrderedKeys",
+    "Part",
+    "Search",
     "Term",
     "candidates_for_terms",
+    "check_index",
     "class_range",
     "denied_ranges",
     "fraction_of",
+    "has_index_method",
+    "register_index_method",
+    "register_operator_class",
 ]

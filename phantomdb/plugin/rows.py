@@ -13,7 +13,7 @@ __all__, __getattr__ = publish(
         "phantomdb.core._ext.rows.row_changes": "require_unchanged",
         "phantomdb.core._ext.storage.transactions.transaction": "TransactionCore",
         "phantomdb.core.tables.layout": "TableLayout",
-        "phantomdb.core.tables.index_layout": "Row",
+        "phantomdb.core.indexes.keys": "Row",
         "phantomdb.core.tables.row_triggers": "fire_for_truncate",
         "phantomdb.core.query.sessions.table_locks": "lock_table",
         "phantomdb.core.query.changes.stable_calls": "stable_defaults",

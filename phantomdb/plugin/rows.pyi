@@ -9,7 +9,7 @@ from phantomdb.core.tables.rules import rules_of
 from phantomdb.core._ext.rows.row_changes import require_unchanged
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.tables.layout import TableLayout
-from phantomdb.core.tables.index_layout import Row
+from phantomdb.core.indexes.keys import Row
 from phantomdb.core.tables.row_triggers import fire_for_truncate
 from phantomdb.core.query.sessions.table_locks import lock_table
 from phantomdb.core.query.changes.stable_calls import stable_defaults

@@ -6,7 +6,7 @@ from typing import Any
 from phantomdb.core._ext.rows.write_rules import IndexRule, Operation
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core.catalog.sequences import SequenceStore
-from phantomdb.core.tables.index_layout import Row
+from phantomdb.core.indexes.keys import Row
 from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.core.tables.rules import TableRules
 

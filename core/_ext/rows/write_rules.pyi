@@ -10,9 +10,9 @@ from phantomdb.core._ext.rows.row_format import ColumnIndex
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore
 from phantomdb.core._ext.values.key_tuple import KeyCodec
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
+from phantomdb.core.indexes.layout import IndexLayout
 from phantomdb.core.tables.constraints import Reference
 from phantomdb.core.tables.exclusions import Exclusion
-from phantomdb.core.tables.index_layout import IndexLayout
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.partition_moves import PartitionMove
 from phantomdb.core.tables.row_triggers import BlockTrigger, Event

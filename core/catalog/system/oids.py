@@ -48,6 +48,11 @@ def id_of(number: int, part: int = 0) -> int:
     return whole if FIRST <= number < HASHED and rest == part else 0
 
 
+def method_oid(name: str) -> int:
+    """The oid of an access method: PostgreSQL's, if it has one of that name."""
+    return METHODS.get(name) or hashed_oid("pg_am", name)
+
+
 def hashed_oid(*parts: object) -> int:
     return HASHED | crc32(repr(parts).encode()) & HASHED - 1
 

@@ -44,11 +44,11 @@ from phantomdb.core.files.loading.whole_rows import WholeRows, suits, whole_rows
 from phantomdb.core.files.names import Name, as_collection, find_table, name_of
 from phantomdb.core.files.values import Batch, RowInErrors, column_type, values_or_errors
 from phantomdb.core.functions.text.quoting import quote_ident
+from phantomdb.core.indexes.keys import ByteRange, Row
 from phantomdb.core.storage.locks import Mode
 from phantomdb.core.support.stopping import check
 from phantomdb.core.tables import violations
 from phantomdb.core.tables.constraints import Reference
-from phantomdb.core.tables.index_layout import ByteRange, Row
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.rows import DEFAULT, RowTransaction
 from phantomdb.core.tables.statement import RowStatement

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     import pyarrow as pa
 
     from phantomdb.core.catalog.objects import Column
-    from phantomdb.core.tables.index_layout import Row
+    from phantomdb.core.indexes.keys import Row
     from phantomdb.core.tables.layout import TableLayout
     from phantomdb.core.tables.writer import TableWriter
 

@@ -25,10 +25,10 @@ if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.catalog.objects import Function, Table, Trigger
     from phantomdb.core.context import Configuration
+    from phantomdb.core.indexes.keys import Row
     from phantomdb.core.query.sessions.routines import CallingSession
     from phantomdb.core.query.sessions.state import SessionState
     from phantomdb.core.roles import AnyRole
-    from phantomdb.core.tables.index_layout import Row
     from phantomdb.core.values import Type
 
 MAX_DEPTH = 8  # of triggers, or of functions; the session counts deeper ones against its own limit

@@ -11,12 +11,13 @@ from typing import TYPE_CHECKING, Any
 from msgspec import Struct
 
 from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.indexes.access import Access
+from phantomdb.core.indexes.terms import MIRRORED
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import conjuncts
 from phantomdb.core.plans.evaluate import is_immutable_cast
 from phantomdb.core.query.fast.statements import Operand
-from phantomdb.core.query.planning.access import Access, choose
-from phantomdb.core.query.planning.access_terms import MIRRORED
+from phantomdb.core.query.planning.access import choose
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.values import BIGINT, Kind, Type
 from phantomdb.core.values.casts import caster

@@ -14,12 +14,13 @@ from uuid import UUID
 from phantomdb.core._ext.rows.row_reads import RangeQuery
 from phantomdb.core._ext.rows.statement_runs import ComparedRead
 from phantomdb.core.catalog.objects import Table
+from phantomdb.core.indexes.access import Access
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import conjuncts
 from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.fast.parts import NotFast, Preparer, SimpleScan, column_of, operand_of, simple_scan_of
 from phantomdb.core.query.fast.statements import FastRead, FastStatement, are_exact, read_by_key, values_of
-from phantomdb.core.query.planning.access import Access, choose
+from phantomdb.core.query.planning.access import choose
 from phantomdb.core.values import BIGINT, INT, TEXT, Kind, Type
 
 _CLASSES: dict[Type, type] = {TEXT: str, INT: int, BIGINT: int, Type(Kind.UUID): UUID}  # where == is SQL's =

@@ -105,7 +105,7 @@ def values_of(operands: Sequence[Operand]) -> Callable[[Parameters], Row]:
     """A function from parameters to the values of all operands."""
     indexes = [operand.index for operand in operands if operand.index is not None and operand.convert is None]
     if len(indexes) == len(operands):
-        from phantomdb.core.tables.index_layout import picker
+        from phantomdb.core.indexes.keys import picker
 
         return picker(indexes)
     return lambda parameters: tuple([operand.of(parameters) for operand in operands])

@@ -1,7 +1,7 @@
 """pg_indexam_has_property(), pg_index_has_property() and pg_index_column_has_property().
 
 Drivers ask them to rebuild the definition of an index. So the answers are PostgreSQL's for the method that the
-definition names, although every index here is an ordered one. NULL: there is no such object, or the property is not one
+definition names, whichever IndexMethod keeps the entries. NULL: there is no such object, or the property is not one
 of that kind of object.
 """
 

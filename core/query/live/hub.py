@@ -27,10 +27,10 @@ from phantomdb.core.catalog.keys import CATALOG_PREFIX, ROWS_PREFIX, VERSION_KEY
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.errors import DatabaseClosed, FeedLost, GroupUnavailable, PhantomError, SnapshotTooOld
 from phantomdb.core.errors.statements import QueryError
+from phantomdb.core.indexes.keys import Row, picker
 from phantomdb.core.plans.evaluate import Evaluator, compile_expression
 from phantomdb.core.storage.feed import WAIT_MS, Batch, Change, Wanted, open_feed
 from phantomdb.core.tables.changes import RowBatch, RowChange, RowDecoder, watch_rows
-from phantomdb.core.tables.index_layout import Row, picker
 from phantomdb.core.tables.subscription import Subscription
 
 if TYPE_CHECKING:

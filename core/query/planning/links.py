@@ -135,7 +135,10 @@ def is_indexed(table: object, term: Term) -> bool:
             *(
                 index.columns[0].column
                 for index in table.indexes
-                if index.state is IndexState.PUBLIC and index.predicate is None and not index.columns[0].path
+                if index.state is IndexState.PUBLIC
+                and index.is_ordered
+                and index.predicate is None
+                and not index.columns[0].path
             ),
         )
     )

@@ -11,7 +11,7 @@ from phantomdb.core.storage.spread.router import ALL_TREES
 from phantomdb.core.tables.spread_rules import hashed_positions
 
 if TYPE_CHECKING:
-    from phantomdb.core.query.planning.access import Access
+    from phantomdb.core.indexes.access import Access
     from phantomdb.core.storage.spread.routing import Routing
     from phantomdb.core.tables.layout import TableLayout
 
@@ -35,7 +35,7 @@ class Trips:
         rows = 0.0 if access.index is None else access.read_rows * KEY_COST
         if access.is_unique:
             return rows + access.read_rows * KEY_COST
-        starts = 1
+        starts = max(1, len(access.searched))
         for choice in access.choices:
             starts *= len(choice.items)
         return rows + starts * RANGE_COST * (1 if self._is_in_one(access) else self.group_count)

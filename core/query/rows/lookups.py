@@ -12,10 +12,10 @@ from typing import Any
 from phantomdb.core._ext.rows.row_expressions import RowFunction
 from phantomdb.core._ext.rows.row_operators import Operator, TooManyRows
 from phantomdb.core._ext.rows.row_reads import KeyedRead
+from phantomdb.core.indexes.terms import MIRRORED, Term, terms
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import ROUTINE, SUBQUERY, facts
 from phantomdb.core.query.planning.access import choose
-from phantomdb.core.query.planning.access_terms import MIRRORED, Term, terms
 from phantomdb.core.query.rows.parts import Assembly, Detail, PhysicalNode, Preparer
 from phantomdb.core.values import Kind
 

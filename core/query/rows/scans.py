@@ -6,6 +6,7 @@ WHERE day >= ? ...          RangeRead                       a range of the prima
 WHERE id IN (1, 2)          NestedLoop(EachValue, ...)      one of these for each value
 WHERE a = 1 OR b = 2        DistinctRows(AppendRows)        one of these for each condition, without duplicates
 WHERE name = ?              KeyedRead                       no index: see lookups.py
+WHERE tags @> ?             SearchRead                      the rows that the method of an index finds
 SELECT day, id ...          RangeRead                       the entries of an index alone, if they have all columns
 """
 
@@ -24,11 +25,13 @@ from phantomdb.core._ext.rows.row_reader import FROM_KEY, FROM_NOTHING, RowReade
 from phantomdb.core._ext.rows.row_reads import KeyedRead, PointRead, RangeRead, UniqueRead
 from phantomdb.core._ext.values.key_tuple import KeyCodec
 from phantomdb.core.catalog.objects import Table
+from phantomdb.core.indexes.access import Access, KeyColumn
+from phantomdb.core.indexes.layout import IndexLayout
+from phantomdb.core.indexes.terms import Choice, document_values
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import branches, conjuncts
 from phantomdb.core.plans.facts import ROUTINE, SUBQUERY, VOLATILE, facts
-from phantomdb.core.query.planning.access import Access, KeyColumn, candidates, key_column, order_match
-from phantomdb.core.query.planning.access_terms import Choice, document_values
+from phantomdb.core.query.planning.access import candidates, key_column, order_match
 from phantomdb.core.query.planning.barriers import is_leakproof
 from phantomdb.core.query.rows.ahead import MOST_ROWS
 from phantomdb.core.query.rows.lookups import lookup
@@ -42,7 +45,6 @@ from phantomdb.core.query.rows.parts import (
     Preparer,
     RowOrder,
 )
-from phantomdb.core.tables.index_layout import IndexLayout
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.values import BYTES, Kind
 from phantomdb.core.values.ordering import any_key, compared_by
@@ -223,27 +225,11 @@ class _Scan:
         self.conditions = conditions
         self._tested = self.access.rest  # the conditions that the access does not guarantee
 
-    def _fixed(self, access: Access) -> list[KeyColumn]:
-        """Stored columns with the same value in all rows of the access."""
-        parts = (
-            self.table.primary_key
-            if access.index is None
-            else [
-                part.column or 0 if not part.path and not access.index.is_multi_key else 0
-                for part in access.index.columns
-            ]
-        )
-        return [
-            number
-            for number, value in zip(parts, access.equal, strict=False)
-            if number > 0 and not isinstance(value, Choice)
-        ]
-
     def _direction(self, access: Access) -> bool | None:
         """Whether reading backward gives the wanted order; None: neither direction does."""
         if not self.wanted or (access.is_unique and not access.choices):
             return False
-        return order_match(access.order, self.wanted, self._fixed(access))
+        return order_match(access.order, self.wanted, access.fixed)
 
     def _cost(self, access: Access) -> float:
         whole = access.cost
@@ -260,10 +246,7 @@ class _Scan:
 
     def physical(self) -> PhysicalNode:
         access = self.access
-        if self.preparer.is_repeated and not any(
-            facts(key).columns
-            for key in (*access.equal, *(bound.expression for bound in (access.low, access.high) if bound is not None))
-        ):
+        if self.preparer.is_repeated and not any(facts(key).columns for key in access.arguments):
             own = {column.id for column in self.columns}
             pairs = {condition: pair for condition in access.rest if (pair := _key_pair(condition, own))}
             if pairs:
@@ -366,7 +349,7 @@ class _Scan:
         ]
 
     def _fixed_columns(self, access: Access) -> frozenset[int]:
-        fixed = self._fixed(access)
+        fixed = access.fixed
         return frozenset([item.column.id for item in self.node.columns if fixed and key_column(item.source) in fixed])
 
     def _known_order(self, access: Access, is_reverse: bool) -> RowOrder:
@@ -425,6 +408,10 @@ class _Scan:
     ) -> Operator:
         access, layout = self.access, self.layout
         engine = self.preparer.engine.store.engine
+        if access.searched:
+            from phantomdb.core.query.rows.searches import search_read
+
+            return search_read(assembly, layout, access, layout.reader(engine, sources), tests, base)
         index = None if access.index is None else layout.index(access.index.id)
         keys = layout.keys if index is None else index.keys
         loops: list[tuple[EachValue, int]] = []
@@ -545,7 +532,7 @@ def _entry_positions(
 ) -> list[int | None] | None:
     """The positions of `sources` in the entries of an index, which have its columns, then the primary key; None: some
     are missing."""
-    if index.index.is_unique or index.index.is_multi_key:
+    if index.index.is_unique or index.index.is_multi_key or not index.index.is_ordered:
         return None
     positions: dict[plan.Source | None, int | None] = {None: None}
     for at, part in enumerate(index.index.columns):

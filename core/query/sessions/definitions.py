@@ -25,11 +25,13 @@ class DefiningSession(SessionState):
         """Changes the catalog in the transaction of `rows`, and does the resulting work on rows. The reads of that work
         are validated at every isolation level. InsufficientPrivilege: the session's role is below `least`, and the
         change affects more than its temporary objects."""
+        from phantomdb.core.indexes.formats import with_key_formats
+
         _ = self.engine.upkeep  # upkeep starts with the first definition
         rows = rows.unguarded
         if isinstance(self.role, str):  # not even temporary ones
             self.require(Role.WRITER, "change definitions")
-        change = apply(rows.catalog)
+        change = with_key_formats(rows.catalog, apply(rows.catalog), self.engine.store.is_finalized())
         self._note_private(rows.catalog, change.catalog)
         database = change.catalog.database(self.name)
         if database is not None and database.default_grants:

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from phantomdb.core.catalog.catalog import Catalog
     from phantomdb.core.catalog.objects import CatalogObject, Trigger
     from phantomdb.core.frontends.services import Interpreter
-    from phantomdb.core.tables.index_layout import Row
+    from phantomdb.core.indexes.keys import Row
     from phantomdb.core.tables.rows import RowTransaction
     from phantomdb.core.values import Type
 

@@ -20,16 +20,17 @@ from msgspec.structs import replace
 from phantomdb.core import context
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core.errors.statements import QueryError, UndefinedTable
+from phantomdb.core.indexes.access import Access
+from phantomdb.core.indexes.keys import ByteRange
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import conjunction
 from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.query.copies import keeper
 from phantomdb.core.query.copies.reading import CopyReading
-from phantomdb.core.query.planning.access import Access, choose
+from phantomdb.core.query.planning.access import choose
 from phantomdb.core.query.vector.connections import DuckConnection, StoredTable, Stream
 from phantomdb.core.query.vector.table_reading import TableReading, projection_of
 from phantomdb.core.support.cancellation import Cancellation
-from phantomdb.core.tables.index_layout import ByteRange
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.core.values import BYTES

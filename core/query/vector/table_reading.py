@@ -17,9 +17,9 @@ from phantomdb.core.catalog.keys import ID_BYTES
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.errors.statements import NumericTooWide
 from phantomdb.core.functions.cast_forms import FREE_SCALE
+from phantomdb.core.indexes.keys import ByteRange
 from phantomdb.core.plans import plan
 from phantomdb.core.query.vector.connections import Stream
-from phantomdb.core.tables.index_layout import ByteRange
 from phantomdb.core.tables.indexes import scan_index
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.rows import RowTransaction

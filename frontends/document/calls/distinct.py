@@ -10,7 +10,7 @@ from phantomdb.frontends.document.storage.documents import Documents, PlainDocum
 from phantomdb.frontends.document.values import Document
 from phantomdb.plugin.catalog import IndexState
 from phantomdb.plugin.documents import ROWS, DocumentScan
-from phantomdb.plugin.indexes import IndexLayout
+from phantomdb.plugin.indexes import EntryLayout
 from phantomdb.plugin.values import JSON_NULL
 
 
@@ -36,7 +36,7 @@ class _Alike(Exception):
     """Different values share a key: objects with the same fields in another order."""
 
 
-def _each(documents: PlainDocuments, index: IndexLayout, path: tuple[str, ...]) -> Iterator[Document]:
+def _each(documents: PlainDocuments, index: EntryLayout, path: tuple[str, ...]) -> Iterator[Document]:
     for (value,), entries in index.skip_scan(documents.core, index.keys.all_values(), False, 1):
         if isinstance(value, dict | list):
             raise _Alike

@@ -4,7 +4,7 @@
 
 The core's planner chooses the index (planning/access.py): this module turns conjuncts of a filter into its terms, and
 its answer into ranges of keys. The whole filter tests each document again, so a range may be too wide, but never too
-narrow. An index that has arrays (IndexLayout.has_arrays) has several entries for a document: then a range has only one
+narrow. An index that has arrays (EntryLayout.has_arrays) has several entries for a document: then a range has only one
 bound, and no order.
 
 The choices are cached by the shape of filter and sort, since only the ranges depend on the values. There are no
@@ -33,8 +33,8 @@ from phantomdb.plugin.indexes import (
     Access,
     ByteRange,
     Choice,
+    EntryLayout,
     Figures,
-    IndexLayout,
     Term,
     candidates_for_terms,
     fraction_of,
@@ -59,7 +59,7 @@ NATURAL = "$natural"
 class AccessPath(Struct):
     """How to read the documents. `index`: None for the table's own keys."""
 
-    index: IndexLayout | None = None
+    index: EntryLayout | None = None
     ranges: list[ByteRange] = field(default_factory=list)
     is_reverse: bool = False
     is_sorted: bool = False  # documents come in the requested order
@@ -236,7 +236,7 @@ def _choices(
             and implies(index) is not None
             and not any(access.index is index for access in accesses)
         ):
-            accesses.append(Access(index, read_rows=figures.row_count))
+            accesses.append(Access(index, read_rows=figures.row_count, is_once=not index.is_multi_key))
     if not accesses[0].is_everything:  # a scan may be cheaper than many keys
         accesses.append(Access(read_rows=figures.row_count))
     choices = [

@@ -75,7 +75,7 @@ class DocumentTable:
 
     def covers(self, index: Index, filter_: Filter) -> bool:
         """Whether the index has all matching documents."""
-        return has_all(index, [path for path, _ in self.index_keys(index)], filter_.conjuncts)
+        return index.is_ordered and has_all(index, [path for path, _ in self.index_keys(index)], filter_.conjuncts)
 
     def has_unique_index(self, paths: Sequence[str]) -> bool:
         return any(

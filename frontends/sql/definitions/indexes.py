@@ -3,7 +3,8 @@
     CREATE [UNIQUE] INDEX [CONCURRENTLY] [[IF NOT EXISTS] name] ON table [USING method] (part, ...)
         [INCLUDE (column, ...)] [NULLS [NOT] DISTINCT] [WITH (option, ...)] [WHERE condition]
 
-    part     column   (expression)   function(...)   column.field   [COLLATE "C"] [ASC | DESC] [NULLS FIRST | LAST]
+    part     column   (expression)   function(...)   column.field   [COLLATE "C"] [operator class] [ASC | DESC]
+             [NULLS FIRST | LAST]
     option   expire_after = '1 hour'    a row expires that long after the time in the column
              multi_key                  an array has an entry for each of its elements
 
@@ -14,9 +15,7 @@ stands for each object in it; `(doc -> 'a' -> 'b')` and `(doc ->> 'a')` are ordi
 arrays. CONCURRENTLY has no effect, since building an index never blocks writers. INCLUDE is kept in the definition and
 has no other effect: queries read the other columns from the row.
 
-Schemas for PostgreSQL run: every index is ordered, whatever its method and operator classes. With gin and gist an array
-has an entry for each element. In whole documents and texts these methods find parts, which an ordered index cannot:
-such an index exists only by name, with WHERE false."""
+The method after USING and the operator classes decide which IndexMethod keeps the entries: core/indexes/registry.py."""
 
 from __future__ import annotations
 
@@ -39,18 +38,15 @@ from phantomdb.plugin.catalog import (
     FLEXIBLE_FIELDS,
     Catalog,
     IndexColumn,
-    StoredExpression,
     Table,
     index_column_names,
     name_for_relation,
 )
 from phantomdb.plugin.ddl import Change, IndexDefinition, columns_named, create_index
 from phantomdb.plugin.errors import FeatureNotSupported, QueryError, UndefinedColumn, UndefinedObject, WrongObjectType
+from phantomdb.plugin.indexes import check_index, has_index_method
 from phantomdb.plugin.plans import plan
-from phantomdb.plugin.values import Kind, Type, interval_key, read_interval
-
-_METHODS = {"btree", "hash", "gin", "gist", "brin", "spgist"}
-_OF_PARTS = {"gin", "gist"}
+from phantomdb.plugin.values import Kind, interval_key, read_interval
 
 
 def bind_create_index(work: Work, node: Node) -> None:
@@ -72,9 +68,9 @@ def bind_create_index(work: Work, node: Node) -> None:
     )
     name, target, method = node.get("idxname", ""), QualifiedName.of(node["relation"]), node["accessMethod"]
     table = work.names.table(target.name, target.schema, target.position)
-    if method in ("hnsw", "ivfflat"):
-        raise FeatureNotSupported(f'access method "{method}": vectors are not supported')
-    if method not in _METHODS:
+    if not has_index_method(method):
+        if method in ("hnsw", "ivfflat"):
+            raise FeatureNotSupported(f'access method "{method}": vectors are not supported')
         raise UndefinedObject(f'access method "{method}" does not exist')
     is_unique = "unique" in node
     is_multi_key, ttl_s = _options(work, node.get("options", []))
@@ -95,25 +91,9 @@ def bind_create_index(work: Work, node: Node) -> None:
         )
         included = tuple(item["IndexElem"]["name"] for item in node.get("indexIncludingParams", ()))
         # so that queries of documents can use it, too
-        has_entries = of.is_flexible and not is_unique and all(part.expression is None for part in parts)
-        if method in _OF_PARTS:
-            has_entries = any(_type_of(of, part).kind is Kind.ARRAY for part in parts)
-            if not has_entries:
-                predicate = StoredExpression("false", plan.FALSE)
-        if method != "btree":
-            work.notice(
-                f"there is no access method {method} here: the index "
-                + (
-                    "has no entries; index the fields or expressions that queries search for"
-                    if predicate is not None and predicate.bound == plan.FALSE
-                    else "is an ordered one"
-                )
-            )
-        # a dump could not create the extension that such a class needs
-        is_searched = any("trgm" in part.operator_class for part in parts)
-        if is_searched:
-            parts = tuple([replace(part, operator_class="") for part in parts])
-        return create_index(
+        is_of_fields = all(part.expression is None for part in parts)
+        has_entries = of.is_flexible and not is_unique and is_of_fields
+        change = create_index(
             catalog,
             of.id,
             IndexDefinition(
@@ -125,15 +105,15 @@ def bind_create_index(work: Work, node: Node) -> None:
                 has_entries if is_multi_key is None else is_multi_key,
                 ttl_s,
                 tuple(column.id for column in columns_named(of, included, "index")) if included else (),
-                "btree" if is_searched else method,
+                method,
             ),
         )
+        after = change.catalog.table(of.id)
+        for notice in check_index(after.indexes[-1], after):
+            work.notice(notice)
+        return change
 
     work.add(apply)
-
-
-def _type_of(table: Table, part: IndexColumn) -> Type:
-    return part.expression.bound.type if part.expression else table.column_by_id(part.column or 0).type
 
 
 def _options(work: Work, items: list[Node]) -> tuple[bool | None, float | None]:
@@ -175,8 +155,6 @@ def bind_part(work: Work, table: Table, columns: x.Columns, node: Node, is_first
     only(work, node, "name", "expr", "collation", "opclass", "opclassopts", "ordering", "nulls_ordering")
     check_collation(node.get("collation", []))
     operator_class = "".join(names_of(node.get("opclass", []))[-1:])
-    if operator_class and not operator_class.endswith("_ops"):  # all of PostgreSQL's, and of its extensions, do
-        raise UndefinedObject(f'operator class "{operator_class}" does not exist')
     is_descending = node["ordering"] == "SORTBY_DESC"
     nulls_first = node["nulls_ordering"] == "SORTBY_NULLS_FIRST" or (
         is_descending and node["nulls_ordering"] == "SORTBY_NULLS_DEFAULT"

@@ -18,7 +18,8 @@ import phantomdb
 from phantomdb.core.catalog.constraints import CheckDefinition, KeyDefinition
 from phantomdb.core.catalog.objects import Column, Index, IndexColumn, Table
 from phantomdb.core.errors.statements import ProgramLimitExceeded, QueryError, UniqueViolation
-from phantomdb.core.tables.index_layout import OrderedKeys, after, value_at
+from phantomdb.core.indexes.keys import OrderedKeys, after
+from phantomdb.core.indexes.ordered import value_at
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.tables.layout_cache import LayoutCache
 from phantomdb.core.tables.statement import RowStatement

@@ -36,10 +36,11 @@ def _databases(context: VirtualContext) -> Iterator[Row]:
 
 
 @table("pg_catalog.pg_am", "oid oid, amname name, amhandler regproc, amtype char=i")
-def _access_methods(_context: VirtualContext) -> Iterator[Row]:
-    """The methods that a definition may name."""
+def _access_methods(context: VirtualContext) -> Iterator[Row]:
+    """The built-in methods, and those from other packages that an index uses."""
     yield {"oid": oids.HEAP, "amname": "heap", "amhandler": "heap_tableam_handler", "amtype": "t"}
-    for name, number in oids.METHODS.items():
+    for name in dict.fromkeys([*oids.METHODS, *(entry.index.method for entry in context.directory.indexes.values())]):
+        number = oids.method_oid(name)
         yield {"oid": number, "amname": name, "amhandler": {"btree": "bt", "spgist": "spg"}.get(name, name) + "handler"}
 
 

@@ -123,7 +123,7 @@ def _index(entry: IndexEntry) -> dict[str, object]:
         "relname": index.name,
         "relkind": "i" if entry.table.partitioning is None else "I",
         "relfilenode": entry.oid,
-        "relam": oids.METHODS[index.method],
+        "relam": oids.method_oid(index.method),
         "relispartition": bool(entry.parent),
         "relnatts": len(index.columns) + len(index.included),
         "relacl": None,
@@ -266,14 +266,14 @@ def _operator_class(of: Table, index: Index, part: IndexColumn) -> tuple[int, st
     opcfamily oid=0, opcintype oid, opcdefault bool, opckeytype oid=0""",
 )
 def _operator_classes(context: VirtualContext) -> Iterator[Row]:
-    """Those that indexes name or imply. They have no effect."""
+    """Those that indexes name or imply."""
     rows = {}
     for entry in context.directory.indexes.values():
         for part in entry.index.columns:
             number, name = _operator_class(entry.table, entry.index, part)
             rows[number] = {
                 "oid": number,
-                "opcmethod": oids.METHODS[entry.index.method],
+                "opcmethod": oids.method_oid(entry.index.method),
                 "opcname": name,
                 "opcdefault": not part.operator_class,
                 "opcintype": type_row(_part_type(entry.table, part)).oid,

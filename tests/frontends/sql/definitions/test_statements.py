@@ -426,21 +426,11 @@ def test_index_options_are_recorded(sql: Sql) -> None:
     assert sql.run("create index if not exists n on note (nix)").notices == ['relation "n" already exists, skipping']
 
 
-def test_indexes_of_other_methods_are_ordered_ones(sql: Sql) -> None:
-    sql.run("create table tagged (tags text[], body text)")
+def test_hash_and_brin_indexes_are_ordered_ones(sql: Sql) -> None:
     assert sql.run("create index on item (b text_pattern_ops, lower(b) varchar_pattern_ops)").notices == []
-    for method, part, is_ordered in (
-        ("hash", "b", True),
-        ("brin", "a", True),
-        ("gin", "doc jsonb_path_ops", False),
-        ("gist", "b gist_trgm_ops", False),
-    ):
-        assert f"no access method {method}" in sql.run(f"create index x on item using {method} ({part})").notices[0]
-        made = sql.table("item").indexes[-1]
-        assert (made.predicate is None, made.is_multi_key) == (is_ordered, False)
-        sql.run("drop index x")
-    sql.run("create index on tagged using gin (tags)")
-    assert sql.table("tagged").indexes[0].is_multi_key and sql.table("tagged").indexes[0].predicate is None
+    for method in ("hash (b)", "brin (a int4_minmax_ops)"):
+        assert "the index is an ordered one" in sql.run(f"create index on item using {method}").notices[0]
+    assert state_of(sql, "create index on item (b no_such_ops)") == "42704"
 
 
 @pytest.mark.parametrize(

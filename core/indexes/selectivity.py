@@ -14,8 +14,8 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from phantomdb.core.catalog.objects import ColumnStatistics
+from phantomdb.core.indexes.terms import Choice, Term
 from phantomdb.core.plans import plan
-from phantomdb.core.query.planning.access_terms import Choice, Term
 from phantomdb.core.values.ordering import sort_key
 
 # (column, path) -> the statistics of a stored column, or of a field of the documents in it.

@@ -11,7 +11,7 @@ from phantomdb.core.functions.documents.matching import NAME, tree_of
 from phantomdb.core.plans import plan
 
 if TYPE_CHECKING:
-    from phantomdb.core.tables.index_layout import IndexLayout
+    from phantomdb.core.indexes.layout import IndexLayout
 
 
 def document_index(layout: IndexLayout, table: Table) -> DocumentIndex | None:

@@ -30,7 +30,7 @@ from phantomdb.core.functions.registry import resolve
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import SUBQUERY, VOLATILE, facts
 from phantomdb.core.plans.rewrite import substitute
-from phantomdb.core.values import ANY, INTERVAL, JSON, JSON_NULL, TEXT, Kind, Type
+from phantomdb.core.values import ANY, BIGINT, INT, INTERVAL, JSON, JSON_NULL, TEXT, Kind, Type
 
 MIRRORED = {"=": "=", "<": ">", "<=": ">=", ">": "<", ">=": "<="}
 _UNORDERED = (Kind.JSON, Kind.ARRAY, Kind.ANY)
@@ -183,7 +183,7 @@ def _field(side: plan.Expression, sources: Sources) -> plan.Column | None:
 def _comparison(
     condition: plan.Expression, side: plan.Expression, operator: str, value: plan.Expression, sources: Sources
 ) -> Iterator[Term]:
-    if sources.keys().isdisjoint(facts(side).columns) or not _is_stored(side, sources):
+    if sources.keys().isdisjoint(facts(side).columns) or not is_stored(side, sources):
         return
     field = _field(side, sources)
     if field is not None and field.type.kind not in (*_UNORDERED, Kind.INTERVAL):
@@ -257,7 +257,7 @@ def _any(
     elif (
         isinstance(items, plan.Column)
         and is_fixed(side, sources)
-        and _is_stored(items, sources)
+        and is_stored(items, sources)
         and (items.type.element is not None and keeps_order(items.type.element, side.type))
     ):
         yield Term(condition, stored_form(items, sources), "=", side, is_element=True, exact=False)
@@ -384,7 +384,7 @@ def is_fixed(expression: plan.Expression, sources: Sources) -> bool:
     return not expression_facts.traits & VOLATILE and sources.keys().isdisjoint(expression_facts.columns)
 
 
-def _is_stored(side: plan.Expression, sources: Sources) -> bool:
+def is_stored(side: plan.Expression, sources: Sources) -> bool:
     """Whether the expression reads stored columns only, and contains no subquery."""
     side_facts = facts(side)
     return not side_facts.traits & (SUBQUERY | VOLATILE) and all(
@@ -398,6 +398,17 @@ def _column(side: plan.Expression) -> plan.Column | None:
     if isinstance(inner, plan.Column) and inner.type.kind is side.type.kind and _has_room(side.type, inner.type):
         return inner
     return None
+
+
+def widened(side: plan.Expression) -> plan.Expression:
+    """What `side` converts to a wider type that has the same values, such as varchar(9)[] to text[]; else `side`."""
+    if not isinstance(side, plan.Cast):
+        return side
+    wide, narrow = side.type, side.argument.type
+    if wide.element is not None and narrow.element is not None:
+        wide, narrow = wide.element, narrow.element
+    is_plain = wide in (TEXT, INT, BIGINT) and replace(narrow, length=None, bits=wide.bits) == wide
+    return side.argument if is_plain and _has_room(wide, narrow) else side
 
 
 def _has_room(wide: Type, narrow: Type) -> bool:
@@ -482,9 +493,7 @@ def implied(index: Index, conditions: Sequence[plan.Expression], sources: Source
         return []
     from phantomdb.core.plans.conditions import conjuncts
 
-    stored = [
-        (condition, stored_form(condition, sources)) for condition in conditions if _is_stored(condition, sources)
-    ]
+    stored = [(condition, stored_form(condition, sources)) for condition in conditions if is_stored(condition, sources)]
     same: list[plan.Expression] = []
     for part in conjuncts(index.predicate.bound):
         equal = next((condition for condition, form in stored if form == part), None)

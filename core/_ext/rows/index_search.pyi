@@ -1,0 +1,34 @@
+"""Searches of index methods: the reader of entries, and the operator that reads their rows."""
+
+from collections.abc import Callable, Iterable, Iterator
+from typing import Any, final
+
+from phantomdb.core._ext.rows.row_expressions import RowExpression
+from phantomdb.core._ext.rows.row_operators import Operator
+from phantomdb.core._ext.rows.row_reader import RowReader
+
+@final
+class EntryReader:
+    """Reads ranges of keys for one search, as its statement sees them. Its iterators are valid until the search ends,
+    and only what they have given counts as read."""
+
+    def suffixes(self, start: bytes, stop: bytes, skipped: int = 0) -> Iterator[bytes]:
+        """The keys with start <= key < stop in their order, each without its first `skipped` bytes."""
+
+    def row_keys(self, prefix: bytes) -> Iterator[bytes]:
+        """The row keys of the entries with one tuple of values, in their order. `prefix`: keys.prefix_of(values)."""
+
+    def common_row_keys(self, prefixes: Iterable[bytes]) -> Iterator[bytes]:
+        """The row keys that row_keys() gives for every one of the prefixes. The time depends on the rarest."""
+
+@final
+class SearchRead(Operator):
+    """The rows of a table at the row keys that `search(entry reader, frame)` gives, if all `tests` are true."""
+
+    def __init__(
+        self,
+        reader: RowReader,
+        search: Callable[[EntryReader, list[Any]], Iterable[bytes]],
+        tests: Iterable[RowExpression],
+        base: int,
+    ) -> None: ...

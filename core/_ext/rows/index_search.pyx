@@ -1,0 +1,235 @@
+"""Searches of index methods (core/indexes/method.py): the reader of entries, and the operator that reads their rows.
+
+Entries are read as the statement reads rows: at its snapshot, with its transaction's own writes, and into its read set.
+"""
+cimport cython
+from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
+from libc.stdint cimport uint32_t, uint64_t
+from libc.stddef cimport size_t
+from libc.string cimport memcmp
+
+from itertools import islice
+
+from ..storage.cursors.scan cimport Row, Scan
+from ..storage.engine cimport Engine
+from ..storage.routed cimport routing_of
+from ..storage.transactions.transaction cimport TransactionCore
+from .row_operators cimport Execution, Operator, fill, passes
+from .row_reader cimport RowReader, _Rows
+
+cdef enum:
+    STEPS_BEFORE_SEEK = 48           # a new scan costs about as much as stepping over this many entries
+    ROUTED_STEPS_BEFORE_SEEK = 4096  # ... where it asks other nodes
+    ROUTED_ROWS = 256                # that are fetched from other nodes at once
+    CHECKED_ENTRIES = 16384          # between two calls of the check that cancels a statement
+
+
+cdef inline int compare(const char *one, size_t one_size, const char *other, size_t other_size) noexcept nogil:
+    cdef int order = memcmp(one, other, min(one_size, other_size))
+    return order if order else (one_size > other_size) - (one_size < other_size)
+
+
+@cython.final
+cdef class EntryReader:
+    """Reads ranges of keys for one search. Its iterators are valid until the search ends."""
+
+    cdef Engine engine
+    cdef TransactionCore core
+    cdef uint64_t snapshot
+    cdef object check
+    cdef uint64_t count              # of the entries read
+    cdef set unfinished              # the _Suffixes whose reads are not yet in the read set
+
+    def suffixes(self, bytes start not None, bytes stop not None, Py_ssize_t skipped=0):
+        cdef _Suffixes keys = _Suffixes.__new__(_Suffixes)
+        keys.reader, keys.stop, keys.skipped = self, stop, max(skipped, 0)
+        keys.open(start)
+        return keys
+
+    def row_keys(self, bytes prefix not None):
+        cdef bytes head = prefix.rstrip(b"\xff") or b"\xfe"
+        cdef Py_ssize_t last = len(head) - 1                 # a prefix begins with an id, which is not all FF
+        cdef _Suffixes keys = self.suffixes(prefix, head[:last] + bytes((head[last] + 1,)), len(prefix))
+        keys.prefix = prefix
+        return keys
+
+    def common_row_keys(self, prefixes):
+        cdef _Common common = _Common.__new__(_Common)
+        cdef _Suffixes keys
+        common.lists = []
+        for prefix in prefixes:
+            keys = self.row_keys(prefix)
+            if not keys.step():
+                return iter(())
+            common.lists.append(keys)
+        if not common.lists:
+            raise ValueError("common_row_keys() needs a prefix")
+        common.lists.sort(key=_rarity, reverse=True)
+        return common
+
+    cdef int close(self) except -1:
+        cdef _Suffixes keys
+        for keys in list(self.unfinished):
+            keys.close()
+        return 0
+
+
+@cython.final
+cdef class _Suffixes:
+    """The keys of a range without their first `skipped` bytes. `key` is the current one, borrowed from the scan."""
+
+    cdef EntryReader reader
+    cdef _Rows rows                  # None: there are no more
+    cdef bytes prefix
+    cdef bytes stop
+    cdef size_t skipped
+    cdef const char *key
+    cdef size_t size
+
+    def __iter__(self):
+        return self
+
+    def __next__(self):
+        if not self.step():
+            raise StopIteration
+        return PyBytes_FromStringAndSize(self.key, self.size)
+
+    cdef int open(self, bytes start) except -1:
+        cdef _Rows rows = _Rows.__new__(_Rows)
+        cdef EntryReader reader = self.reader
+        rows.begin(reader.engine, reader.core, reader.snapshot, start, max(start, self.stop), None, False)
+        self.rows = rows
+        reader.unfinished.add(self)
+        return 0
+
+    cdef int close(self) except -1:
+        cdef _Rows rows = self.rows
+        self.rows = None
+        self.reader.unfinished.discard(self)
+        return 0 if rows is None else rows.leave()
+
+    cdef bint step(self) except -1:
+        """Goes to the next key; False: there is none."""
+        cdef size_t skipped
+        cdef Row *row
+        if self.rows is None:
+            return False
+        row = self.rows.next()
+        if row == NULL:
+            self.rows.end()
+            self.rows = None
+            self.reader.unfinished.discard(self)
+            return False
+        skipped = min(self.skipped, <size_t> row.key_size)
+        self.key, self.size = self.rows.scan.buffer + row.key_offset + skipped, row.key_size - skipped
+        self.reader.count += 1
+        if self.reader.count % CHECKED_ENTRIES == 0 and self.reader.check is not None:
+            self.reader.check()
+        return True
+
+    cdef bint reach(self, const char *key, size_t size) except -1:
+        """Goes forward to the first key that is not before `key`; False: there is none."""
+        cdef uint32_t steps = STEPS_BEFORE_SEEK if self.rows.scan.pages is None else ROUTED_STEPS_BEFORE_SEEK
+        cdef Scan scan
+        while compare(self.key, self.size, key, size) < 0:
+            scan = self.rows.scan
+            if steps:
+                steps -= 1
+            elif scan.row_next == scan.row_count:            # what is fetched already is cheap to step over
+                self.close()
+                self.open(self.prefix + PyBytes_FromStringAndSize(key, size))
+            if not self.step():
+                return False
+        return True
+
+
+def _rarity(_Suffixes keys):
+    """Sorts the lists of a search by their first fetch: a short list, or one that gets far, has few rows."""
+    cdef Scan scan = keys.rows.scan
+    cdef Row *last = &scan.rows[scan.row_count - 1]
+    return -<int> scan.row_count, scan.buffer[last.key_offset + keys.skipped:last.key_offset + last.key_size]
+
+
+@cython.final
+cdef class _Common:
+    """The row keys that all lists have. The rarest list leads, and a later one moves only when all before it agree.
+
+    The lists are not read in full, and still no new match can escape a serializable transaction: at every row key, some
+    list has been read and lacks it."""
+
+    cdef list lists
+    cdef bint has_begun
+
+    def __iter__(self):
+        return self
+
+    def __next__(self):
+        cdef _Suffixes first = self.lists[0], other
+        cdef Py_ssize_t at = 1
+        if first.rows is None or (self.has_begun and not first.step()):
+            raise StopIteration
+        self.has_begun = True
+        while at < len(self.lists):
+            other = self.lists[at]
+            if other.rows is None or not other.reach(first.key, first.size):
+                raise StopIteration
+            if compare(first.key, first.size, other.key, other.size) == 0:
+                at += 1
+            elif first.reach(other.key, other.size):
+                at = 1
+            else:
+                raise StopIteration
+        return PyBytes_FromStringAndSize(first.key, first.size)
+
+
+@cython.final
+cdef class SearchRead(Operator):
+    """The rows of a table at the row keys that `search(entry reader, frame)` gives, if all `tests` are true."""
+
+    cdef RowReader reader
+    cdef object search
+    cdef tuple tests
+    cdef Py_ssize_t base
+    cdef EntryReader entries
+    cdef object row_keys             # an iterator; None: there are no more
+
+    def __init__(self, RowReader reader not None, search, tests, Py_ssize_t base):
+        self.reader, self.search, self.tests, self.base = reader, search, tuple(tests), base
+
+    cdef int start(self, Execution execution) except -1:
+        cdef EntryReader entries = EntryReader.__new__(EntryReader)
+        self.finish()
+        entries.engine, entries.core, entries.snapshot = execution.engine, execution.core, execution.snapshot
+        entries.check, entries.unfinished = execution.check, set()
+        self.entries = entries
+        self.row_keys = iter(self.search(entries, execution.frame))
+        if (<object> execution.engine).has_rules and (routing := routing_of(execution.engine)) is not None:
+            self.row_keys = _fetched(self.row_keys, self.reader.prefix, routing, execution.snapshot)
+        return 0
+
+    cdef int next(self, Execution execution) except -1:
+        cdef bytes key
+        cdef tuple row
+        while self.row_keys is not None and (row_key := next(self.row_keys, None)) is not None:
+            key = self.reader.prefix + <bytes?> row_key
+            execution.count_row()
+            row = self.reader.point_at(execution.core, execution.snapshot, PyBytes_AS_STRING(key),
+                                       PyBytes_GET_SIZE(key))
+            if row is not None:
+                fill(execution.frame, self.base, row)
+                if passes(self.tests, execution.frame):
+                    return 1
+        self.row_keys = None
+        return 0
+
+    cdef int finish(self) except -1:
+        cdef EntryReader entries = self.entries
+        self.entries = self.row_keys = None
+        return 0 if entries is None else entries.close()
+
+
+def _fetched(row_keys, bytes prefix, routing, snapshot):
+    """The same row keys. The groups are asked for the rows of many at once."""
+    while batch := list(islice(row_keys, ROUTED_ROWS)):
+        routing.prefetch([prefix + row_key for row_key in batch], snapshot)
+        yield from batch

@@ -1,0 +1,146 @@
+"""An access: one way to read the rows of a table that meet some conditions, with an estimate of what it reads.
+
+The planner (core/query/planning/access.py) sends a Request to the method of each index, and takes the cheapest answer.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Protocol
+
+from msgspec import Struct, field
+from msgspec.structs import replace
+
+from phantomdb.core.catalog.objects import ColumnStatistics, Index, Table
+from phantomdb.core.indexes.conditions import Condition
+from phantomdb.core.indexes.selectivity import DISTINCT_VALUES
+from phantomdb.core.indexes.terms import Choice, Sources, Term
+from phantomdb.core.plans import plan
+
+ASSUMED_ROWS = 1000.0  # in a table without statistics
+ENTRY_COST = 1.5  # of fetching a row through an index; reading a row in key order costs 1
+START_COST = 2.0  # of starting a range
+
+# A part of a key by which rows can be ordered: a stored column, or (stored column, path) for a field in it.
+KeyColumn = int | tuple[int, tuple[str | int, ...]]
+# One step of the order in which rows come: (key column, is it descending, do NULLs come first; None: it has no NULLs).
+KeyOrder = tuple[KeyColumn, bool, bool | None]
+
+
+class Figures(Protocol):
+    """Statistics of a table."""
+
+    row_count: float
+
+    def column(self, number: int, path: tuple[str | int, ...] = ()) -> ColumnStatistics | None: ...
+
+
+class NoFigures:
+    row_count = ASSUMED_ROWS
+
+    def column(self, number: int, path: tuple[str | int, ...] = ()) -> ColumnStatistics | None:
+        return None
+
+
+class Bound(Struct):
+    expression: plan.Expression
+    is_inclusive: bool
+
+
+class Access(Struct):
+    """A range of the primary key (`index` None) or of an ordered index; without `equal` and bounds it is the whole key.
+    A Choice among `equal` makes a range for each of its values. With `searched` it is no range: the index's method
+    finds the rows for these conditions."""
+
+    index: Index | None = None
+    equal: list[plan.Expression] = field(default_factory=list)
+    low: Bound | None = None
+    high: Bound | None = None
+    rest: list[plan.Expression] = field(default_factory=list)  # the conditions still to test
+    is_unique: bool = False  # at most one row for each value of a Choice
+    read_rows: float = ASSUMED_ROWS
+    estimated_rows: float = ASSUMED_ROWS  # those of the rows read that meet the rest
+    order: tuple[KeyOrder, ...] = ()  # of the rows
+    is_not_null: bool = False  # entries with NULL in the next part are skipped
+    is_null: bool = False  # ... entries without NULL there are skipped
+    moves_nulls: bool = False  # ... those with NULL there are read at the other end
+    trip_cost: float = 0.0  # of asking groups: trips.py
+    is_once: bool = True  # each row comes at most once
+    may_have_arrays: bool = False  # `order` holds only as long as no document has an array in the index's one field
+    fixed: tuple[int, ...] = ()  # stored columns with the same value in all rows
+    searched: tuple[Condition, ...] = ()
+    search_cost: float = 0.0  # of finding the row keys for `searched`
+
+    @property
+    def is_everything(self) -> bool:
+        """Whether no condition narrows the access."""
+        return (
+            not self.equal
+            and not self.searched
+            and self.low is None
+            and self.high is None
+            and not self.is_not_null
+            and (not self.is_null)
+            and (self.index is None or self.index.predicate is None)
+        )
+
+    def with_moved_nulls(self) -> Access | None:
+        """The same rows in two ranges, so that the NULLs of the first column of `order` are at its other end. None:
+        that column has none."""
+        if not self.order or self.is_null or self.order[0][2] is None:
+            return None
+        column, is_descending, nulls_first = self.order[0]
+        return replace(self, order=((column, is_descending, not nulls_first), *self.order[1:]), moves_nulls=True)
+
+    @property
+    def arguments(self) -> list[plan.Expression]:
+        """The expressions whose values decide which rows are read."""
+        bounds = [bound.expression for bound in (self.low, self.high) if bound is not None]
+        return [*self.equal, *bounds, *[value for condition in self.searched for value in condition.arguments]]
+
+    @property
+    def choices(self) -> list[Choice]:
+        return [value for value in self.equal if isinstance(value, Choice)]
+
+    @property
+    def cost(self) -> float:
+        """The estimated cost. Its unit is one row read in key order."""
+        each_row = 1.0 if self.index is None else 1.0 + ENTRY_COST
+        return START_COST + self.trip_cost + self.search_cost + self.read_rows * each_row
+
+    def describe(self, table: Table) -> str:
+        """One line for EXPLAIN."""
+        if self.index is None:
+            if self.is_everything:
+                return f"scan of {table.name}"
+            name = table.primary_key_name or "primary key"
+        else:
+            name = self.index.name
+        parts = [f"{len(self.equal)} equal"] if self.equal else []
+        parts += [
+            f"any of {len(choice.items)}" if not choice.is_array else "any of an array" for choice in self.choices
+        ]
+        parts += [f"search by {condition.operator}" for condition in self.searched]
+        parts += ["low bound"] if self.low else []
+        parts += ["high bound"] if self.high else []
+        parts += ["not null"] if self.is_not_null else []
+        parts += ["null"] if self.is_null else []
+        parts += ["nulls apart"] if self.moves_nulls else []
+        return f"index {name} of {table.name}: {', '.join(parts) or 'all'}"
+
+
+class Request(Struct):
+    """What a scan asks of a table. `conditions` must all hold; `terms` are those parts of them that ordered keys can
+    answer. `sources` tells what each column in the conditions reads. `is_ordered`: the caller can use an order."""
+
+    table: Table
+    conditions: Sequence[plan.Expression]
+    terms: list[Term]
+    sources: Sources
+    figures: Figures
+    is_ordered: bool
+
+    def rows_in(self, index: Index | None) -> float:
+        """The estimated number of rows that the index contains; None stands for the primary key."""
+        share = 1.0 if index is None or index.predicate is None else 10 / DISTINCT_VALUES
+        return max(1.0, self.figures.row_count) * share

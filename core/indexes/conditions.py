@@ -1,0 +1,59 @@
+"""The conditions of a query that are about a part of an index, in the form in which its method sees them.
+
+tags @> ?                  Condition(0, "@>", (?,))
+? <@ tags                  the same: the indexed value is always on the left
+'a' = ANY (tags)           Condition(0, "has element", ('a',))
+name LIKE ? ESCAPE '!'     Condition(0, "like", (?, '!'))
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from msgspec import Struct
+
+from phantomdb.core.indexes.terms import MIRRORED, Sources, is_fixed, is_stored, stored_form, widened
+from phantomdb.core.plans import plan
+
+# The operator that gives the same answer when the two arguments change places.
+_COMMUTED = {
+    **MIRRORED,
+    "@>": "<@",
+    "<@": "@>",
+    "&&": "&&",
+    "<<": ">>",
+    ">>": "<<",
+    "-|-": "-|-",
+    "%": "%",
+    "<%": "%>",
+    "<<%": "%>>",
+    "= any": "has element",
+}
+
+
+class Condition(Struct, frozen=True):
+    """A call of `operator` with the index's part number `part` as its first argument. The other `arguments` have the
+    same values for all rows. `whole` is the condition as the plan has it."""
+
+    part: int
+    operator: str
+    arguments: tuple[plan.Expression, ...]
+    whole: plan.Expression
+
+
+def conditions_on(
+    parts: Sequence[plan.Expression], conditions: Sequence[plan.Expression], sources: Sources
+) -> Iterator[Condition]:
+    """Those of a scan's conditions that are about one of the indexed expressions."""
+    for call in conditions:
+        if not isinstance(call, plan.Call) or len(call.arguments) < 2:
+            continue
+        first, *others = call.arguments
+        readings = [(first, call.name, tuple(others))]
+        if len(others) == 1 and call.name in _COMMUTED:
+            readings.append((others[0], _COMMUTED[call.name], (first,)))
+        for side, operator, arguments in readings:
+            if not is_stored(side, sources) or not all(is_fixed(argument, sources) for argument in arguments):
+                continue
+            forms = stored_form(side, sources), stored_form(widened(side), sources)
+            yield from (Condition(at, operator, arguments, call) for at, part in enumerate(parts) if part in forms)

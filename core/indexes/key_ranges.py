@@ -1,0 +1,122 @@
+"""The range of an ordered key that conditions describe, and the order of its rows.
+
+WHERE a = 1 AND b > ? AND c < 9      index on (a, b)       equal (1), next > ?, rest: c < 9
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from phantomdb.core.catalog.objects import Index, IndexColumn, Table
+from phantomdb.core.indexes.access import Access, Bound, KeyOrder, Request
+from phantomdb.core.indexes.selectivity import fraction_of, fraction_of_rest
+from phantomdb.core.indexes.terms import Choice, Term
+from phantomdb.core.plans import plan
+from phantomdb.core.values import Kind
+
+
+def range_access(
+    request: Request, index: Index | None, parts: Sequence[IndexColumn], conditions: Sequence[plan.Expression]
+) -> Access:
+    """The range that a key with these parts gives: that of an ordered index, or with `index` None the primary key.
+    `conditions`: those of the request that the index's predicate does not guarantee."""
+    table, key_terms, known = request.table, request.terms, request.figures
+    access = Access(index)
+    is_multi_key = index is not None and index.is_multi_key
+    used: list[Term] = []
+    fraction = 1.0
+    for part in parts:
+        about = [term for term in key_terms if term.is_about(part, is_multi_key, table)]
+        same = min(
+            (term for term in about if term.operator == "="),
+            key=lambda term: (isinstance(term.value, Choice), not term.exact),
+            default=None,
+        )
+        if same is not None:
+            access.equal.append(same.value)
+            used.append(same)
+            fraction *= fraction_of(same, known.column)
+            continue
+        for term in about:
+            bound = Bound(term.value, len(term.operator) == 2)
+            if isinstance(term.value, Choice):
+                continue
+            if term.operator == "not null":
+                access.is_not_null = True
+            elif term.operator == "null":
+                access.is_null = not is_multi_key and about == [term]
+                if not access.is_null:
+                    continue
+            elif term.operator[0] == ">" and access.low is None:
+                access.low = bound
+            elif term.operator[0] == "<" and access.high is None:
+                access.high = bound
+            else:
+                continue
+            used.append(term)
+        if access.is_null:
+            fraction *= fraction_of(about[0], known.column)
+        bounds = [fraction_of(term, known.column) for term in used if term.operator[0] in "<>"]
+        if len(bounds) == 2:  # the bounds of a range are not independent
+            fraction *= max(sum(bounds) - 1, min(bounds) / 20) if sum(bounds) > 1 else bounds[0] * bounds[1]
+        elif bounds:
+            fraction *= bounds[0]
+        break
+    exact = [id(term.condition) for term in used if term.exact]
+    access.rest = [condition for condition in conditions if id(condition) not in exact]
+    whole = len(access.equal) == len(parts) > 0
+    access.is_unique = whole and (index is None or (index.is_unique and not is_multi_key))
+    count = 1.0
+    for choice in access.choices:
+        count *= len(choice.items)
+    rows = request.rows_in(index)
+    access.read_rows = (
+        count if access.is_unique else max(count, rows * fraction) if access.equal else max(1.0, rows * fraction)
+    )
+    served = [id(term.condition) for term in used]  # inexact terms are tested again, but mostly hold
+    left = [condition for condition in access.rest if id(condition) not in served]
+    access.estimated_rows = max(
+        min(access.read_rows, 1.0), access.read_rows * fraction_of_rest(left, key_terms, known.column)
+    )
+    if is_multi_key:
+        access.is_once = whole and not access.choices
+        access.may_have_arrays = not access.equal and len(parts) == 1 and bool(parts[0].path)
+    else:
+        access.fixed = tuple(
+            [
+                part.column
+                for part, value in zip(parts, access.equal, strict=False)
+                if part.column and not part.path and not isinstance(value, Choice)
+            ]
+        )
+    access.order = _order(table, index, access)
+    return access
+
+
+def _order(table: Table, index: Index | None, access: Access) -> tuple[KeyOrder, ...]:
+    """The order of the rows in a range: by the key's parts after the equal ones, then by the primary key. An index with
+    several entries for a row has an order only if each row has one entry in the range."""
+    if access.choices or access.is_unique or not (access.is_once or access.may_have_arrays):
+        return ()
+    order: list[KeyOrder] = []
+    parts = () if index is None else index.columns
+    for part in parts[len(access.equal) :]:
+        if part.column is not None and part.path:
+            is_bounded = not order and (access.low is not None or access.high is not None or access.is_not_null)
+            order.append(((part.column, part.path), part.is_descending, None if is_bounded else part.nulls_first))
+            continue
+        if part.column is None or table.column_by_id(part.column).type.kind in (Kind.JSON, Kind.ANY, Kind.ARRAY):
+            return tuple(order)
+        column = table.column_by_id(part.column)
+        has_nulls = column.is_nullable and part.column not in table.primary_key
+        if not order and (access.low or access.high or access.is_not_null):
+            has_nulls = False
+        order.append((part.column, part.is_descending, part.nulls_first if has_nulls else None))
+        if column.type.kind is Kind.INTERVAL:  # equal intervals are ordered by their fields
+            return tuple(order)
+    skipped = len(access.equal) if index is None else 0
+    for number in table.primary_key[skipped:]:
+        order.append((number or plan.ROW_KEY, False, None))
+        if number and table.column_by_id(number).type.kind is Kind.INTERVAL:
+            break
+    return tuple(order)

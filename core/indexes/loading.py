@@ -1,0 +1,29 @@
+"""Loads the modules that register index methods and operator classes, when an index first needs them.
+
+Another package calls register_index_method() or register_operator_class() before it opens a database, or in a module
+that it names as an entry point of the group `phantomdb.indexes`.
+"""
+
+from __future__ import annotations
+
+from functools import cache
+from importlib import import_module
+
+GROUP = "phantomdb.indexes"
+
+# By the name of a built-in method, the modules under phantomdb.core that register it and its operator classes.
+BUILT_IN: dict[str, tuple[str, ...]] = {}
+
+
+@cache
+def load_built_in(structure: str) -> None:
+    for module in BUILT_IN.get(structure, ()):
+        import_module(f"phantomdb.core.{module}")
+
+
+@cache
+def load_installed() -> None:
+    from importlib import metadata  # it takes long to load
+
+    for entry in metadata.entry_points(group=GROUP):
+        entry.load()

@@ -1,0 +1,147 @@
+"""The interface of an index method. Operator classes (operator_classes.py) fit a method to types.
+
+    writing     entries(parts, values)       the tuples of values that a row has in the index
+    planning    serves(part, condition)      which conditions the index narrows down
+                estimate(parts, conditions)  the share of rows that it finds, and the cost of finding them
+    reading     scan(reader, keys, ...)      the row keys for the values of these conditions
+    checking    verify(space, entries)       whether the store has the entries of some rows
+
+An entry is an ordinary key of the store: the index's id, a tuple, the row key. So snapshots, a transaction's own
+writes, validation of reads, recovery, replication, backups and spread tables need nothing from a method. The executor
+tests each row that `scan` finds against all conditions again, so a method may find too many rows, but never too few.
+
+`layout` and `match` put these parts together. A method that offers more overrides them, as ordered.py does for unique
+keys and for the order of rows.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from msgspec import Struct
+
+from phantomdb.core.catalog.objects import Index, IndexColumn, Table
+from phantomdb.core.indexes.access import Access, Request
+from phantomdb.core.indexes.conditions import Condition, conditions_on
+from phantomdb.core.indexes.keys import OrderedKeys, Row
+from phantomdb.core.indexes.layout import IndexLayout, compiled
+from phantomdb.core.indexes.operator_classes import operator_class_for
+from phantomdb.core.indexes.selectivity import fraction_of_rest
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.rewrite import columns_of
+from phantomdb.core.values import ANY, Type, Value
+
+if TYPE_CHECKING:
+    from phantomdb.core._ext.rows.index_search import EntryReader
+    from phantomdb.core._ext.storage.transactions.transaction import TransactionKeySpace
+
+SEARCHED_SHARE = 0.005  # of the rows, assumed to meet a condition that an index searches for
+SEARCH_COST = 10.0  # of starting one search, in rows read in key order
+
+
+class Part(Struct, frozen=True):
+    """An indexed column or expression, in which columns have the ids of the stored ones."""
+
+    expression: plan.Expression
+    operator_class: Any  # of the method's subclass of OperatorClass
+
+    @property
+    def type(self) -> Type:
+        return self.expression.type
+
+
+class Search(NamedTuple):
+    """A condition, with the values that its arguments have in one run. None of them is NULL."""
+
+    condition: Condition
+    values: Sequence[Any]
+
+
+class IndexMethod:
+    """One kind of index. An instance has no state, and all threads share it."""
+
+    name: str  # indexes record it, and USING may name it
+    version = 1  # raise it when the form of entries changes: indexes are then built again
+
+    def key_types(self, parts: Sequence[Part]) -> Sequence[Type]:
+        """The types of the values in an entry's tuple. Entries are ordered by these values, then by their row keys."""
+        raise NotImplementedError
+
+    def entries(self, parts: Sequence[Part], values: Sequence[Any]) -> Iterable[Row]:
+        """The tuples of a row whose parts have these values, any of which may be None."""
+        raise NotImplementedError
+
+    def serves(self, part: Part, condition: Condition) -> bool:
+        """Whether the index narrows down the rows for a condition on this part."""
+        return condition.operator in part.operator_class.operators
+
+    def estimate(self, parts: Sequence[Part], conditions: Sequence[Condition]) -> tuple[float, float] | None:
+        """(the share of the index's rows that a scan finds, its cost in rows read in key order); None: the index is of
+        no use for these conditions, though it serves each of them."""
+        return SEARCHED_SHARE ** min(len(conditions), 2), SEARCH_COST * len(conditions)
+
+    def scan(
+        self, reader: EntryReader, keys: OrderedKeys, parts: Sequence[Part], searches: Sequence[Search]
+    ) -> Iterable[bytes] | None:
+        """The keys of all rows that may meet the conditions, each once; None: any row may. `keys` turns tuples into the
+        keys of entries, which `reader` reads."""
+        raise NotImplementedError
+
+    def verify(self, space: TransactionKeySpace, entries: Sequence[tuple[bytes, bytes]]) -> str | None:
+        """What is wrong with the index, if the store lacks one of these entries of some rows."""
+        stored = space.multi_get([key for key, _ in entries])
+        is_whole = all(value == there for (_, value), there in zip(entries, stored, strict=True))
+        return None if is_whole else "lacks an entry of a row"
+
+    # ---------------------------------------------------------------- what the rest of the database calls
+
+    def parts(self, index: Index, table: Table) -> list[Part]:
+        """The parts of an index of this method."""
+        parts = []
+        for column in index.columns:
+            expression = expression_of(column, table)
+            parts.append(Part(expression, operator_class_for(self.name, column.operator_class, expression.type)))
+        return parts
+
+    def layout(self, index: Index, table: Table, positions: dict[int, int]) -> IndexLayout:
+        """How rows become entries. `positions`: of the table's columns in a row, by their ids."""
+        parts = self.parts(index, table)
+        types = self.key_types(parts)
+        ascending = [False] * len(types)
+        evaluators = [compiled(part.expression, positions) for part in parts]
+
+        def entry_values(row: Sequence[Value]) -> Iterable[Row]:
+            return self.entries(parts, [evaluate(row) for evaluate in evaluators])
+
+        inputs = [positions[column] for part in parts for column in columns_of(part.expression)]
+        return IndexLayout(index, OrderedKeys(index.id, types, ascending, ascending), positions, inputs, entry_values)
+
+    def match(self, index: Index, request: Request, covered: Sequence[plan.Expression]) -> Access | None:
+        """The access that the index offers; None: it has none. `covered`: the conditions that its predicate implies."""
+        parts = self.parts(index, request.table)
+        found = conditions_on([part.expression for part in parts], request.conditions, request.sources)
+        searched = tuple([condition for condition in found if self.serves(parts[condition.part], condition)])
+        if not searched or (estimate := self.estimate(parts, searched)) is None:
+            return None
+        share, cost = estimate
+        read_rows = max(1.0, request.rows_in(index) * share)
+        served = [*covered, *(condition.whole for condition in searched)]
+        left = [condition for condition in request.conditions if condition not in served]
+        return Access(
+            index,
+            rest=list(request.conditions),
+            read_rows=read_rows,
+            estimated_rows=max(1.0, read_rows * fraction_of_rest(left, request.terms, request.figures.column)),
+            searched=searched,
+            search_cost=cost,
+        )
+
+
+def expression_of(column: IndexColumn, table: Table) -> plan.Expression:
+    """A part of an index as an expression over the stored columns."""
+    if column.expression is not None:
+        return column.expression.bound
+    assert column.column is not None
+    stored = plan.Column(table.column_by_id(column.column).type, column.column)
+    return plan.Field(ANY, stored, tuple(map(str, column.path))) if column.path else stored

@@ -1,0 +1,36 @@
+"""Stands in for the method of an index whose entries this process cannot make.
+
+The table can be read without the index, and the index can be dropped. A write that concerns the index is refused, since
+it would leave the index out of step with the table.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from phantomdb.core.catalog.objects import Index, Table
+from phantomdb.core.errors.statements import NotInThatState
+from phantomdb.core.indexes.access import Access, Request
+from phantomdb.core.indexes.keys import OrderedKeys, Row
+from phantomdb.core.indexes.layout import IndexLayout
+from phantomdb.core.indexes.method import IndexMethod, expression_of
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.rewrite import columns_of
+from phantomdb.core.values import BYTES, Value
+
+
+class Unusable(IndexMethod):
+    name = "unusable"
+
+    def __init__(self, reason: str) -> None:
+        self._reason = reason
+
+    def layout(self, index: Index, table: Table, positions: dict[int, int]) -> IndexLayout:
+        def refuse(_row: Sequence[Value]) -> list[Row]:
+            raise NotInThatState(f'index "{index.name}" cannot be kept up: {self._reason}', table=table.name)
+
+        inputs = [positions[column] for part in index.columns for column in columns_of(expression_of(part, table))]
+        return IndexLayout(index, OrderedKeys(index.id, [BYTES], [False], [False]), positions, inputs, refuse)
+
+    def match(self, index: Index, request: Request, covered: Sequence[plan.Expression]) -> Access | None:
+        return None
