@@ -19,8 +19,9 @@ from msgspec import Struct
 N = TypeVar("N", int, float)
 
 MEMBERS_MAX = 64  # voters, outgoing and learners together
-FORMAT = 2  # the newest format of data between nodes that this version reads
+FORMAT = 3  # the newest format of data between nodes that this version reads
 FORMAT_OF_GROUPS = 2  # from which on there are spread tables, and the frames of frames.py
+FORMAT_OF_TYPES = 3  # from which on the folders of the nodes have format 5
 SERIAL_STEP = 1_000_000
 
 

@@ -1,12 +1,17 @@
-"""What only format 3 of a folder may have in its catalog, since release 799e944 takes it for corruption."""
+"""What only a newer format of a folder may have in its catalog, since older releases take it for corruption.
+
+Release 799e944 reads nothing of format 3 (_CLASSES, _FIELDS), and release f251e1f nothing of format 5.
+"""
 
 from __future__ import annotations
 
 from functools import cache
-from typing import TypeVar, cast
+from typing import Any, TypeVar, cast
 
 from msgspec import Struct, msgpack
 from msgspec.structs import fields, replace
+
+from phantomdb.core.storage.limits import FORMAT_OF_ROLES, FORMAT_OF_TYPES
 
 T = TypeVar("T")
 _CLASSES = frozenset(
@@ -36,7 +41,7 @@ _FIELDS = {
         "Schema": "grants comment",
         "Column": "collation",
         "IndexColumn": "operator_class",
-        "Index": "method partition is_primary comment structure key_formats",
+        "Index": "method partition is_primary comment",
         "Check": "is_valid partition comment",
         "ForeignKey": "is_valid partition condition comment",
         "Trigger": "on_truncate is_enabled partition comment",
@@ -57,6 +62,13 @@ _FIELDS = {
         "plan.Delete": "view",
         "plan.Merge": "policies",
     }.items()
+}
+
+_CLASSES_5: frozenset[str] = frozenset()
+_FIELDS_5 = {
+    "IndexColumn": frozenset({"exclusion"}),
+    "Index": frozenset({"structure", "key_formats"}),
+    "Table": frozenset({"key_formats"}),
 }
 
 # Those that only tell clients what was declared. Statements of that release set them, so these must not be refused.
@@ -90,18 +102,27 @@ def without_descriptions(value: T) -> T:
     return cast("T", replace(value, **changes | _without_effect(type(value))))
 
 
-def newer_part(encoded: bytes) -> str | None:
-    """The name of such a class or field in an object as codec.py encodes it; None if it has none."""
+def newer_part(encoded: bytes) -> tuple[int, str] | None:
+    """(the format that an object needs, a class or field of that format in it); None if every release reads the object.
+    `encoded`: as codec.py gives it."""
+    found = None
     waiting = [msgpack.decode(encoded)]
     while waiting:
         item = waiting.pop()
         if type(item) is dict:
             waiting += item.values()
         elif type(item) is list:
-            tag = item[0]
-            if tag in _CLASSES:
-                return str(tag)
-            if tag in _FIELDS and (found := _FIELDS[tag].intersection(item[1])):
-                return f"{tag}.{min(found)}"
+            if (part := _part_among(item, _CLASSES_5, _FIELDS_5)) is not None:
+                return FORMAT_OF_TYPES, part
+            if found is None and (part := _part_among(item, _CLASSES, _FIELDS)) is not None:
+                found = FORMAT_OF_ROLES, part
             waiting += item[1:]
-    return None
+    return found
+
+
+def _part_among(item: list[Any], classes: frozenset[str], names: dict[str, frozenset[str]]) -> str | None:
+    tag = item[0]
+    if tag in classes:
+        return str(tag)
+    found = names[tag].intersection(item[1]) if tag in names else None
+    return f"{tag}.{min(found)}" if found else None

@@ -320,6 +320,7 @@ class Table(PublicStruct, frozen=True):
     policies: tuple[Policy, ...] = ()
     spread_by: tuple[int, ...] = ()  # column ids of PARTITION BY HASH: spreading.py
     partitioning: Partitioning | None = None
+    key_formats: tuple[str, ...] = ()  # of the columns of the primary key: core/indexes/formats.py
 
     def column(self, name: str) -> Column | None:
         return next((column for column in self.columns if column.name == name), None)

@@ -51,7 +51,7 @@ from phantomdb.core.catalog.newer import newer_part, without_descriptions
 from phantomdb.core.catalog.objects import CatalogObject, ForeignKey, Sequence, Table, TableStatistics
 from phantomdb.core.errors import CorruptionError, SnapshotTooOld
 from phantomdb.core.errors.statements import FeatureNotSupported, QueryError
-from phantomdb.core.storage.limits import FORMAT_VERSION
+from phantomdb.core.storage.limits import FORMAT_OF_ROLES, FORMAT_VERSION
 from phantomdb.core.support.bounded import Bounded
 
 if TYPE_CHECKING:
@@ -296,12 +296,12 @@ class CatalogCache:
         commit. If this raises, the transaction must be rolled back, at least to an earlier savepoint."""
         keys = TransactionKeySpace(transaction.core, CATALOG_PREFIX)
         before = self.at(transaction)
-        is_finalized = self._store.is_finalized()
+        has_descriptions = self._store.allowed_format() >= FORMAT_OF_ROLES
         known: dict[int, tuple[CatalogObject, bytes]] = {}  # the check and save() want the same objects
 
         def encoded(item: CatalogObject) -> bytes:
             if item.id not in known or known[item.id][0] is not item:
-                known[item.id] = item, encode(item if is_finalized else without_descriptions(item))
+                known[item.id] = item, encode(item if has_descriptions else without_descriptions(item))
             return known[item.id][1]
 
         self._require_format(before, catalog, encoded)
@@ -322,19 +322,19 @@ class CatalogCache:
     def _require_format(self, before: Catalog, catalog: Catalog, encoded: Callable[[CatalogObject], bytes]) -> None:
         """Raises the folder's format if the change needs that. FeatureNotSupported: some node may not read it."""
         store = self._store
-        is_finalized = store.is_finalized()
-        if is_finalized and store.format == FORMAT_VERSION:
+        allowed = store.allowed_format()
+        if allowed == store.format == FORMAT_VERSION:
             return
         for item in filter(None, map(catalog.objects.get, catalog.objects.differences(before.objects))):
-            if (part := newer_part(encoded(item))) is None:
+            if (newer := newer_part(encoded(item))) is None:
                 continue
-            if not is_finalized:
+            needed, part = newer
+            if needed > allowed:
                 raise FeatureNotSupported(
                     f'the older version cannot read the definition of "{item.name}" ({part}): '
                     "upgrade all nodes, then run phantomdb cluster finalize"
                 )
-            store.raise_format(FORMAT_VERSION)
-            return
+            store.raise_format(needed)
 
     def statistics(self, table: int) -> TableStatistics | None:
         """The latest results of ANALYZE."""

@@ -14,15 +14,16 @@ from phantomdb.core.errors.statements import FeatureNotSupported, UndefinedObjec
 from phantomdb.core.indexes.method import IndexMethod, expression_of
 from phantomdb.core.indexes.registry import check_operator_class, is_built_in, method_named, structures_for
 from phantomdb.core.plans import plan
+from phantomdb.core.storage.limits import FORMAT_OF_TYPES
 from phantomdb.core.values import Kind, Type
 
 _NO_ROWS = StoredExpression("false", plan.FALSE)
 _OF_PARTS = ("gin", "gist")  # the methods that look into values
 
 
-def with_key_formats(before: Catalog, change: Change, is_finalized: bool) -> Change:
+def with_key_formats(before: Catalog, change: Change, allowed_format: int) -> Change:
     """The change, with today's formats recorded in its new indexes. An index whose format the change alters, such as by
-    a column's type, is built again. Without `is_finalized`, new indexes get the form that older nodes can keep."""
+    a column's type, is built again. Before a cluster's upgrade is finalized, new indexes get the older form."""
     catalog, work = change.catalog, list[RowWork](change.work)
     for number in catalog.objects.differences(before.objects):
         table, old = catalog.get(number), before.get(number)
@@ -32,7 +33,7 @@ def with_key_formats(before: Catalog, change: Change, is_finalized: bool) -> Cha
         indexes = []
         for index in table.indexes:
             if index.id not in earlier:
-                index = current(index, table) if is_finalized else _as_released(index, table)
+                index = current(index, table) if allowed_format >= FORMAT_OF_TYPES else _as_released(index, table)
             elif (
                 not index.is_ordered
                 and _types(earlier[index.id], old) != _types(index, table)

@@ -20,6 +20,7 @@ from phantomdb.core.options import STORED, Options, StoredValue
 from phantomdb.core.storage import picker, stored_options
 from phantomdb.core.storage.background import Background
 from phantomdb.core.storage.file_names import COLUMN_COPIES, OPTIONS
+from phantomdb.core.storage.limits import FORMAT_VERSION
 from phantomdb.core.storage.store_files import StoreFiles
 from phantomdb.core.storage.stored_options import StoredOptions
 from phantomdb.core.storage.timestamps import LOGICAL_BITS
@@ -41,13 +42,13 @@ def commit_clock_ts() -> int:
 
 
 class LocalStore(StoreFiles):
-    """An open database. `is_finalized` tells whether all nodes of its cluster read the newest format."""
+    """An open database. `allowed_format` returns the newest format of a folder that all nodes of its cluster read."""
 
     shared_threads: SharedThreads | None = None  # None: it has background threads of its own
 
     is_in_memory = False  # opened as :memory:, so the paths that a program names lie on another file system
 
-    is_finalized: Callable[[], bool] = staticmethod(lambda: True)
+    allowed_format: Callable[[], int] = staticmethod(lambda: FORMAT_VERSION)
 
     def _open(self, options: Options) -> None:
         self.stored = stored_options.read(self.file_system, self.directory)

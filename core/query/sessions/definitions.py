@@ -31,7 +31,7 @@ class DefiningSession(SessionState):
         rows = rows.unguarded
         if isinstance(self.role, str):  # not even temporary ones
             self.require(Role.WRITER, "change definitions")
-        change = with_key_formats(rows.catalog, apply(rows.catalog), self.engine.store.is_finalized())
+        change = with_key_formats(rows.catalog, apply(rows.catalog), self.engine.store.allowed_format())
         self._note_private(rows.catalog, change.catalog)
         database = change.catalog.database(self.name)
         if database is not None and database.default_grants:

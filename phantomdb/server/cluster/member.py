@@ -37,7 +37,7 @@ from phantomdb.cluster.transport import Transport
 from phantomdb.core.activity.backends import Backends
 from phantomdb.core.catalog.upkeep import needs_upkeep
 from phantomdb.core.errors import CorruptionError, InvalidArgument, NewerFormat, NotLeader, PhantomError
-from phantomdb.core.storage.limits import FORMAT_VERSION
+from phantomdb.core.storage.limits import FORMAT_OF_ROLES, FORMAT_OF_TYPES, FORMAT_REPLICATED
 from phantomdb.core.storage.store import LocalStore
 from phantomdb.core.storage.term import Term
 from phantomdb.core.support import clock
@@ -108,7 +108,7 @@ class Member:
         self.transactions = Transactions(self.groups)
         self.router = ClusterRouter(self.transactions, self.groups, self.gossip.has_older_nodes)
         self.router.attach(served.database.store)
-        served.database.store.is_finalized = self._is_finalized
+        served.database.store.allowed_format = self._allowed_format
         self._following = Following(self.transactions, self.node.root)
         self.leadership_changes = 0  # how often it has begun or stopped leading a group
         self.node.watch(self._note_leadership)
@@ -178,7 +178,7 @@ class Member:
         before = served.database.store
         served.move(lambda: served.reopen(lambda: arrival.install(before)))
         self.router.attach(served.database.store)
-        served.database.store.is_finalized = self._is_finalized
+        served.database.store.allowed_format = self._allowed_format
         self.health.apply_time(served.database.store)
         self.comparison.replaced()
         log.info("cluster", extra={"facts": {"node": self.replica, "is": "up to date by another node's tables"}})
@@ -415,8 +415,7 @@ class Member:
                 if self._addresses_changed.is_set():
                     self._connect()
                 self.router.attach(self.node.log.store)
-                if self._is_finalized():  # the leader may then define what only this format has
-                    self.node.log.store.raise_format(FORMAT_VERSION)
+                self.node.log.store.raise_format(self._allowed_format())  # the leader may define what only it has
                 self._resume_upkeep()
                 if self.node.root.is_leading:
                     self._spreading.tick()
@@ -426,8 +425,12 @@ class Member:
                     if raft.leading:
                         self.node.call(partial(membership.tend, self.identity.locations))
 
-    def _is_finalized(self) -> bool:
-        return self.node.raft.members.format >= formats.FORMAT_OF_GROUPS
+    def _allowed_format(self) -> int:
+        """The newest format of a folder that all nodes read, by the format that the cluster has finalized."""
+        used = self.node.raft.members.format
+        if used >= formats.FORMAT_OF_TYPES:
+            return FORMAT_OF_TYPES
+        return FORMAT_OF_ROLES if used >= formats.FORMAT_OF_GROUPS else FORMAT_REPLICATED
 
     def _spread_tables(self, note: Callable[[str, int, int], object]) -> None:
         from phantomdb.core.tables.spreading import spread_tables

@@ -29,11 +29,11 @@ def format_of(folder: Path) -> str:
 @pytest.mark.parametrize("text", NEWER)
 def test_a_newer_definition_raises_the_format_of_folder_and_copies(tmp_path: Path, text: str) -> None:
     with phantomdb.open(tmp_path / "db", durability="none") as db:
-        db.store.is_finalized = lambda: False
+        db.store.allowed_format = lambda: 2
         db.sql(OLD)
         with pytest.raises(FeatureNotSupported, match="cluster finalize"):
             db.sql(text)
-        del db.store.is_finalized
+        del db.store.allowed_format
         db.sql("CREATE INDEX ON t (name, id)")
         assert format_of(tmp_path / "db") == "1"
         db.sql(text)
@@ -46,15 +46,17 @@ def test_every_class_and_field_is_released_or_known_to_be_newer() -> None:
     lines = (TESTS / "samples" / "catalog-799e944.txt").read_text().splitlines()
     released = {tag: set(names) for tag, *names in map(str.split, lines)}
     released["Sequence"].add("restart_counter")  # it is stored in a row of its own, never in the object
-    assert set(codec._tags().values()) - released.keys() == newer._CLASSES
-    assert {
-        tag: added for tag, names in released.items() if (added := codec._shape(tag).checks.keys() - names)
-    } == newer._FIELDS
+    assert set(codec._tags().values()) - released.keys() == newer._CLASSES | newer._CLASSES_5
+    none = frozenset[str]()
+    assert {tag: added for tag, names in released.items() if (added := codec._shape(tag).checks.keys() - names)} == {
+        tag: newer._FIELDS.get(tag, none) | newer._FIELDS_5.get(tag, none)
+        for tag in released.keys() & {*newer._FIELDS, *newer._FIELDS_5}
+    }
 
 
 def test_what_only_describes_is_left_out_until_the_upgrade_is_finalized(tmp_path: Path) -> None:
     with phantomdb.open(tmp_path, durability="none") as db:
-        db.store.is_finalized = lambda: False
+        db.store.allowed_format = lambda: 2
         db.sql("""CREATE EXTENSION pgcrypto; CREATE TABLE d (a varchar COLLATE "C", b json, c oid[] DEFAULT '{}');
                   CREATE INDEX i ON d USING hash (a text_ops); COMMENT ON INDEX i IS 'x'; COMMENT ON TABLE d IS 'kept';
                   ALTER TABLE d ADD CHECK (a <> '') NOT VALID; CREATE VIEW v AS SELECT b, a::name FROM d""")
