@@ -24,6 +24,7 @@ HEAD = '''"""Which module defines which functions, so that a statement loads onl
 
 Made by `python docs/make_function_index.py`. Modules are named from phantomdb.core. FOR_OWN_TYPES has the overloads
 that the module of a type adds to common names such as `+`: they are loaded with that type, not at each call of `+`.
+ONLY_IN_EXTENSIONS has, by extension, the names that PostgreSQL lacks without it.
 """
 
 from __future__ import annotations
@@ -33,7 +34,7 @@ from __future__ import annotations
 def definitions() -> dict[str, list[Overload]]:
     """The overloads by the module that registers them. The process must not have loaded any of these modules."""
     # The present index may be out of date, or hold the marks of a merge.
-    sys.modules["phantomdb.core.functions.index"] = SimpleNamespace(NAMES={}, FOR_OWN_TYPES={})
+    sys.modules["phantomdb.core.functions.index"] = SimpleNamespace(NAMES={}, FOR_OWN_TYPES={}, ONLY_IN_EXTENSIONS={})
     registry = import_module("phantomdb.core.functions.registry")
     found = defaultdict(list)
     register = registry.register
@@ -65,18 +66,26 @@ def table(title: str, names_by_module: dict[str, set[str]]) -> str:
 def index() -> str:
     defined = definitions()
     of_types = {module for module in defined if module.startswith(("types.", "indexes."))}
-    common = [overload for module, overloads in defined.items() if module not in of_types for overload in overloads]
+    common = [one for module in defined.keys() - of_types for one in defined[module] if not one.extension]
     common_names = {overload.name for overload in common}
     common_patterns = {str(pattern) for overload in common for pattern in overload.arguments}
 
     def needs_own_type(overload: Overload) -> bool:
-        return overload.name in common_names and not common_patterns.issuperset(map(str, overload.arguments))
+        is_special = bool(overload.extension) or not common_patterns.issuperset(map(str, overload.arguments))
+        return is_special and overload.name in common_names
 
     names, for_own_types = {}, {}
     for module, overloads in defined.items():
         names[module] = {overload.name for overload in overloads if not needs_own_type(overload)}
         for_own_types[module] = {overload.name for overload in overloads} - names[module]
-    return HEAD + table("NAMES", names) + table("FOR_OWN_TYPES", for_own_types)
+    everything = [overload for overloads in defined.values() for overload in overloads]
+    without_extensions = {overload.name for overload in everything if not overload.extension}
+    only_in_extensions = defaultdict(set)
+    for overload in everything:
+        if overload.name not in without_extensions:
+            only_in_extensions[overload.extension].add(overload.name)
+    tables = {"NAMES": names, "FOR_OWN_TYPES": for_own_types, "ONLY_IN_EXTENSIONS": only_in_extensions}
+    return HEAD + "".join(map(table, tables, tables.values()))
 
 
 if __name__ == "__main__":

@@ -47,7 +47,7 @@ STATEMENT = {
     "core._ext.text": "deep_calls sql_text",
     "core._ext.values": "document field_path key_tuple key_values objects record scalars",
     "core.activity": "backends history",
-    "core.catalog": "catalog codec maps newer objects sequences signatures storage",
+    "core.catalog": "catalog codec extensions kinds maps newer objects sequences signatures storage",
     "core.errors": "statements",
     "core.functions": "index registry",
     "core.plans": "builder conditions evaluate facts locks plan rewrite set_calls",

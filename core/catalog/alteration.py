@@ -11,7 +11,6 @@ from msgspec.structs import replace
 from phantomdb.core.catalog import names
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.columns import column_named
-from phantomdb.core.catalog.columns import drop_column as drop_column  # noqa: PLC0414  for frontends
 from phantomdb.core.catalog.constraints import are_comparable, require_strict
 from phantomdb.core.catalog.definition import (
     MAX_TABLE_COLUMNS,
@@ -22,13 +21,11 @@ from phantomdb.core.catalog.definition import (
     new_column,
     with_sequence_type,
 )
-from phantomdb.core.catalog.dependencies import (
-    columns_of,
-    describe,
-    drop_relations,
-    uses_column,
-)
+from phantomdb.core.catalog.dependencies import columns_of, uses_column
 from phantomdb.core.catalog.domains import with_domain_checks
+from phantomdb.core.catalog.kinds import describe
+from phantomdb.core.catalog.kinds.dropping import drop_column as drop_column  # noqa: PLC0414  for frontends
+from phantomdb.core.catalog.kinds.dropping import drop_objects
 from phantomdb.core.catalog.objects import Column, StoredExpression, Table
 from phantomdb.core.catalog.policies import describe_policy, policies_using
 from phantomdb.core.catalog.work import (
@@ -149,7 +146,7 @@ def drop_identity(catalog: Catalog, table: int, name: str) -> Change:
     """Drops the column's sequence, too; the rows keep their numbers. May raise UndefinedColumn or NotInThatState."""
     column = identity_column(catalog, table, name)
     catalog = set_column(catalog, table, replace(column, identity="", sequence=None))
-    return drop_relations(catalog, [column.sequence or 0], cascade=False)
+    return drop_objects(catalog, [column.sequence or 0], cascade=False)
 
 
 def drop_expression(catalog: Catalog, table: int, name: str) -> Change:

@@ -15,19 +15,22 @@ than is stored (core/tables/temporary.py).
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from copy import copy
 from itertools import repeat
-from typing import Any, TypeVar
+from typing import Any, TypeVar, cast
 
+from phantomdb.core.catalog.kinds import KINDS, duplicate_error
 from phantomdb.core.catalog.maps import PersistentMap
 from phantomdb.core.catalog.objects import (
     DEFAULT_DATABASE,
     DEFAULT_SCHEMA,
+    SYSTEM_SCHEMA_ID,
     CatalogObject,
     Database,
     Domain,
+    Extension,
     ForeignKey,
     Function,
     Index,
@@ -39,11 +42,6 @@ from phantomdb.core.catalog.objects import (
 )
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
 from phantomdb.core.errors.statements import (
-    DuplicateDatabase,
-    DuplicateFunction,
-    DuplicateObject,
-    DuplicateSchema,
-    DuplicateTable,
     InvalidParameterValue,
     UndefinedObject,
     UndefinedSchema,
@@ -54,6 +52,7 @@ from phantomdb.core.values import Composite, Enumeration
 
 Relation = Table | View | SequenceObject
 R = TypeVar("R", Table, View, SequenceObject)
+T = TypeVar("T", bound=CatalogObject)
 
 MAIN_ID = 1  # the id of the database and the schema that always exist
 PUBLIC_ID = 2
@@ -65,7 +64,6 @@ IMPLIED: dict[int, CatalogObject] = {
 
 VERSION_RANDOM_BITS = 64  # the low bits of `version`; a counter of changes stands above them
 
-_KIND_NAMES: dict[type, str] = {Table: "table", View: "view", SequenceObject: "sequence"}
 _Name = tuple[int, str]  # (scope, name); the scope is a schema, for schemas a database, and for databases 0
 _ROLES = -1  # the scope of roles
 
@@ -78,13 +76,24 @@ class Catalog:
     """Use the methods below for look-ups. `objects`: by id; never modify it. `new_id`: returns an id that no object has
     had or will have."""
 
-    __slots__ = ("_functions", "_names", "_users", "new_id", "objects", "rights", "stored_version", "version")
+    __slots__ = (
+        "_extensions",
+        "_functions",
+        "_names",
+        "_users",
+        "new_id",
+        "objects",
+        "rights",
+        "stored_version",
+        "version",
+    )
 
     def __init__(
         self, objects: Iterable[CatalogObject] = IMPLIED.values(), version: int = 0, new_id: Callable[[], int] = _no_ids
     ) -> None:
         self.version, self.stored_version, self.new_id = version, version, new_id
         self._functions: dict[_Name, list[Function]] | None = None  # made on first use
+        self._extensions: dict[int, dict[str, Extension]] | None = None  # by database; likewise
         self.rights: dict[object, Any] = {}  # by role: core/access/rights.py
         items = list(objects)
         self.objects = PersistentMap((item.id, item) for item in items)
@@ -93,7 +102,7 @@ class Catalog:
         for item in items:
             for name in names_of(item):
                 if name in names:
-                    _raise_duplicate(item, name)
+                    raise duplicate_error(item, name[1])
                 names[name] = item.id
             for used in used_by(item):
                 users[used] = users.get(used, frozenset()) | {item.id}
@@ -127,7 +136,7 @@ class Catalog:
     def _relation(self, number: int, kind: type[R]) -> R:
         relation = self.relation(number)
         if not isinstance(relation, kind):
-            raise WrongObjectType(f'"{relation.name}" is not a {_KIND_NAMES[kind]}', table=relation.name)
+            raise WrongObjectType(f'"{relation.name}" is not a {KINDS[kind].word}', table=relation.name)
         return relation
 
     def domain(self, number: int) -> Domain:
@@ -159,6 +168,11 @@ class Catalog:
             raise UndefinedSchema(f"schema {number} does not exist")
         return schema
 
+    def database_of(self, item: CatalogObject) -> int:
+        """The id of the database that an object belongs to; 0 for a role or a database."""
+        scope = self.objects.get(scope_of(item))
+        return 0 if scope is None else scope.database if isinstance(scope, Schema) else scope.id
+
     # ---------------------------------------------------------------- by name
 
     def database(self, name: str) -> Database | None:
@@ -188,10 +202,19 @@ class Catalog:
                 return relation
         return None
 
+    def find_object(self, classes: Sequence[type[T]], scopes: Sequence[int], name: str) -> T | None:
+        """The first object of that name and one of the classes, which share a name space. `scopes` are the ids of the
+        schemas to search; for a schema or an extension, that of the database. A function needs functions()."""
+        name_space = KINDS[classes[0]].name_space
+        for scope in scopes:
+            item = self.objects.get(self._names.get((scope, _in_name_space(name_space, name)), 0))
+            if item is not None and type(item) in classes and item.name == name:
+                return cast("T", item)
+        return None
+
     def find_enumeration(self, path: Sequence[int], name: str) -> Enumeration | None:
         """The first enumeration of that name."""
-        candidates = (self.objects.get(self._names.get((schema, name), 0)) for schema in path)
-        return next((item for item in candidates if isinstance(item, Enumeration)), None)
+        return self.find_object((Enumeration,), path, name)
 
     def find_composite(self, path: Sequence[int], name: str) -> Composite | None:
         """The first composite type of that name, which may be that of the rows of a table or view."""
@@ -200,8 +223,7 @@ class Catalog:
 
     def find_domain(self, path: Sequence[int], name: str) -> Domain | None:
         """The first domain of that name."""
-        candidates = (self.objects.get(self._names.get((schema, name), 0)) for schema in path)
-        return next((item for item in candidates if isinstance(item, Domain)), None)
+        return self.find_object((Domain,), path, name)
 
     def find_index(self, path: Sequence[int], name: str) -> tuple[Table, Index | None] | None:
         """(table, index) of the first index of that name; the index is None for the primary key of the table."""
@@ -264,6 +286,16 @@ class Catalog:
             self._functions = functions
         return self._functions
 
+    def extensions(self, database: int) -> Mapping[str, Extension]:
+        """By name."""
+        if self._extensions is None:  # each statement asks
+            extensions: dict[int, dict[str, Extension]] = {}
+            for item in self.objects.values():
+                if isinstance(item, Extension):
+                    extensions.setdefault(item.database, {})[item.name] = item
+            self._extensions = extensions
+        return self._extensions.get(database, {})
+
     def composites(self, schema: int) -> list[Composite]:
         return [item for item in self._members(schema) if isinstance(item, Composite)]
 
@@ -271,6 +303,10 @@ class Catalog:
         return sorted((item for item in self.objects.values() if scope_of(item) == where), key=lambda item: item.name)
 
     # ---------------------------------------------------------------- who uses what
+
+    def users(self, relation: int) -> list[CatalogObject]:
+        """The tables, views and sequences that cannot exist without a relation."""
+        return [self.objects[number] for number in sorted(self._users.get(relation, ()))]
 
     def referencing(self, table: int) -> list[tuple[Table, ForeignKey]]:
         """The foreign keys of other tables that reference this one, each with its table."""
@@ -349,13 +385,14 @@ class Catalog:
         after = Catalog.__new__(Catalog)
         after.new_id, after.rights = self.new_id, {}
         after._functions = None if isinstance(item or old, Function) else self._functions
+        after._extensions = None if isinstance(item or old, Extension) else self._extensions
         after.version = after.stored_version = next_version(self.version)
         after._names, after._users = self._names, self._users
         names, old_names = names_of(item), names_of(old)
         if names != old_names:
             for position, name in enumerate(names):
-                if self._names.get(name, number) != number or name in names[:position]:
-                    _raise_duplicate(item, name)
+                if item is not None and (self._names.get(name, number) != number or name in names[:position]):
+                    raise duplicate_error(item, name[1])
             after._names = self._names.changed(old_names, zip(names, repeat(number)))
         used, old_used = used_by(item), used_by(old)
         if used != old_used:
@@ -383,11 +420,20 @@ def joined_version(one: int, other: int) -> int:
 
 def scope_of(item: CatalogObject) -> int:
     """The scope in which its name is unique: see _Name."""
-    if isinstance(item, Schema):
+    if isinstance(item, Schema | Extension):
         return item.database
     if isinstance(item, RoleDefinition):
         return _ROLES
     return 0 if isinstance(item, Database) else item.schema
+
+
+def container_of(item: CatalogObject) -> int:
+    """The id of the schema or database with which an object is dropped."""
+    return item.schema if isinstance(item, Extension) and item.schema != SYSTEM_SCHEMA_ID else scope_of(item)
+
+
+def _in_name_space(name_space: str, name: str) -> str:
+    return f"{name_space}\0{name}" if name_space else name
 
 
 def names_of(item: CatalogObject | None) -> tuple[_Name, ...]:
@@ -397,7 +443,7 @@ def names_of(item: CatalogObject | None) -> tuple[_Name, ...]:
     if isinstance(item, Function):
         return ((where, item.signature),)
     if not isinstance(item, Table):
-        return ((where, item.name),)
+        return ((where, _in_name_space(KINDS[type(item)].name_space, item.name)),)
     key = ((where, item.primary_key_name),) if item.primary_key_name else ()
     return ((where, item.name), *key, *((where, index.name) for index in item.indexes))
 
@@ -419,21 +465,6 @@ def used_by(item: CatalogObject | None) -> frozenset[int]:
     if isinstance(item, SequenceObject) and item.owner is not None:
         return frozenset((item.owner[0],))
     return frozenset()
-
-
-def _raise_duplicate(item: CatalogObject | None, taken: _Name) -> None:
-    _, name = taken
-    if isinstance(item, Schema):
-        raise DuplicateSchema(f'schema "{name}" already exists')
-    if isinstance(item, Database):
-        raise DuplicateDatabase(f'database "{name}" already exists')
-    if isinstance(item, RoleDefinition):
-        raise DuplicateObject(f'role "{name}" already exists')
-    if isinstance(item, Enumeration | Composite | Domain):
-        raise DuplicateObject(f'type "{name}" already exists')
-    if isinstance(item, Function):
-        raise DuplicateFunction(f'function "{item.name}" already exists with same argument types')
-    raise DuplicateTable(f'relation "{name}" already exists', table=name)
 
 
 def relation_named(catalog: Catalog, database: int, search_path: Iterable[str], text: str) -> Relation | None:

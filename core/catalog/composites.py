@@ -9,8 +9,9 @@ from msgspec.structs import replace
 
 from phantomdb.core.catalog import alteration
 from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.dependencies import describe, parts
-from phantomdb.core.catalog.objects import Column, StoredExpression, Table
+from phantomdb.core.catalog.dependencies import parts
+from phantomdb.core.catalog.kinds import describe
+from phantomdb.core.catalog.objects import Column, Function, StoredExpression, Table
 from phantomdb.core.catalog.work import Change
 from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.plans import plan
@@ -37,21 +38,25 @@ def _is_of(column: Column, number: int) -> bool:
 
 
 def columns_with(catalog: Catalog, composite: Composite) -> list[tuple[int, int]]:
-    """(table, column) of all that have the type. FeatureNotSupported: something else uses it, and so its fields."""
+    """(table, column) of all that have the type. Functions and other composite types may have it, too: their fields are
+    looked up when they are used. Raises FeatureNotSupported if a stored expression or plan relies on its fields."""
+
+    def has_type(value: object) -> bool:
+        return any(isinstance(part, Composite) and part.id == composite.id for part in parts(value))
+
+    functions = {item.id for item in catalog.objects.values() if isinstance(item, Function) and has_type(item)}
     columns = []
     for item in catalog.objects.values():
-        rest = item
+        rest: object = item
         if isinstance(item, Table) and item.materialized is None:
             columns += [(item.id, column.id) for column in item.columns if _is_of(column, composite.id)]
-            rest = replace(
-                item,
-                columns=tuple(
-                    [replace(column, type=TEXT) if _is_of(column, composite.id) else column for column in item.columns]
-                ),
-            )
-        if item.id != composite.id and any(
-            isinstance(part, Composite) and part.id == composite.id for part in parts(rest)
-        ):
+            others = [replace(column, type=TEXT) if _is_of(column, composite.id) else column for column in item.columns]
+            rest = replace(item, columns=tuple(others))
+        elif isinstance(item, Function):
+            rest = tuple([parameter.default for parameter in item.parameters])
+        elif isinstance(item, Composite):
+            continue
+        if has_type(rest) or (functions and not functions.isdisjoint(map(plan.called_routine, parts(rest)))):
             what = describe(item) if rest is item else f"an expression or another type in {describe(item)}"
             raise FeatureNotSupported(
                 f"cannot alter the fields of type {composite.name} because {what} uses it; drop "

@@ -1,4 +1,4 @@
-"""CREATE, RENAME and DROP of databases, schemas, tables, views and sequences, as functions of the catalog.
+"""CREATE and ALTER of databases, schemas, tables, views and sequences, as functions of the catalog.
 
     change = create_table(catalog, schema_id, TableDefinition("item", (ColumnDefinition("id", BIGINT), ...), (...)))
 
@@ -9,8 +9,7 @@ table get the ids 1, 2, 3, ... in their order.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
-from functools import partial
+from collections.abc import Iterable
 
 from msgspec.structs import replace
 
@@ -25,12 +24,20 @@ from phantomdb.core.catalog.constraints import (
     set_index_state,
     with_primary_key,
 )
-from phantomdb.core.catalog.dependencies import columns_of, describe, drop_relations, parts, require_cascade, tables_of
+from phantomdb.core.catalog.dependencies import columns_of, parts, tables_of
+from phantomdb.core.catalog.extensions import EXTENSIONS
+from phantomdb.core.catalog.kinds import TYPE_CLASSES
+from phantomdb.core.catalog.kinds.released import drop_database as drop_database  # noqa: PLC0414
+from phantomdb.core.catalog.kinds.released import drop_schema as drop_schema  # noqa: PLC0414
+from phantomdb.core.catalog.kinds.released import move_relation as move_relation  # noqa: PLC0414
+from phantomdb.core.catalog.kinds.released import rename_relation as rename_relation  # noqa: PLC0414
+from phantomdb.core.catalog.kinds.released import rename_schema as rename_schema  # noqa: PLC0414
 from phantomdb.core.catalog.objects import (
     DEFAULT_SCHEMA,
     ROW_ID,
     Column,
     Database,
+    Extension,
     IndexState,
     Schema,
     Sequence,
@@ -40,17 +47,15 @@ from phantomdb.core.catalog.objects import (
 )
 from phantomdb.core.catalog.objects import FLEXIBLE_FIELDS as FLEXIBLE_FIELDS  # noqa: PLC0414  for frontends
 from phantomdb.core.catalog.objects import FLEXIBLE_KEY as FLEXIBLE_KEY  # noqa: PLC0414
-from phantomdb.core.catalog.work import Change, RebindView, RowWork
+from phantomdb.core.catalog.work import Change, RebindView
 from phantomdb.core.errors.statements import (
     DuplicateColumn,
-    DuplicateSchema,
-    DuplicateTable,
+    DuplicateObject,
     FeatureNotSupported,
     InvalidDefinition,
     InvalidObjectDefinition,
     InvalidParameterValue,
     ProgramLimitExceeded,
-    ReservedName,
     SyntaxFailure,
     UndefinedColumn,
     WrongObjectType,
@@ -109,7 +114,7 @@ def collection(name: str, validator: str = "") -> TableDefinition:
     )
 
 
-# -------------------------------------------------------------------- databases and schemas
+# -------------------------------------------------------------------- databases, schemas and extensions
 
 
 def create_database(catalog: Catalog, name: str) -> Change:
@@ -119,69 +124,30 @@ def create_database(catalog: Catalog, name: str) -> Change:
     return Change(catalog.with_object(database).with_object(schema), created=database.id)
 
 
-def drop_database(catalog: Catalog, database: int) -> Change:
-    """Drops everything in it, too."""
-    work: list[RowWork] = []
-    for schema in catalog.schemas(database):
-        change = drop_schema(catalog, schema.id, cascade=True)
-        catalog = change.catalog
-        work += change.work
-    return Change(catalog.without(database), tuple(work))
-
-
 def create_schema(catalog: Catalog, database: int, name: str) -> Change:
     """Raises DuplicateSchema or ReservedName if the name is not free."""
-    schema = Schema(catalog.new_id(), database, _schema_name(name))
+    schema = Schema(catalog.new_id(), database, names.for_schema(name))
     return Change(catalog.with_object(schema), created=schema.id)
 
 
-def rename_schema(catalog: Catalog, schema: int, name: str) -> Catalog:
-    """Raises DuplicateSchema or ReservedName if the new name is not free."""
-    of = catalog.schema_by_id(schema)
-    if name == of.name:
-        raise DuplicateSchema(f'schema "{name}" already exists')
-    return catalog.with_object(replace(of, name=_schema_name(name)))
+def install_extension(catalog: Catalog, database: Database, name: str, schema: int) -> Change:
+    """Creates an extension, or moves it into `schema`. Raises DuplicateObject if a user's type there has the name of
+    one that the extension brings."""
+    for type_ in EXTENSIONS[name].types:
+        if catalog.find_object(TYPE_CLASSES, [schema], type_) is not None:
+            raise DuplicateObject(f'type "{type_}" already exists; rename it, or give the extension another schema')
+    known = catalog.extensions(database.id).get(name)
+    extension = known or Extension(catalog.new_id(), database.id, schema, name, EXTENSIONS[name].summary)
+    catalog = note_extension(catalog, database.id, name, is_noted=False).catalog
+    return Change(catalog.with_object(replace(extension, schema=schema)), created=extension.id)
 
 
-def drop_schema(catalog: Catalog, schema: int, cascade: bool = False) -> Change:
-    """DependentObjects: the schema is not empty."""
-    of = catalog.schema_by_id(schema)
-    inside, types, domains = catalog.relations(schema), catalog.enumerations(schema), catalog.domains(schema)
-    functions, composites = catalog.functions(schema), catalog.composites(schema)
-    require_cascade(
-        cascade,
-        f"schema {of.name}",
-        [
-            *map(describe, inside),
-            *(f"type {item.name}" for item in types),
-            *(f"type {item.name}" for item in composites),
-            *(f"domain {item.name}" for item in domains),
-            *(f"function {item.signature}" for item in functions),
-        ],
-    )
-    from phantomdb.core.catalog.domains import drop_domain
-    from phantomdb.core.catalog.functions import drop_composite, drop_enumeration, drop_function, drop_with_rows
-
-    steps: list[Callable[[Catalog], Change]] = [  # each may take later objects along
-        partial(drop_relations, ids=[item.id for item in inside], cascade=True),
-        *[partial(drop_function, function=item.id, cascade=True) for item in functions],
-        partial(drop_with_rows, before=catalog),
-        *[partial(drop_domain, domain=item, cascade=True) for item in domains],
-        *[partial(drop_composite, composite=item, cascade=True) for item in composites],
-        *[partial(drop_enumeration, enumeration=item, cascade=True) for item in types],
-    ]
-    work: list[RowWork] = []
-    for step in steps:
-        change = step(catalog)
-        catalog = change.catalog
-        work += change.work
-    return Change(catalog.without(schema), tuple(work))
-
-
-def _schema_name(name: str) -> str:
-    if name.startswith("pg_") or name == "information_schema":
-        raise ReservedName(f'unacceptable schema name "{name}"')
-    return names.checked(name)
+def note_extension(catalog: Catalog, database: int, name: str, *, is_noted: bool) -> Change:
+    """Adds an extension that is always there to those that pg_extension and dumps list, or removes it."""
+    item = catalog.objects[database]
+    assert isinstance(item, Database)
+    noted = tuple(sorted({*item.extensions, name} if is_noted else set(item.extensions) - {name}))
+    return Change(catalog if noted == item.extensions else catalog.with_object(replace(item, extensions=noted)))
 
 
 # -------------------------------------------------------------------- tables
@@ -508,9 +474,6 @@ def views_over(catalog: Catalog, number: int) -> list[View]:
     return list(views.values())
 
 
-# -------------------------------------------------------------------- all relations
-
-
 def rename_view_column(catalog: Catalog, view: int, name: str, new_name: str) -> Catalog:
     """Raises UndefinedColumn if it is missing, DuplicateColumn if the new name is taken, and ProgramLimitExceeded if
     that is too long."""
@@ -523,20 +486,3 @@ def rename_view_column(catalog: Catalog, view: int, name: str, new_name: str) ->
         )
     shown = tuple(new_name if column == name else column for column in of.column_names)
     return catalog.with_object(replace(of, column_names=shown, query=replace(of.query, names=shown)))
-
-
-def move_relation(catalog: Catalog, number: int, schema: int) -> Catalog:
-    """Moves a relation into another schema, with the sequences of its columns. DuplicateTable, UndefinedSchema,
-    UndefinedTable."""
-    catalog.schema_by_id(schema)
-    for item in (catalog.relation(number), *catalog.owned_sequences(number)):
-        catalog = catalog.with_object(replace(item, schema=schema))
-    return catalog
-
-
-def rename_relation(catalog: Catalog, number: int, name: str) -> Catalog:
-    """Renames a table, view or sequence. May raise DuplicateTable or UndefinedTable."""
-    of = catalog.relation(number)
-    if name == of.name:
-        raise DuplicateTable(f'relation "{name}" already exists', table=name)
-    return catalog.with_object(replace(of, name=names.checked(name)))

@@ -1,8 +1,5 @@
-"""Dependencies: which columns expressions and views use, and what is dropped with an object.
-
-RESTRICT refuses and names the dependents; CASCADE drops them, too. Parts of the object (its indexes, checks and the
-sequences it owns) are dropped in either case.
-"""
+"""Which columns and keys the expressions, indexes, views and foreign keys of a table use. What whole objects depend on
+is in kinds/dependencies.py."""
 
 from __future__ import annotations
 
@@ -11,11 +8,8 @@ from collections.abc import Iterable, Iterator
 from msgspec import Struct
 from msgspec.structs import astuple, replace
 
-from phantomdb.core.catalog.catalog import Catalog, Relation
-from phantomdb.core.catalog.objects import CatalogObject, ForeignKey, Function, Index, StoredExpression, Table, View
-from phantomdb.core.catalog.objects import Sequence as SequenceObject
-from phantomdb.core.catalog.policies import describe_policy, without_policies
-from phantomdb.core.catalog.work import Change, DropRange, RowWork
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.objects import ForeignKey, Index, StoredExpression, Table, View
 from phantomdb.core.errors.statements import DependentObjects
 from phantomdb.core.plans import plan
 
@@ -149,80 +143,3 @@ def require_cascade(cascade: bool, what: str, dependents: list[str]) -> None:
         raise DependentObjects(
             f"cannot drop {what} because other objects depend on it: {named}; drop them first, or use CASCADE"
         )
-
-
-def describe(item: CatalogObject) -> str:
-    if isinstance(item, Function):
-        return f"function {item.signature}"
-    kind = {Table: "table", View: "view", SequenceObject: "sequence"}.get(type(item), "type")
-    if isinstance(item, Table) and item.materialized is not None:
-        kind = "materialized view"
-    return f"{kind} {item.name}"
-
-
-def drop_relations(catalog: Catalog, ids: Iterable[int], cascade: bool) -> Change:
-    """Drops tables, views and sequences together, since they may depend on each other. DependentObjects,
-    UndefinedTable."""
-    relations = [catalog.relation(number) for number in ids]
-    doomed: dict[int, Relation] = {item.id: item for item in relations}
-    waiting = list(doomed.values())
-    dependents: list[str] = []
-    while waiting:
-        item = waiting.pop(0)
-        over: list[Relation] = [
-            catalog.relation(view.id) for view in catalog.dependents(item.id) if view.id not in doomed
-        ]
-        dependents += [describe(view) for view in over if not (isinstance(view, View) and view.partition)]
-        for more in [*catalog.owned_sequences(item.id), *over]:
-            if more.id not in doomed:
-                doomed[more.id] = more
-                waiting.append(more)
-    keys = [
-        (user, key)
-        for item in doomed.values()
-        if isinstance(item, Table)
-        for user, key in catalog.referencing(item.id)
-        if user.id not in doomed
-    ]
-    dependents += [_describe_key(user, key) for user, key in keys]
-    users = [
-        (user, column)
-        for item in doomed.values()
-        if isinstance(item, SequenceObject)
-        for user in catalog.sequence_users(item.id)
-        if user.id not in doomed
-        for column in user.columns
-        if column.sequence == item.id
-    ]
-    for user, column in users:
-        if column.identity:
-            raise DependentObjects(
-                f"cannot drop sequence {catalog.sequence(column.sequence or 0).name} because column "
-                f"{column.name} of table {user.name} requires it",
-                table=user.name,
-                column=column.name,
-            )
-        dependents.append(f"default value for column {column.name} of table {user.name}")
-    policies = [
-        (user, policy) for number in doomed for user, policy in catalog.policies_over(number) if user.id not in doomed
-    ]
-    dependents += [describe_policy(*policy) for policy in policies]
-    require_cascade(cascade, ", ".join(map(describe, relations)), dependents)
-
-    catalog = without_policies(_drop_keys(catalog, keys), policies)
-    for user, _ in users:
-        now = catalog.table(user.id)
-        catalog = catalog.with_object(
-            replace(
-                now,
-                columns=tuple(
-                    replace(column, sequence=None) if column.sequence in doomed else column for column in now.columns
-                ),
-            )
-        )
-    work: list[RowWork] = []
-    for item in doomed.values():
-        catalog = catalog.without(item.id)
-        if isinstance(item, Table):
-            work += [DropRange(item.id), *(DropRange(index.id) for index in item.indexes)]
-    return Change(catalog, tuple(work))

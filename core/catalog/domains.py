@@ -1,4 +1,4 @@
-"""CREATE DOMAIN, ALTER DOMAIN and DROP DOMAIN, as functions of the catalog.
+"""CREATE DOMAIN and ALTER DOMAIN, as functions of the catalog.
 
     CREATE DOMAIN year AS int CHECK (VALUE > 1900)      CREATE TABLE film (made year)
 
@@ -14,8 +14,7 @@ from msgspec.structs import replace
 
 from phantomdb.core.catalog import names
 from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.columns import drop_column
-from phantomdb.core.catalog.dependencies import columns_of, require_cascade
+from phantomdb.core.catalog.dependencies import columns_of
 from phantomdb.core.catalog.objects import VALUE_ID, Check, Column, Domain, StoredExpression, Table
 from phantomdb.core.catalog.work import Change, RowWork, ValidateCheck
 from phantomdb.core.errors.statements import DuplicateObject, UndefinedObject
@@ -129,17 +128,3 @@ def set_default(catalog: Catalog, domain: Domain, default: StoredExpression | No
                 )
             )
     return Change(catalog)
-
-
-def drop_domain(catalog: Catalog, domain: Domain, cascade: bool) -> Change:
-    """CASCADE drops the columns of the domain, too. May raise DependentObjects."""
-    columns = list(users(catalog, domain.id))
-    require_cascade(
-        cascade, f"type {domain.name}", [f"column {column.name} of table {table.name}" for table, column in columns]
-    )
-    work: list[RowWork] = []
-    for table, column in columns:
-        change = drop_column(catalog, table.id, column.name, cascade=True)
-        catalog = change.catalog
-        work += change.work
-    return Change(catalog.without(domain.id), tuple(work))

@@ -13,12 +13,14 @@ from msgspec.structs import replace
 
 from phantomdb.core.catalog import names
 from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.dependencies import describe, parts
+from phantomdb.core.catalog.dependencies import parts
+from phantomdb.core.catalog.kinds import describe
+from phantomdb.core.catalog.kinds.renaming import replace_object
 from phantomdb.core.catalog.objects import CatalogObject, Column, StoredExpression, Table
 from phantomdb.core.catalog.work import Change, ConvertColumn, RowWork
 from phantomdb.core.errors.statements import DuplicateObject, FeatureNotSupported, InvalidParameterValue
 from phantomdb.core.plans import plan
-from phantomdb.core.values import BOOL, Composite, Enumeration, Type
+from phantomdb.core.values import BOOL, Enumeration, Type
 
 
 def create_enumeration(catalog: Catalog, schema: int, name: str, labels: tuple[str, ...]) -> Change:
@@ -40,7 +42,7 @@ def add_label(catalog: Catalog, enumeration: Enumeration, label: str, position: 
     """Inserts the label before the one at `position`. May raise DuplicateObject or InvalidParameterValue."""
     labels = enumeration.labels
     _check_label(label, labels)
-    return replace_type(catalog, replace(enumeration, labels=(*labels[:position], label, *labels[position:])))
+    return replace_object(catalog, replace(enumeration, labels=(*labels[:position], label, *labels[position:])))
 
 
 def rename_label(catalog: Catalog, enumeration: Enumeration, old: str, new: str) -> Change:
@@ -59,7 +61,7 @@ def rename_label(catalog: Catalog, enumeration: Enumeration, old: str, new: str)
                 )
     before = catalog
     renamed = replace(enumeration, labels=tuple([new if label == old else label for label in labels]))
-    catalog = replace_type(catalog, renamed).catalog
+    catalog = replace_object(catalog, renamed).catalog
     work: list[RowWork] = []
     for item in list(catalog.objects.values()):
         if (after := _with_label(item, enumeration.id, old, new)) is not item:
@@ -114,30 +116,6 @@ def _with_label(value: Any, enumeration: int, old: str, new: str) -> Any:
 
 def _quoted(label: str) -> str:
     return "'" + label.replace("'", "''") + "'"
-
-
-def replace_type(catalog: Catalog, named: Enumeration | Composite) -> Change:
-    """Replaces the type of this id in all objects that use it."""
-    for item in list(catalog.objects.values()):
-        if (after := _with(item, named)) is not item:
-            catalog = catalog.with_object(after)
-    return Change(catalog)
-
-
-def _with(value: Any, named: Enumeration | Composite) -> Any:
-    if isinstance(value, Enumeration | Composite) and value.id == named.id:
-        return named
-    if isinstance(value, tuple):
-        items = [_with(item, named) for item in value]
-        return value if all(a is b for a, b in zip(items, value, strict=True)) else tuple(items)
-    if not isinstance(value, Struct):
-        return value
-    changed = {
-        name: after
-        for name in value.__struct_fields__
-        if (after := _with(before := getattr(value, name), named)) is not before
-    }
-    return replace(value, **changed) if changed else value
 
 
 def _uses(item: CatalogObject | object, enumeration: Enumeration) -> bool:

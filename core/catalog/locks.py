@@ -15,9 +15,17 @@ from collections.abc import Iterator
 from msgspec.structs import replace
 
 from phantomdb.core.catalog.catalog import Catalog, names_of, scope_of, used_by
-from phantomdb.core.catalog.objects import CatalogObject, Database, Domain, Function, Schema, Sequence, Table, View
+from phantomdb.core.catalog.objects import (
+    CatalogObject,
+    Database,
+    Function,
+    RoleDefinition,
+    Schema,
+    Sequence,
+    Table,
+    View,
+)
 from phantomdb.core.storage.locks import Mode, Target
-from phantomdb.core.values import Composite, Enumeration
 
 _ALL_USED: Target = ("catalog", b"types, functions and roles")
 # The fields of a relation whose change needs less than ACCESS EXCLUSIVE. None: it needs no lock.
@@ -56,7 +64,7 @@ def _locks_of(before: Catalog, old: CatalogObject | None, new: CatalogObject | N
     elif isinstance(old, Schema | Database):
         if new is None:
             yield ("catalog", b"%d" % old.id), Mode.EXCLUSIVE
-    elif old is not None and (new is None or isinstance(old, Enumeration | Composite | Domain)):
+    elif old is not None and (new is None or not isinstance(old, Function | RoleDefinition)):
         yield _ALL_USED, Mode.EXCLUSIVE
     if isinstance(new, Function):
         yield from ((("relation", number), Mode.ACCESS_SHARE) for number in _row_types(before, new))

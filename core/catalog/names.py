@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable, Sequence
 
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import IndexColumn, Table
-from phantomdb.core.errors.statements import InvalidDefinition, ProgramLimitExceeded
+from phantomdb.core.errors.statements import InvalidDefinition, ProgramLimitExceeded, ReservedName
 from phantomdb.core.plans import plan
 
 MAX_NAME_BYTES = 63  # of UTF-8; as in PostgreSQL, whose parser truncates longer names
@@ -22,6 +22,13 @@ def checked(name: str) -> str:
     if len(name.encode()) > MAX_NAME_BYTES:
         raise ProgramLimitExceeded(f'the name "{name}" is longer than {MAX_NAME_BYTES} bytes')
     return name
+
+
+def for_schema(name: str) -> str:
+    """Returns the name. May raise ReservedName, too."""
+    if name.startswith("pg_") or name == "information_schema":
+        raise ReservedName(f'unacceptable schema name "{name}"')
+    return checked(name)
 
 
 def constraint_names(table: Table) -> set[str]:

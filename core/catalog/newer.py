@@ -24,6 +24,7 @@ _CLASSES = frozenset(
         "Bound",
         "Partition",
         "Composite",
+        "Extension",
         "plan.ViewScan",
         "plan.PolicyCheck",
         "plan.Lock",

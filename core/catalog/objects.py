@@ -2,6 +2,7 @@
 
     Database --< Schema --< Table --< Column, Index, Check, ForeignKey
                         --< View, Sequence, Domain, Function; Enumeration, Composite (values.py)
+             --< Extension
     RoleDefinition
 
 The catalog stores an expression (default, check, generated column, index, predicate) twice: `text`, as the user wrote
@@ -26,6 +27,7 @@ from phantomdb.core.values import Composite, Enumeration, Type
 DEFAULT_DATABASE = "main"
 DEFAULT_SCHEMA = "public"
 TEMPORARY_SCHEMA = "pg_temp"  # each session has its own: core/tables/temporary.py
+SYSTEM_SCHEMA_ID = 0  # stands for pg_catalog, which is no object of the catalog
 
 # The two columns of a collection.
 FLEXIBLE_KEY = "_id"
@@ -91,7 +93,7 @@ class Database(PublicStruct, frozen=True):
     name: str
     grants: tuple[Grant, ...] | None = None
     default_grants: tuple[DefaultGrant, ...] = ()
-    extensions: tuple[str, ...] = ()  # CREATE EXTENSION; their functions are built in
+    extensions: tuple[str, ...] = ()  # those that need no Extension: extensions.py
     comment: str = ""
 
 
@@ -100,6 +102,16 @@ class Schema(PublicStruct, frozen=True):
     database: int
     name: str
     grants: tuple[Grant, ...] | None = None
+    comment: str = ""
+
+
+class Extension(PublicStruct, frozen=True):
+    """CREATE EXTENSION. Its name is unique in the database; `schema` is where SQL finds its types and functions."""
+
+    id: int
+    database: int
+    schema: int
+    name: str
     comment: str = ""
 
 
@@ -453,7 +465,8 @@ class Function(PublicStruct, frozen=True):
 
 
 Securable = Database | Schema | Table | View | Sequence | Function
-CatalogObject = Securable | Enumeration | Composite | Domain | RoleDefinition
+SchemaObject = Table | View | Sequence | Function | Enumeration | Composite | Domain
+CatalogObject = SchemaObject | Database | Schema | Extension | RoleDefinition
 
 
 class TableStatistics(PublicStruct, frozen=True):

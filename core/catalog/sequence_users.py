@@ -1,4 +1,4 @@
-"""Views, defaults and checks that name a sequence in a call such as nextval('receipt'), or read it as a table.
+"""Views, defaults and checks that name a sequence in a call such as nextval('receipt').
 
 The call looks its name up when it runs. So DROP SEQUENCE has to find such users, and a new name has to reach them.
 """
@@ -12,42 +12,30 @@ from typing import TypeVar
 from msgspec.structs import replace
 
 from phantomdb.core.catalog.catalog import Catalog, relation_named
-from phantomdb.core.catalog.dependencies import describe, parts
-from phantomdb.core.catalog.functions import drop_with_users
+from phantomdb.core.catalog.dependencies import parts
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
 from phantomdb.core.catalog.objects import StoredExpression, Table, View
-from phantomdb.core.catalog.work import Change
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.rewrite import transform
 
 T = TypeVar("T", View, StoredExpression)
-_CALLS = ("nextval", "currval", "setval")
+_CALLS = ("nextval", "currval", "setval", "regclass")
+
+
+def relation_text(part: object) -> str | None:
+    """The constant by which a call names a relation; None: `part` is no such call."""
+    if not isinstance(part, plan.Call) or part.name not in _CALLS:
+        return None
+    texts = [item.value for item in parts(part.arguments[0]) if isinstance(item, plan.Literal)]
+    return texts[0] if len(texts) == 1 and isinstance(texts[0], str) else None
 
 
 def _name_in(part: object, catalog: Catalog, sequence: SequenceObject, search_path: Sequence[str]) -> str | None:
     """The text by which a call names the sequence; None: `part` is no such call."""
-    if not isinstance(part, plan.Call) or part.name not in _CALLS:
-        return None
-    texts = [item.value for item in parts(part.arguments[0]) if isinstance(item, plan.Literal)]
-    if len(texts) != 1 or not isinstance(text := texts[0], str):
+    if (text := relation_text(part)) is None:
         return None
     named = relation_named(catalog, catalog.schema_by_id(sequence.schema).database, search_path, text)
     return text if named is not None and named.id == sequence.id else None
-
-
-def drop_sequence_users(
-    catalog: Catalog, before: Catalog, sequence: SequenceObject, search_path: Sequence[str], cascade: bool
-) -> Change:
-    """After DROP SEQUENCE, which `before` precedes. DependentObjects: it has users, and `cascade` is false."""
-
-    def is_use(part: object) -> bool:
-        if isinstance(part, plan.TableFunction) and part.name == "sequence state":
-            return isinstance(number := part.arguments[0], plan.Literal) and number.value == sequence.id
-        return _name_in(part, before, sequence, search_path) is not None
-
-    return drop_with_users(
-        catalog, sequence.id, describe(sequence), lambda value: any(map(is_use, parts(value))), cascade
-    )
 
 
 def with_sequence_renamed(

@@ -13,22 +13,23 @@ from msgspec import Struct
 from msgspec.structs import asdict, replace
 
 from phantomdb.core.catalog import names, objects
-from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.catalog import Catalog, scope_of
+from phantomdb.core.catalog.kinds import KINDS
 from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, CatalogObject, IndexState, Sequence, Table
 from phantomdb.core.catalog.system.oids import oid
 from phantomdb.core.catalog.work import Change, CopyCounter, CopyRows, RowWork
 from phantomdb.core.errors.statements import FeatureNotSupported, StatementTooComplex, UndefinedDatabase
 from phantomdb.core.plans import plan
-from phantomdb.core.values import OID, Composite, Enumeration
+from phantomdb.core.values import OID
 
 T = TypeVar("T")
 
-# The fields that hold an id of the catalog, or a tuple of such ids.
+# The fields that hold an id of the catalog, or a tuple of such ids. A kind with only `id` and `schema` needs no line.
 ID_FIELDS: Mapping[type, tuple[str, ...]] = {
     objects.Database: ("id",),
     objects.DefaultGrant: ("schema",),
     objects.Schema: ("id", "database"),
-    objects.Table: ("id", "schema"),
+    objects.Extension: ("id", "database", "schema"),
     objects.Column: ("sequence", "domain"),
     objects.Index: ("id", "partition"),
     objects.Check: ("domain", "partition"),
@@ -38,12 +39,8 @@ ID_FIELDS: Mapping[type, tuple[str, ...]] = {
     objects.Policy: ("depends_on",),
     objects.Partition: ("root", "parent"),
     objects.View: ("id", "schema", "depends_on"),
-    objects.Sequence: ("id", "schema"),
-    objects.Domain: ("id", "schema"),
     objects.Function: ("id", "schema", "domains"),
     objects.FunctionParameter: ("domain",),
-    Enumeration: ("id", "schema"),
-    Composite: ("id", "schema"),
     plan.Scan: ("table",),
     plan.ViewScan: ("view",),
     plan.RowsByKey: ("table",),
@@ -51,7 +48,6 @@ ID_FIELDS: Mapping[type, tuple[str, ...]] = {
 }
 # The fields that hold a pair that begins with such an id, or a tuple of such pairs.
 PAIR_FIELDS: Mapping[type, str] = {objects.Partition: "index_names", objects.View: "reads", objects.Sequence: "owner"}
-_CALLS_BY_ID = (*plan.ROUTINE_CALLS, "sequence state")  # their first argument is an id
 
 
 def copy_database(catalog: Catalog, name: str, template: str) -> Change:
@@ -63,7 +59,8 @@ def copy_database(catalog: Catalog, name: str, template: str) -> Change:
     items: list[CatalogObject] = [replace(original, name=names.checked(name), grants=None, comment="")]
     schemas = [schema for schema in catalog.schemas(original.id) if schema.name != TEMPORARY_SCHEMA]
     schema_ids = {schema.id for schema in schemas}
-    items += [*schemas, *(item for item in catalog.objects.values() if getattr(item, "schema", 0) in schema_ids)]
+    items += [*schemas, *catalog.extensions(original.id).values()]
+    items += [item for item in catalog.objects.values() if scope_of(item) in schema_ids]
     indexes = [index for item in items if isinstance(item, Table) for index in item.indexes]
     for index in indexes:
         if index.state is not IndexState.PUBLIC:
@@ -103,13 +100,14 @@ class _Renumbering:
 
     def _fields(self, part: Struct) -> dict[str, Any]:
         fields = asdict(part)
+        id_fields = ID_FIELDS.get(type(part), ("id", "schema") if type(part) in KINDS else ())
         for name, value in fields.items():
-            fields[name] = self._ids(value) if name in ID_FIELDS.get(type(part), ()) else self.applied(value)
+            fields[name] = self._ids(value) if name in id_fields else self.applied(value)
         if (name := PAIR_FIELDS.get(type(part), "")) and fields[name]:
             fields[name] = self._pairs(fields[name])
         if isinstance(part, plan.Literal) and part.type.alias == OID.alias and isinstance(part.value, int):  # tableoid
             fields["value"] = self._oids.get(part.value, part.value)
-        if isinstance(part, plan.Call | plan.TableFunction) and part.name in _CALLS_BY_ID:
+        if plan.called_object(part) is not None:
             first, *others = fields["arguments"]
             fields["arguments"] = (plan.Literal(first.type, self._ids(first.value)), *others)
         return fields

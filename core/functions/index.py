@@ -2,6 +2,7 @@
 
 Made by `python docs/make_function_index.py`. Modules are named from phantomdb.core. FOR_OWN_TYPES has the overloads
 that the module of a type adds to common names such as `+`: they are loaded with that type, not at each call of `+`.
+ONLY_IN_EXTENSIONS has, by extension, the names that PostgreSQL lacks without it.
 """
 
 from __future__ import annotations
@@ -706,3 +707,16 @@ NAMES: dict[str, set[str]] = {
 }
 
 FOR_OWN_TYPES: dict[str, set[str]] = {}
+
+ONLY_IN_EXTENSIONS: dict[str, set[str]] = {
+    "pgcrypto": {
+        "crypt",
+        "digest",
+        "gen_random_bytes",
+        "gen_salt",
+        "hmac",
+    },
+    "uuid-ossp": {
+        "uuid_generate_v4",
+    },
+}

@@ -127,7 +127,7 @@ _REGISTERING = threading.Lock()
 _UNSORTED: set[str] = set()  # names with overloads that are not yet in the order of _precedence()
 _VOLATILITIES: dict[str, Volatility | None] = {}  # by name; None: its overloads differ
 CACHED_RESOLUTIONS = 4096
-_Key = tuple[str, tuple[Type, ...], tuple[bool, ...], tuple[str, ...]]
+_Key = tuple[str, tuple[Type, ...], tuple[bool, ...], tuple[str, ...], frozenset[str] | None]
 _RESOLUTIONS: Bounded[_Key, tuple[Sequence[Overload] | None, Resolved | None]] = Bounded(CACHED_RESOLUTIONS)
 
 
@@ -184,6 +184,12 @@ def overloads(name: str) -> Sequence[Overload]:
     return _OVERLOADS.get(name, ())
 
 
+def extensions_with_overload(name: str) -> list[str]:
+    """The extensions that add overloads to a name."""
+    _import_modules(name, FOR_OWN_TYPES)
+    return sorted({overload.extension for overload in overloads(name)} - {""})
+
+
 def volatility_of(name: str, arguments: Sequence[Typed]) -> Volatility:
     """The volatility of a function, or of a part of the language such as AND, IS NULL and IN."""
     if name in _waiting():
@@ -223,25 +229,31 @@ def _import_modules(name: str, index: Mapping[str, set[str]]) -> None:
 
 
 def resolve(
-    name: str, types: Sequence[Type], *, untyped: Sequence[bool] | None = None, position: int | None = None
+    name: str,
+    types: Sequence[Type],
+    *,
+    untyped: Sequence[bool] | None = None,
+    position: int | None = None,
+    extensions: frozenset[str] | None = None,
 ) -> Resolved:
     """The overload of `name` for arguments of `types`. `untyped[i]`: the argument is a quoted literal or a
-    text parameter, which takes the type that the overload needs. UndefinedFunction: no overload fits."""
+    text parameter, which takes the type that the overload needs. `extensions`: those whose overloads count; None
+    for all. Raises UndefinedFunction if no overload fits."""
     free = tuple(untyped) if untyped is not None else tuple(type_.kind is Kind.NULL for type_ in types)
     for type_ in types:
         if type_.innermost.form:
             _ = type_.innermost.data_type  # its module registers the type's overloads
     candidates = overloads(name)
-    key = (name, tuple(types), free, tuple([type_.aliases for type_ in types]))
+    key = (name, tuple(types), free, tuple([type_.aliases for type_ in types]), extensions)
     # the cached result holds as long as no overload has been added since
     cached_candidates, resolved = _RESOLUTIONS.get(key, (None, None))
     if cached_candidates is candidates and resolved is not None:
         return resolved
-    best = _best_fit(candidates, types, free)
+    best = _best_fit(candidates, types, free, extensions)
     if best is None or all(free):  # an untyped literal may stand for a type whose module nothing has loaded yet
         _import_modules(name, FOR_OWN_TYPES)
         candidates = overloads(name)
-        best = _best_fit(candidates, types, free)
+        best = _best_fit(candidates, types, free, extensions)
     if best is not None:
         _RESOLUTIONS.put(key, (candidates, best))
         return best
@@ -253,6 +265,8 @@ def resolve(
     if not candidates and name in _OF_SEARCH:
         raise FeatureNotSupported(f"{name}: text search and vectors are not supported", position=position)
     hint = "; convert the arguments with CAST" if candidates else _hint(name)
+    if (elsewhere := _best_fit(candidates, types, free, None)) is not None:
+        hint = f"; it comes with CREATE EXTENSION {elsewhere.overload.extension}"
     operator = _SYMBOLS.get(name, name)
     if operator.replace("_", "a").isidentifier():
         raise UndefinedFunction(f"function {name}({', '.join(shown)}) does not exist{hint}", position=position)
@@ -260,11 +274,15 @@ def resolve(
     raise UndefinedFunction(f"operator does not exist: {written}{hint}", position=position)
 
 
-def _best_fit(candidates: Sequence[Overload], types: Sequence[Type], free: Sequence[bool]) -> Resolved | None:
+def _best_fit(
+    candidates: Sequence[Overload], types: Sequence[Type], free: Sequence[bool], extensions: frozenset[str] | None
+) -> Resolved | None:
     fits = [
         fit
         for overload in candidates
-        if overload.accepts_count(len(types)) and (fit := _fit(overload, types, free)) is not None
+        if (extensions is None or not overload.extension or overload.extension in extensions)
+        and overload.accepts_count(len(types))
+        and (fit := _fit(overload, types, free)) is not None
     ]
     return min(fits, key=lambda fit: fit[0])[1] if fits else None  # min() takes the first of equal costs
 
@@ -363,7 +381,7 @@ def _fit(overload: Overload, types: Sequence[Type], free: Sequence[bool]) -> tup
             is_whole = pattern == coercion.NUMERIC and type_.kind is Kind.INT
             target = coercion.exact_decimal(type_) if is_whole else pattern
         if is_free:
-            guessed += 0 if target.kind is Kind.TEXT else 1 if coercion.is_preferred(target) else 2
+            guessed += _cost_of_guess(target)
             if len(types) == 2 and not free[1 - index]:
                 mismatched += not coercion.same_shape(target, types[1 - index])
         elif coercion.same_shape(type_, target):
@@ -398,6 +416,17 @@ def _fit(overload: Overload, types: Sequence[Type], free: Sequence[bool]) -> tup
         overload = replace(overload, python=overload.python(tuple(wanted)), is_made_for_types=False)
     cost = (-exact, mismatched, -preferred, guessed, distance)
     return cost, Resolved(overload, tuple(wanted), result)
+
+
+_GUESSED_LIKE_TEXT = ("", "inet", "cidr", "bit", "varbit", "timetz")
+
+
+def _cost_of_guess(target: Type) -> int:
+    """How unlikely it is that an untyped literal stands for the type. A type that is added later comes last, so that it
+    takes no call from the overload that the call has meant so far."""
+    if target.form not in _GUESSED_LIKE_TEXT:
+        return 3
+    return 0 if target.kind is Kind.TEXT else 1 if coercion.is_preferred(target) else 2
 
 
 def _element(overload: Overload, types: Sequence[Type], free: Sequence[bool]) -> Type | None:

@@ -154,6 +154,7 @@ class Builder:
         self.mismatches: Mapping[tuple[str, ...], int] = {}  # how often a field had a value of another type, by path
         self.asked_types: dict[int, Type] = {}  # to which each untyped parameter was first converted
         self.is_kept = False  # the plan is cached for later statements
+        self.extensions: frozenset[str] | None = None  # whose functions and operators may be called; None: all
         self._last_column = 0
         self._rows: dict[plan.Expression, RowParts] = {}  # what row() has made them of
 
@@ -427,6 +428,7 @@ class Builder:
                 [argument.type for argument in arguments],
                 untyped=[is_untyped(argument) for argument in arguments],
                 position=position,
+                extensions=self.extensions,
             )
         except UndefinedFunction:
             arguments = self._with_typed_fields(
@@ -441,6 +443,7 @@ class Builder:
                 [argument.type for argument in arguments],
                 untyped=[is_untyped(argument) for argument in arguments],
                 position=position,
+                extensions=self.extensions,
             )
         return [
             self.cast(argument, type_, is_explicit=False, position=position)
@@ -452,7 +455,9 @@ class Builder:
     def _with_typed_fields(self, name: str, arguments: Sequence[plan.Expression]) -> list[plan.Expression]:
         """Gives arguments of unknown type the types that the function `name` expects."""
         free = [is_untyped(argument) or _is_of_unknown_type(argument) for argument in arguments]
-        types = resolve(name, [argument.type for argument in arguments], untyped=free).arguments
+        types = resolve(
+            name, [argument.type for argument in arguments], untyped=free, extensions=self.extensions
+        ).arguments
 
         def typed(argument: plan.Expression, type_: Type) -> plan.Expression:
             if not _is_of_unknown_type(argument):

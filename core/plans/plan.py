@@ -627,6 +627,7 @@ class Steps(PublicStruct, frozen=True):
 
 
 Statement = Query | Change
+AnyCall = Call | AggregateCall | SetCall | TableFunction
 ROUTINE_CALLS = ("call routine", "routine rows")  # of users' functions: functions/routines.py
 
 
@@ -638,9 +639,17 @@ def called_routine(part: object) -> int | None:
     return None
 
 
+def called_object(part: object) -> int | None:
+    """Like called_routine(), but also the id of a sequence that is read as a table."""
+    if isinstance(part, TableFunction) and part.name == "sequence state":
+        number = part.arguments[0]
+        return number.value if isinstance(number, Literal) and isinstance(number.value, int) else None
+    return called_routine(part)
+
+
 def calls_python(part: object) -> bool:
     """Whether it is a call of a function that the program has registered (core/python_functions/)."""
-    return isinstance(part, Call | AggregateCall | SetCall | TableFunction) and part.name.startswith(PYTHON_PREFIX)
+    return isinstance(part, AnyCall) and part.name.startswith(PYTHON_PREFIX)
 
 
 def shown_name(call: Call | AggregateCall | TableFunction) -> str:

@@ -51,7 +51,7 @@ from phantomdb.frontends.document.storage.tables import ID, document_table
 from phantomdb.frontends.document.updates.compiler import fast_update
 from phantomdb.frontends.document.values import MISSING, Document, order_key
 from phantomdb.frontends.document.watching import ChangeStream
-from phantomdb.plugin.ddl import Change, create_index, drop_index, drop_relations
+from phantomdb.plugin.ddl import Change, create_index, drop_index, drop_objects
 from phantomdb.plugin.errors import LimitExceeded, UniqueViolation
 from phantomdb.plugin.fast import STALE
 from phantomdb.plugin.frontend import add_hints
@@ -704,7 +704,7 @@ class Collection:
             if taken is not None:
                 if not dropTarget or taken is table:
                     raise NamespaceExists("target namespace exists")
-                core.define(rows, lambda catalog: drop_relations(catalog, [taken.id], cascade=False))
+                core.define(rows, lambda catalog: drop_objects(catalog, [taken.id], cascade=False))
             core.define(rows, lambda catalog: Change(renamed(catalog, table, new_name)))
             return True
 
@@ -718,7 +718,7 @@ class Collection:
         self._runner.define(
             session,
             lambda core, rows, table: core.define(
-                rows, lambda catalog: drop_relations(catalog, [table.id], cascade=False)
+                rows, lambda catalog: drop_objects(catalog, [table.id], cascade=False)
             ),
         )
 

@@ -19,17 +19,33 @@ from msgspec.structs import replace
 from phantomdb.frontends.sql.binding.datatypes import is_built_in
 from phantomdb.frontends.sql.binding.output_names import output_name
 from phantomdb.frontends.sql.syntax.parse import Node, Statement, location_of, names_of
-from phantomdb.plugin.catalog import Catalog, CatalogObject, Domain, Function, StoredExpression, Table, View, parts_of
-from phantomdb.plugin.catalog import Sequence as SequenceObject
+from phantomdb.plugin.catalog import (
+    TYPE_CLASSES,
+    Catalog,
+    CatalogObject,
+    SchemaObject,
+    StoredExpression,
+    Table,
+    View,
+    parts_of,
+)
 from phantomdb.plugin.errors import QueryError
 from phantomdb.plugin.plans import overloads, plan
-from phantomdb.plugin.postgres import EXTENSION_OF, current_catalog, name_of, with_schema
+from phantomdb.plugin.postgres import (
+    ALWAYS_THERE,
+    EXTENSION_OF_TYPE,
+    current_catalog,
+    extension_used_by,
+    extensions_with_function,
+    name_of,
+    schema_prefix,
+    with_schema,
+)
 from phantomdb.plugin.sessions import context
 from phantomdb.plugin.text import parse_ident, quote_ident, string_text
-from phantomdb.plugin.values import Composite, Enumeration
 
-_Named = Table | View | SequenceObject | Enumeration | Composite | Domain | Function
 _Edit = tuple[int, int, str]  # start, stop, new text
+_WITH_OWN_PRECEDENCE = ("+", "-", "*", "/", "^", "=", "<>", "<", "<=", ">", ">=")
 _AFTER_TARGETS = {
     ",",
     "FROM",
@@ -59,10 +75,16 @@ def _nodes(tree: object, kind: str) -> Iterator[Node]:
             waiting += item
 
 
+def _is_built_in(function: str) -> bool:
+    """Whether the name means a built-in function even where a user's function has it."""
+    owners = extensions_with_function(function)
+    return not ALWAYS_THERE.isdisjoint(owners) if owners else bool(overloads(function))
+
+
 class _Text:
     """A text of `owner`, and the objects of the catalog that its names mean."""
 
-    def __init__(self, catalog: Catalog, owner: _Named, text: str) -> None:
+    def __init__(self, catalog: Catalog, owner: SchemaObject, text: str) -> None:
         self.catalog, self.owner, self.statement = catalog, owner, Statement(text)
         self.starts = [start for _, start, _ in self.statement.tokens]
         own = catalog.schema_by_id(owner.schema)
@@ -80,28 +102,24 @@ class _Text:
     def _schemas(self, path: Sequence[str]) -> list[int]:
         return [schema.id for schema in self.schemas if len(path) == 1 or schema.name == path[-2]]
 
-    def _relation(self, path: Sequence[str]) -> _Named | None:
+    def _relation(self, path: Sequence[str]) -> SchemaObject | None:
         found = [item for schema in self._schemas(path) if (item := self.catalog.find([schema], path[-1]))]
         return next((item for item in found if self.used is None or item.id in self.used), next(iter(found), None))
 
-    def relations(self) -> Iterator[tuple[Node, tuple[int, int], _Named]]:
+    def relations(self) -> Iterator[tuple[Node, tuple[int, int], SchemaObject]]:
         common = {item["ctename"] for item in _nodes(self.statement.node, "CommonTableExpr")}
         for node in _nodes(self.statement.node, "RangeVar"):
             path = [node[key] for key in ("catalogname", "schemaname", "relname") if key in node]
             if (path[1:] or path[0] not in common) and (item := self._relation(path)) is not None:
                 yield node, self.span(node["location"], len(path)), item
 
-    def others(self) -> Iterator[tuple[tuple[int, int], _Named]]:
+    def others(self) -> Iterator[tuple[tuple[int, int], SchemaObject]]:
         """Types and functions."""
         tree, catalog = self.statement.node, self.catalog
         for node in _nodes(tree, "TypeName"):
             path = names_of(node["names"])
             where = [] if is_built_in(node) else self._schemas(path)
-            if item := (
-                catalog.find_enumeration(where, path[-1])
-                or catalog.find_domain(where, path[-1])
-                or catalog.find_composite(where, path[-1])
-            ):
+            if item := catalog.find_object(TYPE_CLASSES, where, path[-1]) or catalog.find_composite(where, path[-1]):
                 yield self.span(node["location"], len(path)), item
         for node in _nodes(tree, "FuncCall"):
             path = names_of(node["funcname"])
@@ -109,12 +127,12 @@ class _Text:
             called = [
                 item
                 for item in found
-                if (item.id in self.used if self.used else not overloads(item.name)) or not item.language
+                if (item.id in self.used if self.used else not _is_built_in(item.name)) or not item.language
             ]
             if called:
                 yield self.span(node["location"], len(path)), called[0]
 
-    def quoted(self) -> Iterator[tuple[tuple[int, int], _Named]]:
+    def quoted(self) -> Iterator[tuple[tuple[int, int], SchemaObject]]:
         """Relations in constants: 'item'::regclass, nextval('item_id_seq')."""
         tree = self.statement.node
         constants = [
@@ -145,6 +163,9 @@ def _relation_edits(
 ) -> Iterator[_Edit]:
     """Puts `name` in the place of a relation, which the rest of the text goes on calling as before."""
     listed = f"({', '.join(map(quote_ident, columns))})" if columns else ""
+    word, start, stop = text.statement.tokens[bisect_left(text.starts, span[0]) - 1]
+    if word.upper() == "TABLE" and (needs_alias or columns):  # which takes no alias
+        yield start, stop, "SELECT * FROM"
     if "alias" not in node:
         yield *span, name + f" {quote_ident(node['relname'])}{listed}" * (needs_alias or bool(columns))
         yield from text.qualifiers(node, node["relname"])
@@ -161,29 +182,53 @@ def _relation_edits(
 
 def resolved(owner: CatalogObject, expression: str | None = None) -> str:
     """The query of a view, or an expression of another object, for the catalog and search path of the statement."""
-    assert isinstance(owner, _Named)
+    assert isinstance(owner, SchemaObject)
     if expression is not None or not isinstance(owner, View):
         return _resolved(current_catalog(), owner, f"SELECT {expression}").removeprefix("SELECT ")
     return _with_output_names(_resolved(current_catalog(), owner, owner.text), owner.column_names)
 
 
-def _resolved(catalog: Catalog, owner: _Named, written: str) -> str:
+def _resolved(catalog: Catalog, owner: SchemaObject, written: str) -> str:
     text = _Text(catalog, owner, written)
     edits = [(*span, name_of(catalog, item)) for span, item in text.others()]
     edits += [(*span, string_text(name_of(catalog, item))) for span, item in text.quoted()]
-    if "public" not in context.current().search_path:
-        edits += [
-            (node["location"], node["location"], "public.")
-            for node in _nodes(text.statement.node, "FuncCall")
-            if ".".join(names_of(node["funcname"])) in EXTENSION_OF
-            and all(start != node["location"] for start, _, _ in edits)
-        ]
+    of_users = {start for start, _, _ in edits}
+    edits += [edit for edit in _extension_edits(text) if edit[0] not in of_users]
     for node, span, item in text.relations():
         edits += _with_old_columns(text, node, span, item)
     return text.statement.with_replaced(set(edits))
 
 
-def _with_old_columns(text: _Text, node: Node, span: tuple[int, int], item: _Named) -> Iterator[_Edit]:
+def _extension_edits(text: _Text) -> Iterator[_Edit]:
+    """Gives the functions, types and operators of extensions the schemas that these are in now."""
+    tree, catalog = text.statement.node, text.catalog
+    calls = [part for part in parts_of(text.owner) if isinstance(part, plan.AnyCall)]
+    used = {call.name: extension for call in calls if (extension := extension_used_by(call))}
+    named = [(node, names_of(node["funcname"]), used) for node in _nodes(tree, "FuncCall")]
+    named += [(node, names_of(node["names"]), EXTENSION_OF_TYPE) for node in _nodes(tree, "TypeName")]
+    for node, path, extensions in named:
+        is_own = bool(extensions_with_function(path[-1])) or extensions is not used
+        if path[-1] in extensions and is_own:
+            yield (
+                *text.span(node["location"], len(path)),
+                schema_prefix(catalog, extensions[path[-1]]) + quote_ident(path[-1]),
+            )
+        elif path[-1] in (*used, "gen_random_uuid") and path[:-1] not in ([], ["pg_catalog"]):
+            yield *text.span(node["location"], len(path)), quote_ident(path[-1])  # the arguments choose the overload
+    # OPERATOR() has its own precedence, so it is only written where it cannot change the meaning of the text.
+    built_in = {call.name for call in calls if not extension_used_by(call)}
+    for node in _nodes(tree, "A_Expr"):
+        *schema, operator = names_of(node["name"])
+        if node["kind"] != "AEXPR_OP" or operator not in used or operator in (*built_in, *_WITH_OWN_PRECEDENCE):
+            continue
+        start, prefix = node["location"], schema_prefix(catalog, used[operator])
+        last = bisect_left(text.starts, start) + (5 if schema else 0)  # the tokens of OPERATOR(schema.%)
+        stop = text.statement.tokens[last][2]
+        if prefix or schema:
+            yield start, stop, f" OPERATOR({prefix}{operator}) " if prefix else operator
+
+
+def _with_old_columns(text: _Text, node: Node, span: tuple[int, int], item: SchemaObject) -> Iterator[_Edit]:
     name, tree = name_of(text.catalog, item), text.statement.node
     scans = (part for part in parts_of(text.owner) if isinstance(part, plan.Scan) and part.table == item.id)
     if not isinstance(item, Table) or item.is_flexible or (scan := next(scans, None)) is None:
@@ -269,9 +314,9 @@ def _place_of_name(statement: Statement, target: Node) -> tuple[int, int]:
 def with_new_names(before: Catalog, after: Catalog) -> Catalog:
     """After RENAME or SET SCHEMA: the texts of views and policies name the objects as they are called now."""
 
-    def whole_name(catalog: Catalog, item: _Named) -> str:
+    def whole_name(catalog: Catalog, item: SchemaObject) -> str:
         now = catalog.get(item.id)
-        return with_schema(catalog, now.schema, now.name) if isinstance(now, _Named) else ""
+        return with_schema(catalog, now.schema, now.name) if isinstance(now, SchemaObject) else ""
 
     def renamed(owner: Table | View, written: str) -> str:
         if not any(name.lower() in written.lower() for name in changed):
@@ -302,7 +347,7 @@ def with_new_names(before: Catalog, after: Catalog) -> Catalog:
     changed = {
         item.name
         for item in before.objects.values()
-        if isinstance(item, _Named) and whole_name(before, item) != whole_name(after, item)
+        if isinstance(item, SchemaObject) and whole_name(before, item) != whole_name(after, item)
     }
     for item in list(after.objects.values()) if changed else ():
         new = item

@@ -57,7 +57,7 @@ def _words(text: bytes, most: int | None = None) -> list[bytes]:
 def may_write(query: str) -> bool:
     """Whether a text whose statements all begin like queries may change something all the same: by SELECT INTO, by
     EXPLAIN ANALYZE, or by a function that is not built in."""
-    from phantomdb.core.functions.index import NAMES
+    from phantomdb.core.functions.index import NAMES, ONLY_IN_EXTENSIONS
 
     words = _words(query.encode())
     called = {
@@ -65,6 +65,7 @@ def may_write(query: str) -> bool:
         for word, following in pairwise(words)
         if following == b"(" and (word[-1:].isalnum() or word[-1:] in b'_"' or not word.isascii())
     }
-    return bool(
-        _WRITING.intersection(words) or "pg_notify" in called or called.difference(_BEFORE_BRACKETS, *NAMES.values())
-    )
+    maybe_users = called.difference(_BEFORE_BRACKETS, *NAMES.values())
+    for extension in ONLY_IN_EXTENSIONS.keys() - {"pgcrypto", "uuid-ossp"}:  # which every database has
+        maybe_users |= called & ONLY_IN_EXTENSIONS[extension]
+    return bool(_WRITING.intersection(words) or "pg_notify" in called or maybe_users)

@@ -37,7 +37,11 @@ from phantomdb.core.catalog.objects import (
     Table,
     Trigger,
     View,
+    Extension,
+    SchemaObject,
+    SYSTEM_SCHEMA_ID,
 )
+from phantomdb.core.catalog.kinds import KINDS, TYPE_CLASSES
 from phantomdb.core.catalog.signatures import Signature, current_type, leading_arguments, signature_of
 from phantomdb.core.catalog.references import Relation as Reference, all_relations, is_unique
 from phantomdb.core.catalog.dependencies import columns_of, index_columns_of, parts as parts_of, tables_of
@@ -67,13 +71,16 @@ __all__ = [
     "DEFAULT_SCHEMA",
     "FLEXIBLE_FIELDS",
     "FLEXIBLE_KEY",
+    "KINDS",
     "MAXVALUE",
     "MAX_NAME_BYTES",
     "MINVALUE",
     "OLD",
     "OPERATION",
     "ROW_ID",
+    "SYSTEM_SCHEMA_ID",
     "TEMPORARY_SCHEMA",
+    "TYPE_CLASSES",
     "VALUE_ID",
     "Action",
     "Bound",
@@ -85,6 +92,7 @@ __all__ = [
     "Database",
     "DefaultGrant",
     "Domain",
+    "Extension",
     "ForeignKey",
     "Function",
     "FunctionParameter",
@@ -98,6 +106,7 @@ __all__ = [
     "Reference",
     "Relation",
     "Schema",
+    "SchemaObject",
     "Securable",
     "Sequence",
     "ShownRows",

@@ -10,10 +10,16 @@ __all__, __getattr__ = publish(
         ValidateForeignKey""",
         "phantomdb.core.catalog.definition": """
         ColumnDefinition, SequenceDefinition, TableDefinition, ViewDefinition, alter_sequence, collection,
-        create_database, create_schema, create_sequence, create_table, create_view, drop_database, drop_schema,
-        move_relation, rename_relation, rename_schema, rename_view_column, views_over, with_sequence_type""",
-        "phantomdb.core.catalog.dependencies": "drop_relations, require_cascade",
-        "phantomdb.core.catalog.sequence_users": "drop_sequence_users, with_sequence_renamed",
+        create_database, create_schema, create_sequence, create_table, create_view,
+        install_extension, note_extension, rename_view_column, views_over, with_sequence_type""",
+        "phantomdb.core.catalog.dependencies": "require_cascade",
+        "phantomdb.core.catalog.kinds.dropping": "drop_objects",
+        "phantomdb.core.catalog.kinds.renaming": """
+        move_object, rename_object, replace_object, replace_object as replace_type""",
+        "phantomdb.core.catalog.kinds.released": """
+        drop_composite, drop_database, drop_domain, drop_enumeration, drop_function, drop_relations, drop_schema,
+        drop_sequence_users, drop_with_rows, move_relation, rename_relation, rename_schema""",
+        "phantomdb.core.catalog.sequence_users": "with_sequence_renamed",
         "phantomdb.core.catalog.row_types": "with_row_types_followed",
         "phantomdb.core.catalog.alteration": """
         add_column, add_identity, change_type, drop_column, drop_expression, drop_identity, drop_not_null,
@@ -23,11 +29,10 @@ __all__, __getattr__ = publish(
         ReferenceDefinition, add_constraint, add_key_by_index, columns_named, create_index, drop_constraint, drop_index,
         rename_constraint, rename_index, require_same_life, set_expiry, set_index_state, set_validity""",
         "phantomdb.core.catalog.domains": """
-        add_check as add_domain_check, create_domain, drop_check as drop_domain_check, drop_domain,
+        add_check as add_domain_check, create_domain, drop_check as drop_domain_check,
         set_default as set_domain_default, validate as validate_domain, with_domain_checks, without_domain_checks""",
-        "phantomdb.core.catalog.enumerations": "add_label, create_enumeration, rename_label, replace_type",
+        "phantomdb.core.catalog.enumerations": "add_label, create_enumeration, rename_label",
         "phantomdb.core.catalog.composites": "convert_column",
-        "phantomdb.core.catalog.functions": "drop_composite, drop_enumeration, drop_function, drop_with_rows",
         "phantomdb.core.catalog.triggers": "create_trigger, drop_trigger, enable_triggers, rename_trigger",
         "phantomdb.core.catalog.policies": "with_conditions, without_policies",
         "phantomdb.core.catalog.partitions.definition": """

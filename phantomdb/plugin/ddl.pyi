@@ -24,17 +24,35 @@ from phantomdb.core.catalog.definition import (
     create_sequence,
     create_table,
     create_view,
-    drop_database,
-    drop_schema,
-    move_relation,
-    rename_relation,
-    rename_schema,
+    install_extension,
+    note_extension,
     rename_view_column,
     views_over,
     with_sequence_type,
 )
-from phantomdb.core.catalog.dependencies import drop_relations, require_cascade
-from phantomdb.core.catalog.sequence_users import drop_sequence_users, with_sequence_renamed
+from phantomdb.core.catalog.dependencies import require_cascade
+from phantomdb.core.catalog.kinds.dropping import drop_objects
+from phantomdb.core.catalog.kinds.renaming import (
+    move_object,
+    rename_object,
+    replace_object,
+    replace_object as replace_type,
+)
+from phantomdb.core.catalog.kinds.released import (
+    drop_composite,
+    drop_database,
+    drop_domain,
+    drop_enumeration,
+    drop_function,
+    drop_relations,
+    drop_schema,
+    drop_sequence_users,
+    drop_with_rows,
+    move_relation,
+    rename_relation,
+    rename_schema,
+)
+from phantomdb.core.catalog.sequence_users import with_sequence_renamed
 from phantomdb.core.catalog.row_types import with_row_types_followed
 from phantomdb.core.catalog.alteration import (
     add_column,
@@ -77,15 +95,13 @@ from phantomdb.core.catalog.domains import (
     add_check as add_domain_check,
     create_domain,
     drop_check as drop_domain_check,
-    drop_domain,
     set_default as set_domain_default,
     validate as validate_domain,
     with_domain_checks,
     without_domain_checks,
 )
-from phantomdb.core.catalog.enumerations import add_label, create_enumeration, rename_label, replace_type
+from phantomdb.core.catalog.enumerations import add_label, create_enumeration, rename_label
 from phantomdb.core.catalog.composites import convert_column
-from phantomdb.core.catalog.functions import drop_composite, drop_enumeration, drop_function, drop_with_rows
 from phantomdb.core.catalog.triggers import create_trigger, drop_trigger, enable_triggers, rename_trigger
 from phantomdb.core.catalog.policies import with_conditions, without_policies
 from phantomdb.core.catalog.partitions.definition import (
@@ -163,6 +179,7 @@ __all__ = [
     "drop_identity",
     "drop_index",
     "drop_not_null",
+    "drop_objects",
     "drop_partition",
     "drop_relations",
     "drop_schema",
@@ -174,15 +191,20 @@ __all__ = [
     "identity_column",
     "in_step",
     "inherited_triggers",
+    "install_extension",
+    "move_object",
     "move_relation",
+    "note_extension",
     "rename_column",
     "rename_constraint",
     "rename_index",
     "rename_label",
+    "rename_object",
     "rename_relation",
     "rename_schema",
     "rename_trigger",
     "rename_view_column",
+    "replace_object",
     "replace_type",
     "require_cascade",
     "require_free_column",

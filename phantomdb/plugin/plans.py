@@ -7,7 +7,8 @@ __all__, __getattr__ = publish(
     {
         "phantomdb.core.plans": "plan",
         "phantomdb.core.plans.builder": "COMPARISONS, Builder, is_untyped, type_of_all, type_of_value",
-        "phantomdb.core.functions.registry": "FunctionKind, Like, Overload, Volatility, overloads, register, resolve",
+        "phantomdb.core.functions.registry": """
+        FunctionKind, Like, Overload, Volatility, extensions_with_overload, overloads, register, resolve""",
         "phantomdb.core.functions.text.expressions": "Expression as RegularExpression",
         "phantomdb.core.plans.rewrite": "outputs, references, renumbered, substitute, transform, walk",
         "phantomdb.core.plans.facts": (

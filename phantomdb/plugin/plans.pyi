@@ -3,7 +3,16 @@
 
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import COMPARISONS, Builder, is_untyped, type_of_all, type_of_value
-from phantomdb.core.functions.registry import FunctionKind, Like, Overload, Volatility, overloads, register, resolve
+from phantomdb.core.functions.registry import (
+    FunctionKind,
+    Like,
+    Overload,
+    Volatility,
+    extensions_with_overload,
+    overloads,
+    register,
+    resolve,
+)
 from phantomdb.core.functions.text.expressions import Expression as RegularExpression
 from phantomdb.core.plans.rewrite import outputs, references, renumbered, substitute, transform, walk
 from phantomdb.core.plans.facts import (
@@ -57,6 +66,7 @@ __all__ = [
     "carrying",
     "compile_expression",
     "conjuncts",
+    "extensions_with_overload",
     "facts",
     "groups_of",
     "is_immutable_cast",

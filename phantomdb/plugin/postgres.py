@@ -12,8 +12,10 @@ __all__, __getattr__ = publish(
         "phantomdb.core.catalog.system.binary_values": """
         binary_reader, binary_writer, shown_oid, shown_type""",
         "phantomdb.core.catalog.system": "find as find_system_table",
-        "phantomdb.core.catalog.system.extensions": "EXTENSION_OF, EXTENSIONS",
-        "phantomdb.core.catalog.system.lookup": "catalog as current_catalog, name_of, with_schema",
+        "phantomdb.core.catalog.extensions": """
+        ALWAYS_THERE, EXTENSION_OF, EXTENSION_OF_CLASS, EXTENSION_OF_TYPE, EXTENSIONS, extension_used_by,
+        extensions_with_function, schemas_of_extensions""",
+        "phantomdb.core.catalog.system.lookup": "catalog as current_catalog, name_of, schema_prefix, with_schema",
         "phantomdb.core.catalog.system.objects": "IndexEntry, directory",
         "phantomdb.frontends.sql.statements": """
         Columns, CopyStream, Cursor, Description, PreparedStatement, Shortcut, Statement, Statements""",

@@ -7,8 +7,17 @@ from phantomdb.core.catalog.system.types import TYPES, VOID_OID, type_modifier, 
 from phantomdb.core.support.encodings import decoded, encoded
 from phantomdb.core.catalog.system.binary_values import binary_reader, binary_writer, shown_oid, shown_type
 from phantomdb.core.catalog.system import find as find_system_table
-from phantomdb.core.catalog.system.extensions import EXTENSION_OF, EXTENSIONS
-from phantomdb.core.catalog.system.lookup import catalog as current_catalog, name_of, with_schema
+from phantomdb.core.catalog.extensions import (
+    ALWAYS_THERE,
+    EXTENSION_OF,
+    EXTENSION_OF_CLASS,
+    EXTENSION_OF_TYPE,
+    EXTENSIONS,
+    extension_used_by,
+    extensions_with_function,
+    schemas_of_extensions,
+)
+from phantomdb.core.catalog.system.lookup import catalog as current_catalog, name_of, schema_prefix, with_schema
 from phantomdb.core.catalog.system.objects import IndexEntry, directory
 from phantomdb.frontends.sql.statements import (
     Columns,
@@ -22,9 +31,12 @@ from phantomdb.frontends.sql.statements import (
 )
 
 __all__ = [
+    "ALWAYS_THERE",
     "ARRAY",
     "EXTENSIONS",
     "EXTENSION_OF",
+    "EXTENSION_OF_CLASS",
+    "EXTENSION_OF_TYPE",
     "POSTGRESQL_VERSION",
     "TYPE",
     "TYPES",
@@ -44,10 +56,14 @@ __all__ = [
     "decoded",
     "directory",
     "encoded",
+    "extension_used_by",
+    "extensions_with_function",
     "find_system_table",
     "id_of",
     "name_of",
     "oid",
+    "schema_prefix",
+    "schemas_of_extensions",
     "shown_oid",
     "shown_type",
     "type_modifier",

@@ -8,7 +8,8 @@ from msgspec.structs import replace
 
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.definition import views_over
-from phantomdb.core.catalog.dependencies import columns_of, drop_relations, parts
+from phantomdb.core.catalog.dependencies import columns_of, parts
+from phantomdb.core.catalog.kinds.dropping import drop_objects
 from phantomdb.core.catalog.objects import (
     OLD,
     ROW_ID,
@@ -438,7 +439,7 @@ def drop(catalog: Catalog, number: int, cascade: bool) -> Change:
         return Change(catalog)
     root, parent = tree.root_of(catalog, number), _parent_of(catalog, number)
     doomed, removal = (number, *tree.descendants(catalog, number)), emptied(catalog, number).work
-    dropped = drop_relations(catalog.with_object(shown.without_own(root, doomed)), doomed, cascade)
+    dropped = drop_objects(catalog.with_object(shown.without_own(root, doomed)), doomed, cascade)
     change = in_step(dropped.catalog, root.id, _concerned(dropped.catalog, parent))
     return Change(change.catalog, (*removal, *_dropped_indexes(root, doomed), *dropped.work, *change.work))
 

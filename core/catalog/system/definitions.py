@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 
 from phantomdb.core import context
 from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.extensions import extension_used_by
 from phantomdb.core.catalog.objects import (
     Action,
     Bound,
@@ -62,7 +63,9 @@ def _relation(catalog: Catalog, table: Table, is_pretty: bool) -> str:
 
 
 def index_definition(catalog: Catalog, table: Table, index: Index, *, is_pretty: bool = False) -> str:
-    parts = ", ".join(index_part(catalog, table, part, is_pretty=is_pretty) + _ordering(part) for part in index.columns)
+    parts = ", ".join(
+        index_part(catalog, table, part, is_pretty=is_pretty) + _ordering(catalog, part) for part in index.columns
+    )
     text = (
         f"CREATE {'UNIQUE ' * index.is_unique}INDEX {quote_ident(index.name)} ON "
         f"{'ONLY ' * (table.partitioning is not None)}{_relation(catalog, table, is_pretty)} "
@@ -118,8 +121,9 @@ def _key(catalog: Catalog, table: Table, stored: StoredExpression, is_pretty: bo
     return text if is_call or isinstance(bound, plan.Column) else f"({text})"
 
 
-def _ordering(part: IndexColumn) -> str:
-    text = f" {part.operator_class}" * bool(part.operator_class) + " DESC" * part.is_descending
+def _ordering(catalog: Catalog, part: IndexColumn) -> str:
+    schema = lookup.schema_prefix(catalog, extension_used_by(part))
+    text = f" {schema}{part.operator_class}" * bool(part.operator_class) + " DESC" * part.is_descending
     if part.nulls_first is not part.is_descending:
         text += " NULLS FIRST" if part.nulls_first else " NULLS LAST"
     return text
@@ -152,7 +156,7 @@ def constraint_definition(catalog: Catalog, constraint: Constraint, *, is_pretty
 
 def _exclusion(catalog: Catalog, table: Table, index: Index, is_pretty: bool) -> str:
     parts = ", ".join(
-        f"{index_part(catalog, table, part, is_pretty=is_pretty)}{_ordering(part)} WITH {part.exclusion}"
+        f"{index_part(catalog, table, part, is_pretty=is_pretty)}{_ordering(catalog, part)} WITH {part.exclusion}"
         for part in index.columns
     )
     text = f"EXCLUDE USING {index.method} ({parts})"

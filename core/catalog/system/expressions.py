@@ -14,10 +14,10 @@ from collections.abc import Mapping, Sequence
 
 from phantomdb.core import context
 from phantomdb.core.catalog.catalog import Catalog, relation_named
+from phantomdb.core.catalog.extensions import extension_used_by
 from phantomdb.core.catalog.objects import OLD, VALUE_ID, Domain, Function, StoredExpression, Table
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
 from phantomdb.core.catalog.system import lookup
-from phantomdb.core.catalog.system.extensions import EXTENSION_OF
 from phantomdb.core.catalog.system.types import type_oid
 from phantomdb.core.functions.text.quoting import quote_ident
 from phantomdb.core.plans import plan
@@ -232,7 +232,9 @@ class _Writer:
         if name == "at time zone":
             return f"({' AT TIME ZONE '.join(self.inside(self.text(part)) for part in arguments)})", _ATOM
         if name in ("is distinct from", "similar to", *_OPERATORS) or not name.replace(" ", "_").isidentifier():
-            return self.operation(_OPERATORS.get(name, name.upper()), arguments)
+            operator = _OPERATORS.get(name, name.upper())
+            schema = lookup.schema_prefix(self.catalog, extension_used_by(call))
+            return self.operation(f"OPERATOR({schema}{operator})" if schema else operator, arguments)
         return self.function(call), _ATOM
 
     def negation(self, condition: plan.Expression) -> _Text:
@@ -301,9 +303,9 @@ class _Writer:
             return next_value_text(self.catalog, sequence)
         if not name.isidentifier() or name == "choice":
             raise _UnspeakableError
-        is_apart = name in EXTENSION_OF and "public" not in context.current().search_path
+        schema = lookup.schema_prefix(self.catalog, extension_used_by(call))
         listed = ", ".join(self.argument(argument)[0] for argument in arguments)
-        return f"{'public.' * is_apart}{quote_ident(name)}({listed})"
+        return f"{schema}{quote_ident(name)}({listed})"
 
     def routine(self, function: Function, arguments: Sequence[plan.Expression]) -> str:
         texts = list(map(self.plain, arguments))

@@ -6,6 +6,8 @@ from collections.abc import Iterator
 
 from phantomdb.core import context
 from phantomdb.core.catalog.catalog import Catalog, Relation
+from phantomdb.core.catalog.extensions import EXTENSION_OF_TYPE, schemas_of_extensions
+from phantomdb.core.catalog.kinds import TYPE_CLASSES
 from phantomdb.core.catalog.objects import (
     CatalogObject,
     Database,
@@ -65,6 +67,23 @@ def with_schema(of: Catalog, schema: int, name: str) -> str:
 def shortest(of: Catalog, schema: int, name: str) -> str:
     """The name in SQL, with its schema unless the search path finds it."""
     return quote_ident(name) if is_visible(of, schema, name) else with_schema(of, schema, name)
+
+
+def _schema_of_extension(of: Catalog, extension: str) -> str | None:
+    database = of.database(context.current().database)
+    return None if database is None else schemas_of_extensions(of, database.id).get(extension)
+
+
+def is_in_reach(of: Catalog, extension: str, schemas: list[str] | None = None) -> bool:
+    """Whether the extension is in one of the schemas, or else in the search path."""
+    return _schema_of_extension(of, extension) in (schemas or ("pg_catalog", *context.current().search_path))
+
+
+def schema_prefix(of: Catalog, extension: str) -> str:
+    """What must stand before the name of something that an extension brings: its schema and a dot, unless the search
+    path has that schema. It is empty without an extension."""
+    home = _schema_of_extension(of, extension) if extension else None
+    return "" if home is None or is_in_reach(of, extension) else f"{quote_ident(home)}."
 
 
 def name_of(of: Catalog, item: CatalogObject) -> str:
@@ -161,14 +180,18 @@ def user_type(of: Catalog, number: int) -> UserType | None:
 def find_type(text: str) -> int | None:
     if text.strip().isdecimal():
         return int(text)
-    if (number := oid_of_name(text)) is not None:
+    number = oid_of_name(text)
+    if number is not None and TYPES[number].name.removeprefix("_") not in EXTENSION_OF_TYPE:
         return number
     *schemas, name = parse_ident(text.strip().removesuffix("[]"))
     of = catalog()
     where = path(of, schemas[-1:])
     for plain, part in ((name, ARRAY if text.strip().endswith("[]") else TYPE), (name.removeprefix("_"), ARRAY)):
-        if item := of.find_enumeration(where, plain) or of.find_domain(where, plain) or of.find_composite(where, plain):
+        if item := of.find_object(TYPE_CLASSES, where, plain) or of.find_composite(where, plain):
             return oid(item.id, part)
+    extension = EXTENSION_OF_TYPE.get(name.removeprefix("_"))
+    if extension is not None and is_in_reach(of, extension, schemas[-1:]):
+        return oid_of_name(name + "[]" * text.strip().endswith("[]"))
     return None
 
 
@@ -183,7 +206,8 @@ def type_name(of: Catalog, number: int, modifier: int | None = None) -> str:
     """PostgreSQL's format_type()."""
     item = None if number in TYPES else user_type(of, number)
     if item is None:
-        return format_type(number, modifier) or ""
+        name = format_type(number, modifier) or ""
+        return schema_prefix(of, EXTENSION_OF_TYPE.get(name.removesuffix("[]"), "")) + name
     return name_of(of, item) + "[]" * bool(id_of(number, ARRAY))
 
 

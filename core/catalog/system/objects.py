@@ -15,17 +15,15 @@ from msgspec import Struct
 from phantomdb.core.catalog.catalog import Catalog, Relation
 from phantomdb.core.catalog.dependencies import columns_of
 from phantomdb.core.catalog.objects import (
-    CatalogObject,
     Check,
     Column,
-    Database,
     Domain,
     ForeignKey,
     Index,
     IndexColumn,
     Partition,
-    RoleDefinition,
     Schema,
+    SchemaObject,
     Sequence,
     Table,
     Trigger,
@@ -100,13 +98,13 @@ class Directory:
         self.schemas = [] if self.database is None else catalog.schemas(self.database.id)
 
     @cached_property
-    def members(self) -> list[tuple[Schema, CatalogObject]]:
+    def members(self) -> list[tuple[Schema, SchemaObject]]:
         """Everything in its schemas, by the names of schema and object."""
         by_id = {schema.id: schema for schema in self.schemas}
         found = [
             (by_id[item.schema], shown.as_table(self.catalog, item) if isinstance(item, Table | View) else item)
             for item in self.catalog.objects.values()
-            if not isinstance(item, Database | Schema | RoleDefinition) and item.schema in by_id
+            if isinstance(item, SchemaObject) and item.schema in by_id
         ]
         return sorted(found, key=lambda pair: (pair[0].name, pair[1].name, pair[1].id))
 

@@ -10,7 +10,7 @@ import os
 import re
 import threading
 from collections.abc import Callable
-from functools import cache
+from functools import cache, partial
 
 from phantomdb.core.errors.statements import (
     ExternalRoutineFailure,
@@ -121,10 +121,11 @@ def _libcrypt() -> Callable[[bytes, bytes], bytes | None]:
     raise FeatureNotSupported("crypt() with md5, des or xdes needs the system's libcrypt; gen_salt('bf') does not")
 
 
+_define = partial(scalar, extension="pgcrypto")
 for _type in (TEXT, BYTES):
-    scalar("digest", (_type, TEXT), BYTES, _digest, None, f"the hash by {', '.join(ALGORITHMS)}")
-    scalar("hmac", (_type, _type, TEXT), BYTES, _hmac, None, "the HMAC of data with a key, by one of these hashes")
-scalar(
+    _define("digest", (_type, TEXT), BYTES, _digest, None, f"the hash by {', '.join(ALGORITHMS)}")
+    _define("hmac", (_type, _type, TEXT), BYTES, _hmac, None, "the HMAC of data with a key, by one of these hashes")
+_define(
     "crypt",
     (TEXT, TEXT),
     TEXT,
@@ -132,7 +133,7 @@ scalar(
     None,
     f"the hash of a password, with a new salt or that of an earlier hash; bf up to a cost of {BCRYPT_COST_MAX}",
 )
-scalar(
+_define(
     "gen_salt",
     (TEXT, INT),
     TEXT,
@@ -142,7 +143,7 @@ scalar(
     optional=1,
     volatility=Volatility.VOLATILE,
 )
-scalar(
+_define(
     "gen_random_bytes",
     (INT,),
     BYTES,

@@ -13,7 +13,7 @@ from typing import Any
 
 from phantomdb.core import context
 from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.dependencies import describe
+from phantomdb.core.catalog.kinds import describe
 from phantomdb.core.catalog.objects import Function, IndexColumn, Table, View
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
 from phantomdb.core.catalog.partitions import bounds, tree
@@ -26,7 +26,7 @@ from phantomdb.core.errors.statements import UndefinedColumn, UndefinedTable
 from phantomdb.core.functions.registry import FunctionKind, Like, Overload, Volatility, register, scalar
 from phantomdb.core.functions.text.quoting import KEYWORDS
 from phantomdb.core.query.functions.object_names import define as _define
-from phantomdb.core.values import BIGINT, BOOL, INT, NAME, TEXT, Type, array
+from phantomdb.core.values import BIGINT, BOOL, INT, NAME, TEXT, Composite, Type, array
 from phantomdb.core.values import OID as _OID
 
 # -------------------------------------------------------------------- definitions as text
@@ -209,13 +209,20 @@ def _rows(name: str, arguments: tuple[Type | Like, ...], python: Callable[..., A
 
 
 def _description(system_table: int, number: int, column: int) -> str | None:
+    from phantomdb.core.catalog.system.pg.database import installed
+    from phantomdb.core.catalog.system.pg.dependencies import object_at
+
     catalog, directory = _catalog(), lookup.directory()
     kind = next((name for name, other in oids.SYSTEM_TABLES.items() if other == system_table), "")
     item = catalog.get(oids.id_of(number))
     if kind == "pg_class" and isinstance(item, Table) and column:
         return next((f"column {part.name} of {describe(item)}" for part in item.columns if part.id == column), None)
-    if kind in ("pg_class", "pg_proc") and item is not None:
-        return describe(item)
+    if kind != "pg_type" and (whole := object_at(catalog, system_table, number)) is not None:
+        return describe(whole)
+    if kind == "pg_class" and isinstance(item, Composite):
+        return f"composite type {item.name}"
+    if kind == "pg_extension":
+        return next((f"extension {name}" for name, other in installed(directory).items() if other.oid == number), None)
     if kind == "pg_constraint" and (constraint := directory.constraints.get(number)):
         return f"constraint {constraint.name} on {describe(constraint.owner)}"
     if kind == "pg_trigger" and (entry := directory.triggers.get(number)):

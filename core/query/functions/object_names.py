@@ -9,6 +9,7 @@ from collections.abc import Callable
 from functools import cache, partial
 from typing import Any
 
+from phantomdb.core.catalog.extensions import ALWAYS_THERE
 from phantomdb.core.catalog.objects import Function
 from phantomdb.core.catalog.system import lookup, oids, routines
 from phantomdb.core.catalog.system.types import TYPES
@@ -43,16 +44,20 @@ def _functions(text: str) -> list[int]:
         for schema in lookup.path(catalog, schemas)
         for item in catalog.functions(schema, name)
     ]
-    if schemas in ([], ["pg_catalog"]):
-        if oids.hashed_oid(name) in _names_alone():
-            return [oids.hashed_oid(name)]
-        found += (
-            []
-            if found
-            else [
-                (number, item.arguments) for number, item in routines.built_in().items() if item.overload.name == name
-            ]
-        )
+    is_system = schemas in ([], ["pg_catalog"])
+    if is_system and oids.hashed_oid(name) in _names_alone():
+        return [oids.hashed_oid(name)]
+
+    def is_reached(extension: str) -> bool:
+        if is_system and extension in ("", *ALWAYS_THERE):
+            return True
+        return lookup.is_in_reach(catalog, extension, schemas)
+
+    found = found or [
+        (number, item.arguments)
+        for number, item in routines.built_in().items()
+        if item.overload.name == name and is_reached(item.overload.extension)
+    ]
     types = [lookup.oid_of_type(part) for part in rest.strip().removesuffix(")").split(",") if part.strip()]
     return [number for number, arguments in found if not has_types or arguments == types]
 

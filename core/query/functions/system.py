@@ -283,8 +283,17 @@ _session(
     optional=1,
     volatility=Volatility.VOLATILE,
 )
-for _name in ("gen_random_uuid", "uuid_generate_v4"):
-    scalar(_name, (), UUID_TYPE, _random_uuid, "uuid()", "a random UUID, version 4", volatility=Volatility.VOLATILE)
+for _name, _extension in (("gen_random_uuid", ""), ("uuid_generate_v4", "uuid-ossp")):
+    scalar(
+        _name,
+        (),
+        UUID_TYPE,
+        _random_uuid,
+        "uuid()",
+        "a random UUID, version 4",
+        volatility=Volatility.VOLATILE,
+        extension=_extension,
+    )
 
 
 def _query() -> str:

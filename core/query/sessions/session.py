@@ -816,10 +816,10 @@ class Session(DefiningSession):
         self._drop(rows, [item.id for item in self._temporary.inside(rows.catalog)[1:]])
 
     def _drop(self, rows: RowTransaction, ids: Sequence[int]) -> None:
-        from phantomdb.core.catalog.functions import drop_temporary
+        from phantomdb.core.catalog.kinds.dropping import drop_objects
 
         if ids:
-            self.define(rows, lambda catalog: drop_temporary(catalog, ids))
+            self.define(rows, lambda catalog: drop_objects(catalog, ids, cascade=True))
 
     def _end_temporary(self, rows: RowTransaction) -> None:
         """Applies the ON COMMIT clauses of temporary tables."""

@@ -9,7 +9,7 @@ from pymongo.errors import InvalidName
 from phantomdb.frontends.document.indexes.names import stored_name
 from phantomdb.plugin.access import Role
 from phantomdb.plugin.catalog import TEMPORARY_SCHEMA, Table
-from phantomdb.plugin.ddl import collection, create_table, rename_index, rename_relation
+from phantomdb.plugin.ddl import collection, create_table, rename_index, rename_object
 from phantomdb.plugin.errors import UndefinedSchema, WrongObjectType
 
 if TYPE_CHECKING:
@@ -71,7 +71,7 @@ def check_name(name: str) -> None:
 
 def renamed(catalog: Catalog, table: Table, name: str) -> Catalog:
     """Renames a collection and its indexes, whose names begin with the collection's."""
-    catalog = rename_relation(catalog, table.id, name)
+    catalog = rename_object(catalog, table.id, name).catalog
     for index in table.indexes:
         if index.name.startswith(f"{table.name}."):
             catalog = rename_index(

@@ -13,7 +13,7 @@ from phantomdb.frontends.document.indexes.names import ID_INDEX
 from phantomdb.frontends.document.storage.names import schemas
 from phantomdb.frontends.document.wire.command import Command
 from phantomdb.frontends.document.wire.context import Context
-from phantomdb.plugin.ddl import drop_database, drop_relations
+from phantomdb.plugin.ddl import drop_objects
 from phantomdb.plugin.rows import RowTransaction
 
 MAIN = "main"  # the database that always exists
@@ -51,9 +51,9 @@ def drop_whole_database(context: Context, command: Command) -> dict[str, Any]:
             return
         if name == MAIN:
             tables = [table.id for schema in schemas(session, rows.catalog) for table in rows.catalog.tables(schema)]
-            session.define(rows, lambda catalog: drop_relations(catalog, tables, cascade=True))
+            session.define(rows, lambda catalog: drop_objects(catalog, tables, cascade=True))
         else:
-            session.define(rows, lambda catalog: drop_database(catalog, database.id))
+            session.define(rows, lambda catalog: drop_objects(catalog, [database.id], cascade=True))
 
     session.run(work)
     return {"dropped": name, "ok": 1.0}

@@ -7,9 +7,8 @@ from functools import partial
 
 from phantomdb.frontends.sql.access.roles import add, grantees, require_grantor
 from phantomdb.frontends.sql.definitions.alterations import find
-from phantomdb.frontends.sql.definitions.domains import find_domain
-from phantomdb.frontends.sql.definitions.enumerations import find_any_type
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, options
+from phantomdb.frontends.sql.definitions.objects import find_object
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.routines.definitions import KINDS, existing_function
 from phantomdb.frontends.sql.syntax.parse import Node, names_of, text_of
@@ -42,9 +41,7 @@ def bind_grant(work: Work, node: Node) -> None:
     require_grantor(work, node)
     if node["objtype"] in _FOR_DEFINITIONS:
         for item in node["objects"] if node["objtype"] != "OBJECT_LANGUAGE" else ():
-            path = names_of(item["List"]["items"])
-            if work.names.domain(path) is None:
-                (find_any_type if node["objtype"] == "OBJECT_TYPE" else find_domain)(work, path)
+            find_object(work, node["objtype"], item)
     roles = _roles(work, node)
     for item in _objects(work, node) if node["objtype"] not in _FOR_DEFINITIONS else ():
         privileges = list(_privileges(work, node, class_of(item), item))

@@ -43,6 +43,7 @@ class BaseQueryBinder(ABC):
         self, builder: Builder, names: Names, as_of: dict[int, Node] | None = None, *, may_have_effects: bool = False
     ) -> None:
         self.builder, self.names = builder, names
+        builder.extensions = frozenset(names.extensions)
         self.may_have_effects = may_have_effects  # lock and change rows; False for plans that the catalog stores
         self.as_of = dict(as_of or {})
         self.past: dict[int, Names] = {}  # by the locations of AS OF: names at that moment

@@ -13,6 +13,7 @@ from msgspec.structs import replace
 from phantomdb.frontends.sql.binding import catalog_types, record_sets
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
+from phantomdb.frontends.sql.binding.built_ins import require_function, require_type
 from phantomdb.frontends.sql.binding.call_options import OF_AGGREGATES, require_plain
 from phantomdb.frontends.sql.binding.datatypes import type_named
 from phantomdb.frontends.sql.binding.hypothetical import HYPOTHETICAL, bind_hypothetical, over_collected_rows
@@ -33,7 +34,6 @@ from phantomdb.plugin.errors import (
     WrongObjectType,
 )
 from phantomdb.plugin.plans import VOLATILE, FunctionKind, facts, is_untyped, plan
-from phantomdb.plugin.postgres import EXTENSION_OF
 from phantomdb.plugin.values import BOOL, INT, TEXT, TIMESTAMPTZ, Kind
 
 OfGroups = TypeVar("OfGroups", plan.AggregateCall, plan.Call)  # an aggregate, or grouping()
@@ -42,8 +42,6 @@ if TYPE_CHECKING:
     from phantomdb.plugin.python import PythonFunction
 
 _Argument = Node | plan.Expression  # of an aggregate: as it is written, or bound already
-# Functions that PostgreSQL has outside of pg_catalog. Extensions create theirs in public, and dumps name that schema.
-_OF_SCHEMAS = {"public": {"gen_random_uuid", *EXTENSION_OF}, "information_schema": {"_pg_expandarray"}}
 # Functions that take a row as well.
 _OF_ROWS = {"row_to_json", "to_json", "to_jsonb"}
 # Names of arguments, all optional.
@@ -62,7 +60,8 @@ _JSON_KINDS = {
 
 def bind_call(binder: BaseExpressionBinder, body: Node) -> plan.Expression:
     """A FuncCall."""
-    *schema, name = names_of(body["funcname"])
+    path = names_of(body["funcname"])
+    name = path[-1]
     arguments: list[Node] = body.get("args", [])
     position = body.get("location")
     if body.get("funcformat") == "COERCE_SQL_SYNTAX":
@@ -71,8 +70,7 @@ def bind_call(binder: BaseExpressionBinder, body: Node) -> plan.Expression:
         return _python(binder, python, body)
     if (value := bind_function(binder, body)) is not None:
         return value
-    if schema and schema != ["pg_catalog"] and name not in _OF_SCHEMAS.get(".".join(schema), ()):
-        raise UndefinedFunction(f"function {'.'.join([*schema, name])} does not exist", position=position)
+    require_function(binder.queries.names, path, position)
     kind = binder.builder.kind_of(name, len(arguments))
     is_known = kind is not None or name in _OF_ROWS | record_sets.POPULATING
     if kind not in (FunctionKind.AGGREGATE, FunctionKind.WINDOW) and not (name in HYPOTHETICAL and "agg_order" in body):
@@ -111,6 +109,7 @@ def bind_call(binder: BaseExpressionBinder, body: Node) -> plan.Expression:
         values = binder.bind_all(arguments)
         return catalog_types.of_call(binder.builder, name, values, bind_set_call(binder, name, values, position))
     if kind is None and len(arguments) == 1 and (type_ := type_named(name)) is not None:
+        require_type(binder.queries.names, name, position)
         return binder.builder.cast(binder.bind(arguments[0]), type_, position=position)  # date(x) is x::date
     if name == "pg_typeof" and len(arguments) == 1 and "sval" in arguments[0].get("A_Const", ()):
         return plan.Literal(TEXT, "unknown")

@@ -175,7 +175,12 @@ def _element(type_name: Node, names: Names | None) -> Type:
         return v.composed(composite)
     *schema, last = names_of(type_name["names"])
     definition = data_type_named(last)  # after the catalog's types, which may have had the name first
-    if definition is not None and (definition.extension or schema in ([], ["pg_catalog"])):
+    if definition is not None and definition.extension:
+        if names is not None and names.finds_in_extension(definition.extension, ".".join(schema)):
+            return definition.declare(modifiers)
+        hint = "" if names is None else names.hint_at_extension(definition.extension)
+        raise UndefinedObject(f'type "{name}" does not exist{hint}', position=position)
+    if definition is not None and schema in ([], ["pg_catalog"]):
         return definition.declare(modifiers)
     if name.removeprefix("public.") in _KNOWN_TO_POSTGRESQL:
         raise FeatureNotSupported(f"type {name} is not supported", position=position)

@@ -9,6 +9,7 @@ from msgspec.structs import replace
 
 from phantomdb.frontends.sql.binding import catalog_types, record_sets
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
+from phantomdb.frontends.sql.binding.built_ins import require_function
 from phantomdb.frontends.sql.binding.call_options import require_plain
 from phantomdb.frontends.sql.binding.output_names import output_name
 from phantomdb.frontends.sql.binding.scope import NamedColumns, Relation
@@ -17,6 +18,7 @@ from phantomdb.frontends.sql.routines.overloads import functions_named
 from phantomdb.frontends.sql.syntax.parse import Node, location_of, names_of
 from phantomdb.plugin.errors import FeatureNotSupported, UndefinedFunction
 from phantomdb.plugin.plans import Builder, FunctionKind, plan, resolve
+from phantomdb.plugin.postgres import extensions_with_function
 from phantomdb.plugin.values import BIGINT, Kind
 
 # Functions whose column has a name of its own.
@@ -102,6 +104,8 @@ def _rows(
             require_plain(call)
         values = binder.bind_all(arguments)
         return *record_sets.bind(builder, binder.queries.names, name, values, definitions, position), False
+    if call is not None and (len(path := names_of(call["funcname"])) == 1 or extensions_with_function(name)):
+        require_function(binder.queries.names, path, position)
     kind = FunctionKind.SCALAR if call is None else builder.kind_of(name, len(arguments))
     if kind is None:
         raise UndefinedFunction(f"function {name} does not exist", position=position)

@@ -17,6 +17,7 @@ from phantomdb.plugin.errors import (
     UndefinedTable,
     WrongObjectType,
 )
+from phantomdb.plugin.postgres import ALWAYS_THERE, schemas_of_extensions
 from phantomdb.plugin.values import Composite, Enumeration
 
 if TYPE_CHECKING:
@@ -28,7 +29,7 @@ Relation = Table | View | SequenceObject
 
 class Names:
     """Looks names up in one catalog, for one session. `fields`: of its collections. `used`: ids of what a statement
-    depends on."""
+    depends on. `extensions`: the name of the schema of each extension that it may use."""
 
     def __init__(
         self, catalog: Catalog, database: str, search_path: Sequence[str], fields: CollectionFields | None = None
@@ -39,6 +40,7 @@ class Names:
         if entry is None:
             raise UndefinedSchema(f'database "{database}" does not exist')
         self.database = entry
+        self.extensions = schemas_of_extensions(catalog, entry.id)
         self.used: set[int] = set()
         self.rights: Rights | None = None  # of a role that rules may concern, outside of definitions
         self.keeps_views = False  # views become plan.ViewScan
@@ -124,6 +126,19 @@ class Names:
         if domain is not None:
             self.used.add(domain.id)
         return domain
+
+    def finds_in_extension(self, extension: str, schema: str = "") -> bool:
+        """Whether a name, written with `schema` or without one, reaches what an extension brings."""
+        home = self.extensions.get(extension)
+        if extension in ALWAYS_THERE and schema in ("", "public", "pg_catalog"):
+            return True
+        return home == schema if schema else home == "pg_catalog" or home in self.search_path
+
+    def hint_at_extension(self, extension: str) -> str:
+        """The end of the message for a name that does not reach what the extension brings."""
+        if (home := self.extensions.get(extension)) is None:
+            return f"; it comes with CREATE EXTENSION {extension}"
+        return f'; extension {extension} is in schema "{home}"'
 
     def _hint(self, name: str) -> str:
         if name in hints.TABLES:

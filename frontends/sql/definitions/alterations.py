@@ -1,4 +1,4 @@
-"""ALTER TABLE, COLLECTION, INDEX and SEQUENCE, and RENAME of every kind of object.
+"""ALTER TABLE, COLLECTION, INDEX and SEQUENCE, and RENAME of their parts.
 
 The actions of one ALTER TABLE run in PostgreSQL's order: first those that drop, then columns and their properties, then
 keys, and last the constraints that may need them.
@@ -18,8 +18,6 @@ from phantomdb.frontends.sql.definitions import filled
 from phantomdb.frontends.sql.definitions.column_types import change_type
 from phantomdb.frontends.sql.definitions.columns import bind_column, bind_key, own_constraints
 from phantomdb.frontends.sql.definitions.composites import alter_attributes, rename_attribute
-from phantomdb.frontends.sql.definitions.domains import rename_domain
-from phantomdb.frontends.sql.definitions.enumerations import rename_type
 from phantomdb.frontends.sql.definitions.exclusions import bind_constraint_of
 from phantomdb.frontends.sql.definitions.indexes import expiry
 from phantomdb.frontends.sql.definitions.nodes import (
@@ -37,8 +35,7 @@ from phantomdb.frontends.sql.definitions.steps import ChangeCatalog, Restart, Wo
 from phantomdb.frontends.sql.definitions.tables import read_validator
 from phantomdb.frontends.sql.definitions.views import alter_view_options, without_views_grouped_by_key
 from phantomdb.frontends.sql.partitions.statements import bind_partition_command
-from phantomdb.frontends.sql.routines.definitions import KINDS, move_function
-from phantomdb.frontends.sql.syntax.parse import Node, names_of
+from phantomdb.frontends.sql.syntax.parse import Node
 from phantomdb.plugin import ddl
 from phantomdb.plugin.catalog import Catalog, Sequence, StoredExpression, Table, View, columns_of, constraint_names
 from phantomdb.plugin.ddl import (
@@ -371,27 +368,13 @@ _ACTIONS: Mapping[str, Callable[[Work, int, Node], list[_Ranked]]] = {
 # -------------------------------------------------------------------- RENAME
 
 
-def bind_rename(work: Work, node: Node) -> None:
-    """RenameStmt."""
-    only(work, node, "renameType", "relation", "object", "subname", "newname", "missing_ok")
+def bind_rename_part(work: Work, node: Node) -> None:
+    """RenameStmt of a column, a field, an index, a constraint or a trigger."""
     kind, old, new = node["renameType"], node.get("subname", ""), node["newname"]
-    if kind == "OBJECT_SCHEMA":
-        schema = work.names.schema(old).id
-        work.add(lambda catalog: Change(ddl.rename_schema(catalog, schema, new)))
-        return
-    if kind == "OBJECT_DOMAIN":
-        rename_domain(work, names_of(node["object"]["List"]["items"]), new)
-        return
-    if kind == "OBJECT_TYPE":
-        rename_type(work, names_of(node["object"]["List"]["items"]), new)
-        return
     if kind == "OBJECT_ATTRIBUTE":
         rename_attribute(work, node["relation"], old, new)
         return
-    if kind in KINDS:
-        move_function(work, node["object"], kind, name=new)
-        return
-    if kind not in (*_RENAMED, "OBJECT_INDEX", "OBJECT_COLUMN", "OBJECT_TABCONSTRAINT", "OBJECT_TRIGGER"):
+    if kind not in ("OBJECT_INDEX", "OBJECT_COLUMN", "OBJECT_TABCONSTRAINT", "OBJECT_TRIGGER"):
         raise FeatureNotSupported(f"ALTER {kind.removeprefix('OBJECT_')} ... RENAME is not supported")
     name, if_exists = QualifiedName.of(node["relation"]), "missing_ok" in node
     if kind == "OBJECT_INDEX":
@@ -400,11 +383,6 @@ def bind_rename(work: Work, node: Node) -> None:
         return
     relation = find(work, name, if_exists)
     if relation is None:
-        return
-    if kind in _RENAMED:
-        if not isinstance(relation, _RENAMED[kind]):
-            raise _wrong_type(name, kind)
-        work.add(lambda catalog: Change(ddl.rename_relation(catalog, relation.id, new)))
         return
     if isinstance(relation, View) and kind == "OBJECT_COLUMN":
         work.add(lambda catalog: Change(ddl.rename_view_column(catalog, relation.id, old, new)))
@@ -445,15 +423,6 @@ def _rename_column(catalog: Catalog, table: int, old: str, new: str) -> Catalog:
             ),
         )
     )
-
-
-# ALTER TABLE renames views and sequences, too, as in PostgreSQL.
-_RENAMED: dict[str, type | tuple[type, ...]] = {
-    "OBJECT_TABLE": (Table, View, Sequence),
-    "OBJECT_VIEW": View,
-    "OBJECT_MATVIEW": Table,
-    "OBJECT_SEQUENCE": Sequence,
-}
 
 
 # -------------------------------------------------------------------- indexes

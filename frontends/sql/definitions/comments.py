@@ -7,22 +7,20 @@ from typing import TypeVar
 
 from msgspec.structs import replace
 
-from phantomdb.frontends.sql.definitions.alterations import find, find_index
+from phantomdb.frontends.sql.definitions.alterations import find_index
 from phantomdb.frontends.sql.definitions.domains import find_domain
-from phantomdb.frontends.sql.definitions.enumerations import find_any_type
+from phantomdb.frontends.sql.definitions.extensions import is_only_noted
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, column_of, only
+from phantomdb.frontends.sql.definitions.objects import classes_of, find_object
 from phantomdb.frontends.sql.definitions.steps import Work
-from phantomdb.frontends.sql.routines.definitions import KINDS, existing_function
 from phantomdb.frontends.sql.syntax.parse import Node, names_of, text_of
 from phantomdb.plugin import ddl
 from phantomdb.plugin.access import require_role
 from phantomdb.plugin.catalog import CatalogObject, Check, ForeignKey, Index, Table, Trigger, View
 from phantomdb.plugin.ddl import Change
-from phantomdb.plugin.errors import UndefinedColumn, UndefinedObject, UndefinedSchema, WrongObjectType
-from phantomdb.plugin.postgres import EXTENSIONS
+from phantomdb.plugin.errors import UndefinedColumn, UndefinedObject, WrongObjectType
 
 Part = TypeVar("Part", Index, Check, ForeignKey, Trigger)
-_RELATIONS = ("OBJECT_TABLE", "OBJECT_VIEW", "OBJECT_MATVIEW", "OBJECT_SEQUENCE")
 
 
 def bind_comment(work: Work, node: Node) -> None:
@@ -41,17 +39,9 @@ def bind_comment(work: Work, node: Node) -> None:
         work.notice(f"COMMENT ON {kind.removeprefix('OBJECT_')} has no effect here")
 
 
-def require_extension(name: str) -> None:
-    """Those that are built in count as installed, since earlier releases have not noted CREATE EXTENSION."""
-    if name not in EXTENSIONS:
-        raise UndefinedObject(f'extension "{name}" does not exist')
-
-
 def _require_existence(work: Work, kind: str, node: Node) -> None:
     """Of an object that keeps no comment."""
-    if kind == "OBJECT_EXTENSION":
-        require_extension(text_of(node))
-    elif kind == "OBJECT_ROLE":
+    if kind == "OBJECT_ROLE":
         require_role(work.names.catalog, text_of(node))
     elif kind == "OBJECT_POLICY":
         *path, name = names_of(node["List"]["items"])
@@ -71,23 +61,11 @@ def _change(work: Work, item: CatalogObject, change: Callable[..., CatalogObject
 
 def _object(work: Work, kind: str, node: Node) -> CatalogObject | None:
     """None: objects of this kind keep no comment."""
-    if kind in _RELATIONS:
+    if kind == "OBJECT_TABLE":
         name = QualifiedName.joined(names_of(node["List"]["items"]))
-        return work.names.table(name.name, name.schema) if kind == "OBJECT_TABLE" else find(work, name, False)
-    if kind in KINDS:
-        return existing_function(work, node["ObjectWithArgs"], kind)
-    if kind in ("OBJECT_TYPE", "OBJECT_DOMAIN"):
-        path = names_of(node["TypeName"]["names"])
-        return (
-            find_domain(work, path) if kind == "OBJECT_DOMAIN" else work.names.domain(path) or find_any_type(work, path)
-        )
-    if kind == "OBJECT_SCHEMA":
-        return work.names.schema(text_of(node))
-    if kind == "OBJECT_DATABASE":
-        if (database := work.names.catalog.database(text_of(node))) is None:
-            raise UndefinedSchema(f'database "{text_of(node)}" does not exist')
-        return database
-    return None
+        return work.names.table(name.name, name.schema)
+    is_noted = kind == "OBJECT_EXTENSION" and is_only_noted(work, text_of(node))
+    return None if is_noted or kind == "OBJECT_ROLE" or not classes_of(kind) else find_object(work, kind, node)
 
 
 def _on_column(work: Work, path: list[str], text: str) -> None:

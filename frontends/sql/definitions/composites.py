@@ -11,7 +11,7 @@ from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.syntax.parse import Node
 from phantomdb.plugin.catalog import checked_name, columns_with, obstacle_to_storing, parts_of
-from phantomdb.plugin.ddl import Change, convert_column, replace_type
+from phantomdb.plugin.ddl import Change, convert_column, replace_object
 from phantomdb.plugin.errors import (
     DuplicateColumn,
     FeatureNotSupported,
@@ -96,7 +96,7 @@ def alter_attributes(work: Work, node: Node) -> None:
             raise FeatureNotSupported(f"a column has the type {composite.name}, which is not supported if {reason}")
         for table, number in columns:
             work.add(partial(convert_column, table=table, column=number, composite=composite))
-    work.add(lambda catalog: Change(catalog.with_object(composite)))
+    work.add(lambda catalog: replace_object(catalog, composite))
 
 
 def rename_attribute(work: Work, relation: Node, old: str, new: str) -> None:
@@ -105,4 +105,4 @@ def rename_attribute(work: Work, relation: Node, old: str, new: str) -> None:
     if old not in composite.names:
         raise _missing(old, composite)
     names = tuple([_new_name(new, composite.names) if name == old else name for name in composite.names])
-    work.add(lambda catalog: replace_type(catalog, replace(composite, names=names)))
+    work.add(lambda catalog: replace_object(catalog, replace(composite, names=names)))

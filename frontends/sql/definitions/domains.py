@@ -1,4 +1,4 @@
-"""CREATE DOMAIN, ALTER DOMAIN and DROP DOMAIN."""
+"""CREATE DOMAIN and ALTER DOMAIN."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from phantomdb.frontends.sql.definitions.nodes import QualifiedName, Written, on
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.syntax.parse import Node, names_of
 from phantomdb.plugin import ddl
-from phantomdb.plugin.catalog import VALUE_ID, Catalog, Check, Domain, checked_name, composite_of
+from phantomdb.plugin.catalog import VALUE_ID, Catalog, Check, Domain, composite_of
 from phantomdb.plugin.ddl import Change
 from phantomdb.plugin.errors import FeatureNotSupported, SyntaxFailure, UndefinedObject
 from phantomdb.plugin.plans import plan
@@ -96,24 +96,6 @@ def bind_alter_domain(work: Work, node: Node) -> None:
         raise FeatureNotSupported(
             "ALTER DOMAIN ... SET NOT NULL and DROP NOT NULL are not supported; alter the columns"
         )
-
-
-def rename_domain(work: Work, path: list[str], name: str) -> None:
-    domain = find_domain(work, path)
-    work.add(lambda catalog: Change(catalog.with_object(replace(catalog.domain(domain.id), name=checked_name(name)))))
-
-
-def drop_domains(work: Work, paths: list[list[str]], if_exists: bool, cascade: bool) -> None:
-    for path in paths:
-        if if_exists and not (work.names.has_schema(path) and work.names.domain(path)):
-            work.notice(f'type "{".".join(path)}" does not exist, skipping')
-            continue
-        domain = find_domain(work, path)
-
-        def apply(catalog: Catalog, domain: Domain = domain) -> Change:
-            return ddl.drop_domain(catalog, domain, cascade)
-
-        work.add(apply)
 
 
 def find_domain(work: Work, path: list[str]) -> Domain:

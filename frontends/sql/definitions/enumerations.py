@@ -1,27 +1,18 @@
-"""CREATE TYPE ... AS ENUM, ADD VALUE and RENAME VALUE; RENAME TO and DROP TYPE, also of composite types."""
+"""CREATE TYPE ... AS ENUM, ADD VALUE and RENAME VALUE."""
 
 from __future__ import annotations
-
-from functools import partial
-
-from msgspec.structs import replace
 
 from phantomdb.frontends.sql.definitions.composites import find_composite
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.syntax.parse import Node, names_of
-from phantomdb.plugin.catalog import Catalog, checked_name
 from phantomdb.plugin.ddl import (
-    Change,
     add_label,
     create_enumeration,
-    drop_composite,
-    drop_enumeration,
     rename_label,
-    replace_type,
 )
 from phantomdb.plugin.errors import InvalidParameterValue, UndefinedObject, WrongObjectType
-from phantomdb.plugin.values import Composite, Enumeration
+from phantomdb.plugin.values import Enumeration
 
 
 def bind_create_type(work: Work, node: Node) -> None:
@@ -51,27 +42,6 @@ def bind_add_value(work: Work, node: Node) -> None:
     work.add(lambda catalog: add_label(catalog, enumeration, label, index))
 
 
-def rename_type(work: Work, path: list[str], name: str) -> None:
-    renamed = replace(find_any_type(work, path), name=checked_name(name))
-    work.add(lambda catalog: replace_type(catalog, renamed))
-
-
-def drop_types(work: Work, paths: list[list[str]], if_exists: bool, cascade: bool) -> None:
-    for path in paths:
-        if work.names.has_schema(path) and (composite := find_composite(work, path)) is not None:
-            work.add(partial(drop_composite, composite=composite, cascade=cascade))
-            continue
-        if if_exists and not (work.names.has_schema(path) and work.names.enumeration(path)):
-            work.notice(f'type "{".".join(path)}" does not exist, skipping')
-            continue
-        enumeration = find_type(work, path)
-
-        def apply(catalog: Catalog, enumeration: Enumeration = enumeration) -> Change:
-            return drop_enumeration(catalog, enumeration, cascade)
-
-        work.add(apply)
-
-
 def find_type(work: Work, path: list[str]) -> Enumeration:
     """Raises UndefinedSchema or UndefinedObject if the path names none."""
     enumeration = work.names.enumeration(path)
@@ -80,7 +50,3 @@ def find_type(work: Work, path: list[str]) -> Enumeration:
             raise WrongObjectType(f"{path[-1]} is not an enum")
         raise UndefinedObject(f'type "{".".join(path)}" does not exist')
     return enumeration
-
-
-def find_any_type(work: Work, path: list[str]) -> Enumeration | Composite:
-    return find_composite(work, path) or find_type(work, path)

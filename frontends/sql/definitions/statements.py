@@ -17,8 +17,6 @@ from functools import partial
 from importlib import import_module
 from itertools import filterfalse, islice
 
-from msgspec.structs import replace
-
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.binding.binders import Running
 from phantomdb.frontends.sql.binding.collections import CollectionFields
@@ -28,24 +26,21 @@ from phantomdb.frontends.sql.binding.scope import Variables
 from phantomdb.frontends.sql.definitions.alterations import (
     bind_alter_sequence,
     bind_alter_table,
-    bind_rename,
-    find,
-    find_index,
     sequence_owner,
 )
-from phantomdb.frontends.sql.definitions.comments import bind_comment, require_extension
+from phantomdb.frontends.sql.definitions.comments import bind_comment
 from phantomdb.frontends.sql.definitions.composites import bind_create_composite
 from phantomdb.frontends.sql.definitions.domains import (
     bind_alter_domain,
     bind_create_domain,
-    drop_domains,
-    find_domain,
 )
-from phantomdb.frontends.sql.definitions.enumerations import bind_add_value, bind_create_type, drop_types, find_any_type
+from phantomdb.frontends.sql.definitions.enumerations import bind_add_value, bind_create_type
+from phantomdb.frontends.sql.definitions.extensions import bind_create_extension, bind_update_extension
 from phantomdb.frontends.sql.definitions.indexes import bind_create_index
 from phantomdb.frontends.sql.definitions.materialized import bind_create_materialized, bind_refresh
-from phantomdb.frontends.sql.definitions.moves import bind_reindex, bind_set_schema
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only, option_text, options
+from phantomdb.frontends.sql.definitions.objects import bind_alter_owner, bind_drop, bind_rename, bind_set_schema
+from phantomdb.frontends.sql.definitions.reindexing import bind_reindex
 from phantomdb.frontends.sql.definitions.sequences import sequence_options, with_calls_renamed
 from phantomdb.frontends.sql.definitions.steps import ChangeCatalog, Clear, Definition, Fill, Fire, Restart, Work
 from phantomdb.frontends.sql.definitions.tables import bind_create_as, bind_create_table, bind_select_into, free_name
@@ -53,14 +48,11 @@ from phantomdb.frontends.sql.definitions.views import bind_create_view
 from phantomdb.frontends.sql.parameters import Parameters, parameter_types, parameter_values, passed_types
 from phantomdb.frontends.sql.partitions import statements as partitions
 from phantomdb.frontends.sql.routines.definitions import (
-    KINDS,
     bind_alter_function,
     bind_create_function,
-    drop_functions,
-    existing_function,
 )
-from phantomdb.frontends.sql.routines.triggers import bind_create_trigger, drop_triggers
-from phantomdb.frontends.sql.syntax.parse import Node, Statement, names_of, part, text_of
+from phantomdb.frontends.sql.routines.triggers import bind_create_trigger
+from phantomdb.frontends.sql.syntax.parse import Node, Statement, part
 from phantomdb.plugin import ddl
 from phantomdb.plugin.access import Role
 from phantomdb.plugin.catalog import (
@@ -69,13 +61,12 @@ from phantomdb.plugin.catalog import (
     Catalog,
     Sequence,
     Table,
-    View,
     partition_of,
     partitioning_of,
     tables_of,
     user_of_temporary,
 )
-from phantomdb.plugin.ddl import Change, drop_relations, drop_with_rows, emptied
+from phantomdb.plugin.ddl import Change, emptied
 from phantomdb.plugin.errors import (
     DependentObjects,
     FeatureNotSupported,
@@ -86,17 +77,10 @@ from phantomdb.plugin.errors import (
     WrongObjectType,
 )
 from phantomdb.plugin.plans import Builder, plan
-from phantomdb.plugin.postgres import EXTENSIONS
 from phantomdb.plugin.rows import RowTransaction, fire_for_truncate
 from phantomdb.plugin.sessions import Notice, Result
 from phantomdb.plugin.values import BIGINT
 
-_RELATIONS: dict[str, type[Table] | type[View] | type[Sequence]] = {
-    "OBJECT_TABLE": Table,
-    "OBJECT_VIEW": View,
-    "OBJECT_SEQUENCE": Sequence,
-    "OBJECT_MATVIEW": Table,
-}
 # The values of options of CREATE DATABASE that say what holds anyway.
 _AS_ALL_DATABASES = {"encoding": ("utf8", "utf-8", "unicode")}
 _WITHOUT_EFFECT = "owner lc_collate lc_ctype locale locale_provider tablespace connection_limit strategy".split()
@@ -294,21 +278,6 @@ def _create_schema(work: Work, node: Node) -> None:
         work.add(lambda catalog: ddl.create_schema(catalog, database, name))
 
 
-def _create_extension(work: Work, node: Node) -> None:
-    """The functions of these extensions are built in."""
-    if node["extname"] not in EXTENSIONS:
-        raise FeatureNotSupported(f'extension "{node["extname"]}" is not available', position=None)
-    work.notice(f'extension "{node["extname"]}" has no effect here: its functions are built in')
-    _list_extensions(work, {*work.names.database.extensions, node["extname"]} - {"plpgsql"})
-
-
-def _list_extensions(work: Work, names: set[str]) -> None:
-    """Sets those that pg_extension and dumps name."""
-    database = replace(work.names.database, extensions=tuple(sorted(names)))
-    if database != work.names.database:
-        work.add(lambda catalog: Change(catalog.with_object(database)))
-
-
 def _create_database(work: Work, node: Node) -> None:
     name, chosen = node["dbname"], options(node.get("options", ()))
     given = chosen.pop("template", {})
@@ -344,110 +313,6 @@ def _create_sequence(work: Work, node: Node) -> None:
         )
 
 
-def _alter_owner(work: Work, node: Node) -> None:
-    """OWNER TO of a database, schema, type, function or domain; for relations it is an action of ALTER TABLE. It has no
-    effect, since the admin owns all objects."""
-    if node["objectType"] == "OBJECT_SCHEMA":
-        work.names.schema(text_of(node["object"]))
-    elif node["objectType"] == "OBJECT_TYPE":
-        find_any_type(work, names_of(node["object"]["List"]["items"]))
-    elif node["objectType"] in KINDS:
-        existing_function(work, node["object"]["ObjectWithArgs"], node["objectType"])
-    elif node["objectType"] == "OBJECT_DOMAIN":
-        find_domain(work, names_of(node["object"]["List"]["items"]))
-    elif node["objectType"] == "OBJECT_DATABASE":
-        if work.names.catalog.database(name := text_of(node["object"])) is None:
-            raise UndefinedSchema(f'database "{name}" does not exist')
-    else:
-        raise FeatureNotSupported(f"{work.definition.tag} ... OWNER TO is not supported")
-    work.notice("OWNER TO has no effect here")
-
-
-# -------------------------------------------------------------------- DROP
-
-
-def _drop(work: Work, node: Node) -> None:
-    only(work, node, "objects", "removeType", "behavior", "missing_ok", "concurrent")
-    kind, if_exists, cascade = node["removeType"], "missing_ok" in node, node["behavior"] == "DROP_CASCADE"
-    word = work.definition.tag.removeprefix("DROP ").lower().replace("materialized", "materialized view")
-    if kind == "OBJECT_SCHEMA":
-        for schema in names_of(node["objects"]):
-            _drop_schema(work, schema, if_exists, cascade)
-        return
-    if kind == "OBJECT_TYPE":
-        drop_types(work, [names_of(item["TypeName"]["names"]) for item in node["objects"]], if_exists, cascade)
-        return
-    if kind == "OBJECT_EXTENSION":
-        for extension in names_of(node["objects"]):
-            if not if_exists:
-                require_extension(extension)
-        work.notice("DROP EXTENSION has no effect here: the functions of extensions are built in")
-        _list_extensions(work, set(work.names.database.extensions) - set(names_of(node["objects"])))
-        return
-    if kind == "OBJECT_DOMAIN":
-        drop_domains(work, [names_of(item["TypeName"]["names"]) for item in node["objects"]], if_exists, cascade)
-        return
-    if kind == "OBJECT_TRIGGER":
-        drop_triggers(work, [names_of(item["List"]["items"]) for item in node["objects"]], if_exists)
-        return
-    if kind in KINDS:
-        drop_functions(work, node["objects"], kind, if_exists, cascade)
-        return
-    if kind != "OBJECT_INDEX" and kind not in _RELATIONS:
-        raise FeatureNotSupported(f"{work.definition.tag} is not supported")
-    names = [QualifiedName.joined(names_of(item["List"]["items"])) for item in node["objects"]]
-    if kind == "OBJECT_INDEX":
-        for name in names:
-            if (table := find_index(work, name, if_exists)) is not None:
-                work.add(partial(ddl.drop_index, table=table.id, name=name.name, cascade=cascade))
-        return
-    ids = []
-    for name in names:
-        relation = find(work, name, if_exists, word)
-        if relation is None:
-            continue
-        if partition_of(work.names.catalog, relation.id) is not None:
-            if kind != "OBJECT_TABLE":
-                raise WrongObjectType(f'"{name.name}" is not a {word}', table=name.name)
-            partitions.drop_partition(work, relation.id, cascade)
-            continue
-        is_strict = isinstance(relation, Table) and not relation.is_flexible
-        is_materialized = isinstance(relation, Table) and relation.materialized is not None
-        if (
-            not isinstance(relation, _RELATIONS[kind])
-            or (work.statement.is_collection and is_strict)
-            or (is_materialized is not (kind == "OBJECT_MATVIEW"))
-        ):
-            raise WrongObjectType(f'"{name.name}" is not a {word}', table=name.name)
-        ids.append(relation.id)
-    if ids:
-        work.add(lambda catalog: drop_relations(catalog, ids, cascade))
-        work.add(partial(drop_with_rows, before=work.names.catalog, cascade=cascade))
-    for sequence in map(work.names.catalog.sequence, ids if kind == "OBJECT_SEQUENCE" else ()):
-        work.add(
-            partial(
-                ddl.drop_sequence_users,
-                before=work.names.catalog,
-                sequence=sequence,
-                search_path=work.names.search_path,
-                cascade=cascade,
-            )
-        )
-
-
-def _drop_schema(work: Work, name: str, if_exists: bool, cascade: bool) -> None:
-    schema = work.names.catalog.schema(work.names.database.id, name)
-    if schema is not None:
-        for view in work.names.catalog.views(schema.id) if cascade else ():
-            if view.partition is not None and work.names.catalog.table(view.partition.root).schema != schema.id:
-                partitions.drop_partition(work, view.id, cascade)
-        work.add(partial(ddl.drop_schema, schema=schema.id, cascade=cascade))
-    elif if_exists:
-        work.notice(f'schema "{name}" does not exist, skipping')
-    else:
-        raise UndefinedSchema(f'schema "{name}" does not exist')
-
-
 def _drop_database(work: Work, node: Node) -> None:
     only(work, node, "dbname", "missing_ok", "options")  # FORCE is the only option, and no session is in the way
     name = node["dbname"]
@@ -459,7 +324,7 @@ def _drop_database(work: Work, node: Node) -> None:
     elif database.id == work.names.database.id:
         raise DependentObjects("cannot drop the currently open database")
     else:
-        work.add(partial(ddl.drop_database, database=database.id))
+        work.add(partial(ddl.drop_objects, ids=[database.id], cascade=True))
 
 
 # -------------------------------------------------------------------- TRUNCATE
@@ -519,11 +384,12 @@ _BINDERS: Mapping[str, Callable[[Work, Node], None]] = {
     "CreateSeqStmt": _create_sequence,
     "CreateSchemaStmt": _create_schema,
     "CreatedbStmt": _create_database,
-    "CreateExtensionStmt": _create_extension,
+    "CreateExtensionStmt": bind_create_extension,
+    "AlterExtensionStmt": bind_update_extension,
     "AlterTableStmt": bind_alter_table,
     "RenameStmt": bind_rename,
     "AlterSeqStmt": bind_alter_sequence,
-    "DropStmt": _drop,
+    "DropStmt": bind_drop,
     "DropdbStmt": _drop_database,
     "CommentStmt": bind_comment,
     "TruncateStmt": _truncate,
@@ -534,7 +400,7 @@ _BINDERS: Mapping[str, Callable[[Work, Node], None]] = {
     "AlterDomainStmt": bind_alter_domain,
     "CreateEnumStmt": bind_create_type,
     "AlterEnumStmt": bind_add_value,
-    "AlterOwnerStmt": _alter_owner,
+    "AlterOwnerStmt": bind_alter_owner,
     "CompositeTypeStmt": bind_create_composite,
     "RefreshMatViewStmt": bind_refresh,
     "AlterObjectSchemaStmt": bind_set_schema,

@@ -214,7 +214,7 @@ def without_views_grouped_by_key(names: Names, change: Change, table: Table, cas
     views = [view for view in change.catalog.dependents(table.id) if _is_ungrouped(names, change.catalog, view)]
     what = f"constraint {table.primary_key_name} on table {table.name}"
     ddl.require_cascade(cascade, what, [f"view {view.name}" for view in views])
-    dropped = ddl.drop_relations(change.catalog, [view.id for view in views], cascade=True)
+    dropped = ddl.drop_objects(change.catalog, [view.id for view in views], cascade=True)
     return Change(dropped.catalog, (*change.work, *dropped.work))
 
 

@@ -23,7 +23,6 @@ from phantomdb.frontends.sql.routines.run import compiled
 from phantomdb.frontends.sql.settings import stored_setting
 from phantomdb.frontends.sql.syntax.parse import CHANGES, Node, names_of, split
 from phantomdb.plugin.catalog import (
-    TEMPORARY_SCHEMA,
     Catalog,
     Function,
     FunctionParameter,
@@ -32,7 +31,7 @@ from phantomdb.plugin.catalog import (
     current_type,
     signature_of,
 )
-from phantomdb.plugin.ddl import Change, drop_function
+from phantomdb.plugin.ddl import Change
 from phantomdb.plugin.errors import (
     AmbiguousFunction,
     DuplicateFunction,
@@ -304,7 +303,7 @@ def _types_of(queries: QueryBinder, node: Node) -> list[Type | None]:
     ]
 
 
-# -------------------------------------------------------------------- ALTER and DROP
+# -------------------------------------------------------------------- ALTER
 
 
 def bind_alter_function(work: Work, node: Node) -> None:
@@ -313,28 +312,6 @@ def bind_alter_function(work: Work, node: Node) -> None:
         work, existing_function(work, node["func"], node["objtype"]), [item["DefElem"] for item in node["actions"]]
     )
     work.add(lambda catalog: with_replaced(work, catalog, function))
-
-
-def move_function(work: Work, body: Node, kind: str, *, name: str | None = None, schema: int | None = None) -> None:
-    """RENAME TO and SET SCHEMA. Triggers, views and expressions go on calling it."""
-    function = existing_function(work, body["ObjectWithArgs"], kind)
-    if schema is not None and work.names.catalog.schema_by_id(function.schema).name == TEMPORARY_SCHEMA:
-        raise FeatureNotSupported("cannot move objects into or out of temporary schemas")
-    moved = replace(function, name=checked_name(name or function.name), schema=schema or function.schema)
-    work.add(lambda catalog: Change(catalog.with_object(moved)))
-
-
-def drop_functions(work: Work, nodes: list[Node], kind: str, if_exists: bool, cascade: bool) -> None:
-    for node in nodes:
-        body = node["ObjectWithArgs"]
-        try:
-            if if_exists and not work.names.has_schema(names_of(body["objname"])):
-                raise UndefinedFunction(f"function {'.'.join(names_of(body['objname']))} does not exist")
-            work.add(partial(drop_function, function=existing_function(work, body, kind).id, cascade=cascade))
-        except (UndefinedFunction, UndefinedObject) as error:
-            if not if_exists:
-                raise
-            work.notice(f"{error}, skipping")
 
 
 def existing_function(work: Work, body: Node, kind: str) -> Function:

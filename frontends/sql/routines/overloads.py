@@ -8,6 +8,7 @@ from functools import partial
 from typing import NamedTuple
 
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
+from phantomdb.frontends.sql.binding.built_ins import is_reached
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.syntax.parse import Node, location_of, names_of
 from phantomdb.plugin.catalog import TEMPORARY_SCHEMA, Function, Signature, signature_of
@@ -19,6 +20,7 @@ from phantomdb.plugin.errors import (
     UndefinedObject,
 )
 from phantomdb.plugin.plans import is_untyped, plan, resolve
+from phantomdb.plugin.postgres import ALWAYS_THERE
 from phantomdb.plugin.values import REGCLASS, CastContext, Kind, Type, can_cast, category, is_preferred, same_shape
 
 
@@ -62,7 +64,7 @@ def invocation_of(binder: BaseExpressionBinder, call: Node) -> Invocation | None
     functions = functions_named(binder.queries.names, path)
     if not functions:
         return None
-    is_built_in = len(path) == 1 and binder.builder.kind_of(path[0], len(nodes)) is not None
+    is_built_in = is_reached(binder.queries.names, path) and binder.builder.kind_of(path[-1], len(nodes)) is not None
     if is_built_in and any(option.startswith("agg_") or option == "over" for option in call):
         return None
     labels = labels_of(nodes)
@@ -76,7 +78,7 @@ def invocation_of(binder: BaseExpressionBinder, call: Node) -> Invocation | None
             if candidate is not None and all(map(partial(fits, binder), values, candidate.types)):
                 candidates.append(candidate)
     best = _best(_visible(candidates), values)
-    if is_built_in and (not best or (not any(labels) and _built_in_wins(path[0], values, best[0]))):
+    if is_built_in and (not best or (len(path) == 1 and not any(labels) and _built_in_wins(path[0], values, best[0]))):
         return None
     if len(best) != 1:
         shown = ", ".join("unknown" if is_untyped(value) else str(value.type) for value in values)
@@ -191,6 +193,8 @@ def _built_in_wins(name: str, values: list[plan.Expression], candidate: _Candida
     try:
         resolved = resolve(name, [value.type for value in values], untyped=list(map(is_untyped, values)))
     except (UndefinedFunction, DatatypeMismatch):
+        return False
+    if resolved.overload.extension not in ("", *ALWAYS_THERE):  # the user's function may be older than the extension
         return False
     declared = [isinstance(resolved.overload.pattern(index), Type) for index in range(len(values))]
     exact = sum(

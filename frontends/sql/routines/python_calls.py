@@ -13,6 +13,7 @@ from typing import Any, TypeVar
 from msgspec.structs import replace
 
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
+from phantomdb.frontends.sql.binding.built_ins import is_reached
 from phantomdb.frontends.sql.binding.scope import NamedColumns
 from phantomdb.frontends.sql.binding.set_returning import columns_of_call
 from phantomdb.frontends.sql.routines.overloads import fits, functions_named, is_list, labels_of
@@ -36,7 +37,8 @@ def function_of(binder: BaseExpressionBinder, call: Node) -> PythonFunction | No
     function: PythonFunction | None = running.functions.find(name, count)
     if function is not None and function.allows(running.role, names.catalog):
         return function
-    if binder.builder.kind_of(name, count) is not None or functions_named(names, [name]):
+    is_built_in = is_reached(names, [name]) and binder.builder.kind_of(name, count) is not None
+    if is_built_in or functions_named(names, [name]):
         return None
     if function is None:
         raise UndefinedFunction(

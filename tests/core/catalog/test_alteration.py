@@ -9,11 +9,9 @@ import pytest
 
 from phantomdb.core.catalog import alteration as alter
 from phantomdb.core.catalog import constraints as key
-from phantomdb.core.catalog import definition as define
 from phantomdb.core.catalog.catalog import PUBLIC_ID, Catalog
 from phantomdb.core.catalog.constraints import CheckDefinition, ForeignKeyDefinition, IndexDefinition, KeyDefinition
 from phantomdb.core.catalog.definition import ColumnDefinition, SequenceDefinition
-from phantomdb.core.catalog.dependencies import drop_relations
 from phantomdb.core.catalog.objects import (
     IndexColumn,
     View,
@@ -30,6 +28,7 @@ from phantomdb.core.values import (
     INT,
     TEXT,
 )
+from phantomdb.plugin.ddl import drop_relations, rename_relation
 from tests.support.tables.catalogs import PRIMARY, columns, find, fresh, make, uses, view_of
 
 # -------------------------------------------------------------------- drop
@@ -279,12 +278,12 @@ def test_a_rename_changes_only_the_name() -> None:
     with pytest.raises(errors.UndefinedColumn):
         alter.rename_column(catalog, table.id, "z", "y")
 
-    renamed = define.rename_relation(catalog, table.id, "r")
+    renamed = rename_relation(catalog, table.id, "r")
     assert renamed.table(table.id) == replace(before, name="r") and find(renamed, "t") is None
-    assert isinstance(find(define.rename_relation(catalog, find(catalog, "v").id, "w"), "w"), View)
+    assert isinstance(find(rename_relation(catalog, find(catalog, "v").id, "w"), "w"), View)
     for wrong in ("t", "v", "t_pkey", "check"):
         with pytest.raises(errors.DuplicateTable):
-            define.rename_relation(catalog, table.id, wrong)
+            rename_relation(catalog, table.id, wrong)
 
     def shown(after: Catalog) -> list[str]:
         of = after.table(table.id)

@@ -14,7 +14,6 @@ from phantomdb.core.catalog import names
 from phantomdb.core.catalog.catalog import MAIN_ID, PUBLIC_ID
 from phantomdb.core.catalog.constraints import CheckDefinition, ForeignKeyDefinition, IndexDefinition, KeyDefinition
 from phantomdb.core.catalog.definition import ColumnDefinition, SequenceDefinition, TableDefinition
-from phantomdb.core.catalog.dependencies import drop_relations
 from phantomdb.core.catalog.objects import (
     ROW_ID,
     Action,
@@ -51,6 +50,7 @@ from phantomdb.core.values import (
     decimal,
     varchar,
 )
+from phantomdb.plugin.ddl import drop_database, drop_relations, drop_schema, rename_schema
 from tests.support.tables.catalogs import PRIMARY, columns, find, fresh, make, uses, view_of
 
 # -------------------------------------------------------------------- tables
@@ -568,14 +568,14 @@ def test_dropping_a_schema_or_database_drops_its_contents() -> None:
         with pytest.raises(error):
             define.create_schema(catalog, MAIN_ID, name)
         with pytest.raises(error):
-            define.rename_schema(catalog, schema.id, name)
+            rename_schema(catalog, schema.id, name)
     definition = TableDefinition("t", columns("a"), (KeyDefinition(("a",)),))
     catalog = define.create_table(catalog, schema.id, definition).catalog
     inside = catalog.tables(schema.id)[0]
-    assert define.rename_schema(catalog, schema.id, "r").find_table("main", "r", "t") == inside
+    assert rename_schema(catalog, schema.id, "r").find_table("main", "r", "t") == inside
     with pytest.raises(errors.DependentObjects, match="schema s because other objects depend on it: table t"):
-        define.drop_schema(catalog, schema.id)
-    change = define.drop_schema(catalog, schema.id, cascade=True)
+        drop_schema(catalog, schema.id)
+    change = drop_schema(catalog, schema.id, cascade=True)
     assert change.work == (DropRange(inside.id), DropRange(inside.indexes[0].id))
     assert change.catalog.schema(MAIN_ID, "s") is None and change.catalog.get(inside.id) is None
 
@@ -585,5 +585,5 @@ def test_dropping_a_schema_or_database_drops_its_contents() -> None:
     with pytest.raises(errors.DuplicateObject):
         define.create_database(catalog, "main")
     catalog = define.create_table(change.catalog, public.id, TableDefinition("t", columns("a"))).catalog
-    dropped = define.drop_database(catalog, change.created)
+    dropped = drop_database(catalog, change.created)
     assert len(dropped.work) == 1 and dropped.catalog.database("d") is None and dropped.catalog.get(public.id) is None

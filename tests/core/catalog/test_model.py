@@ -20,13 +20,13 @@ from phantomdb.core.catalog import definition as define
 from phantomdb.core.catalog.catalog import MAIN_ID, Catalog
 from phantomdb.core.catalog.constraints import ForeignKeyDefinition, IndexDefinition, KeyDefinition
 from phantomdb.core.catalog.definition import ColumnDefinition, TableDefinition
-from phantomdb.core.catalog.dependencies import drop_relations
 from phantomdb.core.catalog.objects import IndexColumn, Table
 from phantomdb.core.catalog.sequences import SequenceStore
 from phantomdb.core.catalog.storage import CatalogCache
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.filesystems import MemoryFileSystem
 from phantomdb.core.values import INT
+from phantomdb.plugin.ddl import drop_relations, drop_schema, rename_relation
 from tests.support.storage import disks
 
 NAMES = ("a", "b", "c")
@@ -129,7 +129,7 @@ def step_catalog(catalog: Catalog, step: tuple[Any, ...]) -> Catalog:
     if found is None:
         raise Refused
     if kind == "drop schema":
-        return define.drop_schema(catalog, found.id, flag).catalog
+        return drop_schema(catalog, found.id, flag).catalog
     if kind == "create table":
         return define.create_table(
             catalog,
@@ -147,7 +147,7 @@ def step_catalog(catalog: Catalog, step: tuple[Any, ...]) -> Catalog:
     if kind == "drop table":
         return drop_relations(catalog, [table.id], flag).catalog
     if kind == "rename table":
-        return define.rename_relation(catalog, table.id, new)
+        return rename_relation(catalog, table.id, new)
     if kind == "add column":
         return alter.add_column(catalog, table.id, ColumnDefinition(new, INT), 5).catalog
     if kind == "drop column":

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from functools import lru_cache
+from typing import NamedTuple
 
-from phantomdb.core.catalog.objects import Domain, Function, Table, View
+from phantomdb.core.catalog.extensions import EXTENSION_OF, EXTENSIONS
+from phantomdb.core.catalog.objects import DEFAULT_SCHEMA, SYSTEM_SCHEMA_ID, Domain, Function, Table, View
 from phantomdb.core.catalog.system import oids
 from phantomdb.core.catalog.system.definitions import expressions_of
-from phantomdb.core.catalog.system.extensions import EXTENSION_OF, EXTENSIONS
 from phantomdb.core.catalog.system.objects import Directory
 from phantomdb.core.catalog.system.oids import oid
 from phantomdb.core.catalog.system.ownership import acl_of, owned
@@ -79,8 +81,38 @@ def _languages(_context: VirtualContext) -> Iterator[Row]:
 # -------------------------------------------------------------------- extensions
 
 
-def installed(directory: Directory) -> dict[str, int]:
-    """The oids of the extensions that were created, or whose functions a definition calls: a dump must create these."""
+class Installed(NamedTuple):
+    oid: int
+    namespace: int  # the oid of its schema
+    comment: str
+
+
+@lru_cache(maxsize=1)
+def installed(directory: Directory) -> dict[str, Installed]:
+    """The extensions of a database, by name."""
+    if (database := directory.database) is None:
+        return {}
+    public = directory.catalog.schema(database.id, DEFAULT_SCHEMA)
+    found = {"plpgsql": Installed(oids.PLPGSQL_EXTENSION, oids.PG_CATALOG, EXTENSIONS["plpgsql"].summary)}
+    for name in sorted(EXTENSIONS.keys() & {*database.extensions, *_called_extensions(directory)}):
+        namespace = oids.PG_CATALOG if public is None else oid(public.id)
+        found[name] = Installed(oids.hashed_oid(name), namespace, EXTENSIONS[name].summary)
+    return found | stored_extensions(directory)
+
+
+def stored_extensions(directory: Directory) -> dict[str, Installed]:
+    """Those that are objects of the catalog. The system tables list their types and functions in their schemas."""
+    extensions = directory.catalog.extensions(directory.database.id) if directory.database else {}
+    return {
+        name: Installed(
+            oid(item.id), oids.PG_CATALOG if item.schema == SYSTEM_SCHEMA_ID else oid(item.schema), item.comment
+        )
+        for name, item in sorted(extensions.items())
+    }
+
+
+def _called_extensions(directory: Directory) -> set[str]:
+    """Those whose functions a definition calls, which needs no CREATE EXTENSION here. A dump must create them."""
     texts: list[str] = []
     for _, item in directory.members:
         if isinstance(item, Table):
@@ -93,22 +125,21 @@ def installed(directory: Directory) -> dict[str, int]:
     called = set(re.findall(r"(\w+)\s*\(", "\n".join(texts).lower())) - {
         item.name for _, item in directory.all(Function)
     }
-    names = {*(directory.database.extensions if directory.database else ()), *map(EXTENSION_OF.get, called)}
-    return {"plpgsql": oids.PLPGSQL_EXTENSION} | {name: oids.hashed_oid(name) for name in EXTENSIONS if name in names}
+    return {EXTENSION_OF[name] for name in called if name in EXTENSION_OF}
 
 
 @table(
     "pg_catalog.pg_extension",
-    """oid oid, extname name, extowner oid=10, extnamespace oid, extrelocatable bool=f,
+    """oid oid, extname name, extowner oid=10, extnamespace oid, extrelocatable bool,
     extversion text, extconfig oid[], extcondition text[]""",
 )
 def _extensions(context: VirtualContext) -> Iterator[Row]:
-    public = next((oid(schema.id) for schema in context.directory.schemas if schema.name == "public"), oids.PG_CATALOG)
-    for name, number in installed(context.directory).items():
+    for name, extension in installed(context.directory).items():
         yield {
-            "oid": number,
+            "oid": extension.oid,
             "extname": name,
-            "extnamespace": oids.PG_CATALOG if name == "plpgsql" else public,
+            "extnamespace": extension.namespace,
+            "extrelocatable": name != "plpgsql",
             "extversion": EXTENSIONS[name].version,
         }
 
@@ -122,4 +153,22 @@ def _available_extensions(context: VirtualContext) -> Iterator[Row]:
             "default_version": extension.version,
             "comment": extension.summary,
             "installed_version": extension.version if name in there else None,
+        }
+
+
+@table(
+    "pg_catalog.pg_available_extension_versions",
+    """name name, version text, installed bool, superuser bool=t, trusted bool=t, relocatable bool, schema name,
+    requires name[], comment text""",
+)
+def _available_versions(context: VirtualContext) -> Iterator[Row]:
+    there = installed(context.directory)
+    for name, extension in EXTENSIONS.items():
+        yield {
+            "name": name,
+            "version": extension.version,
+            "installed": name in there,
+            "relocatable": name != "plpgsql",
+            "schema": "pg_catalog" if name == "plpgsql" else None,
+            "comment": extension.summary,
         }

@@ -5,19 +5,30 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import lru_cache
 
-from phantomdb.core.catalog.catalog import Catalog, relation_named
+from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.dependencies import index_columns_of, parts, uses_column
-from phantomdb.core.catalog.objects import Domain, ForeignKey, Function, RoleDefinition, Sequence, Table, View
+from phantomdb.core.catalog.extensions import EXTENSIONS
+from phantomdb.core.catalog.kinds import dependencies as uses
+from phantomdb.core.catalog.kinds import kind_of
+from phantomdb.core.catalog.objects import (
+    CatalogObject,
+    Check,
+    Domain,
+    ForeignKey,
+    Schema,
+    Sequence,
+    Table,
+    View,
+)
 from phantomdb.core.catalog.system import oids, routines
-from phantomdb.core.catalog.system.extensions import EXTENSIONS
 from phantomdb.core.catalog.system.lookup import declared_oid
 from phantomdb.core.catalog.system.objects import Directory
 from phantomdb.core.catalog.system.oids import ARRAY, TYPE, oid
-from phantomdb.core.catalog.system.pg.database import installed
+from phantomdb.core.catalog.system.pg.database import installed, stored_extensions
 from phantomdb.core.catalog.system.table import Row, VirtualContext, table
-from phantomdb.core.catalog.system.types import UserType
+from phantomdb.core.catalog.system.types import TYPES, UserType
 from phantomdb.core.plans import plan
-from phantomdb.core.values import Composite, Enumeration
+from phantomdb.core.values import Composite
 
 Address = tuple[int, int, int]  # system table, oid, column
 Dependency = tuple[Address, Address, str]  # what depends, on what, and pg_depend.deptype
@@ -31,68 +42,91 @@ def _relation(number: int, column: int = 0) -> Address:
     return address("class", oid(number), column)
 
 
-def used_by(directory: Directory, value: object) -> set[Address]:
-    """The functions, types and relations in expressions or plans."""
-    catalog, used = directory.catalog, set()
-    for part in parts(value):
-        if (function := plan.called_routine(part)) is not None:
-            used.add(address("proc", oid(function)))
-        elif isinstance(part, Enumeration | Composite) and catalog.get(part.id) is not None:
-            used.add(address("type", oid(part.id, TYPE)))
-        elif isinstance(part, plan.Scan):
-            used.add(_relation(part.table))
-        elif (
-            isinstance(part, plan.Call)
-            and part.name in ("nextval", "currval", "regclass")
-            and isinstance(name := part.arguments[0], plan.Literal)
-        ):
-            path = ("public", *(schema.name for schema in directory.schemas))
-            named = directory.database and relation_named(catalog, directory.database.id, path, str(name.value))
-            used |= {_relation(named.id)} if named else set()
-    return used
+def address_of(item: CatalogObject) -> Address:
+    system_table = kind_of(item).system_table
+    return oids.SYSTEM_TABLES[system_table], oid(item.id, TYPE if system_table == "pg_type" else 0), 0
 
 
-def _on_types(own: Address, types: list[int]) -> Iterator[Dependency]:
-    return ((own, address("type", number), "n") for number in set(types) if number >= oids.FIRST)
+def object_at(catalog: Catalog, system_table: int, number: int) -> CatalogObject | None:
+    """The inverse of address_of()."""
+    item = catalog.get(oids.id_of(number) or oids.id_of(number, TYPE))
+    return item if item is not None and address_of(item) == (system_table, number, 0) else None
+
+
+def _search_path(directory: Directory) -> tuple[str, ...]:
+    """The path under which a call named its sequence is not stored, so all schemas are searched."""
+    return "public", *(schema.name for schema in directory.schemas)
+
+
+def used_by(directory: Directory, definition: object) -> set[Address]:
+    """The objects in types, expressions or plans."""
+    catalog, database = directory.catalog, directory.database.id if directory.database else 0
+    used = uses.used_by(catalog, database, definition, _search_path(directory))
+    return {address_of(catalog.objects[number]) for number in used}
 
 
 def _of_objects(directory: Directory) -> Iterator[Dependency]:
     catalog = directory.catalog
     for schema, item in directory.members:
-        is_relation = isinstance(item, Table | View | Sequence)
-        own = (
-            _relation(item.id)
-            if is_relation
-            else address("proc", oid(item.id))
-            if isinstance(item, Function)
-            else address("type", oid(item.id, TYPE))
-        )
-        yield own, address("namespace", oid(schema.id)), "n"
+        own = address_of(item)
+        yield own, address_of(schema), "n"
         if isinstance(item, UserType):
             yield address("type", oid(item.id, ARRAY)), address("type", oid(item.id, TYPE)), "i"
-            if is_relation:
-                yield address("type", oid(item.id, TYPE)), own, "i"
-        if isinstance(item, Table):
-            for column in item.columns:
-                yield from _on_types(_relation(item.id, column.id), [declared_oid(column.type, column.domain)])
-            yield from ((own, used, "n") for used in used_by(directory, item.partitioning))
-            if (partition := directory.partition(item)) is not None:
-                yield own, _relation(partition.parent), "a"
+        if isinstance(item, Table | View):
+            yield address("type", oid(item.id, TYPE)), own, "i"
+            yield from _of_relation(directory, item)
         elif isinstance(item, Sequence) and item.owner is not None:
             is_identity = any(
                 column.sequence == item.id and column.identity for column in catalog.table(item.owner[0]).columns
             )
             yield own, _relation(*item.owner), "i" if is_identity else "a"
-        elif isinstance(item, Function):
-            yield from _on_types(own, [*(part.type for part in routines.parameters(item)), routines.result_oid(item)])
-            yield from ((own, used, "n") for used in used_by(directory, item.parameters))
-        elif isinstance(item, Domain):
-            yield from ((own, used, "n") for used in used_by(directory, (item.type, item.default)))
-        elif isinstance(item, Composite):
+        else:
+            yield from ((own, used, "n") for used in _needed_by(directory, item))
+        if isinstance(item, Composite):
             yield _relation(item.id), own, "i"
-            yield from ((own, used, "n") for used in used_by(directory, item.types))
-        if isinstance(view := item.materialized if isinstance(item, Table) else item, View):
-            yield from _of_view(directory, view)
+
+
+def _of_extensions(directory: Directory) -> Iterator[Dependency]:
+    """Their members, which pg_dump leaves to CREATE EXTENSION."""
+    yield address("language", oids.LANGUAGES["plpgsql"]), address("extension", oids.PLPGSQL_EXTENSION), "e"
+    for name, extension in stored_extensions(directory).items():
+        own = address("extension", extension.oid)
+        if extension.namespace != oids.PG_CATALOG:
+            yield own, address("namespace", extension.namespace), "n"
+        for row in TYPES.values():
+            if row.name.removeprefix("_") in EXTENSIONS[name].types:
+                yield address("type", row.oid), own, "e"
+        for number, function in routines.built_in().items():
+            if function.overload.extension == name:
+                yield address("proc", number), own, "e"
+
+
+def _needed_by(directory: Directory, item: CatalogObject) -> Iterator[Address]:
+    """What an object that is no relation needs, but for its schema and for its constraints, which have rows of their
+    own. A table that it needs for the type of its rows is listed as that type."""
+    catalog = directory.catalog
+    needs = uses.dependencies(catalog, item, _search_path(directory))
+    for number in sorted({number for need in needs if not isinstance(need.part, Check) for number in need.on}):
+        used = catalog.objects[number]
+        if isinstance(used, Table | View):
+            yield address("type", oid(number, TYPE))
+        elif not isinstance(used, Schema):
+            yield address_of(used)
+
+
+def _of_relation(directory: Directory, item: Table | View) -> Iterator[Dependency]:
+    if isinstance(item, Table):
+        for column in item.columns:
+            used = used_by(directory, column.type if column.domain is None else ())
+            declared = declared_oid(column.type, column.domain)
+            if declared >= oids.FIRST:
+                used = {address("type", declared)}
+            yield from ((_relation(item.id, column.id), other, "n") for other in used)
+        yield from ((_relation(item.id), other, "n") for other in used_by(directory, item.partitioning))
+        if (partition := directory.partition(item)) is not None:
+            yield _relation(item.id), _relation(partition.parent), "a"
+    if isinstance(view := item.materialized if isinstance(item, Table) else item, View):
+        yield from _of_view(directory, view)
 
 
 def _of_view(directory: Directory, view: View) -> Iterator[Dependency]:
@@ -171,11 +205,10 @@ def _of_parts(directory: Directory) -> Iterator[Dependency]:
 
 @lru_cache(maxsize=1)
 def _dependencies_in(directory: Directory) -> list[Row]:
-    language = address("language", oids.LANGUAGES["plpgsql"]), address("extension", oids.PLPGSQL_EXTENSION), "e"
     names = ("classid", "objid", "objsubid", "refclassid", "refobjid", "refobjsubid", "deptype")
     return [
         dict(zip(names, (*own, *other, kind), strict=True))
-        for own, other, kind in (language, *_of_objects(directory), *_of_parts(directory))
+        for own, other, kind in (*_of_extensions(directory), *_of_objects(directory), *_of_parts(directory))
     ]
 
 
@@ -198,15 +231,7 @@ def comments(directory: Directory) -> dict[Address, str]:
         for schema in directory.schemas
     }
     for _, item in directory.members:
-        assert not isinstance(item, RoleDefinition)
-        own = (
-            _relation(item.id)
-            if isinstance(item, Table | View | Sequence)
-            else address("proc", oid(item.id))
-            if isinstance(item, Function)
-            else address("type", oid(item.id, TYPE))
-        )
-        found[own] = item.comment
+        found[address_of(item)] = item.comment
         columns = (
             [(column.id, column.comment) for column in item.columns]
             if isinstance(item, Table)
@@ -228,7 +253,7 @@ def comments(directory: Directory) -> dict[Address, str]:
         for entry in directory.triggers.values()
         if not entry.parent
     }
-    found |= {address("extension", number): EXTENSIONS[name].summary for name, number in installed(directory).items()}
+    found |= {address("extension", item.oid): item.comment for item in installed(directory).values()}
     found[address("language", oids.LANGUAGES["plpgsql"])] = EXTENSIONS["plpgsql"].summary
     return {key: text for key, text in found.items() if text}
 

@@ -6,11 +6,13 @@ from collections.abc import Iterator
 from functools import cache, partial
 
 from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.extensions import ALWAYS_THERE
 from phantomdb.core.catalog.objects import Function
 from phantomdb.core.catalog.system import oids, routines
 from phantomdb.core.catalog.system.definitions import trigger_condition
 from phantomdb.core.catalog.system.oids import oid
 from phantomdb.core.catalog.system.ownership import owned
+from phantomdb.core.catalog.system.pg.database import stored_extensions
 from phantomdb.core.catalog.system.table import Row, VirtualContext, table
 from phantomdb.core.catalog.system.types import type_oid
 from phantomdb.core.functions.registry import FunctionKind
@@ -28,7 +30,12 @@ from phantomdb.core.functions.registry import FunctionKind
 def _functions(context: VirtualContext) -> Iterator[Row]:
     for _, function in context.directory.all(Function):
         yield _function(context.catalog, function) | owned(context.catalog, function, "pro")
-    yield from _built_in()
+    stored = stored_extensions(context.directory)
+    for extension, row in _built_in():
+        if extension in stored:
+            yield {**row, "pronamespace": stored[extension].namespace}
+        elif not extension or extension in ALWAYS_THERE:
+            yield row
 
 
 def _function(catalog: Catalog, function: Function) -> dict[str, object]:
@@ -66,22 +73,26 @@ def _function(catalog: Catalog, function: Function) -> dict[str, object]:
 
 
 @cache
-def _built_in() -> list[Row]:
+def _built_in() -> list[tuple[str, Row]]:
+    """Each with the name of its extension."""
     return [
-        {
-            "oid": number,
-            "proname": overload.name,
-            "prosrc": overload.name,
-            "prokind": {FunctionKind.AGGREGATE: "a", FunctionKind.WINDOW: "w"}.get(overload.kind, "f"),
-            "proisstrict": overload.is_strict,
-            "proretset": overload.kind is FunctionKind.TABLE,
-            "provolatile": overload.volatility.value[0],
-            "pronargs": len(arguments),
-            "pronargdefaults": overload.optional,
-            "prorettype": result,
-            "proargtypes": arguments,
-            "provariadic": arguments[-1] if overload.is_variadic else 0,
-        }
+        (
+            overload.extension,
+            {
+                "oid": number,
+                "proname": overload.name,
+                "prosrc": overload.name,
+                "prokind": {FunctionKind.AGGREGATE: "a", FunctionKind.WINDOW: "w"}.get(overload.kind, "f"),
+                "proisstrict": overload.is_strict,
+                "proretset": overload.kind is FunctionKind.TABLE,
+                "provolatile": overload.volatility.value[0],
+                "pronargs": len(arguments),
+                "pronargdefaults": overload.optional,
+                "prorettype": result,
+                "proargtypes": arguments,
+                "provariadic": arguments[-1] if overload.is_variadic else 0,
+            },
+        )
         for number, (overload, arguments, result) in routines.built_in().items()
     ]
 

@@ -5,11 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import cache, partial
 
+from phantomdb.core.catalog.extensions import EXTENSION_OF_TYPE
 from phantomdb.core.catalog.objects import Domain
 from phantomdb.core.catalog.system import oids
 from phantomdb.core.catalog.system.expressions import expression_text
 from phantomdb.core.catalog.system.oids import oid
 from phantomdb.core.catalog.system.ownership import owned
+from phantomdb.core.catalog.system.pg.database import stored_extensions
 from phantomdb.core.catalog.system.table import Row, VirtualContext, table
 from phantomdb.core.catalog.system.types import (
     TYPES,
@@ -69,11 +71,6 @@ def _built_in(row: TypeRow) -> Row:
     return _type(row) | own | vectors.get(row.name, {})
 
 
-def _extension_of(row: TypeRow) -> str:
-    definition = registry.with_oid(row.oid)
-    return "" if definition is None else definition.extension
-
-
 @table(
     "pg_catalog.pg_type",
     """oid oid, typname name, typnamespace oid=11, typowner oid=10, typlen smallint,
@@ -84,11 +81,12 @@ def _extension_of(row: TypeRow) -> str:
     typdefault text, typacl text[]""",
 )
 def _types(context: VirtualContext) -> Iterator[Row]:
-    database = context.directory.database
+    stored = stored_extensions(context.directory)
     for row in TYPES.values():
-        extension = _extension_of(row)
-        if not extension or (database is not None and extension in database.extensions):
+        if (extension := EXTENSION_OF_TYPE.get(row.name.removeprefix("_"))) is None:
             yield _built_in(row)
+        elif extension in stored:
+            yield {**_built_in(row), "typnamespace": stored[extension].namespace}
     for schema, item in context.directory.members:
         if isinstance(item, UserType):
             row = user_type_row(item)

@@ -187,7 +187,6 @@ def test_copy_and_graphql_refuse_rows_that_fit_no_partition(tmp_path: Path) -> N
         "SELECT to_tsvector('a')",
         "SELECT similarity('a', 'b')",
         "CREATE EXTENSION vector",
-        "CREATE EXTENSION pg_trgm",
         "CREATE INDEX ON city USING hnsw (name)",
         "CREATE TEXT SEARCH CONFIGURATION c (COPY = english)",
     ],

@@ -11,6 +11,7 @@ from msgspec import Struct
 
 import phantomdb
 from phantomdb.core.catalog import objects
+from phantomdb.core.catalog.kinds import KINDS
 from phantomdb.core.catalog.templates import ID_FIELDS, PAIR_FIELDS
 from phantomdb.core.errors import PhantomError
 
@@ -114,7 +115,7 @@ def test_mistakes_have_postgresqls_codes(db: phantomdb.Database) -> None:
 
 def test_each_number_in_a_definition_is_renumbered_or_known_to_be_no_id() -> None:
     """Whoever adds a field with an id must add it to ID_FIELDS, or a copy would refer to its template."""
-    no_ids = """RoleDefinition.id Grant.column Column.id IndexColumn.column IndexColumn.path Index.included
+    no_ids = """Grant.column Column.id IndexColumn.column IndexColumn.path Index.included
         ForeignKey.columns ForeignKey.target_columns Place.column Place.path TriggerStep.column TriggerStep.otherwise
         Trigger.columns Bound.modulus Bound.remainder Table.primary_key Table.record_columns Table.next_column_id
         Table.spread_by View.column_comments Sequence.start Sequence.increment Sequence.minimum Sequence.maximum
@@ -126,6 +127,7 @@ def test_each_number_in_a_definition_is_renumbered_or_known_to_be_no_id() -> Non
         for kind in kinds
         if kind.__module__ == objects.__name__
         for name, annotation in get_annotations(kind).items()
-        if re.search(r"\bint\b", annotation) and name not in (*ID_FIELDS.get(kind, ()), PAIR_FIELDS.get(kind))
+        if re.search(r"\bint\b", annotation)
+        and name not in (*ID_FIELDS.get(kind, ("id", "schema") if kind in KINDS else ()), PAIR_FIELDS.get(kind))
     }
     assert others == set(no_ids.split())

@@ -1,0 +1,99 @@
+"""The extensions that CREATE EXTENSION knows, and which of them a database has.
+
+Their types and functions are part of the program; each says which extension it belongs to. SQL finds one only in a
+database that has the extension, and under the extension's schema. Those that earlier releases had are the exception:
+their functions are always there, also under the schema public, so nothing depends on them. In that schema such an
+extension is only noted in Database.extensions, which those releases can read.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import NamedTuple
+
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.objects import DEFAULT_SCHEMA, SYSTEM_SCHEMA_ID, IndexColumn
+from phantomdb.core.errors.statements import QueryError
+from phantomdb.core.functions.index import ONLY_IN_EXTENSIONS
+from phantomdb.core.functions.registry import resolve
+from phantomdb.core.plans import plan
+from phantomdb.core.values import Type
+
+
+class Available(NamedTuple):
+    """An extension as PostgreSQL 15 ships it. `functions`: those that SQL finds without CREATE EXTENSION."""
+
+    version: str
+    summary: str
+    functions: tuple[str, ...] = ()
+    is_always_there: bool = False
+    types: tuple[str, ...] = ()
+    operator_classes: tuple[str, ...] = ()
+
+
+def _always_there(version: str, summary: str, name: str = "") -> Available:
+    return Available(version, summary, tuple(sorted(ONLY_IN_EXTENSIONS.get(name, ()))), is_always_there=True)
+
+
+EXTENSIONS = {
+    "plpgsql": _always_there("1.0", "PL/pgSQL procedural language"),
+    "pgcrypto": _always_there("1.3", "cryptographic functions", "pgcrypto"),
+    "pg_stat_statements": _always_there("1.10", "track execution statistics of statements"),
+    "uuid-ossp": _always_there("1.1", "generate universally unique identifiers (UUIDs)", "uuid-ossp"),
+    "btree_gin": _always_there("1.3", "support for indexing common datatypes in GIN"),
+    "btree_gist": _always_there("1.7", "support for indexing common datatypes in GiST"),
+    "citext": Available("1.6", "data type for case-insensitive character strings", types=("citext",)),
+    "hstore": Available(
+        "1.8",
+        "data type for storing sets of (key, value) pairs",
+        types=("hstore",),
+        operator_classes=("gin_hstore_ops", "gist_hstore_ops"),
+    ),
+    "ltree": Available(
+        "1.2",
+        "data type for hierarchical tree-like structures",
+        types=("ltree", "lquery", "ltxtquery"),
+        operator_classes=("gist_ltree_ops", "gist__ltree_ops"),
+    ),
+    "pg_trgm": Available(
+        "1.6",
+        "text similarity measurement and index searching based on trigrams",
+        operator_classes=("gin_trgm_ops", "gist_trgm_ops"),
+    ),
+    "unaccent": Available("1.1", "text search dictionary that removes accents"),
+}
+ALWAYS_THERE = frozenset(name for name, available in EXTENSIONS.items() if available.is_always_there)
+EXTENSION_OF = {function: name for name, available in EXTENSIONS.items() for function in available.functions}
+EXTENSION_OF_TYPE = {type_: name for name, available in EXTENSIONS.items() for type_ in available.types}
+EXTENSION_OF_CLASS = {class_: name for name, available in EXTENSIONS.items() for class_ in available.operator_classes}
+
+
+def is_always_there(name: str) -> bool:
+    return name in ALWAYS_THERE
+
+
+def extensions_with_function(name: str) -> list[str]:
+    """The extensions that bring a function of this name, if PostgreSQL has none without them."""
+    return [extension for extension, names in ONLY_IN_EXTENSIONS.items() if name in names]
+
+
+def extension_used_by(part: object) -> str:
+    """The extension that a type, a call or the operator class of an index belongs to; empty if there is none."""
+    if isinstance(part, Type):
+        return EXTENSION_OF_TYPE.get(part.form, "")
+    if isinstance(part, IndexColumn):
+        return EXTENSION_OF_CLASS.get(part.operator_class.rpartition(".")[2], "")
+    if isinstance(part, plan.AnyCall):
+        with suppress(QueryError):  # grouping() has no overload
+            return resolve(part.name, [argument.type for argument in part.arguments]).overload.extension
+    return ""
+
+
+def schemas_of_extensions(catalog: Catalog, database: int) -> Mapping[str, str]:
+    """The name of the schema of each extension that SQL may use in a database."""
+    schemas = dict.fromkeys(ALWAYS_THERE, DEFAULT_SCHEMA)
+    for name, extension in catalog.extensions(database).items():
+        is_system = extension.schema == SYSTEM_SCHEMA_ID
+        schemas[name] = "pg_catalog" if is_system else catalog.schema_by_id(extension.schema).name
+    return schemas

@@ -1,0 +1,146 @@
+"""What an object depends on, part by part. DROP and pg_depend both read this.
+
+    table item                               uses   schema public
+      column mood of table item                     type mood
+      default value for column id of ...            sequence item_id_seq
+      index item_name_idx                           function folded(text), extension pg_trgm
+
+A DROP with CASCADE removes the part that uses the dropped object, and the whole object only if it has no such part.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from msgspec import Struct
+from msgspec.structs import astuple
+
+from phantomdb.core.catalog import objects
+from phantomdb.core.catalog.catalog import Catalog, container_of, relation_named
+from phantomdb.core.catalog.extensions import extension_used_by, is_always_there
+from phantomdb.core.catalog.kinds import KINDS, describe
+from phantomdb.core.catalog.objects import (
+    CatalogObject,
+    Check,
+    Column,
+    Domain,
+    Extension,
+    ForeignKey,
+    Function,
+    FunctionParameter,
+    Index,
+    Policy,
+    Table,
+    Trigger,
+    View,
+)
+from phantomdb.core.catalog.policies import describe_policy
+from phantomdb.core.catalog.sequence_users import relation_text
+from phantomdb.core.plans import plan
+
+
+class Default(NamedTuple):
+    """The default value of a column, or of a domain if `column` is None."""
+
+    column: Column | None = None
+
+
+Part = Column | Default | Check | ForeignKey | Index | Trigger | Policy
+
+
+class Dependency(NamedTuple):
+    """A part of `owner`, or all of it if `part` is None, needs the objects with the ids `on`. `is_automatic`: it is
+    dropped with them even without CASCADE, as a sequence is with its table."""
+
+    owner: CatalogObject
+    part: Part | None
+    on: set[int]
+    is_automatic: bool = False
+
+    def describe(self) -> str:
+        owner = describe(self.owner)
+        match self.part:
+            case Column(name=name):
+                return f"column {name} of {owner}"
+            case Default(column=column):
+                return "default value for " + (f"column {column.name} of {owner}" if column else owner)
+            case Check(name=name) | ForeignKey(name=name):
+                return f"constraint {name} on {owner}"
+            case Index(name=name):
+                return f"index {name}"
+            case Trigger(name=name):
+                return f"trigger {name} on {owner}"
+            case Policy() as policy if isinstance(self.owner, Table):
+                return describe_policy(self.owner, policy)
+        return owner
+
+
+def dependencies(catalog: Catalog, item: CatalogObject, search_path: Sequence[str] = ()) -> Iterator[Dependency]:
+    """All that `item` needs. `search_path` finds the sequences that calls such as nextval('receipt') name."""
+    database = catalog.database_of(item)
+    yield Dependency(item, None, {container_of(item)}, isinstance(item, Extension) and is_always_there(item.name))
+    if isinstance(item, objects.Sequence) and item.owner is not None:
+        yield Dependency(item, None, {item.owner[0]}, is_automatic=True)
+    if isinstance(item, View) and item.partition is not None:
+        yield Dependency(item, None, set(item.depends_on), is_automatic=True)
+        return
+    for part, definition, ids in _parts(item):
+        used = used_by(catalog, database, definition, search_path) | {number for number in ids if number}
+        if used := used - {item.id}:
+            yield Dependency(item, part, used)
+
+
+def _parts(item: CatalogObject) -> Iterator[tuple[Part | None, object, Sequence[int | None]]]:
+    """Each part of an object, with what defines the part and the ids that it holds as plain numbers."""
+    if isinstance(item, Table):
+        yield None, (item.materialized, item.partitioning), ()
+        yield from ((trigger, trigger.condition, (trigger.function,)) for trigger in item.triggers)
+        yield from ((policy, policy, policy.depends_on) for policy in item.policies)
+        for column in item.columns:
+            yield column, (column.type, column.generated), (column.domain,)
+            yield Default(column), column.default, (column.sequence,)
+        yield from ((check, check, ()) for check in item.own_checks)
+        yield from ((key, None, (key.target,)) for key in item.foreign_keys)
+        yield from ((index, index, ()) for index in item.indexes)
+    elif isinstance(item, Domain):
+        yield None, item.type, ()
+        yield Default(), item.default, ()
+        yield from ((check, check, ()) for check in item.checks)
+    else:
+        yield None, item, item.domains if isinstance(item, Function) else ()
+
+
+def used_by(catalog: Catalog, database: int, definition: object, search_path: Sequence[str]) -> set[int]:
+    """The ids of the objects that a type, an expression, a plan or a tuple of these uses."""
+    extensions = catalog.extensions(database)
+    used: set[int | None] = set()
+    for part in _nodes(definition):
+        if type(part) in KINDS:
+            used.add(part.id)  # type: ignore[attr-defined]
+        if isinstance(part, View):
+            used.update(part.depends_on)
+        elif isinstance(part, plan.Scan):
+            used.add(part.table)
+        elif isinstance(part, FunctionParameter):
+            used.add(part.domain)
+        elif (number := plan.called_object(part)) is not None:
+            used.add(number)
+        elif (text := relation_text(part)) is not None:
+            relation = relation_named(catalog, database, search_path, text)
+            used.add(None if relation is None else relation.id)
+        if extensions and (name := extension_used_by(part)) in extensions and not is_always_there(name):
+            used.add(extensions[name].id)
+    return {number for number in used if number and catalog.get(number) is not None}
+
+
+def _nodes(definition: object) -> Iterator[Struct]:
+    """All structs in a definition. The columns of a scan are left out: it lists those that nothing reads, too."""
+    waiting = [definition]
+    while waiting:
+        item = waiting.pop()
+        if isinstance(item, tuple):
+            waiting += item
+        elif isinstance(item, Struct) and not isinstance(item, plan.ScanColumn):
+            yield item
+            waiting += astuple(item)

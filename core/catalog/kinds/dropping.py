@@ -1,0 +1,202 @@
+"""DROP of any object, and of a column.
+
+RESTRICT refuses and names what depends on the object; CASCADE drops that, too. What belongs to the object (its indexes,
+checks, partitions and the sequences that it owns) is dropped in either case.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from functools import cached_property
+
+from msgspec.structs import replace
+
+from phantomdb.core.catalog import constraints, domains, objects
+from phantomdb.core.catalog.catalog import Catalog, Relation, container_of
+from phantomdb.core.catalog.columns import column_named, without_column
+from phantomdb.core.catalog.dependencies import columns_of, require_cascade, uses_column, without_keys_to
+from phantomdb.core.catalog.kinds import describe
+from phantomdb.core.catalog.kinds.dependencies import Default, Dependency, dependencies
+from phantomdb.core.catalog.objects import (
+    CatalogObject,
+    Check,
+    Column,
+    Database,
+    Domain,
+    ForeignKey,
+    Index,
+    Policy,
+    Schema,
+    Table,
+    Trigger,
+)
+from phantomdb.core.catalog.policies import describe_policy, policies_using, without_policies
+from phantomdb.core.catalog.row_types import views_reading
+from phantomdb.core.catalog.spreading import require_unused
+from phantomdb.core.catalog.triggers import drop_trigger
+from phantomdb.core.catalog.triggers import uses_column as trigger_uses
+from phantomdb.core.catalog.work import Change, DropRange, RowWork
+from phantomdb.core.errors.statements import DependentObjects
+
+
+def drop_objects(catalog: Catalog, ids: Iterable[int], cascade: bool, search_path: Sequence[str] = ()) -> Change:
+    """Drops objects together, since they may depend on each other. An id that no object has is passed over.
+    `search_path` finds the sequences that calls name. Raises DependentObjects if others need one, and not `cascade`."""
+    named = {number: item for number in ids if (item := catalog.get(number)) is not None}
+    doomed, reasons = _with_dependents(_Users(catalog, search_path), named)
+    lost_parts = [reason for reason in reasons if reason.part is not None and reason.owner.id not in doomed]
+    for reason in lost_parts:
+        _require_no_identity(catalog, reason)
+    automatic = {reason.owner.id for reason in reasons if reason.is_automatic}
+    others = [item for number, item in doomed.items() if number not in named and number not in automatic]
+    dependents = [*map(describe, others), *map(Dependency.describe, lost_parts)]
+    require_cascade(cascade, ", ".join(map(describe, named.values())), list(dict.fromkeys(dependents)))
+
+    work: list[RowWork] = []
+    for reason in lost_parts:
+        change = _drop_part(catalog, reason)
+        catalog = change.catalog
+        work += change.work
+    for item in filter(None, map(catalog.get, doomed)):  # a column may have taken a view along
+        catalog = catalog.without(item.id)
+        if isinstance(item, Table):
+            work += [DropRange(item.id), *(DropRange(index.id) for index in item.indexes)]
+    return Change(catalog, tuple(work))
+
+
+class _Users:
+    """Finds what depends on an object. For a table or view it does not read all other relations: a schema may have
+    thousands, and the catalog knows which of them use it."""
+
+    def __init__(self, catalog: Catalog, search_path: Sequence[str]) -> None:
+        self._catalog, self._search_path = catalog, search_path
+        self._by_owner: dict[int, dict[int, list[Dependency]]] = {}
+
+    def of(self, item: CatalogObject, is_owned: bool) -> Iterator[Dependency]:
+        """`is_owned`: it is a sequence that goes with its table."""
+        if isinstance(item, Database | Schema):
+            owners = [other for other in self._catalog.objects.values() if container_of(other) == item.id]
+            owners.sort(key=lambda owner: owner.id)
+            return (next(dependencies(self._catalog, owner)) for owner in owners)
+        if isinstance(item, Relation) and (is_owned or not isinstance(item, objects.Sequence)):
+            owners = [*self._catalog.users(item.id), *self._other_users[item.id]]
+        else:
+            owners = [*self._relation_users[item.id], *self._other_users[item.id]]
+        return (dependency for owner in owners for dependency in self._dependencies(owner).get(item.id, ()))
+
+    @cached_property
+    def _relation_users(self) -> dict[int, list[CatalogObject]]:
+        return self._by_used(item for item in self._catalog.objects.values() if isinstance(item, Relation))
+
+    @cached_property
+    def _other_users(self) -> dict[int, list[CatalogObject]]:
+        return self._by_used(item for item in self._catalog.objects.values() if not isinstance(item, Relation))
+
+    def _by_used(self, owners: Iterable[CatalogObject]) -> dict[int, list[CatalogObject]]:
+        users: dict[int, list[CatalogObject]] = defaultdict(list)
+        for owner in sorted(owners, key=lambda owner: owner.id):
+            for number in self._dependencies(owner):
+                users[number].append(owner)
+        return users
+
+    def _dependencies(self, owner: CatalogObject) -> dict[int, list[Dependency]]:
+        """Those of one object, by the id of what they need."""
+        if owner.id not in self._by_owner:
+            found = self._by_owner[owner.id] = {}
+            for dependency in dependencies(self._catalog, owner, self._search_path):
+                for number in dependency.on:
+                    found.setdefault(number, []).append(dependency)
+        return self._by_owner[owner.id]
+
+
+def _with_dependents(
+    users: _Users, named: dict[int, CatalogObject]
+) -> tuple[dict[int, CatalogObject], list[Dependency]]:
+    """The objects with all that cannot exist without them, and every dependency on one of these."""
+    doomed, reasons = dict(named), list[Dependency]()
+    found = list(named.values())
+    for item in found:  # which grows
+        is_owned = isinstance(item, objects.Sequence) and item.owner is not None and item.owner[0] in doomed
+        for reason in users.of(item, is_owned):
+            reasons.append(reason)
+            if reason.part is None and reason.owner.id not in doomed:
+                doomed[reason.owner.id] = reason.owner
+                found.append(reason.owner)
+    return doomed, reasons
+
+
+def _require_no_identity(catalog: Catalog, reason: Dependency) -> None:
+    """Not even CASCADE takes its sequence from an identity column."""
+    column = reason.part.column if isinstance(reason.part, Default) else None
+    if column is not None and column.identity:
+        raise DependentObjects(
+            f"cannot drop sequence {catalog.sequence(column.sequence or 0).name} because column "
+            f"{column.name} of table {reason.owner.name} requires it",
+            table=reason.owner.name,
+            column=column.name,
+        )
+
+
+def _drop_part(catalog: Catalog, reason: Dependency) -> Change:
+    """Drops a part of a table or domain, unless it has gone with another part, as an index goes with its column."""
+    owner = catalog.get(reason.owner.id)
+    match owner, reason.part:
+        case Domain() as domain, Default():
+            return Change(catalog.with_object(replace(domain, default=None)))
+        case Domain() as domain, Check(name=name) if any(check.name == name for check in domain.checks):
+            return domains.drop_check(catalog, domain, name)
+        case Table() as table, Column(name=name) if table.column(name):
+            return drop_column(catalog, table.id, name, cascade=True)
+        case Table() as table, Default(column=Column(id=number)):
+            columns = [replace(one, default=None, sequence=None) if one.id == number else one for one in table.columns]
+            return Change(catalog.with_object(replace(table, columns=tuple(columns))))
+        case Table() as table, Check() | ForeignKey() as part if part in (*table.checks, *table.foreign_keys):
+            checks = tuple([check for check in table.checks if check != part])
+            keys = tuple([key for key in table.foreign_keys if key != part])
+            return Change(catalog.with_object(replace(table, checks=checks, foreign_keys=keys)))
+        case Table() as table, Index(name=name) as index if table.index(name):
+            drop = constraints.drop_constraint if index.is_constraint else constraints.drop_index
+            return drop(catalog, table.id, name, cascade=True)
+        case Table() as table, Trigger(name=name) as trigger if trigger in table.triggers:
+            return drop_trigger(catalog, table.id, name)
+        case Table() as table, Policy() as policy:
+            return Change(without_policies(catalog, [(table, policy)]))
+    return Change(catalog)
+
+
+# -------------------------------------------------------------------- columns
+
+
+def drop_column(catalog: Catalog, table: int, name: str, cascade: bool = False) -> Change:
+    """Drops also the table's indexes, checks, keys and foreign keys that contain the column. UndefinedColumn;
+    DependentObjects: a view, a generated column or another table's foreign key needs it."""
+    of = catalog.table(table)
+    constraints.require_strict(of)
+    column = column_named(of, name)
+    require_unused(of, column.id)
+    what = f"column {name} of table {of.name}"
+    generated = [other for other in of.columns if column.id in columns_of(other.generated)]
+    views = [view for view in catalog.dependents(table) if uses_column(view, table, column.id)]
+    views += [view for view in views_reading(catalog, of, column.id) if view not in views]
+    triggers = [trigger for trigger in of.triggers if trigger_uses(trigger, column.id)]
+    policies = policies_using(catalog, of, column.id)
+    require_cascade(
+        cascade,
+        what,
+        [f"column {other.name} of table {of.name}" for other in generated]
+        + [describe(view) for view in views]
+        + [f"trigger {trigger.name}" for trigger in triggers]
+        + [describe_policy(*policy) for policy in policies],
+    )
+    change = drop_objects(without_policies(catalog, policies), [view.id for view in views], cascade=True)
+    catalog, work = change.catalog, list(change.work)
+    for other in generated:
+        change = drop_column(catalog, table, other.name, cascade=True)
+        catalog, work = change.catalog, [*work, *change.work]
+
+    after, on_rows = without_column(catalog.table(table), column)
+    catalog = without_keys_to(catalog.with_object(after), after, cascade, what)
+    owned = [item.id for item in catalog.owned_sequences(table) if item.owner == (table, column.id)]
+    change = drop_objects(catalog, owned, cascade)
+    return Change(change.catalog, (*work, *on_rows, *change.work))

@@ -1,0 +1,58 @@
+"""RENAME and SET SCHEMA of any object. Plans refer to objects by their ids, so they stay valid."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from phantomdb.core.catalog import names
+from phantomdb.core.catalog.catalog import Catalog, Relation
+from phantomdb.core.catalog.kinds import duplicate_error, kind_of
+from phantomdb.core.catalog.objects import CatalogObject, Schema
+from phantomdb.core.catalog.work import Change
+
+
+def rename_object(catalog: Catalog, number: int, name: str) -> Change:
+    """Raises the kind's error for duplicates if the name is taken, and ReservedName for some names of schemas."""
+    item = catalog.objects[number]
+    if name == item.name and isinstance(item, Relation | Schema):
+        raise duplicate_error(item, name)
+    checked = names.for_schema(name) if isinstance(item, Schema) else names.checked(name)
+    return replace_object(catalog, replace(item, name=checked))
+
+
+def move_object(catalog: Catalog, number: int, schema: int) -> Change:
+    """Moves an object into another schema, and a table's sequences with the table. Raises UndefinedSchema, or the
+    kind's error for duplicates."""
+    catalog.schema_by_id(schema)
+    for item in (catalog.objects[number], *catalog.owned_sequences(number)):
+        catalog = replace_object(catalog, replace(item, schema=schema)).catalog
+    return Change(catalog)
+
+
+def replace_object(catalog: Catalog, named: CatalogObject) -> Change:
+    """Replaces the object of this id, and each copy of it that another object contains."""
+    if not kind_of(named).is_embedded:
+        return Change(catalog.with_object(named))
+    for item in list(catalog.objects.values()):
+        if (after := _with(item, named)) is not item:
+            catalog = catalog.with_object(after)
+    return Change(catalog)
+
+
+def _with(value: Any, named: CatalogObject) -> Any:
+    if type(value) is type(named) and value.id == named.id:
+        return named
+    if isinstance(value, tuple):
+        items = [_with(item, named) for item in value]
+        return value if all(a is b for a, b in zip(items, value, strict=True)) else tuple(items)
+    if not isinstance(value, Struct):
+        return value
+    changed = {
+        name: after
+        for name in value.__struct_fields__
+        if (after := _with(before := getattr(value, name), named)) is not before
+    }
+    return replace(value, **changed) if changed else value

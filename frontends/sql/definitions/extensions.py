@@ -1,0 +1,105 @@
+"""CREATE EXTENSION and ALTER EXTENSION.
+
+For an extension that is always there (core/catalog/extensions.py) earlier releases accepted these statements whatever
+their options said. So a mistake in them gives a notice, where another extension gives PostgreSQL's error.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+
+from phantomdb.frontends.sql.definitions.nodes import only, option_text, options
+from phantomdb.frontends.sql.definitions.steps import Work
+from phantomdb.frontends.sql.syntax.parse import Node
+from phantomdb.plugin import ddl
+from phantomdb.plugin.catalog import DEFAULT_SCHEMA, SYSTEM_SCHEMA_ID, TEMPORARY_SCHEMA
+from phantomdb.plugin.errors import (
+    DuplicateObject,
+    FeatureNotSupported,
+    InvalidParameterValue,
+    QueryError,
+    UndefinedObject,
+    UndefinedSchema,
+)
+from phantomdb.plugin.postgres import EXTENSIONS
+
+
+def bind_create_extension(work: Work, node: Node) -> None:
+    """CreateExtensionStmt. CASCADE has nothing to do, since none of the extensions requires another."""
+    only(work, node, "extname", "if_not_exists", "options")
+    name, database = node["extname"], work.names.database
+    if name not in EXTENSIONS:
+        raise FeatureNotSupported(f'extension "{name}" is not available; there are {", ".join(sorted(EXTENSIONS))}')
+    chosen = options(node.get("options", ()))
+    schema_name = option_text(chosen["schema"]) if "schema" in chosen else ""
+    is_stored = name in work.names.catalog.extensions(database.id)
+    if is_stored or name == "plpgsql" or (name in database.extensions and "if_not_exists" in node):
+        _complain(work, name, DuplicateObject(f'extension "{name}" already exists'), "if_not_exists" in node)
+        return
+    _check_version(work, name, chosen)
+    try:
+        schema = _schema(work, schema_name)
+    except (UndefinedSchema, FeatureNotSupported) as error:
+        _complain(work, name, error)
+        schema = None
+    public = work.names.catalog.schema(database.id, DEFAULT_SCHEMA)
+    if schema is None or (EXTENSIONS[name].is_always_there and public is not None and schema == public.id):
+        work.add(partial(ddl.note_extension, database=database.id, name=name, is_noted=True))
+    else:
+        work.add(partial(ddl.install_extension, database=database, name=name, schema=schema))
+
+
+def _complain(work: Work, name: str, error: QueryError, is_allowed: bool = False) -> None:
+    if not (is_allowed or EXTENSIONS[name].is_always_there):
+        raise error
+    work.notice(f"{error}, skipping")
+
+
+def _schema(work: Work, name: str) -> int:
+    """The id of the schema for an extension; without a name, of the first in the search path."""
+    if name == TEMPORARY_SCHEMA:
+        raise FeatureNotSupported("an extension cannot be in a temporary schema")
+    return SYSTEM_SCHEMA_ID if name == "pg_catalog" else work.names.creation_schema(name).id
+
+
+def _check_version(work: Work, name: str, chosen: dict[str, Node]) -> None:
+    """Each extension has one version."""
+    version = EXTENSIONS[name].version
+    if "new_version" in chosen and (asked := option_text(chosen["new_version"])) != version:
+        _complain(work, name, InvalidParameterValue(f'extension "{name}" has no version "{asked}", only "{version}"'))
+
+
+def is_only_noted(work: Work, name: str) -> bool:
+    """Whether the extension counts as installed although the catalog has no object for it."""
+    is_always_there = name in EXTENSIONS and EXTENSIONS[name].is_always_there
+    return is_always_there and name not in work.names.catalog.extensions(work.names.database.id)
+
+
+def _require(work: Work, name: str) -> None:
+    if name not in work.names.extensions:
+        raise UndefinedObject(f'extension "{name}" does not exist')
+
+
+def bind_update_extension(work: Work, node: Node) -> None:
+    """AlterExtensionStmt."""
+    name = node["extname"]
+    _require(work, name)
+    _check_version(work, name, options(node.get("options", ())))
+    work.notice(f'version "{EXTENSIONS[name].version}" of extension "{name}" is already installed')
+
+
+def move_extension(work: Work, name: str, schema: str) -> None:
+    """ALTER EXTENSION ... SET SCHEMA."""
+    _require(work, name)
+    if name == "plpgsql":
+        raise FeatureNotSupported('extension "plpgsql" does not support SET SCHEMA')
+    work.add(partial(ddl.install_extension, database=work.names.database, name=name, schema=_schema(work, schema)))
+
+
+def forget_noted(work: Work, name: str) -> bool:
+    """DROP EXTENSION of one that has no object in the catalog. Returns False for any other."""
+    if not is_only_noted(work, name):
+        return False
+    work.notice(f'the functions of extension "{name}" remain: they are built in')
+    work.add(partial(ddl.note_extension, database=work.names.database.id, name=name, is_noted=False))
+    return True

@@ -1,0 +1,174 @@
+"""DROP, RENAME TO, SET SCHEMA and OWNER TO of whole objects, for every kind of core/catalog/kinds."""
+
+from __future__ import annotations
+
+from functools import partial
+
+from phantomdb.frontends.sql.definitions.alterations import bind_rename_part, find, find_index
+from phantomdb.frontends.sql.definitions.extensions import forget_noted, move_extension
+from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only
+from phantomdb.frontends.sql.definitions.steps import Work
+from phantomdb.frontends.sql.partitions.statements import drop_partition
+from phantomdb.frontends.sql.routines.definitions import existing_function
+from phantomdb.frontends.sql.routines.triggers import drop_triggers
+from phantomdb.frontends.sql.syntax.parse import Node, names_of, text_of
+from phantomdb.plugin import ddl
+from phantomdb.plugin.catalog import (
+    KINDS,
+    TEMPORARY_SCHEMA,
+    CatalogObject,
+    Database,
+    Extension,
+    Function,
+    Relation,
+    Schema,
+    Table,
+    partition_of,
+)
+from phantomdb.plugin.errors import (
+    FeatureNotSupported,
+    UndefinedFunction,
+    UndefinedObject,
+    UndefinedSchema,
+    WrongObjectType,
+)
+
+
+def classes_of(object_type: str) -> tuple[type[CatalogObject], ...]:
+    """The classes of the objects that the parser's OBJECT_TYPE and the like may mean; none for a part of a table."""
+    keyword = object_type.removeprefix("OBJECT_")
+    return tuple([class_ for class_, kind in KINDS.items() if keyword in kind.keywords])
+
+
+def find_object(
+    work: Work, object_type: str, node: Node, *, if_exists: bool = False, word: str = "relation"
+) -> CatalogObject | None:
+    """The object that a statement names. A relation may be of another kind than the statement says, and is called
+    `word` if it is missing. Returns None, and leaves a notice, if there is no such object and `if_exists`."""
+    classes, names = classes_of(object_type), work.names
+    if issubclass(classes[0], Relation):
+        name = QualifiedName.of(node) if "relname" in node else QualifiedName.joined(_path(node))
+        return find(work, name, if_exists, word)
+    try:
+        if classes[0] is Function:
+            return existing_function(work, node["ObjectWithArgs"], object_type)
+        path, kind = _path(node), KINDS[classes[0]]
+        if classes[0] in (Database, Schema, Extension):
+            scopes = [0 if classes[0] is Database else names.database.id]
+        else:
+            scopes = names.path(".".join(path[:-1]))
+        if (item := names.catalog.find_object(classes, scopes, path[-1])) is None:
+            raise kind.missing(f'{kind.word} "{".".join(path)}" does not exist')
+    except (UndefinedFunction, UndefinedObject, UndefinedSchema) as error:
+        if not if_exists:
+            raise
+        work.notice(f"{error}, skipping")
+        return None
+    return item
+
+
+def _path(node: Node) -> list[str]:
+    """The parts of a name. The parser has another node for it in almost every statement."""
+    if "TypeName" in node:
+        return names_of(node["TypeName"]["names"])
+    return names_of(node["List"]["items"]) if "List" in node else [text_of(node)]
+
+
+def _named(work: Work, object_type: str, node: Node) -> CatalogObject | None:
+    """The object of an ALTER statement."""
+    name = node.get("relation") or node.get("object") or {"String": {"sval": node["subname"]}}
+    return find_object(work, object_type, name, if_exists="missing_ok" in node)
+
+
+# -------------------------------------------------------------------- DROP
+
+
+def bind_drop(work: Work, node: Node) -> None:
+    """DropStmt."""
+    only(work, node, "objects", "removeType", "behavior", "missing_ok", "concurrent")
+    object_type, if_exists, cascade = node["removeType"], "missing_ok" in node, node["behavior"] == "DROP_CASCADE"
+    if object_type == "OBJECT_TRIGGER":
+        drop_triggers(work, list(map(_path, node["objects"])), if_exists)
+    elif object_type == "OBJECT_INDEX":
+        for name in (QualifiedName.joined(_path(item)) for item in node["objects"]):
+            if (table := find_index(work, name, if_exists)) is not None:
+                work.add(partial(ddl.drop_index, table=table.id, name=name.name, cascade=cascade))
+    elif classes_of(object_type):
+        _drop_objects(work, object_type, node["objects"], if_exists, cascade)
+    else:
+        raise FeatureNotSupported(f"{work.definition.tag} is not supported")
+
+
+def _drop_objects(work: Work, object_type: str, nodes: list[Node], if_exists: bool, cascade: bool) -> None:
+    word = work.definition.tag.removeprefix("DROP ").lower().replace("materialized", "materialized view")
+    catalog, ids = work.names.catalog, []
+    for node in nodes:
+        if object_type == "OBJECT_EXTENSION" and forget_noted(work, text_of(node)):
+            continue
+        item = find_object(work, object_type, node, if_exists=if_exists, word=word)
+        if item is None:
+            continue
+        if isinstance(item, Relation) and not _is_meant(work, item, object_type):
+            raise WrongObjectType(f'"{item.name}" is not a {word}', table=item.name)
+        if partition_of(catalog, item.id) is not None:
+            drop_partition(work, item.id, cascade)
+            continue
+        for view in catalog.views(item.id) if cascade and isinstance(item, Schema) else ():
+            if view.partition is not None and catalog.table(view.partition.root).schema != item.id:
+                drop_partition(work, view.id, cascade)  # its rows are in a table that stays
+        ids.append(item.id)
+    if ids:
+        work.add(partial(ddl.drop_objects, ids=ids, cascade=cascade, search_path=work.names.search_path))
+
+
+def _is_meant(work: Work, relation: Relation, object_type: str) -> bool:
+    """Whether the relation is of the kind that DROP names."""
+    if partition_of(work.names.catalog, relation.id) is not None:
+        return object_type == "OBJECT_TABLE"
+    if not isinstance(relation, Table):
+        return isinstance(relation, classes_of(object_type))
+    if relation.materialized is not None:
+        return object_type == "OBJECT_MATVIEW"
+    return object_type == "OBJECT_TABLE" and (relation.is_flexible or not work.statement.is_collection)
+
+
+# -------------------------------------------------------------------- ALTER
+
+
+def bind_rename(work: Work, node: Node) -> None:
+    """RenameStmt."""
+    only(work, node, "renameType", "relation", "object", "subname", "newname", "missing_ok")
+    object_type = node["renameType"]
+    classes = classes_of(object_type)
+    if classes in ((), (Database,)):
+        bind_rename_part(work, node)
+    elif (item := _named(work, object_type, node)) is not None:
+        if not isinstance(item, classes) and object_type != "OBJECT_TABLE":  # which means any relation, as there
+            word = object_type.removeprefix("OBJECT_").lower()
+            raise WrongObjectType(f'"{item.name}" is not a {word}', table=item.name)
+        work.add(partial(ddl.rename_object, number=item.id, name=node["newname"]))
+
+
+def bind_set_schema(work: Work, node: Node) -> None:
+    """AlterObjectSchemaStmt."""
+    only(work, node, "objectType", "relation", "object", "newschema", "missing_ok")
+    object_type, names = node["objectType"], work.names
+    if object_type == "OBJECT_EXTENSION":
+        move_extension(work, text_of(node["object"]), node["newschema"])
+        return
+    schema = names.schema(node["newschema"])
+    if not classes_of(object_type):
+        raise FeatureNotSupported(f"{work.definition.tag} ... SET SCHEMA is not supported")
+    if (item := _named(work, object_type, node)) is not None:
+        present = names.catalog.schema_by_id(getattr(item, "schema", 0))
+        if TEMPORARY_SCHEMA in (present.name, schema.name):
+            raise FeatureNotSupported("cannot move objects into or out of temporary schemas")
+        work.add(partial(ddl.move_object, number=item.id, schema=schema.id))
+
+
+def bind_alter_owner(work: Work, node: Node) -> None:
+    """AlterOwnerStmt; for relations OWNER TO is an action of ALTER TABLE. The admin owns all objects."""
+    if not classes_of(node["objectType"]):
+        raise FeatureNotSupported(f"{work.definition.tag} ... OWNER TO is not supported")
+    _named(work, node["objectType"], node)
+    work.notice("OWNER TO has no effect here")
