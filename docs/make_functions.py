@@ -9,7 +9,6 @@ from pathlib import Path
 
 from phantomdb.core.functions import registry
 from phantomdb.core.functions.registry import FunctionKind, Overload, Pattern
-from phantomdb.core.values import Type
 from phantomdb.frontends.sql.binding.record_sets import POPULATING, TYPING
 
 SPELLED_IN_WORDS = re.compile(r"(is|not) .+|.+ (all|any)|at time zone|between symmetric|similar to")
@@ -113,7 +112,7 @@ WHOLE = """Also not there, each as a whole: geometric types (9.11), network addr
 
 
 def spelled(pattern: Pattern) -> str:
-    return str(pattern.value if not isinstance(pattern, Type) else pattern)
+    return str(pattern)
 
 
 def arguments_of(overload: Overload) -> str:

@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     from phantomdb.core.options.arguments import OptionArguments
     from phantomdb.core.query.result import Result
     from phantomdb.core.transactions import Transaction
+    from phantomdb.core.types.ranges.values import Multirange, Range
     from phantomdb.core.version import __version__ as __version__
 
 __all__ = [
@@ -36,8 +37,10 @@ __all__ = [
     "Collection",
     "Database",
     "MongoClient",
+    "Multirange",
     "Options",
     "PhantomError",
+    "Range",
     "Result",
     "RetryableConflict",
     "Transaction",
@@ -56,8 +59,10 @@ _MODULES = {
     "Collection": "core.frontends.documents",
     "Database": "core.database",
     "MongoClient": "client.mongo",
+    "Multirange": "core.types.ranges.values",
     "Options": "core.options",
     "PhantomError": "core.errors",
+    "Range": "core.types.ranges.values",
     "Result": "core.query.result",
     "RetryableConflict": "core.errors",
     "Transaction": "core.transactions",

@@ -336,10 +336,6 @@ def create_index(catalog: Catalog, table: int, definition: IndexDefinition) -> C
         raise DatatypeMismatch("argument of WHERE must be type boolean", table=of.name)
     _check_expiry(of, definition.columns, definition.ttl_s)
     is_exclusion = bool(definition.columns[0].exclusion)
-    if is_exclusion:
-        from phantomdb.core.catalog.exclusions import check_exclusion
-
-        check_exclusion(of, definition.method, definition.columns)
     name = names.checked(
         definition.name
         or names.for_relation(

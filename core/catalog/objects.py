@@ -18,7 +18,6 @@ from enum import StrEnum
 from msgspec import field
 from msgspec.structs import replace
 
-from phantomdb.core.plans import plan
 from phantomdb.core.plans.plan import Expression, Query
 from phantomdb.core.support.structs import PublicStruct
 from phantomdb.core.values import Composite, Enumeration, Type
@@ -149,13 +148,6 @@ class IndexColumn(PublicStruct, frozen=True):
     nulls_first: bool = False
     operator_class: str = ""  # as declared
     exclusion: str = ""  # in an exclusion constraint: the operator after WITH
-
-    def bound_in(self, table: Table) -> Expression:
-        """The expression, or the stored column as one."""
-        if self.expression is not None:
-            return self.expression.bound
-        column = table.column_by_id(self.column or 0)
-        return plan.Column(column.type, column.id, column.name)
 
 
 class Index(PublicStruct, frozen=True):

@@ -67,7 +67,24 @@ class Like(StrEnum):
     ARRAY = "anyarray"  # array of ELEMENT
 
 
-Pattern = Type | Like
+class Derived(PublicStruct, frozen=True):
+    """A type that follows from the types of the other arguments, such as the element type of a range among them. `of`
+    gets the types that are known, and returns None if they determine nothing."""
+
+    name: str
+    of: Callable[[Sequence[Type]], Type | None]
+
+    def __call__(self, types: Sequence[Type]) -> Type:
+        """The type for the arguments of a resolved call."""
+        type_ = self.of(types)
+        assert type_ is not None
+        return type_
+
+    def __repr__(self) -> str:
+        return self.name
+
+
+Pattern = Type | Like | Derived
 # The duckdb form: a template with {0}, {1}, ... for the arguments (already in parentheses where needed; `{{` for a
 # brace), or a function of (arguments as SQL text, their types, result type) -> SQL text; None: no form for these types.
 # forms.py has helpers and the marks that forms may contain; vector/functions.py fills them in.
@@ -375,6 +392,11 @@ def _fit(overload: Overload, types: Sequence[Type], free: Sequence[bool]) -> tup
             if element is None:
                 return None
             target = Type(Kind.ARRAY, element=element)
+        elif isinstance(pattern, Derived):
+            derived = pattern.of([known for known, is_untyped in zip(types, free, strict=True) if not is_untyped])
+            if derived is None:
+                return None
+            target = derived
         else:
             assert isinstance(pattern, Type)
             # an integer becomes the numeric with just enough digits

@@ -18,6 +18,7 @@ from phantomdb.core.storage.limits import FORMAT_OF_TYPES
 from phantomdb.core.values import Kind, Type
 
 _NO_ROWS = StoredExpression("false", plan.FALSE)
+_OF_EXCLUSIONS = "intervals"  # the method that keeps them, whichever they name
 _OF_PARTS = ("gin", "gist")  # the methods that look into values
 
 
@@ -62,11 +63,13 @@ def current(index: Index, table: Table) -> Index:
     """The index as this process would define it. Raises FeatureNotSupported or UndefinedObject if it is declared with
     the method of another package, which cannot keep it."""
     if index.is_exclusion:
-        return index
+        from phantomdb.core.indexes.intervals.declarations import check_exclusion
+
+        check_exclusion(index, table)
     needs_order = index.is_unique or index.ttl_s is not None or any(part.path for part in index.columns)
     if needs_order and not is_built_in(index.method):
         raise FeatureNotSupported(f'access method "{index.method}" does not support unique indexes, expiry or paths')
-    for structure in () if needs_order else structures_for(index.method):
+    for structure in () if needs_order else structures_for(_OF_EXCLUSIONS if index.is_exclusion else index.method):
         method = method_named(structure)
         if method is not None and (formats := _formats(method, index, table)) is not None:
             return replace(index, structure=structure, key_formats=formats, is_multi_key=False)

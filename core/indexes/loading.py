@@ -12,7 +12,9 @@ from importlib import import_module
 GROUP = "phantomdb.indexes"
 
 # By the name of a built-in method, the modules under phantomdb.core that register it and its operator classes.
-BUILT_IN: dict[str, tuple[str, ...]] = {}
+BUILT_IN: dict[str, tuple[str, ...]] = {
+    "intervals": ("indexes.intervals.method",),
+}
 
 
 @cache

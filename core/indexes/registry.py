@@ -19,9 +19,9 @@ _USING: dict[str, tuple[str, ...]] = {
     "btree": (),
     "hash": (),
     "brin": (),
-    "spgist": (),
+    "spgist": ("intervals",),
     "gin": (),
-    "gist": (),
+    "gist": ("intervals",),
 }
 _ORDERED, _MULTI_KEY = Ordered(), MultiKey()
 _methods: dict[str, IndexMethod] = {}

@@ -7,8 +7,8 @@
 The constraint is an index whose columns carry the operators. For a row, the index names the key ranges in which the
 entry of a conflicting row would lie. The rows behind the entries there are compared by the operators, and the ranges
 count as read at every isolation level. So of two concurrent writers of conflicting rows, each writes into a range that
-the other relies on, and the later one waits or fails as it does for a unique key. The ranges are as tight as the index
-can make them, so that writers of other rows do not meet.
+the other relies on, and the later one waits or fails as it does for a unique key. The ranges hold only the entries of
+overlapping rows (core/_ext/rows/interval_grid.pyx), so the writers of other rows do not meet.
 
 All rows count, also those that a policy hides: the keys are read from the transaction itself.
 """
@@ -16,20 +16,20 @@ All rows count, also those that a policy hides: the keys are read from the trans
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from operator import itemgetter
 from typing import TYPE_CHECKING, Protocol
 from weakref import WeakKeyDictionary
 
 from msgspec import Struct, field
 
-from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core._ext.storage.transactions.transaction import TransactionCore, TransactionKeySpace
 from phantomdb.core.catalog.keys import ROWS_PREFIX
 from phantomdb.core.catalog.objects import Index, Table
+from phantomdb.core.indexes.intervals.method import Intervals, Probe
 from phantomdb.core.indexes.keys import ByteRange, Row, after
-from phantomdb.core.indexes.layout import IndexLayout
+from phantomdb.core.indexes.layout import IndexLayout, compiled
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import Builder
-from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.tables import violations
 from phantomdb.core.tables.rows import RowTransaction, cover_validated
 from phantomdb.core.values import Value
@@ -74,18 +74,12 @@ class Exclusion:
         definition = index.index
         self.number, self.is_deferrable = definition.id, definition.is_deferrable
         self.inputs = tuple(sorted(index.inputs))
-        parts = [part.bound_in(rules.layout.table) for part in definition.columns]
-        self._types = [part.type for part in parts]
-        context, builder = EvaluationContext(), Builder()
-        self._parts = [compile_expression(part, self._layout.positions, context) for part in parts]
-        is_exact = [part.exclusion == "=" for part in definition.columns][: index.keys.first_interval]
-        self._equal_count = [*is_exact, False].index(False)
-        pair = {0: 0, 1: 1}
-        self._operators = [
-            compile_expression(
-                builder.call(part.exclusion, [plan.Column(type_, side, "") for side in pair]), pair, context
-            )
-            for part, type_ in zip(definition.columns, self._types, strict=True)
+        self._parts = Intervals().parts(definition, self._layout.table)
+        self._evaluators = [compiled(part.expression, self._layout.positions) for part in self._parts]
+        self._operators = [column.exclusion for column in definition.columns]
+        self._tests = [  # each takes a pair of values
+            compiled(Builder().call(operator, [plan.Column(part.type, 0), plan.Column(part.type, 1)]), {0: 0, 1: 1})
+            for operator, part in zip(self._operators, self._parts, strict=True)
         ]
 
     def holder(
@@ -97,16 +91,14 @@ class Exclusion:
         if values is None:
             return None
         space = TransactionKeySpace(core, ROWS_PREFIX)
-        prefix = self.index.keys.prefix_of(values[: self._equal_count])
-        ranges = [(prefix, after(prefix))]
-        for start, stop in self._promoted(core, rows, prefix) or ranges:
+        keys, probe = self.index.keys, self._parts.conflicts(self._operators, values)
+        promoted = self._promoted(core, rows, keys.prefix_of(probe.front))
+        for start, stop in promoted or self._parts.grid.windows(keys, *probe):
             cover_validated(space, start, stop)
         tracks_reads = core.track_reads(False)  # a seek passes over keys that the answer does not depend on
         try:
-            for other_key, other in self._candidates(space, ranges, row_key):
-                is_conflict = all(
-                    operator(pair) for operator, *pair in zip(self._operators, values, other, strict=True)
-                )
+            for other_key, other in self._candidates(space, probe, row_key):
+                is_conflict = all(test(pair) for test, *pair in zip(self._tests, values, other, strict=True))
                 if is_conflict and not self._rules.remove_if_expired(rows, other_key):
                     return other_key, other
         finally:
@@ -121,8 +113,9 @@ class Exclusion:
             raise self.violation(row, found[1])
 
     def violation(self, row: Sequence[Value], other: Row) -> Exception:
-        values = [part(row) for part in self._parts]
-        return violations.excluded(self._layout.table, self.index.index, self._types, values, other)
+        values = [evaluate(row) for evaluate in self._evaluators]
+        types = [part.type for part in self._parts]
+        return violations.excluded(self._layout.table, self.index.index, types, values, other)
 
     def check(self, core: TransactionCore, rows: RowTransaction | None, row_key: bytes) -> None:
         """Verifies a written row now, or at the commit if the constraint is deferred."""
@@ -145,7 +138,7 @@ class Exclusion:
         """The values that the operators compare; None if the row conflicts with no other."""
         if not self.index.covers(row):
             return None
-        values = tuple([part(row) for part in self._parts])
+        values = tuple([evaluate(row) for evaluate in self._evaluators])
         return None if any(value is None for value in values) else values
 
     def _stored(self, space: TransactionKeySpace, row_key: bytes) -> Row | None:
@@ -153,12 +146,15 @@ class Exclusion:
         return None if record is None else self._layout.decode(key, record)
 
     def _candidates(
-        self, space: TransactionKeySpace, ranges: Sequence[ByteRange], own_key: bytes | None
+        self, space: TransactionKeySpace, probe: Probe, own_key: bytes | None
     ) -> Iterator[tuple[bytes, Row]]:
-        seen = {own_key}
-        for key, value in space.scan(*ranges[0]):
-            if (row_key := self.index.row_key(key, value)) not in seen:
-                seen.add(row_key)
+        """The keys and the values of the other rows that the index finds."""
+
+        def read(start: bytes, stop: bytes) -> Iterator[bytes]:
+            return map(itemgetter(0), space.scan(start, stop))
+
+        for row_key in self._parts.grid.row_keys(read, self.index.keys, *probe):
+            if row_key != own_key:
                 if (row := self._stored(space, row_key)) is None:
                     raise self._rules.missing_row()
                 if (values := self._values(row)) is not None:

@@ -2,4 +2,6 @@
 
 MODULES = {
     "network": "inet cidr macaddr",
+    "ranges.functions": """int4range int8range numrange daterange tsrange tstzrange int4multirange int8multirange
+        nummultirange datemultirange tsmultirange tstzmultirange""",
 }

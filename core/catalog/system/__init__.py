@@ -20,6 +20,7 @@ _MODULES = (
     "pg.database",
     "pg.relations",
     "pg.types",
+    "pg.ranges",
     "pg.routines",
     "pg.dependencies",
     "pg.empty",

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from phantomdb.core.functions import registry
-from phantomdb.core.functions.registry import FunctionKind, Like, Overload, Volatility
+from phantomdb.core.functions.registry import Derived, FunctionKind, Like, Overload, Volatility
 
 DEFINITIONS = """
     CREATE TYPE urgency AS ENUM ('low', 'normal', 'high');
@@ -61,6 +61,19 @@ for _name in _ELEMENTS:
     if _name != "jsonb":  # an array cannot hold JSON's null
         EDGES[f"{_name}[]"] = ["{" + ",".join(items) + "}" for items in _lists]
 EDGES["jsonb[]"] = ["{}", "{NULL}", '{1,1.0,"[]"}']
+# The range types by their prefix: the type of the bounds, and three of these in order.
+_RANGES = {
+    "int4": ("integer", "-2147483648|1|2147483646"),
+    "int8": ("bigint", "-1|0|9007199254740993"),
+    "num": ("numeric", "-Infinity|1.50|NaN"),
+    "date": ("date", "-infinity|2024-02-29|9999-12-30"),
+    "ts": ("timestamp without time zone", "0001-01-02|2024-02-29 12:30:45.5|infinity"),
+    "tstz": ("timestamp with time zone", "-infinity|2024-03-31 02:30|2024-10-27 02:30"),
+}
+for _prefix, (_, _bounds) in _RANGES.items():
+    _ranges = _values("empty|(,)|[{0},{1})|[{1},{2}]|({1},)|[{1},{1}]".format(*_values(_bounds)))
+    EDGES[f"{_prefix}range"] = _ranges
+    EDGES[f"{_prefix}multirange"] = ["{}", "{(,)}", f"{{{_ranges[3]}}}", f"{{{_ranges[2]},{_ranges[4]}}}"]
 EDGES["text[][]"] = ["{}", "{{a,b},{c,NULL}}"]
 
 # What a declared type stands for, besides itself.
@@ -113,6 +126,11 @@ def _argument_types(overload: Overload) -> Iterator[tuple[str, ...]]:
     most = len(overload.arguments)
     for count in range(most - overload.optional, most + 1 + overload.is_variadic):
         patterns = [overload.pattern(index) for index in range(count)]
+        if any(isinstance(pattern, Derived) for pattern in patterns):
+            for prefix, (bound, _) in _RANGES.items():
+                types = {"anyrange": f"{prefix}range", "anymultirange": f"{prefix}multirange", "anyelement": bound}
+                yield tuple(types[str(pattern)] for pattern in patterns)
+            continue
         is_generic = any(isinstance(pattern, Like) for pattern in patterns)
         elements = _ELEMENTS if Like.ARRAY in patterns or Like.SINGLE in patterns else EDGES
         for element in elements if is_generic else ("",):

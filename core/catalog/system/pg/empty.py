@@ -39,8 +39,6 @@ for _name, _definition in {
     "pg_publication_namespace": "oid oid, pnpubid oid, pnnspid oid",
     "pg_publication_rel": "oid oid, prpubid oid, prrelid oid, prqual text, prattrs int2vector",
     "pg_publication_tables": "pubname name, schemaname name, tablename name, attnames name[], rowfilter text",
-    "pg_range": """rngtypid oid, rngsubtype oid, rngmultitypid oid, rngcollation oid, rngsubopc oid, rngcanonical
-        regproc, rngsubdiff regproc""",
     "pg_replication_slots": """slot_name name, plugin name, slot_type text, datoid oid, database name, temporary bool,
         active bool, active_pid int, xmin bigint, catalog_xmin bigint, restart_lsn text, confirmed_flush_lsn text,
         wal_status text, safe_wal_size bigint, two_phase bool""",

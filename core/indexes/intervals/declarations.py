@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-
-from phantomdb.core.catalog.objects import IndexColumn, Table
+from phantomdb.core.catalog.objects import Index, Table
 from phantomdb.core.errors.statements import FeatureNotSupported, UndefinedObject, WrongObjectType
 from phantomdb.core.functions.registry import resolve
+from phantomdb.core.indexes.intervals.classes import STRUCTURE
+from phantomdb.core.indexes.method import expression_of
+from phantomdb.core.indexes.operator_classes import operator_class_for
 
 # A conflict must not depend on which of two rows came first, so all of these are commutative.
 _OPERATORS = {
@@ -18,9 +19,10 @@ _OPERATORS = {
 _OTHER_METHODS = ("gin", "brin")
 
 
-def check_exclusion(table: Table, method: str, parts: Sequence[IndexColumn]) -> None:
+def check_exclusion(index: Index, table: Table) -> None:
     """Raises FeatureNotSupported or UndefinedObject for the method, UndefinedFunction if a type lacks its operator, and
     WrongObjectType if the method cannot search by the operator."""
+    method, parts = index.method, index.columns
     if method in _OTHER_METHODS:
         raise FeatureNotSupported(f'access method "{method}" does not support exclusion constraints', table=table.name)
     if method not in _OPERATORS:
@@ -32,7 +34,7 @@ def check_exclusion(table: Table, method: str, parts: Sequence[IndexColumn]) -> 
             table=table.name,
         )
     for part in parts:
-        type_ = part.bound_in(table).type
+        type_ = expression_of(part, table).type
         resolve(part.exclusion, (type_, type_))
         if part.exclusion not in _OPERATORS[method]:
             raise WrongObjectType(
@@ -40,5 +42,6 @@ def check_exclusion(table: Table, method: str, parts: Sequence[IndexColumn]) -> 
                 table=table.name,
                 detail="The operator must be commutative: = with any method; <>, && and -|- with gist.",
             )
-        if part.exclusion not in ("=", "<>"):
+        operator_class = operator_class_for(STRUCTURE, part.operator_class, type_)
+        if part.exclusion not in ("=", "<>") and not (operator_class and part.exclusion in operator_class.operators):
             raise UndefinedObject(f'data type {type_} has no default operator class for access method "{method}"')

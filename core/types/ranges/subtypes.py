@@ -1,0 +1,161 @@
+"""The type of a range's bounds. In a span (algebra.py) a value is an element, which Python compares rightly."""
+
+from __future__ import annotations
+
+import datetime
+import re
+from collections.abc import Callable
+from decimal import Decimal
+from functools import cache
+from typing import Any
+
+from phantomdb.core.errors.statements import InvalidRange
+from phantomdb.core.types import unchanged
+from phantomdb.core.types.keys import key_of, part_key
+from phantomdb.core.types.ranges.algebra import AFTER, AT, BEFORE, FINITE, HIGHEST, LOWEST, Bound, Span
+from phantomdb.core.types.ranges.syntax import Written
+from phantomdb.core.values import Kind, Type, moments, ordering
+from phantomdb.core.values.numbers import int_in_range
+
+_ONE_DAY = datetime.timedelta(1)
+
+
+def bounds_of(lower: Bound, upper: Bound) -> str:
+    """Returns the brackets of a span, such as "[)"."""
+    return ("[" if lower[2] == AT else "(") + ("]" if upper[2] == AT else ")")
+
+
+class Keyed(bytes):
+    """The element for a value that Python would compare wrongly, such as NaN: its sort key, with the value."""
+
+    value: Any
+
+
+class Subtype:
+    """`is_discrete`: spans are rewritten as `[a,b)`. Only integers and dates can be."""
+
+    def __init__(self, type_: Type, is_discrete: bool) -> None:
+        self.type, self.is_discrete = type_, is_discrete
+        self.data_type = type_.data_type
+        self._key = part_key(type_)
+        self._is_plain = key_of(type_) is None and ordering.is_plain(type_)
+        self.element: Callable[[Any], Any] = unchanged if self._is_plain else self._keyed
+        # The text in a stored range, which no setting of a session may change.
+        self._stored_text: Callable[[Any], str] = _WRITERS.get(type_.kind, self.data_type.format)
+        self._of_stored_text = _READERS.get(type_.kind, self.data_type.parse)
+        # A stored bound has no comma, bracket or backslash, and quotes only around it.
+        self.has_simple_texts = type_.kind in _SIMPLE and not type_.form
+        self._canonical = _CANONICAL.get(type_.kind) if self.has_simple_texts else None
+
+    def _keyed(self, value: Any) -> Keyed:
+        element = Keyed(self._key(value))
+        element.value = value
+        return element
+
+    def parse(self, text: str | None) -> tuple[Any, bool]:
+        """Returns the value of a bound that a user has written, and whether the text surely means the same in every
+        session and on every day."""
+        if text is None:
+            return None, True
+        if self._canonical is not None and self._canonical(text):
+            try:
+                value = self._of_stored_text(text)
+                return (value.astimezone(datetime.UTC) if self.type.kind is Kind.TIMESTAMPTZ else value), True
+            except (ValueError, OverflowError):  # the type's own reader has the message
+                pass
+        return self.data_type.parse(text), self.type.is_number and not self.type.form
+
+    def stored_bounds(self, lower: Bound, upper: Bound) -> str:
+        """Returns the text of a span in a stored value."""
+        if not self.has_simple_texts:
+            return self._written(lower, upper, self._stored_text)
+        first, last = self._simple_text(lower), self._simple_text(upper)
+        return f"{'[' if lower[2] == AT else '('}{first},{last}{']' if upper[2] == AT else ')'}"
+
+    def _simple_text(self, bound: Bound) -> str:
+        if bound[0] != FINITE:
+            return ""
+        text = self._stored_text(bound[1] if self._is_plain else bound[1].value)
+        return f'"{text}"' if " " in text else text
+
+    def shown_bounds(self, lower: Bound, upper: Bound) -> str:
+        """Returns the text of a span for a client."""
+        return self._written(lower, upper, self.data_type.format)
+
+    def _written(self, lower: Bound, upper: Bound, write: Callable[[Any], str]) -> str:
+        first, last = (write(self.value(bound)) if bound[0] == FINITE else None for bound in (lower, upper))
+        return str(Written(first, last, bounds_of(lower, upper)))
+
+    def stored_bound(self, text: str, side: int) -> Bound:
+        """Returns the finite bound that a stored range has."""
+        try:
+            value = self._of_stored_text(text)
+        except ValueError:  # an infinite date or timestamp
+            value = self.data_type.parse(text)
+        return FINITE, value if self._is_plain else self._keyed(value), side
+
+    def value(self, bound: Bound) -> Any:
+        """Returns the value at a bound; None if the bound is infinite."""
+        if bound[0] != FINITE:
+            return None
+        return bound[1] if self._is_plain else bound[1].value
+
+    def key(self, bound: Bound) -> bytes:
+        """Returns bytes that compare as the bounds do, and after which more may follow."""
+        rank, element, side = bound
+        if rank != FINITE:
+            return bytes((rank + 2,))
+        return b"%c%b%c" % (rank + 2, self._key(element) if self._is_plain else element, side + 1)
+
+    def spans(self, lower: Any, upper: Any, bounds: str) -> list[Span]:
+        """Returns the canonical span between two values, of which None is infinite; or nothing if it is empty.
+        Raises InvalidRange."""
+        first = LOWEST if lower is None else (FINITE, self.element(lower), AT if bounds[0] == "[" else AFTER)
+        last = HIGHEST if upper is None else (FINITE, self.element(upper), AT if bounds[1] == "]" else BEFORE)
+        if first[:2] > last[:2]:
+            raise InvalidRange("range lower bound must be less than or equal to range upper bound")
+        if self.is_discrete and first <= last:
+            if first[2] == AFTER and (following := self._next(lower)) is not None:
+                first = FINITE, following, AT
+            if last[2] == AT and (following := self._next(upper)) is not None:
+                last = FINITE, following, BEFORE
+        return [(first, last)] if first <= last else []
+
+    def _next(self, value: Any) -> Any:
+        """The value after this one; None after an infinite bound, an infinite date, and the last date that there is."""
+        if isinstance(value, int):
+            return int_in_range(value + 1, self.type.bits)
+        if value is None or moments.is_infinite(value) or value == datetime.date.max:
+            return None
+        return value + _ONE_DAY
+
+
+def _in_utc(value: datetime.datetime) -> str:
+    if moments.is_infinite(value):
+        return str(value)
+    text = value.astimezone(datetime.UTC).isoformat(" ")[:-6]
+    return (text.rstrip("0") if value.microsecond else text) + "+00"
+
+
+_WRITERS: dict[Kind, Callable[[Any], str]] = {Kind.TEXT: unchanged, Kind.TIMESTAMPTZ: _in_utc}
+_READERS: dict[Kind, Callable[[str], Any]] = {
+    Kind.TEXT: unchanged,
+    Kind.INT: int,
+    Kind.DECIMAL: Decimal,
+    Kind.DATE: datetime.date.fromisoformat,
+    Kind.TIMESTAMP: datetime.datetime.fromisoformat,
+    Kind.TIMESTAMPTZ: datetime.datetime.fromisoformat,
+}
+_SIMPLE = (Kind.INT, Kind.FLOAT, Kind.DECIMAL, Kind.DATE, Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ)
+# The spellings of programs, which Python's readers understand as PostgreSQL does, and many times faster than ours.
+_DAY, _CLOCK = r"\d{4}-\d\d-\d\d", r"[ T]\d\d:\d\d:\d\d(?:\.\d{1,6})?"
+_CANONICAL = {
+    Kind.DATE: re.compile(_DAY, re.ASCII).fullmatch,
+    Kind.TIMESTAMP: re.compile(_DAY + _CLOCK, re.ASCII).fullmatch,
+    Kind.TIMESTAMPTZ: re.compile(_DAY + _CLOCK + r"[-+](?:0\d|1[0-4])(?::[0-5]\d)?", re.ASCII).fullmatch,
+}
+
+
+@cache
+def subtype_of(type_: Type, is_discrete: bool) -> Subtype:
+    return Subtype(type_, is_discrete)
