@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Iterator
 from itertools import groupby
 from pathlib import Path
@@ -11,7 +10,6 @@ from phantomdb.core.functions import registry
 from phantomdb.core.functions.registry import FunctionKind, Overload, Pattern
 from phantomdb.frontends.sql.binding.record_sets import POPULATING, TYPING
 
-SPELLED_IN_WORDS = re.compile(r"(is|not) .+|.+ (all|any)|at time zone|between symmetric|similar to")
 HEAD = """# Functions and operators
 
 Made by `python docs/make_functions.py` from the registry in `core/functions`;
@@ -135,14 +133,9 @@ def together(parts: Iterable[str]) -> str:
     return "; ".join(dict.fromkeys(part or "none" for part in parts))
 
 
-def is_internal(name: str) -> bool:
-    """Functions that only plans call have a blank in their names, as do the operators that SQL spells in words."""
-    return " " in name and not SPELLED_IN_WORDS.fullmatch(name)
-
-
 def rows() -> Iterator[str]:
     """One for each name that SQL has, with all its overloads."""
-    offered = (overload for overload in registry.all_overloads() if not is_internal(overload.name))
+    offered = (overload for overload in registry.all_overloads() if not overload.is_internal)
     for (name, kind), group in groupby(offered, lambda overload: (overload.name, overload.kind)):
         overloads = list(group)
         how = together("own" if overload.duckdb is not None else "calls" for overload in overloads)

@@ -49,7 +49,7 @@ STATEMENT = {
     "core.activity": "backends history",
     "core.catalog": "catalog codec extensions kinds maps newer objects sequences signatures storage",
     "core.errors": "statements",
-    "core.functions": "index registry",
+    "core.functions": "index properties registry",
     "core.plans": "builder conditions evaluate facts locks plan rewrite set_calls",
     "core.query": "engine execution fast functions live planning query_executor repetition result rows sessions",
     "core.query.fast": "attempts control parameters plans prepared queries statements",

@@ -15,7 +15,8 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from msgspec.structs import replace
 
 from phantomdb.core import context
-from phantomdb.core.functions.registry import Volatility, volatility_of
+from phantomdb.core.functions.properties import Operation, Source
+from phantomdb.core.functions.registry import Volatility
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import conjunction, conjuncts
 from phantomdb.core.plans.evaluate import is_immutable_cast
@@ -29,7 +30,6 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 Row = tuple[Any, ...]
-_OF_THE_USER = frozenset({"current_user", "user", "current_role", "session_user"})
 _NO_TABLE = plan.Values((), ((),))
 
 
@@ -109,10 +109,10 @@ def _without_select(part: Any) -> Any:
 
 def _is_of_session(part: object) -> bool:
     match part:
-        case plan.Call(name="current_setting", arguments=(plan.Literal(value=str() as name), *_)):
+        case plan.Call(operation=Operation.SETTING, arguments=(plan.Literal(value=str() as name), *_)):
             return "." in name  # others may follow the transaction
         case plan.Call():
-            return part.name in _OF_THE_USER or volatility_of(part.name, part.arguments) is Volatility.IMMUTABLE
+            return part.overload.depends_on is Source.USER or part.overload.volatility is Volatility.IMMUTABLE
         case plan.Cast():
             return is_immutable_cast(part.argument.type, part.type)
     return isinstance(part, plan.Literal | plan.Case | plan.Field)

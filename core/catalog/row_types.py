@@ -13,6 +13,7 @@ from msgspec.structs import replace
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Function, Table, View
 from phantomdb.core.errors.statements import FeatureNotSupported
+from phantomdb.core.functions.properties import Operation
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.rewrite import columns_of, references, transform, walk
 from phantomdb.core.values import row
@@ -69,7 +70,7 @@ def _reads(query: plan.Query, functions: set[int], table: Table, position: int) 
         if isinstance(part, plan.TableFunction) and plan.called_routine(part) in functions:
             if any(column.id in used for column in part.columns[position : position + 1]):
                 return True
-        elif isinstance(part, plan.Call) and part.name == "record field":
+        elif isinstance(part, plan.Call) and part.operation is Operation.ROW_FIELD:
             value, field = part.arguments
             is_row = value.type.composite is not None and value.type.composite.id == table.id
             if is_row and isinstance(field, plan.Literal) and isinstance(field.value, int) and field.value >= position:

@@ -19,12 +19,11 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.rewrite import transform
 
 T = TypeVar("T", View, StoredExpression)
-_CALLS = ("nextval", "currval", "setval", "regclass")
 
 
 def relation_text(part: object) -> str | None:
     """The constant by which a call names a relation; None: `part` is no such call."""
-    if not isinstance(part, plan.Call) or part.name not in _CALLS:
+    if not isinstance(part, plan.Call) or not part.overload.names_relation:
         return None
     texts = [item.value for item in parts(part.arguments[0]) if isinstance(item, plan.Literal)]
     return texts[0] if len(texts) == 1 and isinstance(texts[0], str) else None
@@ -72,7 +71,7 @@ def _renaming(old: str, new: str) -> Callable[[object], object]:
         return replace(part, value=new) if isinstance(part, plan.Literal) and part.value == old else part
 
     def call(part: object) -> object:
-        if not isinstance(part, plan.Call) or part.name not in _CALLS:
+        if not isinstance(part, plan.Call) or not part.overload.names_relation:
             return part
         return replace(part, arguments=(transform(part.arguments[0], literal), *part.arguments[1:]))
 

@@ -25,6 +25,7 @@ from phantomdb.core.functions.cast_forms import ROUNDED_TYPE, duckdb_type
 from phantomdb.core.functions.forms import DISTINCT, DIVIDE, EACH, ORDER, TAIL, once
 from phantomdb.core.functions.json.operators import document_of
 from phantomdb.core.functions.numbers.arithmetic import INTEGERS, numeric_quotient
+from phantomdb.core.functions.properties import Digits, Operation
 from phantomdb.core.functions.registry import DuckForm, FunctionKind, Like, Overload, Pattern, register
 from phantomdb.core.values import (
     BIGINT,
@@ -58,8 +59,7 @@ def aggregate(
     python: Callable[..., Any],
     duckdb: DuckForm | None = None,
     summary: str = "",
-    *,
-    takes_types: bool = False,
+    **properties: Any,
 ) -> None:
     register(
         Overload(
@@ -70,8 +70,8 @@ def aggregate(
             python,
             duckdb,
             is_strict=False,
-            takes_types=takes_types,
             summary=summary,
+            **properties,
         )
     )
 
@@ -261,17 +261,77 @@ def _average_form(arguments: Sequence[str], types: Sequence[Type], _result: Type
     return f"CAST({DIVIDE}({total}, {count}, {types[0].scale or 0}) AS {ROUNDED_TYPE})"
 
 
-aggregate("count", (), BIGINT, Count, "count(*){tail}", "number of rows")
-aggregate("count", (Like.ANY,), BIGINT, Count, "count({distinct}{0}){tail}", "number of values that are not NULL")
+aggregate("count", (), BIGINT, Count, "count(*){tail}", "number of rows", operation=Operation.COUNT, can_continue=True)
+aggregate(
+    "count",
+    (Like.ANY,),
+    BIGINT,
+    Count,
+    "count({distinct}{0}){tail}",
+    "number of values that are not NULL",
+    operation=Operation.COUNT,
+    can_continue=True,
+)
 for _type in (SMALLINT, INT):
-    aggregate("sum", (_type,), BIGINT, IntSum, "CAST(sum({distinct}{0}){tail} AS BIGINT)", "sum")
-aggregate("sum", (BIGINT,), decimal(38), NumericSum, _numeric_sum_form, "sum, exact")
-aggregate("sum", (NUMERIC,), _sum_type, NumericSum, _numeric_sum_form, "sum, exact")
-aggregate("sum", (REAL,), REAL, RealSum, _finite_form("sum", "FLOAT"), "sum")
-aggregate("sum", (DOUBLE,), DOUBLE, DoubleSum, _finite_form("sum", "DOUBLE"), "sum")
-aggregate("sum", (INTERVAL,), INTERVAL, IntervalSum, _interval_sum_form, "sum")
+    aggregate(
+        "sum",
+        (_type,),
+        BIGINT,
+        IntSum,
+        "CAST(sum({distinct}{0}){tail} AS BIGINT)",
+        "sum",
+        operation=Operation.SUM,
+        can_continue=True,
+    )
+aggregate(
+    "sum",
+    (BIGINT,),
+    decimal(38),
+    NumericSum,
+    _numeric_sum_form,
+    "sum, exact",
+    operation=Operation.SUM,
+    can_continue=True,
+)
+aggregate(
+    "sum",
+    (NUMERIC,),
+    _sum_type,
+    NumericSum,
+    _numeric_sum_form,
+    "sum, exact",
+    digits=Digits.OF_FIRST,
+    operation=Operation.SUM,
+    can_continue=True,
+)
+aggregate(
+    "sum", (REAL,), REAL, RealSum, _finite_form("sum", "FLOAT"), "sum", operation=Operation.SUM, can_continue=True
+)
+aggregate(
+    "sum",
+    (DOUBLE,),
+    DOUBLE,
+    DoubleSum,
+    _finite_form("sum", "DOUBLE"),
+    "sum",
+    operation=Operation.SUM,
+    can_continue=True,
+)
+aggregate(
+    "sum", (INTERVAL,), INTERVAL, IntervalSum, _interval_sum_form, "sum", operation=Operation.SUM, can_continue=True
+)
 for _type in INTEGERS:
-    aggregate("avg", (_type,), NUMERIC, NumericAverage, _average_form, "sum divided by count, as numerics are divided")
+    aggregate(
+        "avg",
+        (_type,),
+        NUMERIC,
+        NumericAverage,
+        _average_form,
+        "sum divided by count, as numerics are divided",
+        digits=Digits.ROUNDED,
+        operation=Operation.AVERAGE,
+        can_continue=True,
+    )
 aggregate(
     "avg",
     (NUMERIC,),
@@ -279,10 +339,33 @@ aggregate(
     NumericAverage,
     _average_form,
     "sum divided by count, as numerics are divided",
+    digits=Digits.ROUNDED,
+    operation=Operation.AVERAGE,
+    can_continue=True,
 )
-aggregate("avg", (REAL,), DOUBLE, FloatAverage, _finite_form("avg", "DOUBLE"), "average")
-aggregate("avg", (DOUBLE,), DOUBLE, FloatAverage, _finite_form("avg", "DOUBLE"), "average")
-aggregate("avg", (INTERVAL,), INTERVAL, IntervalAverage, None, "average")
+aggregate(
+    "avg",
+    (REAL,),
+    DOUBLE,
+    FloatAverage,
+    _finite_form("avg", "DOUBLE"),
+    "average",
+    operation=Operation.AVERAGE,
+    can_continue=True,
+)
+aggregate(
+    "avg",
+    (DOUBLE,),
+    DOUBLE,
+    FloatAverage,
+    _finite_form("avg", "DOUBLE"),
+    "average",
+    operation=Operation.AVERAGE,
+    can_continue=True,
+)
+aggregate(
+    "avg", (INTERVAL,), INTERVAL, IntervalAverage, None, "average", operation=Operation.AVERAGE, can_continue=True
+)
 
 
 # -------------------------------------------------------------------- least, greatest, any
@@ -353,9 +436,41 @@ def _extreme_type(types: Sequence[Type]) -> Type:
     return TEXT if type_.kind is Kind.TEXT and type_.length is not None and not type_.is_padded else type_
 
 
-aggregate("min", (Like.ELEMENT,), _extreme_type, minimum, _extreme_form("min"), "the least", takes_types=True)
-aggregate("max", (Like.ELEMENT,), _extreme_type, maximum, _extreme_form("max"), "the greatest", takes_types=True)
-aggregate("any_value", (Like.ELEMENT,), Like.ELEMENT, AnyValue, "any_value({0}){tail}", "some value that is not NULL")
+aggregate(
+    "min",
+    (Like.ELEMENT,),
+    _extreme_type,
+    minimum,
+    _extreme_form("min"),
+    "the least",
+    takes_types=True,
+    digits=Digits.OF_FIRST,
+    operation=Operation.MINIMUM,
+    is_not_longer=True,
+    can_continue=True,
+)
+aggregate(
+    "max",
+    (Like.ELEMENT,),
+    _extreme_type,
+    maximum,
+    _extreme_form("max"),
+    "the greatest",
+    takes_types=True,
+    digits=Digits.OF_FIRST,
+    operation=Operation.MAXIMUM,
+    is_not_longer=True,
+    can_continue=True,
+)
+aggregate(
+    "any_value",
+    (Like.ELEMENT,),
+    Like.ELEMENT,
+    AnyValue,
+    "any_value({0}){tail}",
+    "some value that is not NULL",
+    is_not_longer=True,
+)
 aggregate(
     "first value",
     (Like.ELEMENT,),
@@ -363,6 +478,9 @@ aggregate(
     FirstValue,
     "first({0}{order}){tail}",
     "the first row's value, for documents",
+    is_not_longer=True,
+    is_internal=True,
+    shown_as="first({0})",
 )
 
 
@@ -389,8 +507,12 @@ def _folding(combine: Callable[[Any, Any], Any]) -> Callable[[], Fold]:
 
 
 for _name in ("bool_and", "every"):
-    aggregate(_name, (BOOL,), BOOL, _folding(lambda a, b: a and b), "bool_and({0}){tail}", "all are true")
-aggregate("bool_or", (BOOL,), BOOL, _folding(lambda a, b: a or b), "bool_or({0}){tail}", "one is true")
+    aggregate(
+        _name, (BOOL,), BOOL, _folding(lambda a, b: a and b), "bool_and({0}){tail}", "all are true", can_continue=True
+    )
+aggregate(
+    "bool_or", (BOOL,), BOOL, _folding(lambda a, b: a or b), "bool_or({0}){tail}", "one is true", can_continue=True
+)
 for _type in INTEGERS:
     aggregate("bit_and", (_type,), _type, _folding(lambda a, b: a & b), "bit_and({0}){tail}", "bits set in all values")
     aggregate(
@@ -482,8 +604,27 @@ aggregate(
     ArrayAggregate,
     "list({distinct}{0}{order}){tail}",
     "the values as an array, NULLs included",
+    keeps_nulls=True,
 )
 for _name in ("json_agg", "jsonb_agg"):
-    aggregate(_name, (Like.ANY,), JSON, JsonArray, None, "the values as a JSON array, NULLs included", takes_types=True)
+    aggregate(
+        _name,
+        (Like.ANY,),
+        JSON,
+        JsonArray,
+        None,
+        "the values as a JSON array, NULLs included",
+        takes_types=True,
+        keeps_nulls=True,
+    )
 for _name in ("json_object_agg", "jsonb_object_agg"):
-    aggregate(_name, (Like.ANY, Like.ANY), JSON, JsonObject, None, "keys and values as a JSON object", takes_types=True)
+    aggregate(
+        _name,
+        (Like.ANY, Like.ANY),
+        JSON,
+        JsonObject,
+        None,
+        "keys and values as a JSON object",
+        takes_types=True,
+        keeps_nulls=True,
+    )

@@ -17,6 +17,7 @@ from typing import Any
 from phantomdb.core.errors.statements import ArraySubscriptError, FeatureNotSupported, NullValueNotAllowed
 from phantomdb.core.functions import long_arrays
 from phantomdb.core.functions.forms import once
+from phantomdb.core.functions.properties import Digits, Operation
 from phantomdb.core.functions.registry import DuckForm, Like, resolve, scalar
 from phantomdb.core.values import BOOL, INT, TEXT, Kind, Type, array
 from phantomdb.core.values.casts import writer
@@ -209,6 +210,7 @@ scalar(
     is_strict=False,
     takes_types=True,
     is_variadic=True,
+    operation=Operation.ARRAY,
 )
 for _name in ("array_cat", "||"):
     scalar(
@@ -309,6 +311,7 @@ scalar(
     None,
     "the array with one dimension",
     takes_types=True,
+    is_internal=True,
 )
 scalar("subscript", (Like.ARRAY, INT), _element_type, _subscript, _subscript_form, "array[n]")
 scalar(
@@ -318,9 +321,30 @@ scalar(
     lambda items, low, high: _slice(items, 3, low, high),
     None,
     "array[m:n]",
+    digits=Digits.OF_FIRST,
 )
-scalar("slice from", (Like.ARRAY, INT), Like.ARRAY, lambda items, low: _slice(items, 1, low, None), None, "array[m:]")
-scalar("slice to", (Like.ARRAY, INT), Like.ARRAY, lambda items, high: _slice(items, 2, None, high), None, "array[:n]")
+scalar(
+    "slice from",
+    (Like.ARRAY, INT),
+    Like.ARRAY,
+    lambda items, low: _slice(items, 1, low, None),
+    None,
+    "array[m:]",
+    digits=Digits.OF_FIRST,
+    is_internal=True,
+    shown_as="{0}[{1}:]",
+)
+scalar(
+    "slice to",
+    (Like.ARRAY, INT),
+    Like.ARRAY,
+    lambda items, high: _slice(items, 2, None, high),
+    None,
+    "array[:n]",
+    digits=Digits.OF_FIRST,
+    is_internal=True,
+    shown_as="{0}[:{1}]",
+)
 
 
 def _equal_to(type_: Type, wanted: Any) -> Callable[[Any], bool]:
@@ -427,7 +451,15 @@ scalar(
     is_strict=False,
     takes_types=True,
 )
-scalar("trim_array", (Like.ARRAY, INT), Like.ARRAY, _trim, None, "the array without its last n elements")
+scalar(
+    "trim_array",
+    (Like.ARRAY, INT),
+    Like.ARRAY,
+    _trim,
+    None,
+    "the array without its last n elements",
+    digits=Digits.OF_FIRST,
+)
 
 
 # ---- sets
@@ -460,6 +492,8 @@ scalar(
     None,
     "whether the first array has all elements of the second",
     takes_types=True,
+    operation=Operation.CONTAINS,
+    commutator="<@",
 )
 scalar(
     "<@",
@@ -469,6 +503,8 @@ scalar(
     None,
     "whether the second array has all elements of the first",
     takes_types=True,
+    operation=Operation.CONTAINED,
+    commutator="@>",
 )
 scalar(
     "&&",
@@ -478,6 +514,8 @@ scalar(
     None,
     "whether the arrays have an element in common",
     takes_types=True,
+    operation=Operation.OVERLAPS,
+    commutator="&&",
 )
 
 
@@ -538,6 +576,8 @@ for _operator in ("=", "<>", "<", "<=", ">", ">="):
         "true for at least one element",
         is_strict=False,
         takes_types=True,
+        operation=Operation.EQUAL_ANY if _operator == "=" else Operation.OTHER,
+        is_leakproof=True,
     )
     scalar(
         f"{_operator} all",
@@ -548,6 +588,8 @@ for _operator in ("=", "<>", "<", "<=", ">", ">="):
         "true for all elements",
         is_strict=False,
         takes_types=True,
+        operation=Operation.NOT_EQUAL_ALL if _operator == "<>" else Operation.OTHER,
+        is_leakproof=True,
     )
 for _operator in ("like", "not like", "ilike", "not ilike", "~", "!~", "~*", "!~*"):
     for _is_any in (True, False):
@@ -601,6 +643,7 @@ scalar(
     optional=1,
     is_strict=False,
     takes_types=True,
+    is_stable_in_postgresql=True,
 )
 scalar(
     "string_to_array",

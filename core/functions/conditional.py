@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from phantomdb.core.errors.statements import CheckViolation, FeatureNotSupported, NotNullViolation
+from phantomdb.core.functions.properties import Digits, Operation
 from phantomdb.core.functions.registry import FunctionKind, Like, Overload, register
 from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values import BOOL, INT, TEXT, Kind, Type
@@ -87,6 +88,8 @@ for _name, _python, _form, _summary, _takes_types in (
             is_strict=False,
             takes_types=_takes_types,
             summary=_summary,
+            operation=Operation.COALESCE if _name == "coalesce" else Operation.OTHER,
+            is_not_longer=True,
         )
     )
 register(
@@ -100,6 +103,9 @@ register(
         is_strict=False,
         takes_types=True,
         summary="NULL if the two are equal, else the first",
+        digits=Digits.OF_FIRST,
+        needs_rows_if_volatile=True,
+        is_not_longer=True,
     )
 )
 # CASE x WHEN ... with a volatile x is choice(first equal(x, ...), ...), so that x is computed once.
@@ -114,6 +120,8 @@ register(
         is_strict=False,
         takes_types=True,
         summary="how many further arguments come before one that equals the first",
+        is_internal=True,
+        shown_as="CASE {0} WHEN {rest}",
     )
 )
 register(
@@ -126,6 +134,9 @@ register(
         is_variadic=True,
         is_strict=False,
         summary="the further argument at a place, counted from 0",
+        operation=Operation.CHOICE,
+        needs_rows_if_volatile=True,
+        is_not_longer=True,
     )
 )
 register(
@@ -163,6 +174,7 @@ register(
         _under_condition,
         is_strict=False,
         summary="the value, or an error where the condition is false",
+        is_internal=True,
     )
 )
 
@@ -189,5 +201,6 @@ register(
         Like.ELEMENT,
         _no_row_address,
         summary="the value, or an error if it is or holds a ctid of PostgreSQL's",
+        is_internal=True,
     )
 )

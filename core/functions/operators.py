@@ -11,7 +11,8 @@ import operator
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from phantomdb.core.functions.registry import FunctionKind, Like, Overload, register
+from phantomdb.core.functions.properties import Operation
+from phantomdb.core.functions.registry import DuckForm, Like, Pattern, scalar
 from phantomdb.core.values import BOOL, Kind, Type
 from phantomdb.core.values.ordering import is_plain, sort_key
 
@@ -23,6 +24,8 @@ _COMPARISONS = {
     ">": operator.gt,
     ">=": operator.ge,
 }
+_COMMUTATORS = {"=": "=", "<>": "<>", "<": ">", "<=": ">=", ">": "<", ">=": "<="}
+_NEGATORS = {"=": "<>", "<>": "=", "<": ">=", "<=": ">", ">": "<=", ">=": "<"}
 _SUMMARIES = {
     "=": "equal",
     "<>": "not equal",
@@ -52,9 +55,6 @@ def _is_known_to_duckdb(type_: Type) -> bool:
     return type_.kind not in (Kind.JSON, Kind.ANY)
 
 
-_LIST_ORDER = {"<": ">=", "<=": ">", ">": "<=", ">=": "<"}
-
-
 def _in_duckdb(symbol: str) -> Callable[[Sequence[str], Sequence[Type], Type], str | None]:
     def form(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
         if not all(_is_known_to_duckdb(type_) for type_ in types):
@@ -63,11 +63,10 @@ def _in_duckdb(symbol: str) -> Callable[[Sequence[str], Sequence[Type], Type], s
             f"rtrim({argument}, ' ')" if type_.is_padded else argument
             for argument, type_ in zip(arguments, types, strict=True)
         )
-        if types[0].element is not None and symbol in _LIST_ORDER:
+        if types[0].element is not None and symbol in ("<", "<=", ">", ">="):
             # DuckDB merges two bounds of a list into BETWEEN, which it then refuses
             return (
-                f"(CASE WHEN {left} {symbol} {right} THEN TRUE "
-                f"WHEN {left} {_LIST_ORDER[symbol]} {right} THEN FALSE END)"
+                f"(CASE WHEN {left} {symbol} {right} THEN TRUE WHEN {left} {_NEGATORS[symbol]} {right} THEN FALSE END)"
             )
         return f"({left} {symbol} {right})"
 
@@ -75,44 +74,22 @@ def _in_duckdb(symbol: str) -> Callable[[Sequence[str], Sequence[Type], Type], s
 
 
 def _scalar(
-    name: str,
-    arguments: tuple[Type | Like, ...],
-    python: Callable[..., Any],
-    duckdb: Any = None,
-    *,
-    is_strict: bool = True,
-    is_variadic: bool = False,
-    takes_types: bool = False,
-    summary: str = "",
+    name: str, arguments: tuple[Pattern, ...], python: Callable[..., Any], duckdb: DuckForm, **more: Any
 ) -> None:
-    register(
-        Overload(
-            name,
-            FunctionKind.SCALAR,
-            arguments,
-            BOOL,
-            python,
-            duckdb,
-            is_strict=is_strict,
-            is_variadic=is_variadic,
-            takes_types=takes_types,
-            summary=summary,
-        )
-    )
+    scalar(name, arguments, BOOL, python, duckdb, is_leakproof=True, **more)
 
 
 for _symbol, _function in _COMPARISONS.items():
-    register(
-        Overload(
-            _symbol,
-            FunctionKind.SCALAR,
-            (Like.ELEMENT, Like.ELEMENT),
-            BOOL,
-            _compare(_function),
-            _in_duckdb(_symbol),
-            is_made_for_types=True,
-            summary=_SUMMARIES[_symbol],
-        )
+    _scalar(
+        _symbol,
+        (Like.ELEMENT, Like.ELEMENT),
+        _compare(_function),
+        _in_duckdb(_symbol),
+        is_made_for_types=True,
+        summary=_SUMMARIES[_symbol],
+        operation=Operation(_symbol),
+        commutator=_COMMUTATORS[_symbol],
+        negator=_NEGATORS[_symbol],
     )
 
 
@@ -135,6 +112,7 @@ _scalar(
     is_strict=False,
     is_variadic=True,
     summary="all are true",
+    operation=Operation.AND,
 )
 _scalar(
     "or",
@@ -144,13 +122,15 @@ _scalar(
     is_strict=False,
     is_variadic=True,
     summary="one is true",
+    operation=Operation.OR,
 )
-_scalar("not", (BOOL,), operator.not_, "(NOT {0})", summary="the opposite")
-for _name, _test, _form, _summary in (
-    ("is null", lambda value: value is None, "({0} IS NULL)", "whether the value is NULL"),
-    ("is not null", lambda value: value is not None, "({0} IS NOT NULL)", "whether the value is not NULL"),
+_scalar("not", (BOOL,), operator.not_, "(NOT {0})", summary="the opposite", operation=Operation.NOT)
+for _name, _test, _form, _operation in (
+    ("is null", lambda value: value is None, "({0} IS NULL)", Operation.IS_NULL),
+    ("is not null", lambda value: value is not None, "({0} IS NOT NULL)", Operation.IS_NOT_NULL),
 ):
-    _scalar(_name, (Like.ANY,), _test, _form, is_strict=False, summary=_summary)
+    _summary = f"whether the value {_name.removesuffix('null')}NULL"
+    _scalar(_name, (Like.ANY,), _test, _form, is_strict=False, summary=_summary, operation=_operation)
 for _name, _test, _form in (
     ("is true", lambda value: value is True, "({0} IS NOT DISTINCT FROM TRUE)"),
     ("is not true", lambda value: value is not True, "({0} IS DISTINCT FROM TRUE)"),
@@ -181,6 +161,7 @@ _scalar(
     is_strict=False,
     takes_types=True,
     summary="whether the two differ; NULL equals NULL",
+    operation=Operation.DISTINCT,
 )
 _scalar(
     "is not distinct from",
@@ -190,6 +171,7 @@ _scalar(
     is_strict=False,
     takes_types=True,
     summary="whether the two are equal; NULL equals NULL",
+    operation=Operation.NOT_DISTINCT,
 )
 
 
@@ -250,6 +232,7 @@ _scalar(
     is_variadic=True,
     takes_types=True,
     summary="whether the first argument equals one of the others",
+    operation=Operation.IN,
 )
 _scalar(
     "between",
@@ -259,6 +242,7 @@ _scalar(
     is_strict=False,
     takes_types=True,
     summary="whether the first argument is between the other two",
+    operation=Operation.BETWEEN,
 )
 _scalar(
     "between symmetric",

@@ -51,10 +51,27 @@ scalar(
     None,
     "the array in order: descending or not, with NULL first or not",
     takes_types=True,
+    is_internal=True,
 )
-scalar("value rank", (Like.ANY,), BYTES, _rank, None, "the sort key of a row or an array", takes_types=True)
 scalar(
-    "element ranks", (Like.ANY,), array(BYTES), _ranks, None, "the sort keys of an array's elements", takes_types=True
+    "value rank",
+    (Like.ANY,),
+    BYTES,
+    _rank,
+    None,
+    "the sort key of a row or an array",
+    takes_types=True,
+    is_internal=True,
+)
+scalar(
+    "element ranks",
+    (Like.ANY,),
+    array(BYTES),
+    _ranks,
+    None,
+    "the sort keys of an array's elements",
+    takes_types=True,
+    is_internal=True,
 )
 scalar(
     "rank and text",
@@ -64,6 +81,7 @@ scalar(
     None,
     "a sort key from which the value can be read back",
     takes_types=True,
+    is_internal=True,
 )
 scalar(
     "ranked value",
@@ -74,6 +92,7 @@ scalar(
     "the value in such a sort key, of the second argument's type",
     is_strict=False,
     takes_types=True,
+    is_internal=True,
 )
 scalar(
     "sort key",
@@ -83,6 +102,7 @@ scalar(
     None,
     "bytes that compare as the values do",
     is_made_for_types=True,
+    is_internal=True,
 )
 # Stored views and conditions of earlier releases call these.
 scalar(
@@ -92,5 +112,14 @@ scalar(
     lambda text: f"{rank_of(INET)(text).hex()} {text}",
     None,
     "the sort key of an address",
+    is_internal=True,
 )
-scalar("ranked address", (TEXT,), INET, lambda key: key.partition(" ")[2], None, "the address of a sort key")
+scalar(
+    "ranked address",
+    (TEXT,),
+    INET,
+    lambda key: key.partition(" ")[2],
+    None,
+    "the address of a sort key",
+    is_internal=True,
+)

@@ -26,6 +26,7 @@ from msgspec.structs import replace
 
 from phantomdb.core.errors.statements import DatatypeMismatch, FeatureNotSupported, UndefinedFunction
 from phantomdb.core.functions.index import FOR_OWN_TYPES, NAMES
+from phantomdb.core.functions.properties import Digits, Operation, Source
 from phantomdb.core.support.bounded import Bounded
 from phantomdb.core.support.structs import PublicStruct
 from phantomdb.core.values import BOOL, Kind, Type, coercion
@@ -42,13 +43,6 @@ class Volatility(StrEnum):
     IMMUTABLE = "immutable"  # the value depends on the arguments alone, so planning may compute it
     STABLE = "stable"  # ... and is constant within a statement: now()
     VOLATILE = "volatile"  # random(), nextval()
-
-
-class Source(StrEnum):
-    """What the value of a function comes from, if not from its arguments."""
-
-    CLOCK = "clock"  # now(), current_date
-    USER = "user"  # current_user
 
 
 class Typed(Protocol):
@@ -110,14 +104,29 @@ class Overload(PublicStruct, frozen=True):
     columns: tuple[tuple[str, Type], ...] = ()
     # ... that depend on the argument types; resolve() puts them into `columns`; None: the types do not fit
     columns_of: Callable[[Sequence[Type]], tuple[tuple[str, Type], ...] | None] | None = None
-    # What planning may rely on. An overload that declares nothing is only ever called.
+    is_internal: bool = False  # only plans call it; SQL does not know its name
+    shown_as: str = "{0}"  # an internal one in EXPLAIN; {rest} stands for all arguments after the first
+    extension: str = ""  # SQL knows it only in a database that has this extension
+    # What planning and the executors may rely on: see properties.py.
+    operation: Operation = Operation.OTHER
     commutator: str = ""  # the operator that gives the same for swapped arguments: ">" for "<"
     negator: str = ""  # the operator that gives the opposite for the same arguments: ">=" for "<"
+    depends_on: Source | None = None
+    digits: Digits = Digits.UNKNOWN
     is_leakproof: bool = False  # no argument makes it fail, so it may see the rows that a policy hides
     is_traceless: bool = False  # although it is volatile, a call may be left out or made twice: random()
-    depends_on: Source | None = None
-    is_internal: bool = False  # only plans call it; SQL does not know its name
-    extension: str = ""  # SQL knows it only in a database that has this extension
+    is_not_longer: bool = False  # its result is at most about as long as its longest argument
+    is_stable_in_postgresql: bool = False  # where settings decide its result; so an index must not contain it
+    names_relation: bool = False  # a text as its first argument is the name of a relation: nextval()
+    # The vector executor would compute a volatile argument too often, or its threads would have to write.
+    needs_rows_if_volatile: bool = False
+    keeps_nulls: bool = False  # an aggregate that collects NULLs, too
+    can_continue: bool = False  # an aggregate that can give a result and then take further rows
+
+    @property
+    def unites_arguments(self) -> bool:
+        """Whether its result is one or all of any number of arguments, which therefore get one type: coalesce()."""
+        return self.is_variadic and set(self.arguments) == {Like.ELEMENT} and self.result in (Like.ELEMENT, Like.ARRAY)
 
     def accepts_count(self, count: int) -> bool:
         most = len(self.arguments)
@@ -142,7 +151,9 @@ PYTHON_PREFIX = "python "  # of the names of a program's own functions: core/pyt
 _OVERLOADS: dict[str, list[Overload]] = {}
 _REGISTERING = threading.Lock()
 _UNSORTED: set[str] = set()  # names with overloads that are not yet in the order of _precedence()
-_VOLATILITIES: dict[str, Volatility | None] = {}  # by name; None: its overloads differ
+SOLE_OVERLOADS: dict[str, Overload] = {}  # of the names that have been called and have one overload
+# Stands in for a call that only a binder knows, such as grouping(): it declares nothing.
+_UNKNOWN = Overload("", FunctionKind.SCALAR, (), Like.ANY, lambda: None, is_strict=False)
 CACHED_RESOLUTIONS = 4096
 _Key = tuple[str, tuple[Type, ...], tuple[bool, ...], tuple[str, ...], frozenset[str] | None]
 _RESOLUTIONS: Bounded[_Key, tuple[Sequence[Overload] | None, Resolved | None]] = Bounded(CACHED_RESOLUTIONS)
@@ -153,8 +164,7 @@ def register(overload: Overload) -> Overload:
     with _REGISTERING:
         _OVERLOADS[overload.name] = [*_OVERLOADS.get(overload.name, ()), overload]
         _UNSORTED.add(overload.name)
-    if _VOLATILITIES.setdefault(overload.name, overload.volatility) is not overload.volatility:
-        _VOLATILITIES[overload.name] = None
+        SOLE_OVERLOADS.pop(overload.name, None)
     return overload
 
 
@@ -207,16 +217,18 @@ def extensions_with_overload(name: str) -> list[str]:
     return sorted({overload.extension for overload in overloads(name)} - {""})
 
 
-def volatility_of(name: str, arguments: Sequence[Typed]) -> Volatility:
-    """The volatility of a function, or of a part of the language such as AND, IS NULL and IN."""
-    if name in _waiting():
-        _load(name)
-    elif name.startswith(PYTHON_PREFIX):
-        return overloads(name)[0].volatility
-    volatility = _VOLATILITIES.get(name, Volatility.IMMUTABLE)
-    if volatility is not None:
-        return volatility
-    return resolve(name, [argument.type for argument in arguments]).overload.volatility
+def overload_of(name: str, arguments: Sequence[Typed]) -> Overload:
+    """The overload that a call in a plan means. Its arguments have been converted already. Use it for the properties:
+    `python` may not be bound to the types, as that of resolve() is."""
+    candidates = overloads(name)
+    if not candidates:
+        return _UNKNOWN
+    if len(candidates) > 1 or any(name in names for names in FOR_OWN_TYPES.values()):
+        return resolve(name, [argument.type for argument in arguments]).overload
+    with _REGISTERING:
+        if _OVERLOADS.get(name) is candidates:
+            SOLE_OVERLOADS[name] = candidates[0]
+    return candidates[0]
 
 
 def all_overloads() -> list[Overload]:

@@ -14,6 +14,7 @@ from typing import Any
 
 from phantomdb.core import context
 from phantomdb.core.errors.statements import FeatureNotSupported
+from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import FunctionKind, Like, Overload, Volatility, register, scalar
 from phantomdb.core.values import BIGINT, BOOL, INT, Type
 
@@ -45,6 +46,8 @@ register(
         is_strict=False,
         volatility=Volatility.VOLATILE,
         summary="the value of a function that a user has defined",
+        operation=Operation.ROUTINE,
+        is_internal=True,
     )
 )
 # not VOLATILE: it is evaluated in place, once for each outer row
@@ -61,6 +64,8 @@ register(
         volatility=Volatility.STABLE,
         columns_of=lambda types: tuple([(f"column{number}", part) for number, part in enumerate(types[2].parts, 1)]),
         summary="the rows of a function that a user has defined",
+        operation=Operation.ROUTINE,
+        is_internal=True,
     )
 )
 scalar(

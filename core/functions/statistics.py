@@ -16,6 +16,7 @@ from phantomdb.core.functions.aggregates import Count, aggregate
 from phantomdb.core.functions.forms import EACH, ORDER, TAIL, VARIANCE
 from phantomdb.core.functions.numbers.arithmetic import INTEGERS, numeric_quotient, numeric_root
 from phantomdb.core.functions.numbers.scales import scale_of
+from phantomdb.core.functions.properties import Digits, Operation
 from phantomdb.core.functions.registry import DuckForm, Like
 from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values import BIGINT, DOUBLE, INTERVAL, NUMERIC, Interval, Kind, Type, array
@@ -161,6 +162,7 @@ for _name, _duckdb, _is_sample, _is_deviation, _summary in (
             lambda _s=_is_sample, _d=_is_deviation: NumericVariance(_s, _d),
             None if _type == BIGINT else _exact_form(_is_sample, _is_deviation),
             _summary,
+            digits=Digits.ROUNDED,
         )
     aggregate(
         _name,
@@ -319,6 +321,7 @@ aggregate(
     ContinuousPercentile,
     _percentile_form("percentile_cont"),
     "the value at a fraction of the sorted values, interpolated between two",
+    operation=Operation.INTERPOLATED_PERCENTILE,
 )
 aggregate(
     "percentile_cont",
@@ -327,6 +330,7 @@ aggregate(
     ContinuousPercentile,
     None,
     "the value at a fraction of the sorted values, interpolated between two",
+    operation=Operation.INTERPOLATED_PERCENTILE,
 )
 aggregate(
     "percentile_cont",
@@ -335,6 +339,7 @@ aggregate(
     ContinuousPercentile,
     None,
     "the values at several fractions of the sorted values",
+    operation=Operation.INTERPOLATED_PERCENTILE,
 )
 aggregate(
     "percentile_cont",
@@ -343,6 +348,7 @@ aggregate(
     ContinuousPercentile,
     None,
     "the values at several fractions of the sorted values",
+    operation=Operation.INTERPOLATED_PERCENTILE,
 )
 aggregate(
     "percentile_disc",

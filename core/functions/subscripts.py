@@ -70,6 +70,8 @@ scalar(
     None,
     "array[n] = value",
     is_strict=False,
+    is_internal=True,
+    shown_as="array_set({0}, {rest})",
 )
 scalar(
     "with slice",
@@ -79,5 +81,17 @@ scalar(
     None,
     "array[m:n] = array",
     is_strict=False,
+    is_internal=True,
+    shown_as="array_set({0}, {rest})",
 )
-scalar("with member", (JSON, TEXTS, JSON), JSON, _with_member, None, "document[key][key] = value", is_strict=False)
+scalar(
+    "with member",
+    (JSON, TEXTS, JSON),
+    JSON,
+    _with_member,
+    None,
+    "document[key][key] = value",
+    is_strict=False,
+    is_internal=True,
+    shown_as="jsonb_set({0}, {rest})",
+)

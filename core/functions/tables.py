@@ -16,6 +16,7 @@ from phantomdb.core import context
 from phantomdb.core.errors.statements import DatetimeOutOfRange, InvalidParameterValue
 from phantomdb.core.functions.arrays import TEXTS, base_type, flat, lengths, split
 from phantomdb.core.functions.moments import arithmetic
+from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import (
     DuckForm,
     FunctionKind,
@@ -105,6 +106,7 @@ for _type in (INT, BIGINT):
         _integers_form,
         "numbers from the first to the second, by steps of the third",
         optional=1,
+        operation=Operation.SERIES,
     )
 _table(
     "generate_series",
@@ -114,6 +116,7 @@ _table(
     None,
     "numbers from the first to the second, by steps of the third",
     optional=1,
+    operation=Operation.SERIES,
 )
 _table(
     "generate_series",
@@ -122,6 +125,7 @@ _table(
     _moments(arithmetic.add),
     None,
     "moments from the first to the second, by steps of an interval",
+    operation=Operation.SERIES,
 )
 _table(
     "generate_series",
@@ -131,6 +135,7 @@ _table(
     None,
     "moments from the first to the second, by steps of an interval in the session's zone",
     volatility=Volatility.STABLE,
+    operation=Operation.SERIES,
 )
 
 
@@ -208,6 +213,8 @@ _table(
     "the state of a sequence as a row",
     columns=(("last_value", BIGINT), ("log_cnt", BIGINT), ("is_called", BOOL)),
     volatility=Volatility.VOLATILE,
+    operation=Operation.SEQUENCE_STATE,
+    is_internal=True,
 )
 
 

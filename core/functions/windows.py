@@ -15,6 +15,7 @@ from typing import Any
 
 from phantomdb.core.errors.statements import InvalidArgumentForNthValue, InvalidArgumentForNtile
 from phantomdb.core.functions.forms import NULLS, TAIL
+from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import DuckForm, FunctionKind, Like, Overload, Pattern, register
 from phantomdb.core.values import BIGINT, DOUBLE, INT, Type
 
@@ -30,6 +31,7 @@ def _window(
     duckdb: DuckForm,
     summary: str,
     optional: int = 0,
+    **properties: Any,
 ) -> None:
     register(
         Overload(
@@ -42,6 +44,7 @@ def _window(
             optional=optional,
             is_strict=False,
             summary=summary,
+            **properties,
         )
     )
 
@@ -151,10 +154,17 @@ _window(
     _ntile,
     _checked("CAST(ntile({count}){tail} AS INTEGER)", InvalidArgumentForNtile.code, InvalidArgumentForNtile.advice),
     "the number of the bucket, of n equal ones",
+    operation=Operation.NTILE,
 )
 for _name, _sign, _where in (("lag", -1, "before"), ("lead", 1, "after")):
     _window(
-        _name, (Like.ELEMENT,), Like.ELEMENT, _shifted(_sign), _shifted_form(_name), f"the value of the row {_where}"
+        _name,
+        (Like.ELEMENT,),
+        Like.ELEMENT,
+        _shifted(_sign),
+        _shifted_form(_name),
+        f"the value of the row {_where}",
+        operation=Operation.NEIGHBOUR,
     )
     _window(
         _name,
@@ -163,6 +173,7 @@ for _name, _sign, _where in (("lag", -1, "before"), ("lead", 1, "after")):
         _shifted(_sign),
         _shifted_form(_name),
         f"the value n rows {_where}",
+        operation=Operation.NEIGHBOUR,
     )
     _window(
         _name,
@@ -171,6 +182,7 @@ for _name, _sign, _where in (("lag", -1, "before"), ("lead", 1, "after")):
         _shifted(_sign),
         _shifted_form(_name),
         f"the value n rows {_where}, or the default",
+        operation=Operation.NEIGHBOUR,
     )
 _window(
     "first_value",

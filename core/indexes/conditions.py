@@ -12,25 +12,9 @@ from collections.abc import Iterator, Sequence
 
 from msgspec import Struct
 
-from phantomdb.core.indexes.terms import MIRRORED, Sources, is_fixed, is_stored, stored_form, widened
+from phantomdb.core.functions.properties import Operation
+from phantomdb.core.indexes.terms import Sources, is_fixed, is_stored, stored_form, widened
 from phantomdb.core.plans import plan
-
-# The operator that gives the same answer when the two arguments change places.
-_COMMUTED = {
-    **MIRRORED,
-    "@>": "<@",
-    "<@": "@>",
-    "&&": "&&",
-    "<<": ">>",
-    ">>": "<<",
-    "<<=": ">>=",
-    ">>=": "<<=",
-    "-|-": "-|-",
-    "%": "%",
-    "<%": "%>",
-    "<<%": "%>>",
-    "= any": "has element",
-}
 
 
 class Condition(Struct, frozen=True):
@@ -52,8 +36,9 @@ def conditions_on(
             continue
         first, *others = call.arguments
         readings = [(first, call.name, tuple(others))]
-        if len(others) == 1 and call.name in _COMMUTED:
-            readings.append((others[0], _COMMUTED[call.name], (first,)))
+        commutator = "has element" if call.operation is Operation.EQUAL_ANY else call.overload.commutator
+        if commutator:
+            readings.append((others[0], commutator, (first,)))
         for side, operator, arguments in readings:
             if not is_stored(side, sources) or not all(is_fixed(argument, sources) for argument in arguments):
                 continue

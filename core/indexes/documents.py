@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING, Any
 from phantomdb.core._ext.rows.documents.index import DocumentIndex
 from phantomdb.core._ext.rows.documents.matcher import Matcher
 from phantomdb.core.catalog.objects import StoredExpression, Table
-from phantomdb.core.functions.documents.matching import NAME, tree_of
+from phantomdb.core.functions.documents.matching import tree_of
+from phantomdb.core.functions.properties import Operation
 from phantomdb.core.plans import plan
 
 if TYPE_CHECKING:
@@ -50,6 +51,6 @@ def tree_in(predicate: StoredExpression) -> Any:
     """The filter behind a predicate of a collection's index, in the form that a Matcher takes; None: any other
     condition."""
     match predicate.bound:
-        case plan.Call(name=name, arguments=(_, _, plan.Literal(value=bytes() as tree))) if name == NAME:
+        case plan.Call(operation=Operation.MATCHES_FILTER, arguments=(_, _, plan.Literal(value=bytes() as tree))):
             return tree_of(tree)
     return None

@@ -26,13 +26,13 @@ from msgspec.structs import replace
 from phantomdb.core._ext.values.key_tuple import KeyCodec
 from phantomdb.core.catalog.objects import Index, IndexColumn, Table
 from phantomdb.core.errors import PhantomError
+from phantomdb.core.functions.properties import COMPARISONS, RANGE_COMPARISONS, Operation
 from phantomdb.core.functions.registry import resolve
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import SUBQUERY, VOLATILE, facts
 from phantomdb.core.plans.rewrite import substitute
 from phantomdb.core.values import ANY, BIGINT, INT, INTERVAL, JSON, JSON_NULL, TEXT, Kind, Type
 
-MIRRORED = {"=": "=", "<": ">", "<=": ">=", ">": "<", ">=": "<="}
 _UNORDERED = (Kind.JSON, Kind.ARRAY, Kind.ANY)
 
 
@@ -93,15 +93,15 @@ def terms(conditions: Iterable[plan.Expression], sources: Sources) -> list[Term]
     collected: list[Term] = []
     for condition in conditions:
         if isinstance(condition, plan.Call):
-            name, arguments = condition.name, condition.arguments
-            if name in MIRRORED:
+            operation, arguments = condition.operation, condition.arguments
+            if operation in RANGE_COMPARISONS:
                 left, right = arguments
                 if is_fixed(right, sources):
-                    collected += _comparison(condition, left, name, right, sources)
+                    collected += _comparison(condition, left, condition.name, right, sources)
                 if is_fixed(left, sources):
-                    collected += _comparison(condition, right, MIRRORED[name], left, sources)
-            elif name in _TERMS:
-                collected += _TERMS[name](condition, *arguments, sources=sources)
+                    collected += _comparison(condition, right, condition.overload.commutator, left, sources)
+            elif operation in _TERMS:
+                collected += _TERMS[operation](condition, *arguments, sources=sources)
         elif isinstance(condition, plan.Column) and condition.type.kind is Kind.BOOL and _is_read(condition, sources):
             collected.append(_column_term(condition, condition, "=", plan.TRUE, sources))
     return collected
@@ -275,7 +275,7 @@ def _contains(
         return
     if side.type.kind is Kind.JSON:
         if (
-            condition.name == "@>"
+            condition.operation is Operation.CONTAINS
             and isinstance(items, plan.Literal)
             and items.value is not None
             and ((field_path := json_path(side, sources, may_be_column=True)) is not None)
@@ -293,11 +293,11 @@ def _contains(
     ):
         return
     stored = stored_form(side, sources)
-    if condition.name == "&&":
+    if condition.operation is Operation.OVERLAPS:
         choice = Choice(side.type.element, (items,), is_array=True)
         yield Term(condition, stored, "=", choice, is_element=True, exact=False)
         return
-    if isinstance(items, plan.Call) and items.name == "array" and items.arguments:
+    if isinstance(items, plan.Call) and items.operation is Operation.ARRAY and items.arguments:
         yield Term(condition, stored, "=", items.arguments[0], is_element=True, exact=False)
     elif isinstance(items, plan.Literal) and isinstance(items.value, list) and items.value:
         first: Any = items.value[0]
@@ -317,12 +317,12 @@ def _has_elements(
     ):
         return
     value: plan.Expression
-    if isinstance(items, plan.Call) and items.name == "array" and len(items.arguments) == 1:
+    if isinstance(items, plan.Call) and items.operation is Operation.ARRAY and len(items.arguments) == 1:
         value = items.arguments[0]
     elif isinstance(items, plan.Literal) and isinstance(items.value, list) and items.value and None not in items.value:
         first: Any = items.value[0]
         value = plan.Literal(items.type.element, first)
-        if isinstance(condition, plan.Call) and condition.name == "has any element":
+        if isinstance(condition, plan.Call) and condition.operation is Operation.HAS_ANY_ELEMENT:
             value = Choice(items.type.element, (items,), is_array=True)
     else:
         return
@@ -341,18 +341,17 @@ def _members(value: Any, path: tuple[str | int, ...]) -> Iterator[tuple[tuple[st
                 yield path, inner, is_element
 
 
-_TERMS: dict[str, Callable[..., Iterator[Term]]] = {
-    "not": _negated,
-    "is not null": _not_null,
-    "is null": _null,
-    "~~": _like,
-    "like": _like,
-    "in": _in,
-    "= any": _any,
-    "@>": _contains,
-    "&&": _contains,
-    "has all elements": _has_elements,
-    "has any element": _has_elements,
+_TERMS: dict[Operation, Callable[..., Iterator[Term]]] = {
+    Operation.NOT: _negated,
+    Operation.IS_NOT_NULL: _not_null,
+    Operation.IS_NULL: _null,
+    Operation.LIKE: _like,
+    Operation.IN: _in,
+    Operation.EQUAL_ANY: _any,
+    Operation.CONTAINS: _contains,
+    Operation.OVERLAPS: _contains,
+    Operation.HAS_ALL_ELEMENTS: _has_elements,
+    Operation.HAS_ANY_ELEMENT: _has_elements,
 }
 
 
@@ -440,7 +439,9 @@ def json_path(
     """(stored column, path) of column -> 'a' -> 'b', whose last step may be ->>."""
     path: list[str | int] = []
     is_last = True
-    while isinstance(side, plan.Call) and (side.name == "->" or (side.name == "->>" and is_last)):
+    while isinstance(side, plan.Call) and (
+        side.operation is Operation.FIELD or (side.operation is Operation.FIELD_AS_TEXT and is_last)
+    ):
         side, step = side.arguments
         if not isinstance(step, plan.Literal) or not isinstance(step.value, str):
             return None
@@ -510,12 +511,12 @@ def _implies(premise: plan.Expression, conclusion: plan.Expression) -> bool:
         return any(_implies(premise, part) or premise == part for part in conclusion.arguments)
     if not isinstance(premise, plan.Call) or not isinstance(conclusion, plan.Call):
         return False
-    if conclusion.name == "is not null":
+    if conclusion.operation is Operation.IS_NOT_NULL:
         compared = (
             premise.arguments
-            if premise.name in MIRRORED or premise.name == "<>"
+            if premise.operation in COMPARISONS
             else premise.arguments[:1]
-            if premise.name in ("in", "= any")
+            if premise.operation in (Operation.IN, Operation.EQUAL_ANY)
             else ()
         )
         return any(_column(side) == conclusion.arguments[0] or side == conclusion.arguments[0] for side in compared)
@@ -545,10 +546,10 @@ def _implies(premise: plan.Expression, conclusion: plan.Expression) -> bool:
 
 def _constant_comparison(condition: plan.Call) -> tuple[plan.Expression, str, Any] | None:
     """(side, operator, value) of a comparison with a constant of an ordered type."""
-    if len(condition.arguments) != 2 or condition.name not in (*MIRRORED, "<>"):
+    if condition.operation not in COMPARISONS:
         return None
     left, right = condition.arguments
-    for side, other, operator in ((left, right, condition.name), (right, left, MIRRORED.get(condition.name, "<>"))):
+    for side, other, operator in ((left, right, condition.name), (right, left, condition.overload.commutator)):
         if (
             isinstance(other, plan.Literal)
             and other.value is not None

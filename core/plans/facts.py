@@ -12,7 +12,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from phantomdb.core.functions.registry import PYTHON_PREFIX, Volatility, volatility_of
+from phantomdb.core.functions.properties import Operation
+from phantomdb.core.functions.registry import PYTHON_PREFIX, Volatility
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.evaluate import is_immutable_cast
 from phantomdb.core.plans.rewrite import created_columns, reading_names, walk
@@ -36,11 +37,7 @@ MODIFIES = 1 << 18  # it has a Modify
 COMMON = 1 << 19  # it reads a query of WITH
 BATCHES = 1 << 24  # it calls a Python function that wants many rows at a time
 
-# Volatile functions that leave no trace: a call may be left out, or made twice.
-TRACELESS = frozenset({"random", "gen_random_uuid", "uuid_generate_v4", "clock_timestamp", "timeofday"})
 _NONE: frozenset[int] = frozenset()
-_IN_TURN = ("choice", "nullif")  # the vector executor computes their arguments more often than it should
-_WRITING = ("pg_notify",)  # its threads cannot write in the transaction
 
 
 class Facts:
@@ -97,7 +94,10 @@ def only_reads(query: plan.Query) -> bool:
 def has_guarded_subquery(tree: plan.Part) -> bool:
     """Whether CASE or coalesce() decides if a subquery runs."""
     return bool(facts(tree).traits & SUBQUERY) and any(
-        (isinstance(part, plan.Case) or (isinstance(part, plan.Call) and part.name in ("coalesce", "choice")))
+        (
+            isinstance(part, plan.Case)
+            or (isinstance(part, plan.Call) and part.operation in (Operation.COALESCE, Operation.CHOICE))
+        )
         and facts(part).traits & SUBQUERY
         for part in walk(tree)
     )
@@ -112,15 +112,16 @@ def _of_column(column: Any) -> Facts:
 
 
 def _of_call(call: Any) -> Facts:
-    volatility = volatility_of(call.name, call.arguments)
+    overload = call.overload
+    volatility = overload.volatility
     traits = (
         0
         if volatility is Volatility.IMMUTABLE
         else CONTEXT
         if volatility is Volatility.STABLE
         else _of_routine(call)
-        if call.name == "call routine"
-        else CONTEXT | VOLATILE | (0 if call.name in TRACELESS else EFFECTS)
+        if call.operation is Operation.ROUTINE
+        else CONTEXT | VOLATILE | (0 if overload.is_traceless else EFFECTS)
     )
     if call.name == "or":
         traits |= OR
@@ -138,7 +139,7 @@ def _of_call(call: Any) -> Facts:
         traits |= argument_facts.traits
         if argument_facts.columns is not columns:
             columns = columns | argument_facts.columns if columns else argument_facts.columns
-    if traits & VOLATILE and (call.name in _IN_TURN or call.name in _WRITING):
+    if traits & VOLATILE and overload.needs_rows_if_volatile:
         traits |= RECORD
     return Facts(columns, traits)
 

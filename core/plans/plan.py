@@ -26,7 +26,8 @@ from typing import Any, cast
 from msgspec import Struct
 
 from phantomdb.core._ext.values.field_path import EQUAL
-from phantomdb.core.functions.registry import PYTHON_PREFIX
+from phantomdb.core.functions.properties import Operation
+from phantomdb.core.functions.registry import PYTHON_PREFIX, SOLE_OVERLOADS, Overload, overload_of
 from phantomdb.core.support.structs import PublicStruct
 from phantomdb.core.values import BOOL, Type, Value
 
@@ -39,14 +40,38 @@ ROW_CHANGE = -3
 
 
 class Part:
-    """An expression or a node. `facts` caches what plans/facts.py has derived; it is not part of the value."""
+    """An expression or a node. `facts` caches what plans/facts.py has derived, and `_overload` what a call means;
+    neither is part of the value."""
 
-    __slots__ = ("facts",)
+    __slots__ = ("_overload", "facts")
     facts: Any
 
     def __hash__(self: Any) -> int:
         """In Python, so that a tree that is too deep raises RecursionError: Struct's would overflow the C stack."""
         return Struct.__hash__(self)
+
+
+class Calling:
+    """A base of the parts that call a function. A stored plan has only the function's name; whoever wants to know what
+    the call does asks its overload, since one name may have several meanings (functions/properties.py)."""
+
+    __slots__ = ()
+
+    @property
+    def overload(self: Any) -> Overload:
+        overload: Overload | None = SOLE_OVERLOADS.get(self.name) or getattr(self, "_overload", None)
+        if overload is None:
+            overload = overload_of(self.name, self.arguments)
+            _keep_overload(self, overload)
+        return overload
+
+    @property
+    def operation(self: Any) -> Operation:
+        overload: Overload = SOLE_OVERLOADS.get(self.name) or self.overload
+        return overload.operation
+
+
+_keep_overload: Callable[[Any, Overload], None] = vars(Part)["_overload"].__set__  # plans are frozen
 
 
 # -------------------------------------------------------------------- expressions
@@ -97,7 +122,7 @@ def extra_column(type_: Type, name: str = "") -> Column:
     return Column(type_, next(_numbers), name)
 
 
-class Call(Expression, frozen=True):
+class Call(Expression, Calling, frozen=True):
     """A scalar function or operator of core/functions: `name` with arguments already converted to what the
     chosen overload takes. Also "and", "or", "not", "is null", "in" (first argument in the others)."""
 
@@ -136,7 +161,7 @@ class SortKey(PublicStruct, frozen=True):
     nulls_first: bool = False
 
 
-class AggregateCall(Expression, frozen=True):
+class AggregateCall(Expression, Calling, frozen=True):
     """Only as an item of Aggregate or, with a window around it, of Window. Of an ordered-set aggregate (WITHIN GROUP)
     the arguments are the direct ones, then the values that `order_by` sorts."""
 
@@ -180,7 +205,7 @@ class WindowCall(Expression, frozen=True):
     ignore_nulls: bool = False
 
 
-class SetCall(Expression, frozen=True):
+class SetCall(Expression, Calling, frozen=True):
     """One column of a function that yields rows, inside an expression. Only while a statement is bound: the call then
     becomes a function of a ProjectSet."""
 
@@ -271,7 +296,7 @@ class Values(Node, frozen=True):
     rows: tuple[tuple[Expression, ...], ...]
 
 
-class TableFunction(Node, frozen=True):
+class TableFunction(Node, Calling, frozen=True):
     """A function that yields rows: generate_series, unnest, jsonb_array_elements, ..."""
 
     name: str
@@ -628,12 +653,12 @@ class Steps(PublicStruct, frozen=True):
 
 Statement = Query | Change
 AnyCall = Call | AggregateCall | SetCall | TableFunction
-ROUTINE_CALLS = ("call routine", "routine rows")  # of users' functions: functions/routines.py
+ROUTINE_CALLS = ("call routine", "routine rows")  # the names of Operation.ROUTINE, for plug-ins of earlier releases
 
 
 def called_routine(part: object) -> int | None:
     """The id of the function that a Call or TableFunction calls; None: it is no call of a user's function."""
-    if isinstance(part, Call | TableFunction) and part.name in ROUTINE_CALLS:
+    if isinstance(part, Call | TableFunction) and part.operation is Operation.ROUTINE:
         function = part.arguments[0]
         return function.value if isinstance(function, Literal) and isinstance(function.value, int) else None
     return None
@@ -641,7 +666,7 @@ def called_routine(part: object) -> int | None:
 
 def called_object(part: object) -> int | None:
     """Like called_routine(), but also the id of a sequence that is read as a table."""
-    if isinstance(part, TableFunction) and part.name == "sequence state":
+    if isinstance(part, TableFunction) and part.operation is Operation.SEQUENCE_STATE:
         number = part.arguments[0]
         return number.value if isinstance(number, Literal) and isinstance(number.value, int) else None
     return called_routine(part)

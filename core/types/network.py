@@ -185,7 +185,8 @@ for _symbol, _python, _summary in (
     ("&&", _touch, "whether one contains the other"),
 ):
     _checked: Any = _python
-    scalar(_symbol, (INET, INET), BOOL, _checked, None, _summary)
+    _commutator = _symbol.translate(str.maketrans("<>", "><"))
+    scalar(_symbol, (INET, INET), BOOL, _checked, None, _summary, commutator=_commutator)
 scalar("+", (INET, BIGINT), INET, _moved, None, "the address n after this one")
 scalar("-", (INET, BIGINT), INET, lambda text, count: _moved(text, -count), None, "the address n before this one")
 scalar("-", (INET, INET), BIGINT, _distance, None, "the number of addresses between the two")

@@ -7,6 +7,7 @@ __all__, __getattr__ = publish(
     {
         "phantomdb.core.plans": "plan",
         "phantomdb.core.plans.builder": "COMPARISONS, Builder, is_untyped, type_of_all, type_of_value",
+        "phantomdb.core.functions.properties": "Digits, Operation, Source",
         "phantomdb.core.functions.registry": """
         FunctionKind, Like, Overload, Volatility, extensions_with_overload, overloads, register, resolve""",
         "phantomdb.core.functions.text.expressions": "Expression as RegularExpression",

@@ -3,6 +3,7 @@
 
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import COMPARISONS, Builder, is_untyped, type_of_all, type_of_value
+from phantomdb.core.functions.properties import Digits, Operation, Source
 from phantomdb.core.functions.registry import (
     FunctionKind,
     Like,
@@ -51,16 +52,19 @@ __all__ = [
     "VOLATILE",
     "WRITES",
     "Builder",
+    "Digits",
     "EvaluationContext",
     "Evaluator",
     "ExplainedNode",
     "FunctionKind",
     "Like",
     "NodeSummary",
+    "Operation",
     "Operators",
     "Overload",
     "Profile",
     "RegularExpression",
+    "Source",
     "Tree",
     "Volatility",
     "carrying",

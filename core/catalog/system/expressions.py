@@ -47,7 +47,6 @@ _KEYWORDS = {
     "current_schema",
     "current_catalog",
 }
-_RANKS = {"enum rank", "clock rank", "address rank", "value rank", "element ranks"}
 _PRIORITIES = {"+": 1, "-": 1, "*": 2, "/": 2, "%": 2}
 _VARCHAR_OID = 1043
 _VARCHAR = Type(Kind.TEXT, alias="varchar")
@@ -106,9 +105,14 @@ def _as_varchar(expression: plan.Expression) -> plan.Expression:
     return plan.Literal(_VARCHAR, expression.value) if isinstance(expression, plan.Literal) else expression
 
 
+def _only_wraps(call: plan.Call) -> bool:
+    """Whether it is an internal function that stands for its one argument, as a sort key does."""
+    return call.overload.is_internal and call.overload.shown_as == "{0}" and len(call.arguments) == 1
+
+
 def _without_widening(expression: plan.Expression) -> plan.Expression:
     """PostgreSQL has operators for any two sizes of integers or floats, and for any two kinds of moments."""
-    if isinstance(expression, plan.Call) and expression.name in _RANKS:
+    if isinstance(expression, plan.Call) and _only_wraps(expression):
         return expression.arguments[0]
     if isinstance(expression, plan.Cast) and not expression.is_explicit:
         source, target = expression.argument.type, expression.type

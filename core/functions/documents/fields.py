@@ -13,6 +13,7 @@ from typing import Any, cast
 from phantomdb.core.errors.statements import DatatypeMismatch, NullValueNotAllowed, NumericValueOutOfRange
 from phantomdb.core.functions import long_arrays
 from phantomdb.core.functions.forms import fast
+from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import Like, Volatility, scalar
 from phantomdb.core.values import ANY, BOOL, DOUBLE, JSON, JSON_NULL, TEXT, TIMESTAMP, TIMESTAMPTZ
 from phantomdb.core.values.dynamic_types import is_small_long
@@ -110,6 +111,9 @@ scalar(
     BOOL,
     _has_elements(long_arrays.has_all),
     summary="whether an array of a document has all elements",
+    operation=Operation.HAS_ALL_ELEMENTS,
+    is_internal=True,
+    shown_as="({0} @> {1})",
 )
 scalar(
     "has any element",
@@ -117,8 +121,19 @@ scalar(
     BOOL,
     _has_elements(long_arrays.has_any),
     summary="whether an array of a document has at least one of the elements",
+    operation=Operation.HAS_ANY_ELEMENT,
+    is_internal=True,
+    shown_as="({0} && {1})",
 )
-scalar("whole document", (ANY, JSON), JSON, _whole, summary="a document of a collection with its _id")
+scalar(
+    "whole document",
+    (ANY, JSON),
+    JSON,
+    _whole,
+    summary="a document of a collection with its _id",
+    is_internal=True,
+    shown_as="{1}",
+)
 scalar(
     "set fields",
     (JSON, Like.ANY),
@@ -127,15 +142,36 @@ scalar(
     is_variadic=True,
     is_strict=False,
     summary="a document with new values at some paths",
+    is_internal=True,
+    shown_as="jsonb_set({0}, {rest})",
 )
 scalar(
-    "document id", (JSON,), ANY, _identity, summary="the document's _id, or a new one", volatility=Volatility.VOLATILE
+    "document id",
+    (JSON,),
+    ANY,
+    _identity,
+    summary="the document's _id, or a new one",
+    volatility=Volatility.VOLATILE,
+    is_internal=True,
+    shown_as="{0}._id",
 )
 scalar(
-    "document fields", (JSON,), JSON, _require_object, summary="the document's fields; an error if it is not an object"
+    "document fields",
+    (JSON,),
+    JSON,
+    _require_object,
+    summary="the document's fields; an error if it is not an object",
+    is_internal=True,
 )
-scalar("read document", (TEXT,), JSON, lambda text: floats(read_json(text)), summary="JSON text as a document")
-scalar("short float", (ANY,), ANY, _short, summary="a numeric as a float that shows the same digits")
+scalar(
+    "read document",
+    (TEXT,),
+    JSON,
+    lambda text: floats(read_json(text)),
+    summary="JSON text as a document",
+    is_internal=True,
+)
+scalar("short float", (ANY,), ANY, _short, summary="a numeric as a float that shows the same digits", is_internal=True)
 scalar(
     "must be there",
     (Like.ELEMENT,),
@@ -144,6 +180,8 @@ scalar(
     fast("{0} IS NOT NULL", "{0}"),
     is_strict=False,
     summary="the value; an error for a null or missing field",
+    is_not_longer=True,
+    is_internal=True,
 )
 scalar(
     "exact int",
@@ -153,6 +191,7 @@ scalar(
     fast(f"NOT {{1}} OR abs({{0}}) < {MAX_FLOAT_INT}", "{0}"),
     is_strict=False,
     summary="the number; an error for an int that a double may not hold exactly",
+    is_internal=True,
 )
 scalar(
     "clock in utc",
@@ -161,6 +200,7 @@ scalar(
     lambda moment: moment.astimezone(datetime.UTC).replace(tzinfo=None),
     "make_timestamp(epoch_us({0}))",
     summary="what a clock in UTC shows",
+    is_internal=True,
 )
 scalar(
     "moment in utc",
@@ -169,4 +209,5 @@ scalar(
     lambda clock: clock.replace(tzinfo=datetime.UTC),
     "make_timestamptz(epoch_us({0}))",
     summary="the moment at which a clock in UTC shows a timestamp",
+    is_internal=True,
 )

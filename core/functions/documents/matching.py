@@ -10,6 +10,7 @@ from typing import Any
 
 from phantomdb.core._ext.rows.documents.matcher import Matcher
 from phantomdb.core._ext.values.document import decode, encode
+from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import FunctionKind, Overload, register
 from phantomdb.core.values import ANY, BOOL, BYTES, JSON, JSON_NULL
 
@@ -43,5 +44,6 @@ register(
         BOOL,
         _matches,
         summary="whether a document, given as _id and fields, matches a compiled filter",
+        operation=Operation.MATCHES_FILTER,
     )
 )

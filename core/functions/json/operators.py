@@ -22,6 +22,7 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.functions.json import documents
 from phantomdb.core.functions.json.documents import inner, outer, text_of
+from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import (
     DuckForm,
     FunctionKind,
@@ -158,6 +159,7 @@ _register(
     "any value as JSON",
     takes_types=True,
     volatility=Volatility.STABLE,
+    is_stable_in_postgresql=True,
 )
 _register(
     _both("build_array"),
@@ -170,6 +172,7 @@ _register(
     is_strict=False,
     takes_types=True,
     volatility=Volatility.STABLE,
+    is_stable_in_postgresql=True,
 )
 _register(
     _both("build_object"),
@@ -182,6 +185,7 @@ _register(
     is_strict=False,
     takes_types=True,
     volatility=Volatility.STABLE,
+    is_stable_in_postgresql=True,
 )
 _register(
     "array_to_json",
@@ -192,6 +196,7 @@ _register(
     "an array as JSON",
     takes_types=True,
     volatility=Volatility.STABLE,
+    is_stable_in_postgresql=True,
 )
 _register(
     "array_to_json",
@@ -202,6 +207,7 @@ _register(
     "an array as JSON; the boolean has no effect",
     takes_types=True,
     volatility=Volatility.STABLE,
+    is_stable_in_postgresql=True,
 )
 _register(_both("object"), (TEXTS,), JSON, _object_of_texts, None, "an object of alternating keys and values")
 _register(_both("object"), (array(TEXTS),), JSON, _object_of_rows, None, "an object of pairs of key and value")
@@ -251,10 +257,28 @@ def _as_text(python: Callable[..., Any]) -> Callable[..., str | None]:
 
 
 for _second, _python in ((TEXT, _field), (INT, _element)):
-    _register("->", (JSON, _second), JSON, _python, None, "a field of an object, or an element of an array")
-    _register("->>", (JSON, _second), TEXT, _as_text(_python), None, "... as text")
-_register("#>", (JSON, TEXTS), JSON, _at_path, None, "the value at a path")
-_register("#>>", (JSON, TEXTS), TEXT, _as_text(_at_path), None, "... as text")
+    _register(
+        "->",
+        (JSON, _second),
+        JSON,
+        _python,
+        None,
+        "a field of an object, or an element of an array",
+        operation=Operation.FIELD,
+        is_not_longer=True,
+    )
+    _register(
+        "->>",
+        (JSON, _second),
+        TEXT,
+        _as_text(_python),
+        None,
+        "... as text",
+        operation=Operation.FIELD_AS_TEXT,
+        is_not_longer=True,
+    )
+_register("#>", (JSON, TEXTS), JSON, _at_path, None, "the value at a path", is_not_longer=True)
+_register("#>>", (JSON, TEXTS), TEXT, _as_text(_at_path), None, "... as text", is_not_longer=True)
 _register(_both("extract_path"), (JSON, TEXT), JSON, _at_steps, None, "the value at a path", is_variadic=True)
 _register(_both("extract_path_text"), (JSON, TEXT), TEXT, _as_text(_at_steps), None, "... as text", is_variadic=True)
 
@@ -276,7 +300,16 @@ def _has_all(document: Any, keys: list[str | None]) -> bool:
     return all(_has_key(document, key) for key in keys if key is not None)
 
 
-_register("@>", (JSON, JSON), BOOL, documents.contains, None, "whether the first document contains the second")
+_register(
+    "@>",
+    (JSON, JSON),
+    BOOL,
+    documents.contains,
+    None,
+    "whether the first document contains the second",
+    operation=Operation.CONTAINS,
+    commutator="<@",
+)
 _register(
     "<@",
     (JSON, JSON),
@@ -284,6 +317,8 @@ _register(
     lambda a, b: documents.contains(b, a),
     None,
     "whether the second document contains the first",
+    operation=Operation.CONTAINED,
+    commutator="@>",
 )
 for _name in ("?", "jsonb_exists"):
     _register(_name, (JSON, TEXT), BOOL, _has_key, None, "whether the document has the key, or the text as an element")

@@ -15,6 +15,7 @@ from phantomdb.core import context
 from phantomdb.core.errors.statements import DatetimeOutOfRange, InvalidParameterValue
 from phantomdb.core.functions.moments import arithmetic, fields, formatting, forms, parsing, zones
 from phantomdb.core.functions.numbers import formats
+from phantomdb.core.functions.properties import Operation, Source
 from phantomdb.core.functions.registry import DuckForm, Pattern, Volatility, scalar
 from phantomdb.core.support.clock import utc_now
 from phantomdb.core.values import (
@@ -52,6 +53,8 @@ def _scalar(
     summary: str,
     **more: Any,
 ) -> None:
+    if volatility is STABLE:
+        more.setdefault("depends_on", Source.TIME_ZONE)
     scalar(name, arguments, result, python, duckdb, summary, volatility=volatility, **more)
 
 
@@ -295,7 +298,16 @@ _scalar(
     STABLE,
     summary="the years, months and days between two moments",
 )
-_scalar("age", (TIMESTAMP,), INTERVAL, lambda t: arithmetic.age(_today(), t), None, STABLE, summary="... until today")
+_scalar(
+    "age",
+    (TIMESTAMP,),
+    INTERVAL,
+    lambda t: arithmetic.age(_today(), t),
+    None,
+    STABLE,
+    summary="... until today",
+    depends_on=Source.CLOCK,
+)
 _scalar(
     "age",
     (TIMESTAMPTZ,),
@@ -304,6 +316,7 @@ _scalar(
     None,
     STABLE,
     summary="... until today",
+    depends_on=Source.CLOCK,
 )
 
 
@@ -452,7 +465,14 @@ _scalar(
 )
 _scalar("make_timestamptz", _NUMBERS, TIMESTAMPTZ, _make_moment, None, STABLE, summary="... in the session's zone")
 _scalar("make_timestamptz", (*_NUMBERS, TEXT), TIMESTAMPTZ, _make_moment, summary="... in a zone")
-_scalar("to_timestamp", (DOUBLE,), TIMESTAMPTZ, _from_epoch, summary="the moment n seconds after 1970 began")
+_scalar(
+    "to_timestamp",
+    (DOUBLE,),
+    TIMESTAMPTZ,
+    _from_epoch,
+    summary="the moment n seconds after 1970 began",
+    is_stable_in_postgresql=True,
+)
 
 
 # ---- zones
@@ -533,12 +553,50 @@ def _time_of_day() -> str:
     return formatting.format_moment(utc_now(), template) or ""
 
 
-_scalar("now", (), TIMESTAMPTZ, _now, None, STABLE, summary="the start of the transaction")
-_scalar("transaction_timestamp", (), TIMESTAMPTZ, _now, None, STABLE, summary="the start of the transaction")
 _scalar(
-    "current_timestamp", (INT,), TIMESTAMPTZ, _now, None, STABLE, optional=1, summary="the start of the transaction"
+    "now",
+    (),
+    TIMESTAMPTZ,
+    _now,
+    None,
+    STABLE,
+    summary="the start of the transaction",
+    operation=Operation.TRANSACTION_TIME,
+    depends_on=Source.CLOCK,
 )
-_scalar("statement_timestamp", (), TIMESTAMPTZ, _statement_started, None, STABLE, summary="the start of the statement")
+_scalar(
+    "transaction_timestamp",
+    (),
+    TIMESTAMPTZ,
+    _now,
+    None,
+    STABLE,
+    summary="the start of the transaction",
+    operation=Operation.TRANSACTION_TIME,
+    depends_on=Source.CLOCK,
+)
+_scalar(
+    "current_timestamp",
+    (INT,),
+    TIMESTAMPTZ,
+    _now,
+    None,
+    STABLE,
+    optional=1,
+    summary="the start of the transaction",
+    operation=Operation.TRANSACTION_TIME,
+    depends_on=Source.CLOCK,
+)
+_scalar(
+    "statement_timestamp",
+    (),
+    TIMESTAMPTZ,
+    _statement_started,
+    None,
+    STABLE,
+    summary="the start of the statement",
+    depends_on=Source.CLOCK,
+)
 _scalar(
     "clock_timestamp",
     (),
@@ -547,10 +605,29 @@ _scalar(
     None,
     VOLATILE,
     summary="the current moment, which moves within a statement",
+    is_traceless=True,
+    depends_on=Source.CLOCK,
 )
-_scalar("timeofday", (), TEXT, _time_of_day, None, VOLATILE, summary="clock_timestamp as text")
 _scalar(
-    "current_date", (), DATE, lambda: _local_now().date(), None, STABLE, summary="today's date in the session's zone"
+    "timeofday",
+    (),
+    TEXT,
+    _time_of_day,
+    None,
+    VOLATILE,
+    summary="clock_timestamp as text",
+    is_traceless=True,
+    depends_on=Source.CLOCK,
+)
+_scalar(
+    "current_date",
+    (),
+    DATE,
+    lambda: _local_now().date(),
+    None,
+    STABLE,
+    summary="today's date in the session's zone",
+    depends_on=Source.CLOCK,
 )
 _scalar(
     "localtimestamp",
@@ -561,6 +638,7 @@ _scalar(
     STABLE,
     optional=1,
     summary="the start of the transaction in the session's zone",
+    depends_on=Source.CLOCK,
 )
 _scalar(
     "localtime",
@@ -571,6 +649,7 @@ _scalar(
     STABLE,
     optional=1,
     summary="the time of day when the transaction began, in the session's zone",
+    depends_on=Source.CLOCK,
 )
 
 
@@ -600,8 +679,17 @@ for _type, _python, _volatility in (
         forms.written if _type in (TIMESTAMP, TIMESTAMPTZ) else None,
         _volatility,
         summary="the value written by a template",
+        operation=Operation.TO_CHAR,
+        is_stable_in_postgresql=True,
     )
-_scalar("to_date", (TEXT, TEXT), DATE, parsing.parse_date, summary="the value read by a template")
+_scalar(
+    "to_date",
+    (TEXT, TEXT),
+    DATE,
+    parsing.parse_date,
+    summary="the value read by a template",
+    is_stable_in_postgresql=True,
+)
 _scalar(
     "to_timestamp",
     (TEXT, TEXT),
@@ -610,8 +698,16 @@ _scalar(
     None,
     STABLE,
     summary="the value read by a template",
+    is_stable_in_postgresql=True,
 )
-_scalar("to_number", (TEXT, TEXT), NUMERIC, formats.parse_number, summary="the value read by a template")
+_scalar(
+    "to_number",
+    (TEXT, TEXT),
+    NUMERIC,
+    formats.parse_number,
+    summary="the value read by a template",
+    is_stable_in_postgresql=True,
+)
 
 # -------------------------------------------------------------------- for indexes
 
@@ -622,6 +718,7 @@ scalar(
     lambda value: equal_intervals(value)[0],
     None,
     "the first of all intervals equal to this one, in an index",
+    is_internal=True,
 )
 scalar(
     "interval end",
@@ -630,4 +727,5 @@ scalar(
     lambda value: equal_intervals(value)[1],
     None,
     "the last of all intervals equal to this one",
+    is_internal=True,
 )

@@ -8,6 +8,7 @@ from typing import Any
 
 from phantomdb.core import context
 from phantomdb.core.functions.moments import fields
+from phantomdb.core.functions.properties import Source
 from phantomdb.core.functions.registry import Volatility, scalar
 from phantomdb.core.values import (
     BIGINT,
@@ -53,8 +54,8 @@ def _now(digits: int | None = None) -> str:
     return str(cast(context.current().now, TIMESTAMPTZ, Type(Kind.TEXT, precision=digits, form=TIMETZ.form)))
 
 
-scalar("clock rank", (TIMETZ,), BIGINT, forms.clock_key, None, "the sort key of a time with a zone")
-scalar("ranked clock", (BIGINT,), TIMETZ, forms.clock_of_key, None, "the time of a sort key")
+scalar("clock rank", (TIMETZ,), BIGINT, forms.clock_key, None, "the sort key of a time with a zone", is_internal=True)
+scalar("ranked clock", (BIGINT,), TIMETZ, forms.clock_of_key, None, "the time of a sort key", is_internal=True)
 scalar("extract", (TEXT, TIMETZ), NUMERIC, _field, None, "a field of a time with a zone")
 scalar(
     "date_part",
@@ -114,5 +115,13 @@ def _at_offset(text: str, span: Interval) -> str:
 
 scalar("at time zone", (TIMETZ, INTERVAL), TIMETZ, _at_offset, None, "the time at another offset from UTC")
 scalar(
-    "current_time", (INT,), TIMETZ, _now, None, "the time of day in the session's zone", volatility=STABLE, optional=1
+    "current_time",
+    (INT,),
+    TIMETZ,
+    _now,
+    None,
+    "the time of day in the session's zone",
+    volatility=STABLE,
+    optional=1,
+    depends_on=Source.CLOCK,
 )

@@ -23,6 +23,7 @@ from phantomdb.core.functions.cast_forms import DECIMAL_DIGITS_MAX, FREE_SCALE, 
 from phantomdb.core.functions.forms import FINITE, PYTHON, fast, int_of
 from phantomdb.core.functions.numbers import scales, special
 from phantomdb.core.functions.numbers.scales import scale_of
+from phantomdb.core.functions.properties import Digits, Operation
 from phantomdb.core.functions.registry import DuckForm, scalar
 from phantomdb.core.values import BIGINT, DOUBLE, INT, NUMERIC, REAL, SMALLINT, Type, coercion, decimal
 from phantomdb.core.values.numbers import (
@@ -66,9 +67,25 @@ def int_remainder(a: int, b: int) -> int:
 _NOT_MINUS_ONE = "{1} <> -1"
 for _type in INTEGERS:
     _pair, _bits = (_type, _type), _type.bits
-    scalar("+", _pair, _type, _int_operator(lambda a, b: a + b, _bits), "({0} + {1})", "sum")
-    scalar("-", _pair, _type, _int_operator(lambda a, b: a - b, _bits), "({0} - {1})", "difference")
-    scalar("*", _pair, _type, _int_operator(lambda a, b: a * b, _bits), "({0} * {1})", "product")
+    scalar("+", _pair, _type, _int_operator(lambda a, b: a + b, _bits), "({0} + {1})", "sum", operation=Operation.ADD)
+    scalar(
+        "-",
+        _pair,
+        _type,
+        _int_operator(lambda a, b: a - b, _bits),
+        "({0} - {1})",
+        "difference",
+        operation=Operation.SUBTRACT,
+    )
+    scalar(
+        "*",
+        _pair,
+        _type,
+        _int_operator(lambda a, b: a * b, _bits),
+        "({0} * {1})",
+        "product",
+        operation=Operation.MULTIPLY,
+    )
     scalar(
         "/",
         _pair,
@@ -76,10 +93,19 @@ for _type in INTEGERS:
         _int_operator(int_quotient, _bits),
         "({0} // {1})",
         "the quotient; integers round toward zero",
+        operation=Operation.DIVIDE,
     )
     for _name in ("%", "mod"):
         # DuckDB cannot compute the remainder of the least integer by -1
-        scalar(_name, _pair, _type, int_remainder, fast(_NOT_MINUS_ONE, "({0} % {1})"), "remainder")
+        scalar(
+            _name,
+            _pair,
+            _type,
+            int_remainder,
+            fast(_NOT_MINUS_ONE, "({0} % {1})"),
+            "remainder",
+            operation=Operation.REMAINDER,
+        )
 
 
 # -------------------------------------------------------------------- decimals
@@ -156,6 +182,7 @@ for _symbol, _exact, _exact_type, _summary in (
         lambda a, b, _exact=_exact: numeric_in_range(_exact(a, b)),
         _exact_form(_symbol),
         _summary,
+        operation=Operation(_symbol),
     )
 
 
@@ -225,6 +252,8 @@ scalar(
     numeric_quotient,
     _quotient_form,
     "the quotient; numerics have at least 16 significant digits",
+    operation=Operation.DIVIDE,
+    digits=Digits.ROUNDED,
 )
 for _name in ("%", "mod"):
     scalar(
@@ -234,6 +263,7 @@ for _name in ("%", "mod"):
         numeric_remainder,
         None,
         "remainder",
+        operation=Operation.REMAINDER,
     )
 
 
@@ -291,6 +321,7 @@ for _types, _result_type, _duckdb in (
             lambda a, b, _compute=_compute, _bits=_result_type.bits: _compute(a, b, _bits),
             fast(_test, f"({{0}} {_symbol} {{1}})"),
             _summary,
+            operation=Operation(_symbol),
         )
 
 
@@ -341,10 +372,18 @@ for _type in INTEGERS:
     for _name in ("abs", "@"):
         scalar(_name, (_type,), _type, lambda a, _bits=_bits: int_in_range(abs(a), _bits), "abs({0})", "absolute value")
     scalar("plus", (_type,), _type, lambda a: a, "{0}", "the number itself")
-scalar("negate", (NUMERIC,), _same_type, lambda a: numeric_in_range(EXACT.minus(a)), "(-{0})", "minus")
-scalar("plus", (NUMERIC,), _same_type, lambda a: a, "{0}", "the number itself")
+scalar(
+    "negate",
+    (NUMERIC,),
+    _same_type,
+    lambda a: numeric_in_range(EXACT.minus(a)),
+    "(-{0})",
+    "minus",
+    digits=Digits.OF_FIRST,
+)
+scalar("plus", (NUMERIC,), _same_type, lambda a: a, "{0}", "the number itself", digits=Digits.OF_FIRST)
 for _name in ("abs", "@"):
-    scalar(_name, (NUMERIC,), _same_type, lambda a: a.copy_abs(), "abs({0})", "absolute value")
+    scalar(_name, (NUMERIC,), _same_type, lambda a: a.copy_abs(), "abs({0})", "absolute value", digits=Digits.OF_FIRST)
 for _type in (REAL, DOUBLE):
     scalar("negate", (_type,), _type, lambda a: -a, "(-{0})", "minus")
     scalar("plus", (_type,), _type, lambda a: a, "{0}", "the number itself")
@@ -426,6 +465,7 @@ scalar(
     lambda a, n: numeric_in_range(round_half_away(a, _bounded(n))),
     _digits_form("round"),
     "the number rounded to n digits after the point",
+    operation=Operation.ROUND,
 )
 scalar(
     "trunc",
@@ -434,6 +474,7 @@ scalar(
     lambda a, n: _cut(a, _bounded(n)),
     _digits_form("trunc"),
     "the number cut to n digits after the point",
+    operation=Operation.ROUND,
 )
 
 
@@ -591,19 +632,21 @@ def _cube_root(value: float) -> float:
 _POSITIVE = "{0} > 0 AND isfinite({0})"
 for _name in ("sqrt", "|/"):
     scalar(_name, (DOUBLE,), DOUBLE, _float_sqrt, fast("{0} >= 0 AND isfinite({0})", "sqrt({0})"), "square root")
-scalar("sqrt", (NUMERIC,), NUMERIC, _numeric_sqrt, None, "square root")
+scalar("sqrt", (NUMERIC,), NUMERIC, _numeric_sqrt, None, "square root", digits=Digits.ROUNDED)
 for _name in ("cbrt", "||/"):
     scalar(_name, (DOUBLE,), DOUBLE, _cube_root, "cbrt({0})", "cube root")
 scalar(
     "exp", (DOUBLE,), DOUBLE, _float_exp, fast("{value} > 0 AND isfinite({value})", "exp({0})"), "e raised to the power"
 )
-scalar("exp", (NUMERIC,), NUMERIC, _numeric_exp, None, "e raised to the power")
+scalar("exp", (NUMERIC,), NUMERIC, _numeric_exp, None, "e raised to the power", digits=Digits.ROUNDED)
 scalar("ln", (DOUBLE,), DOUBLE, _float_log(math.log), fast(_POSITIVE, "ln({0})"), "natural logarithm")
-scalar("ln", (NUMERIC,), NUMERIC, _numeric_ln, None, "natural logarithm")
+scalar("ln", (NUMERIC,), NUMERIC, _numeric_ln, None, "natural logarithm", digits=Digits.ROUNDED)
 for _name in ("log", "log10"):
     scalar(_name, (DOUBLE,), DOUBLE, _float_log(math.log10), fast(_POSITIVE, "log10({0})"), "logarithm to base 10")
-    scalar(_name, (NUMERIC,), NUMERIC, _numeric_log10, None, "logarithm to base 10")
-scalar("log", (NUMERIC, NUMERIC), NUMERIC, _numeric_log, None, "logarithm to the base given first")
+    scalar(_name, (NUMERIC,), NUMERIC, _numeric_log10, None, "logarithm to base 10", digits=Digits.ROUNDED)
+scalar(
+    "log", (NUMERIC, NUMERIC), NUMERIC, _numeric_log, None, "logarithm to the base given first", digits=Digits.ROUNDED
+)
 for _name in ("power", "pow", "^"):
     scalar(
         _name,
@@ -613,4 +656,4 @@ for _name in ("power", "pow", "^"):
         fast("isfinite({0}) AND isfinite({1}) AND isfinite({value}) AND {value} <> 0 AND {0} <> 0", "power({0}, {1})"),
         "power",
     )
-    scalar(_name, (NUMERIC, NUMERIC), NUMERIC, _numeric_power, None, "power")
+    scalar(_name, (NUMERIC, NUMERIC), NUMERIC, _numeric_power, None, "power", digits=Digits.ROUNDED)

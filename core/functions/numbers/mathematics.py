@@ -20,6 +20,7 @@ from phantomdb.core.functions.forms import FINITE, fast
 from phantomdb.core.functions.numbers import special
 from phantomdb.core.functions.numbers.arithmetic import INTEGERS, int_quotient
 from phantomdb.core.functions.numbers.scales import scale_of
+from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import DuckForm, Like, Volatility, scalar
 from phantomdb.core.values import BIGINT, DOUBLE, INT, NUMERIC, Type
 from phantomdb.core.values.numbers import EXACT, INT_LIMITS, NAN, int_in_range, numeric_in_range
@@ -130,6 +131,7 @@ scalar(
     lambda a: scale_of(a) if a.is_finite() else None,
     None,
     "the number of digits after the point",
+    operation=Operation.SCALE,
 )
 scalar(
     "min_scale",
@@ -150,7 +152,16 @@ def _chance() -> float:
     return random.random() if chance is None else chance.random()
 
 
-scalar("random", (), DOUBLE, _chance, "random()", "a random number, 0 <= x < 1", volatility=Volatility.VOLATILE)
+scalar(
+    "random",
+    (),
+    DOUBLE,
+    _chance,
+    "random()",
+    "a random number, 0 <= x < 1",
+    volatility=Volatility.VOLATILE,
+    is_traceless=True,
+)
 
 
 # -------------------------------------------------------------------- buckets

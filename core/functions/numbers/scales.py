@@ -13,27 +13,6 @@ import math
 from decimal import Decimal
 
 SIGNIFICANT_DIGITS = 16
-# Functions whose numerics are rounded to a scale from this module.
-ROUNDING = frozenset(
-    {
-        "/",
-        "avg",
-        "sqrt",
-        "exp",
-        "ln",
-        "log",
-        "log10",
-        "power",
-        "pow",
-        "^",
-        "stddev",
-        "stddev_samp",
-        "stddev_pop",
-        "variance",
-        "var_samp",
-        "var_pop",
-    }
-)
 SCALE_MAX = 1000
 GROUP = 4  # digits
 _LOG10_OF_E = 0.434294481903252

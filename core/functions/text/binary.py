@@ -33,7 +33,16 @@ scalar(
     "the number of bits that are set",
 )
 for _name in ("substring", "substr"):
-    scalar(_name, (BYTES, INT, INT), BYTES, substring, None, "the n bytes from a position on", optional=1)
+    scalar(
+        _name,
+        (BYTES, INT, INT),
+        BYTES,
+        substring,
+        None,
+        "the n bytes from a position on",
+        optional=1,
+        is_not_longer=True,
+    )
 scalar("overlay", (BYTES, BYTES, INT, INT), BYTES, overlay, None, "a part replaced", optional=1)
 for _name in ("position", "strpos"):
     scalar(
@@ -60,7 +69,15 @@ for _name, _sides, _where in (
     ("btrim", (True, True), "both ends"),
     ("trim", (True, True), "both ends"),
 ):
-    scalar(_name, (BYTES, BYTES), BYTES, _trimmed(*_sides), None, f"the bytes without those listed, at {_where}")
+    scalar(
+        _name,
+        (BYTES, BYTES),
+        BYTES,
+        _trimmed(*_sides),
+        None,
+        f"the bytes without those listed, at {_where}",
+        is_not_longer=True,
+    )
 
 
 def _check_index(index: int, count: int) -> int:
@@ -100,7 +117,15 @@ scalar(
 )
 scalar("set_bit", (BYTES, BIGINT, INT), BYTES, _set_bit, None, "the bytes with the n-th bit set to 0 or 1")
 scalar("set_byte", (BYTES, INT, INT), BYTES, _set_byte, None, "the bytes with the n-th one replaced")
-scalar("md5", (BYTES,), TEXT, lambda data: hasher("md5")(data).hexdigest(), "md5({0})", "MD5 in hexadecimal")
+scalar(
+    "md5",
+    (BYTES,),
+    TEXT,
+    lambda data: hasher("md5")(data).hexdigest(),
+    "md5({0})",
+    "MD5 in hexadecimal",
+    is_not_longer=True,
+)
 for _bits in (224, 256, 384, 512):
     scalar(
         f"sha{_bits}",
@@ -211,8 +236,24 @@ scalar("int2send", (SMALLINT,), BYTES, lambda number: number.to_bytes(2, signed=
 scalar("int4send", (INT,), BYTES, lambda number: number.to_bytes(4, signed=True), None, "its bytes, highest first")
 scalar("int8send", (BIGINT,), BYTES, lambda number: number.to_bytes(8, signed=True), None, "its bytes, highest first")
 scalar("uuid_send", (UUID_TYPE,), BYTES, lambda value: value.bytes, None, "its bytes")
-scalar("convert_from", (BYTES, TEXT), TEXT, _convert_from, None, "the text that bytes in an encoding hold")
-scalar("convert_to", (TEXT, TEXT), BYTES, _convert_to, None, "the bytes of a text in an encoding")
+scalar(
+    "convert_from",
+    (BYTES, TEXT),
+    TEXT,
+    _convert_from,
+    None,
+    "the text that bytes in an encoding hold",
+    is_stable_in_postgresql=True,
+)
+scalar(
+    "convert_to",
+    (TEXT, TEXT),
+    BYTES,
+    _convert_to,
+    None,
+    "the bytes of a text in an encoding",
+    is_stable_in_postgresql=True,
+)
 scalar(
     "convert",
     (BYTES, TEXT, TEXT),
@@ -220,4 +261,5 @@ scalar(
     lambda data, source, target: _convert_to(_convert_from(data, source), target),
     None,
     "bytes converted from one encoding to another",
+    is_stable_in_postgresql=True,
 )

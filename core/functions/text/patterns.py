@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.errors.statements import InvalidParameterValue
 from phantomdb.core.functions.forms import ASCII, fast
+from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import scalar
 from phantomdb.core.functions.text.pattern_syntax import like_pattern, regular_expression, similar_pattern
 from phantomdb.core.support.pattern import pattern
@@ -83,7 +84,16 @@ for _names, _python, _form, _summary in (
     for _name in _names:
         _is_symbol = _name.startswith("~")
         _arguments = (TEXT, TEXT) if _is_symbol else (TEXT, TEXT, TEXT)
-        scalar(_name, _arguments, BOOL, _python, _form(""), _summary, optional=len(_arguments) - 2)
+        scalar(
+            _name,
+            _arguments,
+            BOOL,
+            _python,
+            _form(""),
+            _summary,
+            optional=len(_arguments) - 2,
+            operation=Operation.LIKE if _python is _like else Operation.OTHER,
+        )
         scalar(
             ("!" if _is_symbol else "not ") + _name,
             _arguments,
@@ -95,8 +105,26 @@ for _names, _python, _form, _summary in (
         )
 
 
-scalar("like start", (TEXT,), TEXT, like_start, None, "the start of all texts that match a LIKE pattern; for indexes")
-scalar("like end", (TEXT,), TEXT, like_end, None, "the first text after all that match a LIKE pattern; for indexes")
+scalar(
+    "like start",
+    (TEXT,),
+    TEXT,
+    like_start,
+    None,
+    "the start of all texts that match a LIKE pattern; for indexes",
+    is_internal=True,
+    shown_as="prefix({0})",
+)
+scalar(
+    "like end",
+    (TEXT,),
+    TEXT,
+    like_end,
+    None,
+    "the first text after all that match a LIKE pattern; for indexes",
+    is_internal=True,
+    shown_as="after_prefix({0})",
+)
 
 # -------------------------------------------------------------------- SIMILAR TO
 
@@ -368,7 +396,16 @@ scalar(
     optional=4,
     is_long=True,
 )
-scalar("substring", (TEXT, TEXT), TEXT, _substring_by, None, "the first match, or its first group", is_long=True)
+scalar(
+    "substring",
+    (TEXT, TEXT),
+    TEXT,
+    _substring_by,
+    None,
+    "the first match, or its first group",
+    is_long=True,
+    is_not_longer=True,
+)
 scalar(
     "substring",
     (TEXT, TEXT, TEXT),
@@ -377,4 +414,5 @@ scalar(
     None,
     "the part between the separators of an SQL regular expression",
     is_long=True,
+    is_not_longer=True,
 )

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from phantomdb.core.errors.statements import InvalidParameterValue, NullValueNotAllowed
+from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import Like, scalar
 from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values import BOOL, INT, TEXT, Type, array, casts
@@ -68,6 +69,7 @@ scalar(
     "the value quoted as a literal in SQL; NULL for NULL",
     takes_types=True,
     is_strict=False,
+    is_stable_in_postgresql=True,
 )
 scalar(
     "quote_nullable",
@@ -78,6 +80,7 @@ scalar(
     "the value quoted as a literal in SQL; NULL for NULL",
     takes_types=True,
     is_strict=False,
+    is_stable_in_postgresql=True,
 )
 
 _SPECIFIER = pattern(r"%(?:(\d+)\$)?(-?)(\*(?:(\d+)\$)?|\d*)(.)?", re.DOTALL | re.ASCII)
@@ -142,6 +145,7 @@ scalar(
     is_variadic=True,
     is_strict=False,
     takes_types=True,
+    is_stable_in_postgresql=True,
 )
 
 
@@ -172,4 +176,14 @@ def _record_field(text: str, position: int) -> str | None:
 
 
 scalar("record", (array(TEXT),), TEXT, write_record, None, "a row as text")
-scalar("record field", (Like.ANY, INT), TEXT, _record_field, None, "the text of a field of a row, counted from 0")
+scalar(
+    "record field",
+    (Like.ANY, INT),
+    TEXT,
+    _record_field,
+    None,
+    "the text of a field of a row, counted from 0",
+    operation=Operation.ROW_FIELD,
+    is_internal=True,
+    shown_as="({0}).#{1}",
+)

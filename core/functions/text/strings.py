@@ -19,6 +19,7 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.functions import cast_forms as cast_duckdb
 from phantomdb.core.functions.forms import ASCII, fast
+from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import Like, Volatility, scalar
 from phantomdb.core.functions.text.hashes import hash_of_text
 from phantomdb.core.values import BIGINT, BOOL, INT, TEXT, Type, casts
@@ -43,9 +44,18 @@ def _both(first: str, second: str) -> str:
     return first + second
 
 
-scalar("||", (TEXT, TEXT), TEXT, _both, "({0} || {1})", "the two joined")
+scalar("||", (TEXT, TEXT), TEXT, _both, "({0} || {1})", "the two joined", operation=Operation.CONCATENATE)
 for _arguments in ((TEXT, Like.SINGLE), (Like.SINGLE, TEXT)):
-    scalar("||", _arguments, TEXT, _joined, _joined_form, "the two joined as text", takes_types=True)
+    scalar(
+        "||",
+        _arguments,
+        TEXT,
+        _joined,
+        _joined_form,
+        "the two joined as text",
+        takes_types=True,
+        operation=Operation.CONCATENATE,
+    )
 
 
 def _concat(types: Sequence[Type], *values: Any) -> str:
@@ -82,6 +92,7 @@ scalar(
     is_variadic=True,
     is_strict=False,
     takes_types=True,
+    is_stable_in_postgresql=True,
 )
 scalar(
     "concat_ws",
@@ -93,6 +104,7 @@ scalar(
     is_variadic=True,
     is_strict=False,
     takes_types=True,
+    is_stable_in_postgresql=True,
 )
 
 
@@ -121,8 +133,8 @@ def _initcap(text: str) -> str:
     return "".join(letters)
 
 
-scalar("lower", (TEXT,), TEXT, lower, fast(ASCII, "lower({0})"), "the text in lower case")
-scalar("upper", (TEXT,), TEXT, upper, fast(ASCII, "upper({0})"), "the text in upper case")
+scalar("lower", (TEXT,), TEXT, lower, fast(ASCII, "lower({0})"), "the text in lower case", is_not_longer=True)
+scalar("upper", (TEXT,), TEXT, upper, fast(ASCII, "upper({0})"), "the text in upper case", is_not_longer=True)
 scalar("initcap", (TEXT,), TEXT, _initcap, None, "the text with each word capitalized")
 
 
@@ -163,7 +175,15 @@ def overlay(text: Any, new: Any, start: int, count: int | None = None) -> Any:
 
 _PROPER = "{1} >= 1 AND {2} >= 0 AND {2} < 1000000000 AND {1} < 1000000000"
 for _name in ("substring", "substr"):
-    scalar(_name, (TEXT, INT), TEXT, substring, fast("{1} >= 1", "substring({0}, {1})"), "the text from a position on")
+    scalar(
+        _name,
+        (TEXT, INT),
+        TEXT,
+        substring,
+        fast("{1} >= 1", "substring({0}, {1})"),
+        "the text from a position on",
+        is_not_longer=True,
+    )
     scalar(
         _name,
         (TEXT, INT, INT),
@@ -171,6 +191,7 @@ for _name in ("substring", "substr"):
         substring,
         fast(_PROPER, "substring({0}, {1}, {2})"),
         "the n characters from a position on",
+        is_not_longer=True,
     )
 scalar("overlay", (TEXT, TEXT, INT, INT), TEXT, overlay, None, "the text with a part replaced", optional=1)
 scalar(
@@ -180,6 +201,7 @@ scalar(
     lambda text, n: text[:n] if n >= 0 else text[: max(len(text) + n, 0)],
     fast("{1} >= 0", "left({0}, {1})"),
     "the first n characters; negative: all but the last n",
+    is_not_longer=True,
 )
 scalar(
     "right",
@@ -188,6 +210,7 @@ scalar(
     lambda text, n: text[max(len(text) - n, 0) :] if n >= 0 else text[-n:],
     fast("{1} >= 0", "right({0}, {1})"),
     "the last n characters; negative: all but the first n",
+    is_not_longer=True,
 )
 
 
@@ -206,6 +229,7 @@ scalar(
     _split_part,
     fast("{2} > 0 AND {1} <> '' AND {0} <> ''", "split_part({0}, {1}, {2})"),
     "the n-th part between delimiters; negative counts from the end",
+    is_not_longer=True,
 )
 for _name in ("strpos", "position"):
     scalar(
@@ -288,6 +312,7 @@ for _name, _trim, _where in (
         _trim_form("trim" if _name == "btrim" else _name),
         f"the text without blanks, or the characters listed, at {_where}",
         optional=1,
+        is_not_longer=True,
     )
 
 
@@ -367,7 +392,15 @@ scalar(
 )
 scalar("chr", (INT,), TEXT, _chr, fast("{0} > 0 AND {0} < 55296", "chr({0})"), "the character of a code")
 scalar("hashtext", (TEXT,), INT, hash_of_text, None, "a hash of the text, as a number for advisory locks")
-scalar("md5", (TEXT,), TEXT, lambda text: hasher("md5")(text.encode()).hexdigest(), "md5({0})", "MD5 in hexadecimal")
+scalar(
+    "md5",
+    (TEXT,),
+    TEXT,
+    lambda text: hasher("md5")(text.encode()).hexdigest(),
+    "md5({0})",
+    "MD5 in hexadecimal",
+    is_not_longer=True,
+)
 scalar("to_hex", (INT,), TEXT, lambda n: f"{n & 0xFFFFFFFF:x}", None, "the number in hexadecimal")
 scalar("to_hex", (BIGINT,), TEXT, lambda n: f"{n & 0xFFFFFFFFFFFFFFFF:x}", None, "the number in hexadecimal")
 scalar("pg_client_encoding", (), TEXT, lambda: "UTF8", "'UTF8'", "the encoding of texts", volatility=Volatility.STABLE)

@@ -9,6 +9,8 @@ from msgspec.structs import astuple
 
 from phantomdb.core import context
 from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.functions.properties import Operation
+from phantomdb.core.functions.registry import Overload
 from phantomdb.core.plans import plan
 from phantomdb.core.values import Kind
 from phantomdb.core.values.casts import to_text
@@ -68,27 +70,49 @@ def _literal(expression: plan.Literal) -> str:
 
 def _call(expression: plan.Call) -> str:
     name, arguments = plan.shown_name(expression), [printed(item) for item in expression.arguments]
-    if (number := plan.called_routine(expression)) is not None:
-        catalog = context.current().catalog
-        function = catalog.get(number) if isinstance(catalog, Catalog) else None
-        return f"{name if function is None else function.name}({', '.join(arguments[3:])})"
+    if expression.operation is Operation.ROUTINE:
+        return f"{function_name(expression)}({', '.join(arguments[3:])})"
+    if expression.overload.is_internal:
+        return _internal(expression.overload, arguments)
     if name in ("and", "or"):
         return "(" + f" {name.upper()} ".join(arguments) + ")"
     if name == "not":
         return f"NOT {arguments[0]}"
-    if name == "is null":
-        return f"{arguments[0]} IS NULL"
-    if name == "in":
+    if len(arguments) == 1 and name.startswith("is "):
+        return f"{arguments[0]} {name.upper()}"
+    if expression.operation is Operation.IN:
         return f"{arguments[0]} IN ({', '.join(arguments[1:])})"
+    if len(arguments) > 2 and " " in name:
+        return f"({arguments[0]} {name} {', '.join(arguments[1:])})"
     if not name.replace("_", "").isalnum():
         return f"({f' {name} '.join(arguments)})" if len(arguments) == 2 else f"{name}{arguments[0]}"
     return f"{name}({', '.join(arguments)})"
 
 
+def _internal(overload: Overload, arguments: list[str]) -> str:
+    """Most internal functions only convert or check a value, which then stands for the call."""
+    return overload.shown_as.format(*arguments, rest=", ".join(arguments[1:]))
+
+
+def function_name(call: plan.Call | plan.TableFunction) -> str:
+    """The name by which the user knows the function; for a sequence that is read as a table, that of the sequence."""
+    catalog, number = context.current().catalog, plan.called_object(call)
+    called = catalog.get(number) if number is not None and isinstance(catalog, Catalog) else None
+    return plan.shown_name(call) if called is None else called.name
+
+
+def table_call(call: plan.TableFunction) -> str:
+    hidden = 3 if call.overload.is_internal else 0  # the id, and what signatures.leading_arguments() adds
+    return f"{function_name(call)}({', '.join(map(printed, call.arguments[hidden:]))})"
+
+
 def _aggregate(expression: plan.AggregateCall) -> str:
-    arguments = ", ".join(map(printed, expression.arguments)) or ("*" if expression.name == "count" else "")
+    arguments = ", ".join(map(printed, expression.arguments)) or (
+        "*" if expression.operation is Operation.COUNT else ""
+    )
     order = " ORDER BY " + ", ".join(map(printed, expression.order_by)) if expression.order_by else ""
     text = f"{plan.shown_name(expression)}({'DISTINCT ' if expression.is_distinct else ''}{arguments}{order})"
+    text = _internal(expression.overload, [arguments + order]) if expression.overload.is_internal else text
     return text if expression.condition is None else f"{text} FILTER (WHERE {printed(expression.condition)})"
 
 

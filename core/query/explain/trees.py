@@ -18,7 +18,7 @@ from phantomdb.core.catalog.objects import Table
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import conjuncts
 from phantomdb.core.plans.rewrite import outputs, walk
-from phantomdb.core.query.explain.expressions import printed, subqueries_in
+from phantomdb.core.query.explain.expressions import function_name, printed, subqueries_in, table_call
 from phantomdb.core.query.planning.access import choose
 from phantomdb.core.query.planning.figures import FiguresCache
 from phantomdb.core.query.rows import parts as row_plan
@@ -231,9 +231,7 @@ class Tree:
             case plan.Values():
                 return ExplainedNode("Result" if not node.columns else "Values", estimated_rows=float(len(node.rows)))
             case plan.TableFunction():
-                return ExplainedNode(
-                    f"Function Scan on {node.name}", {"Call": f"{node.name}({', '.join(map(printed, node.arguments))})"}
-                )
+                return ExplainedNode(f"Function Scan on {function_name(node)}", {"Call": table_call(node)})
             case plan.ProjectSet():
                 return ExplainedNode("ProjectSet", {}, [self.node(part) for part in (node.input, *node.functions)])
             case plan.FrameScan():

@@ -14,9 +14,10 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, cast
 
 from phantomdb.core._ext.rows.session_fields import AttemptFields
-from phantomdb.core.functions.registry import Volatility, volatility_of
+from phantomdb.core.functions.properties import Operation
+from phantomdb.core.functions.registry import Volatility
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.facts import ELSEWHERE, ROUTINE, TRACELESS, VOLATILE, facts
+from phantomdb.core.plans.facts import ELSEWHERE, ROUTINE, VOLATILE, facts
 from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.values.time_zones import zone_named
 
@@ -46,9 +47,9 @@ def needs_session(part: plan.Part, *, tries_functions: bool = False) -> bool:
         bool(traits & VOLATILE)
         and any(
             isinstance(call, plan.Call)
-            and call.name not in TRACELESS
-            and call.name != "call routine"
-            and volatility_of(call.name, call.arguments) is Volatility.VOLATILE
+            and not call.overload.is_traceless
+            and call.operation is not Operation.ROUTINE
+            and call.overload.volatility is Volatility.VOLATILE
             for call in walk(part)
         )
     )

@@ -13,6 +13,7 @@ from collections.abc import Callable
 from phantomdb.core._ext.rows.row_expressions import ParameterTypes
 from phantomdb.core._ext.values.document import encode
 from phantomdb.core.errors import PhantomError
+from phantomdb.core.functions.properties import COMPARISONS
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import type_of_value
 from phantomdb.core.plans.facts import PARAMETER, facts
@@ -40,8 +41,6 @@ _TOLD_BY_CLASS = frozenset(
         Kind.UUID,
     }
 )
-# These operators work alike on NULL and integers of any size.
-_COMPARISONS = frozenset({"=", "<>", "<", "<=", ">", ">="})
 _CONVERTED = frozenset({list, tuple, dict, datetime.timedelta, bytearray, memoryview})
 
 
@@ -80,7 +79,7 @@ def _free_places(part: object) -> list[plan.Expression]:
             return [item.expression for item in part.items]
         case plan.Cast():
             return [part.argument]
-        case plan.Call(name=name) if name in _COMPARISONS:
+        case plan.Call() if part.operation in COMPARISONS:  # which work alike on NULL and integers of any size
             return list(part.arguments)
     return []
 

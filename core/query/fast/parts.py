@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Any
 from msgspec import Struct
 
 from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.functions.properties import RANGE_COMPARISONS
 from phantomdb.core.indexes.access import Access
-from phantomdb.core.indexes.terms import MIRRORED
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import conjuncts
 from phantomdb.core.plans.evaluate import is_immutable_cast
@@ -56,7 +56,11 @@ class Preparer:
     def access(self, scan: plan.Scan, conditions: Sequence[plan.Expression]) -> Access:
         """The range that the conditions describe completely."""
         for condition in conditions:
-            if isinstance(condition, plan.Call) and condition.name not in MIRRORED and condition.name != "not":
+            if (
+                isinstance(condition, plan.Call)
+                and condition.operation not in RANGE_COMPARISONS
+                and condition.name != "not"
+            ):
                 raise NotFast
         access = choose(self.catalog.table(scan.table), scan, conditions)
         index = access.index

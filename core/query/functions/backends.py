@@ -49,6 +49,7 @@ scalar(
     "sends a notification when the transaction commits",
     volatility=Volatility.VOLATILE,
     is_strict=False,
+    needs_rows_if_volatile=True,
 )
 scalar(
     "pg_cancel_backend",

@@ -23,6 +23,7 @@ from phantomdb.core.catalog.system.lookup import catalog as _catalog
 from phantomdb.core.catalog.system.lookup import relation as _relation
 from phantomdb.core.catalog.system.lookup import relation_oid as _regclass
 from phantomdb.core.errors.statements import UndefinedColumn, UndefinedTable
+from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import FunctionKind, Like, Overload, Volatility, register, scalar
 from phantomdb.core.functions.text.quoting import KEYWORDS
 from phantomdb.core.query.functions.object_names import define as _define
@@ -319,6 +320,8 @@ scalar(
     None,
     "the next number of a sequence",
     volatility=Volatility.VOLATILE,
+    operation=Operation.NEXT_VALUE,
+    names_relation=True,
 )
 scalar(
     "currval",
@@ -328,6 +331,7 @@ scalar(
     None,
     "the last number that this session got from a sequence",
     volatility=Volatility.VOLATILE,
+    names_relation=True,
 )
 # ANY: with (BIGINT, BIGINT) a name in quotes beside a number would be read as a number
 scalar(
@@ -339,4 +343,5 @@ scalar(
     "sets the current number of a sequence",
     optional=1,
     volatility=Volatility.VOLATILE,
+    names_relation=True,
 )

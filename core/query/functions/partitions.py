@@ -91,6 +91,8 @@ scalar(
     is_variadic=True,
     is_strict=False,
     is_made_for_types=True,
+    is_internal=True,
+    shown_as="hash({0}, {rest})",
 )
 for _type in (OID, TEXT):
     define(

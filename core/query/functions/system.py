@@ -18,6 +18,7 @@ from phantomdb.core.errors.statements import (
     RaisedException,
     UndefinedObject,
 )
+from phantomdb.core.functions.properties import Operation, Source
 from phantomdb.core.functions.registry import Like, Volatility, scalar
 from phantomdb.core.values import BIGINT, BOOL, DOUBLE, INT, NAME, TEXT, TIMESTAMPTZ, UUID_TYPE, Kind, Type, array
 from phantomdb.core.version import __version__
@@ -60,9 +61,13 @@ def _first_schema() -> str | None:
 
 
 for _name in ("current_user", "user", "current_role"):
-    _session(_name, TEXT, lambda: context.current().user, "the user whose rights apply")
+    _session(_name, TEXT, lambda: context.current().user, "the user whose rights apply", depends_on=Source.USER)
 _session(
-    "session_user", TEXT, lambda: context.current().session_user or context.current().user, "the user who logged in"
+    "session_user",
+    TEXT,
+    lambda: context.current().session_user or context.current().user,
+    "the user who logged in",
+    depends_on=Source.USER,
 )
 for _name in ("current_database", "current_catalog"):
     _session(_name, NAME, lambda: context.current().database, "the database")
@@ -109,6 +114,8 @@ scalar(
     "RAISE in a function",
     volatility=Volatility.VOLATILE,
     is_strict=False,
+    is_internal=True,
+    shown_as="RAISE {0}",
 )
 
 
@@ -136,6 +143,7 @@ scalar(
     "the name of the argument's type",
     is_strict=False,
     takes_types=True,
+    is_stable_in_postgresql=True,
 )
 
 
@@ -160,7 +168,9 @@ def _set_setting(name: str, value: str, is_local: bool) -> str:
     return _configuration().change(name.lower(), value, is_local)
 
 
-_session("current_setting", TEXT, _setting, "the value of a setting", (TEXT, BOOL), optional=1)
+_session(
+    "current_setting", TEXT, _setting, "the value of a setting", (TEXT, BOOL), optional=1, operation=Operation.SETTING
+)
 _session(
     "set_config",
     TEXT,
@@ -258,7 +268,16 @@ def _random_uuid() -> Any:
     return uuid4()
 
 
-_session("nextval", BIGINT, _next_value, "the next number of a sequence", (TEXT,), volatility=Volatility.VOLATILE)
+_session(
+    "nextval",
+    BIGINT,
+    _next_value,
+    "the next number of a sequence",
+    (TEXT,),
+    volatility=Volatility.VOLATILE,
+    operation=Operation.NEXT_VALUE,
+    names_relation=True,
+)
 _session(
     "currval",
     BIGINT,
@@ -266,6 +285,7 @@ _session(
     "the last number that this session got from a sequence",
     (TEXT,),
     volatility=Volatility.VOLATILE,
+    names_relation=True,
 )
 _session(
     "lastval",
@@ -282,6 +302,7 @@ _session(
     (TEXT, BIGINT, BOOL),
     optional=1,
     volatility=Volatility.VOLATILE,
+    names_relation=True,
 )
 for _name, _extension in (("gen_random_uuid", ""), ("uuid_generate_v4", "uuid-ossp")):
     scalar(
@@ -293,6 +314,7 @@ for _name, _extension in (("gen_random_uuid", ""), ("uuid_generate_v4", "uuid-os
         "a random UUID, version 4",
         volatility=Volatility.VOLATILE,
         extension=_extension,
+        is_traceless=True,
     )
 
 

@@ -33,6 +33,7 @@ from msgspec.structs import replace
 from phantomdb.core._ext.values import document
 from phantomdb.core._ext.values.field_path import FieldMismatch
 from phantomdb.core.errors import PhantomError
+from phantomdb.core.functions.properties import Operation
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.sessions.session import StalePlan
@@ -51,26 +52,6 @@ Row = tuple[Any, ...]
 Rows = dict[Any, Row]  # in result order, by identity
 _OF_ANY_KIND = frozenset({Kind.JSON, Kind.ANY, Kind.ARRAY, Kind.ROW})
 QUICK_PARTS, QUICK_CHARACTERS = 100, 1000  # of a condition that the hub tests for a user, and of one constant in it
-_QUICK_CALLS = frozenset(
-    {
-        "=",
-        "<>",
-        "<",
-        "<=",
-        ">",
-        ">=",
-        "and",
-        "or",
-        "not",
-        "in",
-        "= any",
-        "is null",
-        "is not null",
-        "is true",
-        "->",
-        "->>",
-    }
-)
 _mutex = threading.RLock()  # guards the subscriptions; reentrant, like the hub's lock
 
 
@@ -412,7 +393,7 @@ def _quick(dependency: Dependency) -> Dependency:
 
 def _is_quick(part: plan.Part) -> bool:
     if isinstance(part, plan.Call):
-        return part.name in _QUICK_CALLS
+        return part.overload.is_leakproof or part.operation in (Operation.FIELD, Operation.FIELD_AS_TEXT)
     return not isinstance(part, plan.Literal) or len(str(part.value)) <= QUICK_CHARACTERS
 
 

@@ -16,25 +16,6 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import facts
 from phantomdb.core.values import BIGINT, Kind
 
-_CONNECTIVES = frozenset({"and", "or", "not"})
-_COMPARISONS = frozenset(
-    {
-        "=",
-        "<>",
-        "<",
-        "<=",
-        ">",
-        ">=",
-        "in",
-        "between",
-        "is null",
-        "is not null",
-        "= any",
-        "<> all",
-        "is distinct from",
-        "is not distinct from",
-    }
-)
 _ZERO = plan.Literal(BIGINT, 0)
 
 
@@ -53,10 +34,10 @@ def compares_only(condition: plan.Expression, is_allowed: Callable[[plan.Express
     waiting = [condition]
     while waiting:
         part = waiting.pop()
-        if isinstance(part, plan.Call) and part.name in _CONNECTIVES:
+        if isinstance(part, plan.Call) and part.name in ("and", "or", "not"):
             waiting += part.arguments
             continue
-        operands = part.arguments if isinstance(part, plan.Call) and part.name in _COMPARISONS else (part,)
+        operands = part.arguments if isinstance(part, plan.Call) and part.overload.is_leakproof else (part,)
         if not all(
             is_allowed(operand) and (operand.type.element or operand.type).kind is not Kind.DECIMAL
             for operand in operands

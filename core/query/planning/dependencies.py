@@ -25,6 +25,7 @@ from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Function, Table
 from phantomdb.core.errors.statements import FeatureNotSupported, QueryError
 from phantomdb.core.functions import registry
+from phantomdb.core.functions.properties import Operation, Source
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import conjunction, conjuncts
 from phantomdb.core.plans.evaluate import compile_expression, is_immutable_cast
@@ -42,20 +43,6 @@ from phantomdb.core.query.planning.links import (
 from phantomdb.core.query.planning.optimizer import optimize
 from phantomdb.core.query.planning.optimizer.pruning import prune_columns
 from phantomdb.core.values import Type, Value
-
-_OF_THE_TIME = frozenset(
-    {
-        "now",
-        "current_timestamp",
-        "current_date",
-        "current_time",
-        "localtimestamp",
-        "localtime",
-        "transaction_timestamp",
-        "statement_timestamp",
-        "clock_timestamp",
-    }
-)
 
 
 class Dependency(NamedTuple):
@@ -182,6 +169,12 @@ def _constants(scans: Sequence[_Restricted]) -> dict[int, plan.Expression]:
     return constants
 
 
+def _tells_time(word: str) -> bool:
+    """Whether a word in the body of a function may be a call such as now(). It may as well name a column `age`, so a
+    function that needs arguments does not count."""
+    return any(one.depends_on is Source.CLOCK and one.accepts_count(0) for one in registry.overloads(word))
+
+
 def follows_clock(tree: object, catalog: Catalog, tables: Iterable[int]) -> bool:
     """Whether time alone can change a result: rows of `tables` expire, or the plan or a function of it names the
     time."""
@@ -192,7 +185,7 @@ def follows_clock(tree: object, catalog: Catalog, tables: Iterable[int]) -> bool
             return False
         seen.add(function)
         words = set(re.findall(r"\w+", f"{called.text} {called.block}".lower()))
-        return not _OF_THE_TIME.isdisjoint(words) or any(
+        return any(map(_tells_time, words)) or any(
             isinstance(item, Function) and item.name.lower() in words and names_time(item.id, seen)
             for item in catalog.objects.values()
         )
@@ -203,7 +196,7 @@ def follows_clock(tree: object, catalog: Catalog, tables: Iterable[int]) -> bool
         if isinstance(table := catalog.get(number), Table)
         for index in table.indexes
     ) or any(
-        (isinstance(part, plan.Call) and part.name in _OF_THE_TIME)
+        (isinstance(part, plan.Call) and part.overload.depends_on is Source.CLOCK)
         or ((function := plan.called_routine(part)) is not None and names_time(function, set()))
         for part in walk(tree)
     )
@@ -285,12 +278,7 @@ def _is_computable(expression: plan.Expression) -> bool:
             return False
         if isinstance(part, plan.Cast) and not is_immutable_cast(part.argument.type, part.type):
             return False
-        if (
-            isinstance(part, plan.Call)
-            and registry.overloads(part.name)
-            and registry.resolve(part.name, [argument.type for argument in part.arguments]).overload.volatility
-            is not registry.Volatility.IMMUTABLE
-        ):
+        if isinstance(part, plan.Call) and part.overload.volatility is not registry.Volatility.IMMUTABLE:
             return False
     return True
 
@@ -300,7 +288,11 @@ def _equality(
 ) -> tuple[int, plan.Expression] | None:
     """(column, constant) if the condition sets one of the scan's `own` columns equal to a constant, or to a column
     known to be constant."""
-    if not isinstance(condition, plan.Call) or condition.name != "=" or not _is_computable(condition):
+    if (
+        not isinstance(condition, plan.Call)
+        or condition.operation is not Operation.EQUAL
+        or not _is_computable(condition)
+    ):
         return None
     for side, other in (condition.arguments, condition.arguments[::-1]):
         column = bare(side)

@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from phantomdb.core.functions.cast_forms import FREE_SCALE
-from phantomdb.core.functions.numbers.scales import ROUNDING
+from phantomdb.core.functions.properties import Digits, Operation
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.values import Kind, Type
@@ -65,7 +65,11 @@ def _is_exact(value: plan.Expression, definitions: dict[int, plan.Expression]) -
     return (
         not is_free(value.type)
         or rounded_digits(value, definitions) is not None
-        or (isinstance(value, plan.AggregateCall) and value.name == "sum" and value.arguments[0].type.kind is Kind.INT)
+        or (
+            isinstance(value, plan.AggregateCall)
+            and value.operation is Operation.SUM
+            and value.arguments[0].type.kind is Kind.INT
+        )
     )
 
 
@@ -74,9 +78,9 @@ def rounded_digits(value: plan.Expression, definitions: Mapping[int, plan.Expres
     match value:
         case plan.Column() if value.id in definitions:
             return rounded_digits(definitions[value.id], definitions)
-        case plan.AggregateCall(name="sum" | "min" | "max"):
+        case plan.AggregateCall() if value.overload.digits is Digits.OF_FIRST:
             return rounded_digits(value.arguments[0], definitions)
-        case plan.Call(name="round" | "trunc", arguments=(_, plan.Literal(value=int(digits)))) if (
+        case plan.Call(operation=Operation.ROUND, arguments=(_, plan.Literal(value=int(digits)))) if (
             is_free(value.type) and digits <= FREE_SCALE
         ):
             return max(digits, 0)
@@ -93,10 +97,11 @@ class _Origins:
     def shows_digits(self, part: plan.Call | plan.Cast) -> bool:
         arguments = part.arguments if isinstance(part, plan.Call) else (part.argument,)
         flags = [self._of(argument) for argument in arguments if is_free(argument.type)]
-        name, result = part.name if isinstance(part, plan.Call) else "", part.type.element or part.type
-        return (name == "scale" or (result.kind in SHOWING and name != "to_char")) and any(
-            one & (STORED | ROUNDED) for one in flags
-        )
+        operation = part.operation if isinstance(part, plan.Call) else Operation.OTHER
+        result = part.type.element or part.type
+        return (
+            operation is Operation.SCALE or (result.kind in SHOWING and operation is not Operation.TO_CHAR)
+        ) and any(one & (STORED | ROUNDED) for one in flags)
 
     def _of(self, value: plan.Expression) -> int:
         if id(value) not in self._known:
@@ -122,4 +127,8 @@ class _Origins:
             flags |= self._of(part)
         if not is_free(value.type) or rounded_digits(value, self._definitions) is not None:
             return flags & OF_ROWS
-        return OF_ROWS | ROUNDED if flags and isinstance(value, plan.Call) and value.name in ROUNDING else flags
+        return (
+            OF_ROWS | ROUNDED
+            if flags and isinstance(value, plan.Call) and value.overload.digits is Digits.ROUNDED
+            else flags
+        )

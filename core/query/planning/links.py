@@ -19,6 +19,7 @@ from functools import lru_cache
 from typing import Any, NamedTuple
 
 from phantomdb.core.catalog.objects import IndexState, Table
+from phantomdb.core.functions.properties import Operation
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import conjunction, conjuncts
 from phantomdb.core.plans.rewrite import chain
@@ -89,7 +90,7 @@ class TermFinder:
             case plan.Call(name="or"):
                 parts = [self._of(scan, part) for part in chain(condition)]
                 return None if None in parts else [term for terms in parts for term in terms or ()]
-            case plan.Call(name="=", arguments=(one, other)):
+            case plan.Call(operation=Operation.EQUAL, arguments=(one, other)):
                 return self._link(scan, one, other) or self._link(scan, other, one)
             case plan.Subquery(kind=plan.SubqueryKind.ANY, operator="="):
                 return next(

@@ -12,6 +12,7 @@ from collections.abc import Set
 
 from msgspec.structs import replace
 
+from phantomdb.core.functions.properties import Operation
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import conjuncts, filtered
 from phantomdb.core.plans.facts import VOLATILE, facts
@@ -47,7 +48,7 @@ def _without_equality(node: plan.Node, own: Set[int]) -> _Parts | None:
     if isinstance(node, plan.Filter):
         conditions, inner = conjuncts(node.condition), facts(node.input).created
         for condition in conditions:
-            if isinstance(condition, plan.Call) and condition.name == "=":
+            if isinstance(condition, plan.Call) and condition.operation is Operation.EQUAL:
                 for one, other in (condition.arguments, condition.arguments[::-1]):
                     if (
                         isinstance(one, plan.Column)

@@ -9,6 +9,7 @@ from collections.abc import Iterator
 
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Table
+from phantomdb.core.functions.properties import Operation
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.rewrite import walk
 
@@ -52,7 +53,7 @@ def _given(statement: plan.Statement) -> Iterator[tuple[int, dict[int, int]]]:
     equal = {
         column.id: parameter.index
         for part in parts
-        if isinstance(part, plan.Call) and part.name == "="
+        if isinstance(part, plan.Call) and part.operation is Operation.EQUAL
         for column, parameter in (map(_bare, part.arguments), map(_bare, reversed(part.arguments)))
         if isinstance(column, plan.Column) and isinstance(parameter, plan.Parameter)
     }

@@ -23,6 +23,7 @@ from phantomdb.core._ext.rows.row_collectors import (
 )
 from phantomdb.core._ext.rows.row_operators import Operator
 from phantomdb.core.errors.statements import QueryError
+from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import resolve
 from phantomdb.core.plans import plan
 from phantomdb.core.query.planning.optimizer.pushdown import push_into
@@ -32,6 +33,9 @@ from phantomdb.core.values import BOOL, Kind, Type
 from phantomdb.core.values.ordering import compared_by, is_plain
 
 GROUPED_FRACTION = 0.3  # the assumed number of groups, as a fraction of the rows
+
+_EXTREMES = (Operation.MINIMUM, Operation.MAXIMUM)
+_TOTALS = (Operation.SUM, Operation.AVERAGE)
 
 
 def aggregate(preparer: Preparer, node: plan.Aggregate) -> PhysicalNode:
@@ -85,7 +89,7 @@ def _fold(call: plan.Expression) -> tuple[plan.AggregateCall, int, Any, Any]:
     distinct = None
     if call.is_distinct and _is_distinct_by_first_argument(call):
         distinct = compared_by(call.arguments[0].type) or True
-    if call.name == "count":
+    if call.operation is Operation.COUNT:
         return call, COUNT if call.arguments else COUNT_ROWS, distinct, None
     types = [argument.type for argument in call.arguments]
     try:
@@ -95,22 +99,18 @@ def _fold(call: plan.Expression) -> tuple[plan.AggregateCall, int, Any, Any]:
     sorts_out_repeats = call.is_distinct and distinct is None
     if call.order_by or sorts_out_repeats:
         return call, CALL, distinct, sorted_aggregate(overload.python, call, is_distinct=sorts_out_repeats)
-    if call.name in ("min", "max") and is_plain(types[0]):
-        return call, LEAST if call.name == "min" else GREATEST, None, None
-    if call.name in ("sum", "avg") and types[0].kind is Kind.INT:
+    if call.operation in _EXTREMES and is_plain(types[0]):
+        return call, LEAST if call.operation is Operation.MINIMUM else GREATEST, None, None
+    if call.operation in _TOTALS and types[0].kind is Kind.INT:
         return call, ADD, distinct, _finish_sum(overload.python)
-    if call.name in ("sum", "avg") and types[0].kind is Kind.FLOAT:
+    if call.operation in _TOTALS and types[0].kind is Kind.FLOAT:
         return call, GATHER, distinct, _finish_floats(overload.python)
     return call, CALL, distinct, overload.python
 
 
-# Aggregates that keep NULLs, and with DISTINCT a single NULL.
-_WITH_NULLS = frozenset({"array_agg", "json_agg", "jsonb_agg", "json_object_agg", "jsonb_object_agg"})
-
-
 def _is_distinct_by_first_argument(call: plan.AggregateCall) -> bool:
     """Whether the operator can skip the repeated rows itself. It compares one argument, and drops NULLs."""
-    return call.name not in _WITH_NULLS and all(isinstance(argument, plan.Literal) for argument in call.arguments[1:])
+    return not call.overload.keeps_nulls and all(isinstance(argument, plan.Literal) for argument in call.arguments[1:])
 
 
 def _finish_sum(make: Callable[[], Any]) -> Callable[[int, int], Any]:
@@ -136,13 +136,13 @@ def _edge(node: plan.Aggregate) -> plan.Aggregate | None:
     if node.keys or len(node.aggregates) != 1:
         return None
     call = node.aggregates[0].expression
-    if not isinstance(call, plan.AggregateCall) or call.name not in ("min", "max") or call.condition is not None:
+    if not isinstance(call, plan.AggregateCall) or call.operation not in _EXTREMES or call.condition is not None:
         return None
     [argument] = call.arguments
     if not isinstance(argument, plan.Column) or not _is_ordered(argument.type):
         return None
     is_there = plan.Call(BOOL, "is not null", (argument,))
-    is_descending = call.name == "max"
+    is_descending = call.operation is Operation.MAXIMUM
     order = plan.Sort(push_into(node.input, [is_there]), (plan.SortKey(argument, is_descending, is_descending),))
     return plan.Aggregate(plan.Limit(order, plan.Literal(Type(Kind.INT, 32), 1)), node.keys, node.aggregates)
 

@@ -16,6 +16,7 @@ from phantomdb.core import context
 from phantomdb.core._ext.rows.row_operators import INNER, FunctionRows, NestedLoop, Operator, ValuesRows
 from phantomdb.core._ext.rows.statement_reads import EarlierRows
 from phantomdb.core.catalog.keys import ROWS_PREFIX
+from phantomdb.core.functions.properties import RANGE_COMPARISONS, Operation
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import LOCKS, ROUTINE, SUBQUERY, VOLATILE, facts
 from phantomdb.core.plans.rewrite import outputs
@@ -28,7 +29,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.changes.programs import ChangeProgram, ReadSubquery, RowSubquery
 
 _MAY_WRITE = SUBQUERY | ROUTINE | VOLATILE
-_INDEXED = frozenset({"=", "<", "<=", ">", ">=", "= any"})
+_INDEXED = RANGE_COMPARISONS | {Operation.EQUAL_ANY}
 
 
 def root(physical: PhysicalNode, columns: Sequence[plan.Column]) -> PhysicalNode:
@@ -152,7 +153,7 @@ def earlier_scan(
             below.append(condition)
         elif (
             isinstance(condition, plan.Call)
-            and condition.name in _INDEXED
+            and condition.operation in _INDEXED
             and all(is_operand(part) or not facts(part).traits & _MAY_WRITE for part in condition.arguments)
         ):
             below.append(replace(condition, arguments=tuple(map(computed, condition.arguments))))

@@ -11,6 +11,7 @@ from typing import Any
 from phantomdb.core import context
 from phantomdb.core._ext.rows.row_operators import INNER, FunctionRows, NestedLoop, Operator
 from phantomdb.core.errors.statements import QueryError
+from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import FunctionKind, Volatility, resolve
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import facts
@@ -49,7 +50,7 @@ def _caller(node: plan.TableFunction, *, is_in_from: bool) -> Callable[[Assembly
             return map(tuple, produced) if has_columns else ((value,) for value in produced)
         return ((*row, number) if has_columns else (row, number) for number, row in enumerate(produced, 1))
 
-    is_users = node.name in plan.ROUTINE_CALLS or plan.calls_python(node)
+    is_users = node.operation is Operation.ROUTINE or plan.calls_python(node)
     is_once = is_in_from and is_users and not facts(node).columns  # however many rows it is joined to
 
     def compiled(assembly: Assembly) -> Call:
@@ -126,7 +127,7 @@ def _name(preparer: Preparer, function: plan.TableFunction) -> str:
 def _lookup(columns: Sequence[plan.Column], conditions: Sequence[plan.Expression]) -> tuple[int, plan.Column] | None:
     """(position of a column, the column of an outer query that a condition requires it to equal)"""
     for condition in conditions:
-        if isinstance(condition, plan.Call) and condition.name == "=":
+        if isinstance(condition, plan.Call) and condition.operation is Operation.EQUAL:
             for own, outer in (condition.arguments, condition.arguments[::-1]):
                 if (
                     own in columns
@@ -206,7 +207,7 @@ def _once(assembly: Assembly, call: Call) -> Call:
 
 def _row_count(node: plan.TableFunction) -> float:
     values = [argument.value for argument in node.arguments if isinstance(argument, plan.Literal)]
-    if len(values) < len(node.arguments) or node.name != "generate_series":
+    if len(values) < len(node.arguments) or node.operation is not Operation.SERIES:
         return UNKNOWN_ROWS
     try:
         start, stop, *steps = values

@@ -11,6 +11,7 @@ from collections.abc import Callable, Sequence
 
 from phantomdb.core._ext.rows.row_collectors import AppendRows, HashJoin
 from phantomdb.core._ext.rows.row_operators import ANTI, INNER, LEFT, SEMI, NestedLoop, Operator
+from phantomdb.core.functions.properties import Operation
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import conjuncts
 from phantomdb.core.plans.facts import LOCKS, ROUTINE, SUBQUERY, VOLATILE, facts
@@ -266,7 +267,11 @@ def _pair(
     condition: plan.Expression, ours: set[int], theirs: frozenset[int]
 ) -> tuple[plan.Expression, plan.Expression] | None:
     """(left side, right side) of an equality of the same type between the two inputs."""
-    if not isinstance(condition, plan.Call) or condition.name != "=" or facts(condition).traits & SUBQUERY:
+    if (
+        not isinstance(condition, plan.Call)
+        or condition.operation is not Operation.EQUAL
+        or facts(condition).traits & SUBQUERY
+    ):
         return None
     for one, other in (condition.arguments, condition.arguments[::-1]):
         mine, its = facts(one).columns, facts(other).columns

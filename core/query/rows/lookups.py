@@ -12,7 +12,8 @@ from typing import Any
 from phantomdb.core._ext.rows.row_expressions import RowFunction
 from phantomdb.core._ext.rows.row_operators import Operator, TooManyRows
 from phantomdb.core._ext.rows.row_reads import KeyedRead
-from phantomdb.core.indexes.terms import MIRRORED, Term, terms
+from phantomdb.core.functions.properties import RANGE_COMPARISONS
+from phantomdb.core.indexes.terms import Term, terms
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import ROUTINE, SUBQUERY, facts
 from phantomdb.core.query.planning.access import choose
@@ -92,7 +93,7 @@ def _is_plain(term: Term) -> bool:
     own, other = term.side.type, term.value.type
     return (
         isinstance(term.condition, plan.Call)
-        and term.condition.name in MIRRORED
+        and term.condition.operation in RANGE_COMPARISONS
         and not term.path
         and (
             own.kind in _KINDS

@@ -25,6 +25,7 @@ from phantomdb.core._ext.rows.row_reader import FROM_KEY, FROM_NOTHING, RowReade
 from phantomdb.core._ext.rows.row_reads import KeyedRead, PointRead, RangeRead, UniqueRead
 from phantomdb.core._ext.values.key_tuple import KeyCodec
 from phantomdb.core.catalog.objects import Table
+from phantomdb.core.functions.properties import Operation
 from phantomdb.core.indexes.access import Access, KeyColumn
 from phantomdb.core.indexes.layout import IndexLayout
 from phantomdb.core.indexes.terms import Choice, document_values
@@ -168,7 +169,11 @@ def _is_alive(assembly: Assembly, layout: TableLayout, start: int) -> list[RowEx
 
 def _key_pair(condition: plan.Expression, own: set[int]) -> tuple[plan.Expression, plan.Expression] | None:
     """(side that reads `own` columns, side that reads outer ones) of an equality that a hash table can answer."""
-    if not isinstance(condition, plan.Call) or condition.name != "=" or facts(condition).traits & SUBQUERY:
+    if (
+        not isinstance(condition, plan.Call)
+        or condition.operation is not Operation.EQUAL
+        or facts(condition).traits & SUBQUERY
+    ):
         return None
     for one, other in (condition.arguments, condition.arguments[::-1]):
         mine, its = facts(one).columns, facts(other).columns

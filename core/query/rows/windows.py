@@ -24,8 +24,6 @@ from phantomdb.core.values.ordering import Key, sort_key
 
 MOVED_COST = 0.05  # for each row of a frame that does not only grow, at each row
 CHECKED_ROWS = 100_000  # of frames, between two checks for cancellation
-# Aggregates that can return an intermediate result and continue.
-_AGGREGATES = frozenset({"count", "sum", "avg", "min", "max", "bool_and", "bool_or", "every"})
 
 Positions = TypeVar("Positions", bound=Sequence[int])  # of the rows in a frame
 Rows = list[tuple[Any, ...]]
@@ -87,7 +85,7 @@ class _Call:
         except QueryError:
             raise NotForRows from None
         self.python, self.is_pure = overload.python, overload.kind is FunctionKind.WINDOW
-        self.can_continue = call.name in _AGGREGATES
+        self.can_continue = overload.can_continue
         if call.is_distinct or call.order_by:
             self.python, self.can_continue = sorted_aggregate(self.python, call, is_distinct=call.is_distinct), False
         arguments = [*call.arguments, *[key.expression for key in call.order_by]]

@@ -28,12 +28,6 @@ if TYPE_CHECKING:
 
 VECTOR_ROWS = 2048  # DuckDB computes so many rows before it looks for an interrupt
 _OF_ANY_LENGTH = frozenset({Kind.TEXT, Kind.BYTES, Kind.JSON, Kind.ANY, Kind.ARRAY, Kind.ROW})
-# Functions and aggregates whose result is about as long as their longest argument, at most.
-_NOT_LONGER = frozenset(
-    """
-    -> ->> #> #>> any_value btrim choice coalesce first greatest last least left lower ltrim max md5 min nullif right
-    rtrim split_part substr substring upper""".split()
-) | {"must be there"}
 
 
 class OutOfBounds(MemoryBudgetExceeded):
@@ -90,7 +84,7 @@ def _items(part: plan.Part) -> tuple[plan.Item, ...]:
 
 def _may_be_long(part: plan.Part) -> bool:
     if isinstance(part, plan.Call | plan.AggregateCall):
-        return _has_any_length(part.type) and part.name not in _NOT_LONGER
+        return _has_any_length(part.type) and not part.overload.is_not_longer
     if isinstance(part, plan.Subquery):
         return _has_any_length(part.type) and part.kind is not plan.SubqueryKind.SCALAR
     if isinstance(part, plan.TableFunction | plan.Values):  # their values come from no table

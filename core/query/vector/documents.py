@@ -9,6 +9,7 @@ from typing import Any
 
 from phantomdb.core._ext.values.document import MISSING, encode, get
 from phantomdb.core.functions.json.documents import text_of
+from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import Resolved
 from phantomdb.core.values import JSON, TEXT
 
@@ -25,6 +26,6 @@ def _field_text(document: bytes, name: str) -> str | None:
 
 def on_bytes(resolved: Resolved) -> Callable[..., Any] | None:
     """The same function on JSON as bytes; None if there is no such variant."""
-    if resolved.arguments == (JSON, TEXT) and resolved.overload.name in ("->", "->>"):
-        return _field if resolved.overload.name == "->" else _field_text
+    if resolved.arguments == (JSON, TEXT) and resolved.overload.operation in (Operation.FIELD, Operation.FIELD_AS_TEXT):
+        return _field if resolved.overload.operation is Operation.FIELD else _field_text
     return None

@@ -48,6 +48,7 @@ from phantomdb.core.functions import forms
 from phantomdb.core.functions.cast_forms import DECIMAL_DIGITS_MAX, PRODUCT_SCALE, ROUNDED_SCALE, duckdb_type
 from phantomdb.core.functions.numbers import arithmetic as numbers
 from phantomdb.core.functions.numbers import scales
+from phantomdb.core.functions.properties import Digits, Operation
 from phantomdb.core.functions.registry import FunctionKind, Resolved, Volatility
 from phantomdb.core.query.vector import zones as vector_zones
 from phantomdb.core.query.vector.arrow.values import arrow_type, decoder, encoder, exact_decimal, have_infinite
@@ -60,7 +61,6 @@ if TYPE_CHECKING:
     import duckdb
 
 _DIVIDE, _VARIANCE = "numeric quotient", "variance of sums"
-_KEEPING_SCALES = ("slice", "slice from", "slice to", "trim_array")  # functions that take a part of one array
 _RAISED_MAX = 1000  # the most errors kept, in case translate() never collects them
 # Errors raised by our functions, by the number in the text DuckDB makes of them. Taken out by translate().
 _raised: Bounded[int, BaseException] = Bounded(_RAISED_MAX)
@@ -446,16 +446,16 @@ def asks_context(source: Type, target: Type) -> bool:
 def _joins_numerics(resolved: Resolved) -> bool:
     """Whether it makes an array of numerics whose scales may differ, of which DuckDB would round some."""
     is_scalar = resolved.overload.kind is FunctionKind.SCALAR
-    return is_scalar and resolved.result.element == NUMERIC and resolved.overload.name not in _KEEPING_SCALES
+    return is_scalar and resolved.result.element == NUMERIC and resolved.overload.digits is not Digits.OF_FIRST
 
 
 def _scale_of(resolved: Resolved) -> int | None:
     """The scale of a definition's numeric result, if it is not that of its type."""
     if resolved.result != NUMERIC:
         return None
-    if resolved.overload.name in scales.ROUNDING:
+    if resolved.overload.digits is Digits.ROUNDED:
         return ROUNDED_SCALE
-    return PRODUCT_SCALE if resolved.overload.name == "*" else None
+    return PRODUCT_SCALE if resolved.overload.operation is Operation.MULTIPLY else None
 
 
 def _returned(result: Type, scale: int | None) -> tuple[Callable[[Any], Any] | None, Any, str]:

@@ -14,7 +14,7 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from phantomdb.plugin.catalog import Catalog, Place, Reference, Table, View, is_unique
-from phantomdb.plugin.plans import conjuncts, outputs, plan, walk
+from phantomdb.plugin.plans import Operation, conjuncts, outputs, plan, walk
 
 
 class End(NamedTuple):
@@ -168,6 +168,6 @@ def _joined_by(side: plan.Node, condition: plan.Expression | None) -> set[int]:
     pairs = [
         {argument.id for argument in term.arguments if isinstance(argument, plan.Column)}
         for term in conjuncts(condition)
-        if isinstance(term, plan.Call) and term.name == "="
+        if isinstance(term, plan.Call) and term.operation is Operation.EQUAL
     ]
     return {column for pair in pairs if len(pair) == 2 and not pair <= own for column in pair & own}

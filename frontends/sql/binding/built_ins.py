@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.plugin.errors import UndefinedFunction
-from phantomdb.plugin.plans import extensions_with_overload, overloads
+from phantomdb.plugin.plans import extensions_with_overload
 from phantomdb.plugin.postgres import EXTENSION_OF_TYPE, extensions_with_function
 
 # Functions that PostgreSQL has elsewhere than in pg_catalog, or there as well.
@@ -18,7 +18,7 @@ _ALSO_IN_PGCRYPTO = ("gen_random_uuid",)
 def is_reached(names: Names, path: Sequence[str]) -> bool:
     """Whether the name may mean a built-in function. It is not checked that pg_catalog has one."""
     schema, name = ".".join(path[:-1]), path[-1]
-    if " " in name and any(overload.is_internal for overload in overloads(name)):
+    if " " in name:  # an internal function, or an operator that SQL spells in words
         return False
     owners = extensions_with_function(name)
     if not owners and schema in ("", "pg_catalog"):

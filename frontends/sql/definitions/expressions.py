@@ -22,13 +22,12 @@ from phantomdb.plugin.errors import FeatureNotSupported, InvalidObjectDefinition
 from phantomdb.plugin.plans import (
     ROUTINE,
     EvaluationContext,
+    Operation,
     Volatility,
     compile_expression,
     facts,
     is_immutable_cast,
-    overloads,
     plan,
-    resolve,
     transform,
     walk,
 )
@@ -49,33 +48,8 @@ _IMMUTABLE = {
     INDEX: "functions in index expression must be marked IMMUTABLE",
     PREDICATE: "functions in index predicate must be marked IMMUTABLE",
 }
-# What PostgreSQL takes for STABLE, since settings and the names of things decide there. Here they give the same always,
-# so a generated column may have them; an index over them is refused, as its schema would be there.
-_STABLE_THERE = frozenset(
-    {
-        "to_char",
-        "to_date",
-        "to_number",
-        "to_timestamp",
-        "concat",
-        "concat_ws",
-        "format",
-        "array_to_string",
-        "quote_nullable",
-        "to_json",
-        "to_jsonb",
-        "row_to_json",
-        "array_to_json",
-        "json_build_array",
-        "json_build_object",
-        "jsonb_build_array",
-        "jsonb_build_object",
-        "convert",
-        "convert_from",
-        "convert_to",
-        "pg_typeof",
-    }
-)
+# PostgreSQL takes the texts of these kinds for STABLE, since settings decide there. Here they are always the same, so a
+# generated column may have them; an index over them is refused, as its schema would be there.
 _WRITTEN_BY_SETTINGS = frozenset({Kind.DATE, Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.INTERVAL, Kind.ARRAY})
 
 
@@ -163,11 +137,11 @@ def _volatility(part: object) -> Volatility:
     if isinstance(part, plan.Cast):
         same_always = is_immutable_cast(part.argument.type, part.type)
         return Volatility.IMMUTABLE if same_always else Volatility.STABLE
-    if not isinstance(part, plan.Call) or not overloads(part.name):  # AND, IS NULL, IN: no functions
+    if not isinstance(part, plan.Call):
         return Volatility.IMMUTABLE
     if plan.called_routine(part) is not None:
         return Volatility.VOLATILE if part.arguments[1] == plan.TRUE else Volatility.STABLE
-    return resolve(part.name, [argument.type for argument in part.arguments]).overload.volatility
+    return part.overload.volatility
 
 
 def _is_stable_there(part: object) -> bool:
@@ -175,8 +149,8 @@ def _is_stable_there(part: object) -> bool:
         return part.type.kind is Kind.TEXT and part.argument.type.kind in _WRITTEN_BY_SETTINGS
     if not isinstance(part, plan.Call):
         return False
-    return part.name in _STABLE_THERE or (
-        part.name == "||"
+    return part.overload.is_stable_in_postgresql or (
+        part.operation is Operation.CONCATENATE
         and part.type.kind is Kind.TEXT
         and any(argument.type.kind in _WRITTEN_BY_SETTINGS for argument in part.arguments)
     )

@@ -15,7 +15,7 @@ from phantomdb.frontends.sql.syntax.parse import Node
 from phantomdb.plugin import ddl
 from phantomdb.plugin.catalog import Catalog, Column, Sequence, relation_named
 from phantomdb.plugin.ddl import Change
-from phantomdb.plugin.plans import plan
+from phantomdb.plugin.plans import Operation, plan
 from phantomdb.plugin.values import Kind
 
 _Apply = Callable[[Catalog], Change]
@@ -111,10 +111,10 @@ def _sequence_of(names: Names, column: Column) -> int | None:
         return None
     value = column.default.bound
     call = value.argument if isinstance(value, plan.Cast) else value
-    if not isinstance(call, plan.Call) or call.name != "nextval":
+    if not isinstance(call, plan.Call) or call.operation is not Operation.NEXT_VALUE:
         return None
     named = call.arguments[0]
-    if isinstance(named, plan.Call) and named.name == "regclass":
+    if isinstance(named, plan.Call) and named.overload.names_relation:
         named = named.arguments[0]
     if not isinstance(named, plan.Literal):
         return None

@@ -42,6 +42,7 @@ from phantomdb.plugin.plans import (
     SUBQUERY,
     Builder,
     EvaluationContext,
+    Operation,
     compile_expression,
     conjuncts,
     facts,
@@ -236,7 +237,7 @@ def _is_short(node: plan.Node, catalog: Catalog) -> bool:
         fixed = {
             side
             for part in conjuncts(below.condition)
-            if isinstance(part, plan.Call) and part.name == "="
+            if isinstance(part, plan.Call) and part.operation is Operation.EQUAL
             for side, other in (part.arguments, part.arguments[::-1])
             if not facts(other).columns
         }

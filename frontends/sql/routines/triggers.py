@@ -97,7 +97,7 @@ def _require_rows(trigger: Trigger) -> None:
     """Refuses a WHEN that can never hold for one of the events, since it compares a row that the event lacks. Unlike in
     PostgreSQL, a condition may ask whether that row's values are NULL."""
     for term in conjuncts(trigger.condition.bound) if trigger.condition else ():
-        for operand in term.arguments if isinstance(term, plan.Call) and term.name in COMPARISONS else ():
+        for operand in term.arguments if isinstance(term, plan.Call) and term.operation in COMPARISONS else ():
             value = operand.argument if isinstance(operand, plan.Cast) else operand
             if not isinstance(value, plan.Column) or value.id == OPERATION:
                 continue

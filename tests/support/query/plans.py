@@ -182,6 +182,7 @@ def register_product(patch: pytest.MonkeyPatch) -> None:
         ),
     ):
         patch.setitem(registry._OVERLOADS, overload.name, [overload])
+        patch.setitem(registry.SOLE_OVERLOADS, overload.name, overload)
 
 
 def executor(memory_limit_bytes: int = 256 << 20, **more: Any) -> VectorExecutor:

@@ -12,6 +12,7 @@ from typing import Any
 
 from msgspec.structs import replace
 
+from phantomdb.core.functions.properties import Operation
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import Conditions, branches, conjunction, conjuncts
 from phantomdb.core.plans.facts import OR
@@ -65,9 +66,9 @@ def _equalities(condition: plan.Expression) -> Iterator[tuple[plan.Expression, t
     """(column or field, the values of which it must have one, whether the condition says nothing else)"""
     parts = conjuncts(condition)
     for part in parts:
-        if isinstance(part, plan.Call) and part.name in ("=", "in"):
+        if isinstance(part, plan.Call) and part.operation in (Operation.EQUAL, Operation.IN):
             side, *items = part.arguments
-            if part.name == "=" and _is_fixed(side):
+            if part.operation is Operation.EQUAL and _is_fixed(side):
                 side, items = items[0], [side]
             if isinstance(side, plan.Column | plan.Field) and all(
                 item.type == side.type and _is_fixed(item) for item in items

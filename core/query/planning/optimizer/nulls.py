@@ -17,8 +17,8 @@ def fold_nulls(query: plan.Query) -> plan.Query:
 def _folded(part: Any) -> Any:
     if part.__class__ is plan.Cast:
         return plan.Literal(part.type, None) if _is_null(part.argument) else part
-    if part.__class__ is plan.Call and any(map(_is_null, part.arguments)) and registry.overloads(part.name):
-        overload = registry.resolve(part.name, [argument.type for argument in part.arguments]).overload
+    if part.__class__ is plan.Call and any(map(_is_null, part.arguments)):
+        overload = part.overload
         if overload.is_strict and overload.kind is registry.FunctionKind.SCALAR:
             return plan.Literal(part.type, None)
     return part

@@ -21,6 +21,7 @@ from phantomdb.core.functions import registry
 from phantomdb.core.functions.cast_forms import DECIMAL_DIGITS_MAX, FREE_SCALE
 from phantomdb.core.functions.forms import once
 from phantomdb.core.functions.frames import require_offset
+from phantomdb.core.functions.properties import COMPARISONS, Operation
 from phantomdb.core.functions.registry import Resolved, Volatility
 from phantomdb.core.plans.evaluate import MAX_CHAIN, compile_expression
 from phantomdb.core.plans.facts import FIELD, SUBQUERY, VOLATILE, facts
@@ -53,14 +54,10 @@ from phantomdb.core.values.order_bytes import order_bytes
 MAX_NESTING = 200  # levels of an expression
 MANY_ITEMS = 50  # an array this long becomes a table, in which DuckDB looks values up
 _CHAINED = ("and", "or")  # with all their terms at once
-_SYMBOLS = {
-    **{symbol: symbol for symbol in ("=", "<>", "<", "<=", ">", ">=")},
-    "is distinct from": "IS DISTINCT FROM",
-    "is not distinct from": "IS NOT DISTINCT FROM",
-}
-_MEMBERSHIP = {"= any": "IN", "<> all": "NOT IN"}
-_SHARING = frozenset({"&&", "<@", "@>"})
-_UNITING = frozenset({"coalesce", "greatest", "least", "array"})  # their arguments get one type
+_COMPARING = COMPARISONS | {Operation.DISTINCT, Operation.NOT_DISTINCT}
+_MEMBERSHIP = {Operation.EQUAL_ANY: "IN", Operation.NOT_EQUAL_ALL: "NOT IN"}
+_SHARING = (Operation.OVERLAPS, Operation.CONTAINED, Operation.CONTAINS)
+_SUMS_AND_PRODUCTS = (Operation.ADD, Operation.SUBTRACT, Operation.MULTIPLY)
 _LOOKED_UP = frozenset(
     {
         Kind.INT,
@@ -76,7 +73,6 @@ _LOOKED_UP = frozenset(
         Kind.ANY,
     }
 )
-_INVERSE = {"=": "<>", "<>": "=", "<": ">=", "<=": ">", ">": "<=", ">=": "<"}
 
 Items = list[Any]
 
@@ -123,7 +119,7 @@ class Environment(Struct):
 def _asks_context(part: Any) -> bool:
     match part:
         case Call():
-            return part.name not in ("and", "or") and overload_of(part).overload.volatility is not Volatility.IMMUTABLE
+            return part.overload.volatility is not Volatility.IMMUTABLE
         case Cast():
             return asks_context(part.argument.type, part.type)
     return False
@@ -255,21 +251,26 @@ class ExpressionPrinter(Struct):
     def call(self, call: Call) -> str:
         if call.name in _CHAINED:
             return "(" + f" {call.name.upper()} ".join(self.print(term) for term in chain(call)) + ")"
-        if call.name == "*" and native_product(call, self.definitions, self.environment.parameters) is not None:
+        if (
+            call.operation is Operation.MULTIPLY
+            and native_product(call, self.definitions, self.environment.parameters) is not None
+        ):
             return f"({self.print(call.arguments[0])} * {self.print(call.arguments[1])})"
         if _is_floats(call):
             return self.float_arithmetic(call)
-        if call.name in _MEMBERSHIP and any(argument.type == NUMERIC for argument in call.arguments):
+        if call.operation in _MEMBERSHIP and any(argument.type == NUMERIC for argument in call.arguments):
             self.require_exact(*call.arguments)
-        if call.name in _SYMBOLS and any(_has_sort_key(argument.type) for argument in call.arguments):
-            return self.compare_keys(_SYMBOLS[call.name], *call.arguments)
-        if call.name in _MEMBERSHIP and (text := self.membership(call)) is not None:
+        if call.operation in _COMPARING and any(_has_sort_key(argument.type) for argument in call.arguments):
+            return self.compare_keys(call.operation.upper(), *call.arguments)
+        if call.operation in _MEMBERSHIP and (text := self.membership(call)) is not None:
             return text
-        if call.name in _SHARING and (text := self.array_overlap(call)) is not None:
+        if call.operation in _SHARING and (text := self.array_overlap(call)) is not None:
             return text
         if call.type.kind in SHOWING and any(is_free(argument.type) for argument in call.arguments):
             call = replace(call, arguments=tuple(map(self.declared, call.arguments)))
-        arguments = self.united(call.arguments) if call.name in _UNITING else [*map(self.print, call.arguments)]
+        arguments = (
+            self.united(call.arguments) if call.overload.unites_arguments else [*map(self.print, call.arguments)]
+        )
         return self.rounded(call, self.environment.functions.call(overload_of(call), arguments, self.long_lists(call)))
 
     def rounded(self, value: Expression, text: str) -> str:
@@ -326,12 +327,12 @@ class ExpressionPrinter(Struct):
         if items.type.element is None or value.type.kind is not items.type.element.kind:
             return None
         keys = self.many_keys(items)
-        return None if keys is None else f"({self.sort_key(value)} {_MEMBERSHIP[call.name]} ({keys}))"
+        return None if keys is None else f"({self.sort_key(value)} {_MEMBERSHIP[call.operation]} ({keys}))"
 
     def array_overlap(self, call: Call) -> str | None:
         """Overlap with a long constant array, or containment in it; None for any other array."""
         value, items = call.arguments
-        if call.name == "@>" or (call.name == "&&" and self.is_constant(value)):
+        if call.operation is Operation.CONTAINS or (call.operation is Operation.OVERLAPS and self.is_constant(value)):
             value, items = items, value
         element = value.type.element
         if (
@@ -346,7 +347,7 @@ class ExpressionPrinter(Struct):
         text = self.print(value)
         test = (
             f"EXISTS (SELECT 1 FROM unnest({text}) u(x) WHERE {is_member})"
-            if call.name == "&&"
+            if call.operation is Operation.OVERLAPS
             else (f"NOT EXISTS (SELECT 1 FROM unnest({text}) u(x) WHERE ({is_member}) IS NOT TRUE)")
         )
         return f"(CASE WHEN {text} IS NOT NULL THEN {test} END)"
@@ -392,7 +393,7 @@ class ExpressionPrinter(Struct):
             left = operand(part.arguments[0]) if first is None else first
             right = operand(part.arguments[1])
             steps.append(part.name)
-            if part.name == "*":  # underflow is an error, too
+            if part.operation is Operation.MULTIPLY:  # underflow is an error, too
                 tests.append(f"({left} * {right} <> 0 OR {left} = 0 OR {right} = 0)")
             return f"({left} {part.name} {right})"
 
@@ -439,7 +440,7 @@ class ExpressionPrinter(Struct):
         for pair in pairs:
             if NUMERIC in (pair[0].type, pair[1].type):
                 self.require_exact(*pair)
-        equality = name if is_any else _INVERSE[name]  # x <> ALL (...) is NOT x = ANY (...)
+        equality = name if is_any else registry.overloads(name)[0].negator  # x <> ALL (...) is NOT x = ANY (...)
         if all(self._compares_plainly(name, left.type, right.type) for left, right in pairs) and (
             len(pairs) == 1 or equality == "="
         ):
@@ -508,16 +509,18 @@ class ExpressionPrinter(Struct):
 
         tail = [f"FILTER (WHERE {once(call.condition)})"] if call.condition is not None else []
         arguments = [once(argument) for argument in call.arguments]
-        if call.name in ("lag", "lead") and len(arguments) == 3:
+        if call.operation is Operation.NEIGHBOUR and len(arguments) == 3:
             arguments[::2] = self.united(call.arguments[::2], arguments[::2])
-        if call.name == "ntile" and not self.is_constant(call.arguments[0]):  # DuckDB takes each row's, not the first's
+        if call.operation is Operation.NTILE and not self.is_constant(
+            call.arguments[0]
+        ):  # DuckDB takes each row's, not the first's
             raise FeatureNotSupported("ntile() of a number that depends on the row")
         if call.is_distinct and any(_has_sort_key(argument.type) for argument in call.arguments):
-            if call.name != "count":
+            if call.operation is not Operation.COUNT:
                 raise FeatureNotSupported(f"{call.name}(DISTINCT ...) of documents")
             arguments = [self.sort_key(argument) for argument in call.arguments]
         keys = call.order_by
-        if call.name == "percentile_cont":  # DuckDB computes with what it orders
+        if call.operation is Operation.INTERPOLATED_PERCENTILE:  # DuckDB computes with what it orders
             keys = tuple(
                 [
                     SortKey(value, key.is_descending, key.nulls_first)
@@ -574,11 +577,11 @@ def _is_printed_whole(call: Call) -> bool:
 
 def _is_float_arithmetic(expression: Expression) -> bool:
     """A sum or difference of doubles, or a product whose factors are not calls."""
-    if not isinstance(expression, Call) or expression.type != DOUBLE or expression.name not in ("+", "-", "*"):
+    if not isinstance(expression, Call) or expression.type != DOUBLE or expression.operation not in _SUMS_AND_PRODUCTS:
         return False
     arguments = expression.arguments
     return all(argument.type == DOUBLE for argument in arguments) and (
-        expression.name != "*" or not any(isinstance(argument, Call) for argument in arguments)
+        expression.operation is not Operation.MULTIPLY or not any(isinstance(argument, Call) for argument in arguments)
     )
 
 

@@ -30,6 +30,7 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.functions import registry
 from phantomdb.core.functions.cast_forms import FREE_SCALE, duckdb_type
+from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import FunctionKind, Overload, Resolved, Volatility
 from phantomdb.core.plans.facts import SUBQUERY, VOLATILE, facts
 from phantomdb.core.plans.plan import (
@@ -473,7 +474,7 @@ class _Printer(Struct, dict=True):
         resolved = self.table_overload(node)
         arguments = [self.print(argument) for argument in node.arguments]
         if (
-            node.name == "generate_series"
+            node.operation is Operation.SERIES
             and node.columns[0].type.kind is Kind.INT
             and node.ordinality is None
             and (self.is_constant(node))
@@ -562,7 +563,7 @@ class _Printer(Struct, dict=True):
 
     def is_long(self, series: TableFunction) -> bool:
         """Whether it has too many numbers to be built as a list for each row."""
-        if series.name != "generate_series" or series.columns[0].type.kind is not Kind.INT:
+        if series.operation is not Operation.SERIES or series.columns[0].type.kind is not Kind.INT:
             return False
         start, stop, *steps = [self.constant(argument) for argument in series.arguments]
         step = steps[0] if steps else 1

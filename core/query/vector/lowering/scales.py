@@ -14,7 +14,7 @@ from typing import Any
 from phantomdb.core.errors.statements import NumericTooWide
 from phantomdb.core.functions.cast_forms import DECIMAL_DIGITS_MAX, FREE_SCALE, PRODUCT_SCALE, ROUNDED_SCALE
 from phantomdb.core.functions.forms import once
-from phantomdb.core.functions.numbers.scales import ROUNDING
+from phantomdb.core.functions.properties import Digits, Operation
 from phantomdb.core.plans.plan import (
     AggregateCall,
     Call,
@@ -61,18 +61,19 @@ def scale_of(expression: Expression, definitions: Mapping[int, Expression], para
             return of(expression.argument) if expression.argument.type.kind in (Kind.DECIMAL, Kind.INT) else FREE_SCALE
         case WindowCall():
             return of(expression.call)
-        case AggregateCall() | Call() if expression.name in ROUNDING:
+        case AggregateCall() | Call() if expression.overload.digits is Digits.ROUNDED:
             return ROUNDED_SCALE
-        case AggregateCall() if expression.name in ("sum", "min", "max"):
-            return of(expression.arguments[0])
-        case Call() if expression.name in ("round", "trunc"):
+        case Call() if expression.operation is Operation.ROUND:
             return rounded_digits(expression, definitions)
-        case Call() if expression.name in ("abs", "@", "negate", "plus", "nullif"):
+        case AggregateCall() | Call() if expression.overload.digits is Digits.OF_FIRST:
             return of(expression.arguments[0])
-        case Call() if expression.name == "*":
+        case Call() if expression.operation is Operation.MULTIPLY:
             product_scale = native_product(expression, definitions, parameters)
             return PRODUCT_SCALE if product_scale is None else product_scale
-        case Call() if expression.name in ("+", "-", "coalesce", "greatest", "least"):
+        case Call() if expression.overload.unites_arguments or expression.operation in (
+            Operation.ADD,
+            Operation.SUBTRACT,
+        ):
             return of_all(expression.arguments)
         case Case():
             return of_all([*(value for _, value in expression.branches), expression.default])
@@ -81,7 +82,7 @@ def scale_of(expression: Expression, definitions: Mapping[int, Expression], para
 
 def native_product(call: Call, definitions: Mapping[int, Expression], parameters: Sequence[Any]) -> int | None:
     """The scale of a product that DuckDB may compute; None: it may not."""
-    if call.name != "*" or call.type != NUMERIC:
+    if call.operation is not Operation.MULTIPLY or call.type != NUMERIC:
         return None
     total = 0
     for argument in call.arguments:

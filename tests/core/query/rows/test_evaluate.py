@@ -191,11 +191,9 @@ def counted(monkeypatch: pytest.MonkeyPatch) -> Callable[..., list[Any]]:
             return argument
 
         registry.overloads(name)
-        monkeypatch.setitem(
-            registry._OVERLOADS,
-            name,
-            [Overload(name, FunctionKind.SCALAR, (INT,), INT, function, volatility=volatility)],
-        )
+        overload = Overload(name, FunctionKind.SCALAR, (INT,), INT, function, volatility=volatility)
+        monkeypatch.setitem(registry._OVERLOADS, name, [overload])
+        monkeypatch.setitem(registry.SOLE_OVERLOADS, name, overload)
         return calls
 
     return register

@@ -1,0 +1,104 @@
+"""What an overload may declare about itself, so that planning and the executors need not go by its name.
+
+A name says little: `*` multiplies numbers but intersects ranges, and `like` ignores case for citext. So a consumer asks
+`call.operation` or `call.overload`. An overload that declares nothing is only ever called.
+"""
+
+from __future__ import annotations
+
+from enum import StrEnum, auto
+
+
+class Operation(StrEnum):
+    """The operations that planning reasons about, or that an executor computes by code of its own. The value of an
+    operator is its symbol, which kernels and DuckDB take."""
+
+    OTHER = ""
+
+    # of any type, by the order and equality of the type
+    EQUAL = "="
+    NOT_EQUAL = "<>"
+    LESS = "<"
+    LESS_OR_EQUAL = "<="
+    GREATER = ">"
+    GREATER_OR_EQUAL = ">="
+    DISTINCT = "is distinct from"
+    NOT_DISTINCT = "is not distinct from"
+    IN = auto()
+    BETWEEN = auto()
+    EQUAL_ANY = auto()
+    NOT_EQUAL_ALL = auto()
+    IS_NULL = auto()
+    IS_NOT_NULL = auto()
+
+    # These evaluate only the arguments that they need.
+    AND = auto()
+    OR = auto()
+    NOT = auto()
+    COALESCE = auto()
+    CHOICE = auto()
+
+    # of numbers
+    ADD = "+"
+    SUBTRACT = "-"
+    MULTIPLY = "*"
+    DIVIDE = "/"
+    REMAINDER = "%"
+    ROUND = auto()  # or truncate
+    SCALE = auto()
+    TO_CHAR = auto()
+
+    # of texts, arrays, rows and documents
+    LIKE = auto()
+    CONCATENATE = auto()
+    ARRAY = auto()
+    CONTAINS = auto()
+    CONTAINED = auto()
+    OVERLAPS = auto()
+    ROW_FIELD = auto()
+    FIELD = auto()
+    FIELD_AS_TEXT = auto()
+    HAS_ALL_ELEMENTS = auto()
+    HAS_ANY_ELEMENT = auto()
+    MATCHES_FILTER = auto()
+
+    # of the session and the catalog
+    TRANSACTION_TIME = auto()
+    SETTING = auto()
+    ROUTINE = auto()  # a user's function; the first argument is its id
+    SEQUENCE_STATE = auto()  # likewise
+    NEXT_VALUE = auto()
+
+    # aggregates, window functions and table functions
+    COUNT = auto()
+    SUM = auto()
+    AVERAGE = auto()
+    MINIMUM = auto()
+    MAXIMUM = auto()
+    INTERPOLATED_PERCENTILE = auto()
+    NEIGHBOUR = auto()  # lag() and lead()
+    NTILE = auto()
+    SERIES = auto()
+
+
+# The comparisons that a range of keys in an ordered index answers, and then all six.
+RANGE_COMPARISONS = frozenset(
+    {Operation.EQUAL, Operation.LESS, Operation.LESS_OR_EQUAL, Operation.GREATER, Operation.GREATER_OR_EQUAL}
+)
+COMPARISONS = RANGE_COMPARISONS | {Operation.NOT_EQUAL}
+
+
+class Source(StrEnum):
+    """What the value of a function comes from, besides its arguments."""
+
+    CLOCK = auto()  # now(), current_date
+    TIME_ZONE = auto()  # the session's: date_trunc() of a timestamptz
+    USER = auto()  # current_user
+
+
+class Digits(StrEnum):
+    """How many digits after the point the numerics in a result have. The vector executor must know that in advance."""
+
+    UNKNOWN = auto()
+    OF_FIRST = auto()  # as many as those in the first argument: abs(), min(), a slice of an array
+    ROUNDED = auto()  # as many as numbers/scales.py gives: a quotient, a root

@@ -1,0 +1,74 @@
+"""A function declares what planning may rely on, and nothing outside of its module goes by its name."""
+
+from __future__ import annotations
+
+import itertools
+
+import pytest
+
+import phantomdb
+from phantomdb.core.errors.statements import UndefinedFunction
+from phantomdb.core.functions import registry
+from phantomdb.core.functions.properties import COMPARISONS, Operation
+from phantomdb.core.plans import plan
+from phantomdb.core.plans.builder import Builder
+from phantomdb.core.values import INT, INTERVAL, TEXT, Type
+
+
+def test_the_operation_of_a_call_is_that_of_its_overload() -> None:
+    builder = Builder()
+
+    def operation(name: str, *types: Type) -> Operation:
+        call = builder.call(name, list(map(builder.column, types)))
+        assert plan.Call(call.type, call.name, call.arguments).overload.operation is call.operation  # as if stored
+        return call.operation
+
+    assert operation("*", INT, INT) is Operation.MULTIPLY
+    assert operation("*", INTERVAL, INT) is Operation.OTHER
+    assert operation("~~", TEXT, TEXT) is operation("like", TEXT, TEXT) is Operation.LIKE
+
+
+def test_each_operation_is_declared_and_each_commutator_exists() -> None:
+    overloads = registry.all_overloads()
+    assert {overload.operation for overload in overloads} == set(Operation)
+    for overload in overloads:
+        if overload.commutator:
+            others = [other for other in overloads if other.arguments == overload.arguments[::-1]]
+            assert (overload.commutator, overload.name) in [(other.name, other.commutator) for other in others]
+
+
+@pytest.mark.parametrize("name", sorted(COMPARISONS))
+def test_commutators_and_negators_of_comparisons_are_right(name: str) -> None:
+    def compute(operator: str, left: int, right: int) -> bool:
+        return bool(registry.resolve(operator, (INT, INT)).overload.python(left, right))
+
+    overload = registry.resolve(name, (INT, INT)).overload
+    for left, right in itertools.product((1, 2), repeat=2):
+        value = compute(name, left, right)
+        assert compute(overload.commutator, right, left) is value is not compute(overload.negator, left, right)
+
+
+def test_sql_cannot_call_an_internal_function() -> None:
+    with phantomdb.open(":memory:") as db:
+        for call in ('"must be there"(1)', '* FROM "sequence state"(1)', 'pg_catalog."call routine"(3, true, 1)'):
+            with pytest.raises(UndefinedFunction):
+                db.sql(f"SELECT {call}")
+
+
+@pytest.mark.parametrize("executor", ["row", "vector"])
+def test_explain_names_no_internal_function(executor: str) -> None:
+    internal = {overload.name for overload in registry.all_overloads() if overload.is_internal}
+    with phantomdb.open(":memory:") as db:
+        db.sql(f"""CREATE TYPE mood AS ENUM ('sad', 'glad'); CREATE TYPE pair AS (a int, b int);
+            CREATE TABLE item (name text PRIMARY KEY, mood mood, address inet, pair pair, list int[]);
+            CREATE SEQUENCE ticket; SET phantomdb.executor = {executor};
+            CREATE FUNCTION numbers(n int) RETURNS SETOF int LANGUAGE plpgsql AS 'BEGIN RETURN NEXT n; END'""")
+        queries = [
+            "SELECT max(mood), min(address) FROM item WHERE mood > 'sad' AND (pair).a = 1 AND list[2:] = '{1}'",
+            "SELECT name FROM item WHERE name LIKE $1 ORDER BY address, mood, pair",
+        ]
+        queries += ["SELECT * FROM numbers(2), ticket"] * (executor == "row")
+        text = "\n".join(
+            str(row[0]) for query in queries for row in db.sql(f"EXPLAIN {query}", ["a%"] * ("$1" in query))
+        )
+    assert "address" in text and not [name for name in internal if name in text]
