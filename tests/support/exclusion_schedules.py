@@ -87,6 +87,14 @@ def test_a_booking_waits_for_the_cancellation_of_the_one_in_its_way(one: Client,
     waiting.result(PATIENCE_S)
 
 
+def test_a_deadlock_of_two_bookings_is_found(one: Client, two: Client) -> None:
+    one("BEGIN", book(1, 10, 11))
+    two("BEGIN", book(2, 20, 21))
+    waits = [one.waiting(book(3, 20, 22)), two.start(book(4, 10, 12))]
+    errors = [error for wait in waits if (error := wait.exception(PATIENCE_S))]
+    assert len(errors) == 1 and "deadlock detected" in str(errors[0])
+
+
 def test_do_nothing_waits_and_then_skips_the_row(one: Client, two: Client) -> None:
     one("BEGIN", book(1, 10, 11))
     waiting = two.waiting(book(2, 10, 12) + " ON CONFLICT DO NOTHING RETURNING id")

@@ -32,6 +32,9 @@ RowLock = tuple[bytes, RowMode]  # with an internal key
 HeldLock = RowLock | tuple[Target, Mode]
 
 TURN_KEYS = 4  # of a statement's writes, among which it looks for the key that it waits for
+# Giving back the claims of a refused statement wakes the transaction's waiters. Two in a deadlock would wake each other
+# for ever, so at one refusal of this many the claims are kept, and the cycle shows.
+REFUSALS_PER_KEPT_CLAIMS = 16
 _OF_WRITES = Mode(RowMode.NO_KEY_UPDATE)  # the mode of a writer's turn
 # The start is random, so that the numbers of different nodes differ.
 _numbers = itertools.count(1 + int.from_bytes(os.urandom(7)))
@@ -181,7 +184,8 @@ class LockHolder(Owner, eq=False, kw_only=True):
     def wait_for_writer(self, number: int, timeout_s: float) -> None:
         """Waits for the transaction that keeps the running statement from settling."""
         claimed = self.core.routed
-        if claimed is not None and claimed.is_partial and self._may_give_back():
+        keeps_claims = claimed is not None and (claimed.refusals + 1) % REFUSALS_PER_KEPT_CLAIMS == 0
+        if claimed is not None and claimed.is_partial and not keeps_claims and self._may_give_back():
             self._give_back([], claimed.marks_here, step=claimed.step)  # on one server it would have nothing, either
         wanted = self._wanted_of(number)
         if self.turn != wanted:

@@ -29,6 +29,7 @@ class Claimed:
         self._is_released_later = False
         self.unchanged: set[tuple[bytes, int]] = set()  # locks whose keys were still as in its snapshot
         self.is_partial = False  # the running statement was refused in one group, and may have claims in others
+        self.refusals = 0  # how often the running statement has been refused
         self.marks_here: tuple[object, ...] | None = None  # of its claims in this engine, before that statement
 
     def settle(self, work: Work) -> int:
@@ -36,6 +37,7 @@ class Claimed:
         self.asked.update(work.parts)
         outcome = self._router.settle(work, Step(self.step, self._saved))
         if outcome:
+            self.refusals += 1
             self.is_partial = self.is_partial or sum(map(_claims_rows, work.parts.values())) > 1
         else:
             self.held.update(work.parts)
@@ -43,6 +45,7 @@ class Claimed:
 
     def note_settled(self) -> None:
         self.step += 1
+        self.refusals = 0
         self.is_partial, self.marks_here = False, None
 
     def lock(self, work: Work) -> int:
