@@ -47,6 +47,8 @@ from phantomdb.core.errors.statements import (
     SyntaxFailure,
 )
 from phantomdb.core.plans import plan
+from phantomdb.core.types import unchanged
+from phantomdb.core.types.keys import key_format
 from phantomdb.core.values import Kind, Type, Value
 
 
@@ -258,12 +260,14 @@ def _holds_all_of(new: Type, old: Type) -> bool:
     """Whether every value of the old type is also a value of the new type, stored in the same form."""
     if new.kind is not old.kind or new.is_padded or old.is_padded:
         return False
+    if new != old and not (new.is_primitive and old.is_primitive):
+        found = new.data_type.find_cast(old)
+        if found is None or found.convert is not unchanged or (new.has_modifiers and not new.is_text):
+            return False
+    if (new.has_key or old.has_key) and key_format(new) != key_format(old):
+        return False  # the indexes must be built anew
     match new.kind:
         case Kind.TEXT:
-            if (new.form, new.enumeration, new.composite) != (old.form, old.enumeration, old.composite) and (
-                new.form or new.enumeration or (old.form and old.data_type.name)
-            ):
-                return False
             return new.length is None or (old.length is not None and old.length <= new.length)
         case Kind.INT:
             return old.bits <= new.bits

@@ -6,6 +6,7 @@ applied to all of them. Rows hold the texts of labels and are rewritten only whe
 
 from __future__ import annotations
 
+from decimal import Decimal
 from typing import Any
 
 from msgspec import Struct
@@ -21,6 +22,7 @@ from phantomdb.core.catalog.work import Change, ConvertColumn, RowWork
 from phantomdb.core.errors.statements import DuplicateObject, FeatureNotSupported, InvalidParameterValue
 from phantomdb.core.plans import plan
 from phantomdb.core.values import BOOL, Enumeration, Type
+from phantomdb.core.values.numbers import EXACT
 
 
 def create_enumeration(catalog: Catalog, schema: int, name: str, labels: tuple[str, ...]) -> Change:
@@ -42,7 +44,23 @@ def add_label(catalog: Catalog, enumeration: Enumeration, label: str, position: 
     """Inserts the label before the one at `position`. May raise DuplicateObject or InvalidParameterValue."""
     labels = enumeration.labels
     _check_label(label, labels)
-    return replace_object(catalog, replace(enumeration, labels=(*labels[:position], label, *labels[position:])))
+    added = replace(
+        enumeration,
+        labels=(*labels[:position], label, *labels[position:]),
+        positions=_positions_with(enumeration, position),
+    )
+    return replace_object(catalog, added)
+
+
+def _positions_with(enumeration: Enumeration, index: int) -> tuple[Decimal, ...]:
+    """The positions of the labels after one is inserted at `index`. Those of the others stay."""
+    places = list(map(Decimal, enumeration.places))
+    if index == len(places):
+        return (*places, EXACT.add(places[-1], 1)) if enumeration.positions else ()
+    if index == 0:
+        return (EXACT.subtract(places[0], 1), *places)
+    between = EXACT.multiply(EXACT.add(places[index - 1], places[index]), Decimal("0.5"))
+    return (*places[:index], between, *places[index:])
 
 
 def rename_label(catalog: Catalog, enumeration: Enumeration, old: str, new: str) -> Change:

@@ -29,7 +29,6 @@ from phantomdb.core.functions.properties import Digits, Operation
 from phantomdb.core.functions.registry import DuckForm, FunctionKind, Like, Overload, Pattern, register
 from phantomdb.core.values import (
     BIGINT,
-    BIT,
     BOOL,
     BYTES,
     DOUBLE,
@@ -47,7 +46,6 @@ from phantomdb.core.values import (
     coercion,
     decimal,
 )
-from phantomdb.core.values.forms import combined_bits
 from phantomdb.core.values.numbers import EXACT, WITH_NAN, int_in_range, numeric_in_range, to_real
 from phantomdb.core.values.ordering import sort_key
 
@@ -526,8 +524,6 @@ for _type in INTEGERS:
         "bit_xor({distinct}{0}){tail}",
         "bits set in an odd number of values",
     )
-for _name in ("and", "or", "xor"):
-    aggregate(f"bit_{_name}", (BIT,), BIT, _folding(combined_bits(_name)), None, "... of bit strings")
 
 
 # -------------------------------------------------------------------- collecting

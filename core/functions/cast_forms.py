@@ -15,9 +15,8 @@ from collections.abc import Sequence
 
 from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.functions.forms import IS_UTC, LOCAL, PYTHON, local, moment, once
-from phantomdb.core.types import DataType
-from phantomdb.core.types.plain import Plain
-from phantomdb.core.values import TEXT, Kind, Type
+from phantomdb.core.values import Kind, Type
+from phantomdb.core.values.casts import caster, keeps_values
 
 DECIMAL_DIGITS_MAX = 38
 FREE_SCALE = 16  # digits after the point of a numeric without a declared scale
@@ -86,9 +85,9 @@ def native_cast(sql: str, source: Type, target: Type, is_explicit: bool) -> str 
         return sql
     if source.kind is Kind.NULL:
         return f"CAST({sql} AS {duckdb_type(target)})"
-    if source.form or target.form:
-        is_own_text = target == Type(source.kind) == TEXT and source.data_type.cast_to(TEXT) is None
-        return sql if is_own_text and type(source.data_type).format in (DataType.format, Plain.format) else None
+    if not (source.is_primitive and target.is_primitive):
+        is_stored_alike = source.kind is target.kind and keeps_values(caster(source, target, is_explicit))
+        return sql if is_stored_alike else None
     if source.kind is Kind.JSON and target.kind is Kind.ANY:
         return sql
     if target.precision is not None and target.kind is not Kind.DECIMAL:
@@ -181,7 +180,7 @@ def _decimal_cast(sql: str, source: Type, target: Type) -> str | None:
 
 
 def _text_cast(sql: str, source: Type, target: Type, is_explicit: bool) -> str | None:
-    if target.is_padded or target.enumeration is not None:
+    if target.is_padded:
         return None
     if target.length is None:
         return f"rtrim({sql}, ' ')" if source.is_padded else sql

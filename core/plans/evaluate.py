@@ -57,7 +57,7 @@ from phantomdb.core.plans.plan import (
     SubqueryKind,
 )
 from phantomdb.core.plans.rewrite import chain
-from phantomdb.core.values import OBJECT_NAMES, TIMESTAMP, Kind, Type, Value, coercion
+from phantomdb.core.values import TIMESTAMP, Kind, Type, Value, coercion
 from phantomdb.core.values.ordering import is_plain, sort_key
 
 MAX_NESTING = 200  # levels of an expression; a level takes three Python frames while it is compiled
@@ -387,20 +387,15 @@ _OF_THE_TIME = frozenset(
 def is_immutable_cast(source: Type, target: Type) -> bool:
     """Whether a cast always gives the same result. It does not if it depends on the time zone, or reads a text that may
     be "now"."""
-    if (_element(target).form in ("timetz", *OBJECT_NAMES) or source.form in OBJECT_NAMES) and source != target:
-        return False
-    if _element(source).form or _element(target).form:
-        found = target.innermost.data_type.find_cast(source.innermost)
+    source, target = source.innermost, target.innermost
+    if not (source.is_primitive and target.is_primitive) and source != target:
+        found = target.data_type.find_cast(source)
         if found is not None and not found.is_immutable:
             return False
-    kinds = [_element(source).kind, _element(target).kind]
+    kinds = [source.kind, target.kind]
     if kinds[0] is Kind.TEXT and kinds[1] in _MOMENTS:
         return False
     return kinds[0] is kinds[1] or Kind.TIMESTAMPTZ not in kinds
-
-
-def _element(type_: Type) -> Type:
-    return type_ if type_.element is None else _element(type_.element)
 
 
 def _only_value(rows: Iterable[Row]) -> Value:

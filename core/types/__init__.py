@@ -12,6 +12,7 @@ method is called with NULL. docs/types.md shows how to add a type; registry.py f
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from decimal import Decimal
 from enum import IntEnum
 from functools import cache
 from importlib import import_module
@@ -19,7 +20,7 @@ from types import ModuleType
 from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
 
 from msgspec import Struct
-from msgspec.structs import astuple, replace
+from msgspec.structs import replace
 
 from phantomdb.core.errors.statements import InvalidParameterValue
 from phantomdb.core.support.encodings import decoded, encoded
@@ -27,6 +28,9 @@ from phantomdb.core.support.structs import IgnoresLastField, PublicStruct
 
 if TYPE_CHECKING:
     import pyarrow as pa
+
+
+TYPMOD_HEADER = 4  # PostgreSQL adds the size of a length word to the modifiers of texts and numerics
 
 
 class Kind(IntEnum):
@@ -59,15 +63,33 @@ class Kind(IntEnum):
     ROW = 23  # a row as one value: in queries only, never on disk
 
 
-class Enumeration(IgnoresLastField, PublicStruct, frozen=True):
-    """CREATE TYPE name AS ENUM (labels): a catalog object, and part of the type of its values. The values are texts;
-    the plan builder makes them sort in the order of the labels (core/functions/enumerations.py)."""
+class Enumeration(PublicStruct, frozen=True):
+    """CREATE TYPE name AS ENUM (labels): a catalog object, and a parameter of the type of its values."""
 
     id: int
     schema: int
     name: str
     labels: tuple[str, ...] = ()
     comment: str = ""
+    # The numbers by which the labels sort, if they are not 1, 2, 3, ... A label that is added between two others gets a
+    # fraction, so that the keys in indexes stay as they are.
+    positions: tuple[Decimal, ...] = ()
+
+    def __eq__(self, other: object) -> bool:
+        return self is other or (isinstance(other, Enumeration) and self._identity == other._identity)
+
+    __ne__ = object.__ne__  # the negation of __eq__; Struct's own would compare all fields
+
+    def __hash__(self) -> int:
+        return hash((self.id, self.name, self.labels))
+
+    @property
+    def _identity(self) -> tuple[object, ...]:
+        return self.id, self.schema, self.name, self.labels, self.positions
+
+    @property
+    def places(self) -> Sequence[Decimal | int]:
+        return self.positions or range(1, len(self.labels) + 1)
 
 
 class Composite(IgnoresLastField, PublicStruct, frozen=True):
@@ -113,22 +135,35 @@ class Type(PublicStruct, frozen=True, cache_hash=True, dict=True):
     is_padded: bool = False  # text: character(n), blanks at the end do not count
     element: Type | None = None  # array
     parts: tuple[Type, ...] = ()  # row
-    enumeration: Enumeration | None = None  # text: one of its labels
-    form: str = ""  # text: "bit", "timetz", "inet", ...; core/values/forms.py
-    composite: Composite | None = None  # text of the form "record": its fields
-    # The name of a type of PostgreSQL that has the same values and operations here: "json", "oid", "varchar" without a
-    # length, ... Only clients see it (core/catalog/system/types.py).
+    enumeration: Enumeration | None = None  # the labels of an enumerated type
+    form: str = ""  # the name of the data type, unless the other fields tell it
+    composite: Composite | None = None  # the fields of a record
+    # The name of a data type that has the values and operations of the one that the other fields tell: "oid", "varchar"
+    # without a length, ... Equality ignores it.
     alias: str = ""
+    collation: str = ""  # text: the order of its values, if that is not the order of code points
 
-    data_type = _DataTypeOf()  # its behaviour: core/types
+    data_type = _DataTypeOf()  # its behaviour
 
-    # As IgnoresLastField, but quicker: planning compares and hashes types all the time.
     def __eq__(self, other: object) -> bool:
         if self is other:
             return True
         if not isinstance(other, Type):
             return NotImplemented
-        return self.kind == other.kind and self.bits == other.bits and astuple(self)[:-1] == astuple(other)[:-1]
+        return (
+            self.kind == other.kind
+            and self.bits == other.bits
+            and self.form == other.form
+            and self.length == other.length
+            and self.precision == other.precision
+            and self.scale == other.scale
+            and self.is_padded == other.is_padded
+            and self.element == other.element
+            and self.collation == other.collation
+            and self.enumeration == other.enumeration
+            and self.composite == other.composite
+            and self.parts == other.parts
+        )
 
     __ne__ = object.__ne__
 
@@ -146,6 +181,26 @@ class Type(PublicStruct, frozen=True, cache_hash=True, dict=True):
         return self if self.element is None else self.element.innermost
 
     @property
+    def is_primitive(self) -> bool:
+        """Whether the kind of storage tells how the values convert, so that no data type needs to be asked."""
+        return not self.form and self.enumeration is None
+
+    @property
+    def has_modifiers(self) -> bool:
+        return self.length is not None or self.precision is not None
+
+    @property
+    def has_key(self) -> bool:
+        """Whether stored values do not compare rightly as they are, so that the data type's `key` orders them."""
+        inner = self.innermost
+        return bool(inner.form or inner.enumeration or inner.collation) and inner.data_type.has_key
+
+    @property
+    def is_canonical(self) -> bool:
+        """Whether values are equal exactly if their kind of storage takes them for equal."""
+        return not self.has_key or self.data_type.is_canonical
+
+    @property
     def is_text(self) -> bool:
         """Whether it is text, varchar or char, rather than another type that is stored as text."""
         return self.kind is Kind.TEXT and not self.form and self.enumeration is None
@@ -160,14 +215,8 @@ class Type(PublicStruct, frozen=True, cache_hash=True, dict=True):
 
     def __str__(self) -> str:
         """As PostgreSQL spells it."""
-        if self.enumeration is not None:
-            return self.enumeration.name
-        if self.composite is not None:
-            return self.composite.name
-        if self.form and self.data_type.name:
+        if not self.is_primitive:
             return str(self.data_type)
-        if self.form:
-            return self._shown_form()
         match self.kind:
             case Kind.ARRAY:
                 return f"{self.element}[]"
@@ -185,11 +234,6 @@ class Type(PublicStruct, frozen=True, cache_hash=True, dict=True):
             return _NAMES[self.kind]
         word, *rest = _NAMES[self.kind].split(" ", 1)  # timestamp(3) with time zone
         return " ".join([f"{word}({self.precision})", *rest])
-
-    def _shown_form(self) -> str:
-        if self.form == "timetz":
-            return f"time{'' if self.precision is None else f'({self.precision})'} with time zone"
-        return {"varbit": "bit varying"}.get(self.form, self.form) + f"({self.length})" * (self.length is not None)
 
 
 _NAMES = {
@@ -236,6 +280,7 @@ class Cast(NamedTuple):
     context: Context
     convert: Callable[[Any], Any]
     is_immutable: bool = True  # False: the result depends on the time zone, the clock or the catalog
+    explicitly: Callable[[Any], Any] | None = None  # takes the place of `convert` in a CAST
 
 
 class DataType:
@@ -257,10 +302,16 @@ class DataType:
     typtype: ClassVar[str] = "b"  # pg_type.typtype: base, range, multirange or pseudo
     size: ClassVar[int] = -1  # pg_type.typlen
     extension: ClassVar[str] = ""  # that brings the type in PostgreSQL
+    is_declarable: ClassVar[bool] = True  # False: SQL cannot name it as the type of a column or in a cast
     storage: ClassVar[Kind] = Kind.TEXT
 
     def __init__(self, type_: Type) -> None:
         self.type = type_
+
+    @property
+    def oids(self) -> tuple[int, int]:
+        """The oids of the type and of its arrays. Those of a type in the catalog come from its id there."""
+        return self.oid, self.array_oid
 
     # ---------------------------------------------------------------- modifiers
 
@@ -277,13 +328,15 @@ class DataType:
         return next((number for number in (self.type.length, self.type.precision) if number is not None), -1)
 
     @classmethod
-    def spell(cls, typmod: int = -1) -> str:
+    def spell(cls, typmod: int | None = None) -> str:
         """Returns the name in SQL of the type with that `typmod`."""
         name = cls.sql_name or cls.name
-        return name if typmod < 0 else f"{name}({typmod})"
+        return name if typmod is None or typmod < 0 else f"{name}({typmod})"
 
     def __str__(self) -> str:
-        return self.spell(self.typmod)
+        return self.spell(None if self.typmod < 0 else self.typmod)
+
+    is_cut_silently: ClassVar[bool] = False  # an assignment treats a value that is too long as a CAST does
 
     def fit(self, value: Any, is_explicit: bool) -> Any:
         """Applies the modifiers to a value: rounds it, cuts it or refuses it. Only called if the type has some."""
@@ -299,6 +352,11 @@ class DataType:
         """Returns the text that clients get, which `parse` reads back."""
         text: str = value
         return text
+
+    @property
+    def stores_text(self) -> bool:
+        """Whether the stored value is the text that clients get."""
+        return type(self).format is DataType.format
 
     def send(self, value: Any, encoding: str) -> bytes:
         """Returns the value in PostgreSQL's binary format. `encoding` is the client's, for the texts in it."""
@@ -323,6 +381,11 @@ class DataType:
     def has_key(self) -> bool:
         return type(self).key is not DataType.key
 
+    def duckdb_key(self, sql: str) -> str | None:
+        """Returns an expression of DuckDB that orders the values of the expression `sql` as `key` does. Without one the
+        vector executor calls `key`."""
+        return None
+
     # ---------------------------------------------------------------- casts
 
     # Unless these say otherwise, text converts to the type explicitly by `parse`, and back in assignments by `format`.
@@ -337,13 +400,15 @@ class DataType:
 
     def find_cast(self, source: Type) -> Cast | None:
         """Returns the cast to this type that either type declares, else the one through the text form, else None."""
-        if source.form == self.type.form:
+        if source.form and source.form == self.type.form:
             return Cast(Context.IMPLICIT, unchanged)
-        declared = self.cast_from(source) or source.data_type.cast_to(self.type)
+        declared = None if self.type.is_primitive else self.cast_from(source)
+        if declared is None and not source.is_primitive:
+            declared = source.data_type.cast_to(self.type)
         if declared is not None:
             return declared
         if self.type.is_text:
-            return Cast(Context.ASSIGNMENT, source.data_type.format)
+            return Cast(Context.ASSIGNMENT, unchanged if source.data_type.stores_text else source.data_type.format)
         return Cast(Context.EXPLICIT, self.parse) if source.is_text else None
 
     # ---------------------------------------------------------------- Python, Arrow and GraphQL
@@ -362,6 +427,25 @@ class DataType:
         """Returns what a Python program gets in a row."""
         return value
 
+    @property
+    def has_python_class(self) -> bool:
+        return type(self).to_python is not DataType.to_python
+
     def to_arrow(self, column: pa.Array) -> pa.Array:
         """Returns what a program gets in an Arrow table for a column of stored values."""
         return column
+
+
+class Primitive(DataType):
+    """A data type that is a kind of storage and nothing more. The Cython core and DuckDB compare and compute with its
+    values, and the casts between such types are in core/values."""
+
+    plain: ClassVar[Type]  # the type without modifiers
+
+    @classmethod
+    def declare(cls, modifiers: Sequence[int] = ()) -> Type:
+        return cls.plain  # other databases have modifiers without effect: int(11)
+
+    @classmethod
+    def spell(cls, typmod: int | None = None) -> str:
+        return cls.sql_name or cls.name

@@ -14,48 +14,24 @@ from decimal import Decimal
 from functools import lru_cache
 from itertools import repeat
 from typing import Any
-from zlib import crc32
 
 from phantomdb.core._ext.values.key_tuple import KeyCodec
 from phantomdb.core.types import unchanged
-from phantomdb.core.values import TIMETZ, Kind, Type
-from phantomdb.core.values.casts import fields_of
-from phantomdb.core.values.forms import clock_key
+from phantomdb.core.values import Kind, Type
 from phantomdb.core.values.order_bytes import order_bytes
 from phantomdb.core.values.ordering import interval_key
 
 Key = Callable[[Any], bytes]
 
 
-@lru_cache(maxsize=256)
 def key_of(type_: Type) -> Key | None:
     """Returns the function from a value that is not NULL to its key, or None if the type needs no keys."""
-    if (composite := type_.composite) is not None:
-        of_fields = list(map(part_key, composite.types))
-        return lambda text: joined(fields_of(text, composite), of_fields)
-    if type_.element is not None:
-        if key_of(type_.element) is None:
-            return None
-        of_element = part_key(type_.element)
-        return lambda items: joined(items, repeat(of_element))
-    if type_.enumeration is not None:
-        return {label: rank.to_bytes(4, "big") for rank, label in enumerate(type_.enumeration.labels)}.__getitem__
-    if type_.form == TIMETZ.form:
-        return lambda text: clock_key(text).to_bytes(8, "big")
-    return type_.data_type.key if type_.data_type.has_key else None
+    return type_.data_type.key if type_.has_key else None
 
 
 def key_format(type_: Type) -> str:
     """Returns a text that changes whenever key_of() would give another key for some value; "" if it gives none."""
-    if key_of(type_) is None:
-        return ""
-    if type_.composite is not None:
-        return f"record 1({','.join(map(key_format, type_.composite.types))})"
-    if type_.element is not None:
-        return f"array 1({key_format(type_.element)})"
-    if type_.enumeration is not None:
-        return f"enum 1 {crc32(repr(type_.enumeration.labels).encode()):08x}"
-    return f"{type_.form} {type_.data_type.key_version}"
+    return f"{type_.data_type.name} {type_.data_type.key_version}" if type_.has_key else ""
 
 
 @lru_cache(maxsize=256)

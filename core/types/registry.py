@@ -5,10 +5,12 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from importlib import import_module
-from typing import TypeVar
+from types import ModuleType
+from typing import NoReturn, TypeVar
 
 from phantomdb.core.errors import InvalidArgument
-from phantomdb.core.types import DataType
+from phantomdb.core.errors.statements import UndefinedObject
+from phantomdb.core.types import DataType, Kind
 from phantomdb.core.types.index import MODULES
 from phantomdb.core.values import Type
 
@@ -16,6 +18,20 @@ Definition = type[DataType]
 D = TypeVar("D", bound=Definition)
 
 _MODULE_OF = {name: module for module, names in MODULES.items() for name in names.split()}
+_KINDS = {
+    Kind.NULL: "unknown",
+    Kind.BOOL: "bool",
+    Kind.DECIMAL: "numeric",
+    Kind.BYTES: "bytea",
+    Kind.DATE: "date",
+    Kind.TIME: "time",
+    Kind.TIMESTAMP: "timestamp",
+    Kind.TIMESTAMPTZ: "timestamptz",
+    Kind.INTERVAL: "interval",
+    Kind.UUID: "uuid",
+    Kind.JSON: "jsonb",
+    Kind.ROW: "record",
+}
 _BY_NAME: dict[str, Definition] = {}
 _BY_OID: dict[int, Definition] = {}  # also by the oid of the array
 _BY_CLASS: dict[str, Definition] = {}
@@ -38,8 +54,8 @@ def register(definition: D) -> D:
     return definition
 
 
-def _load(module: str) -> None:
-    import_module(f"{__package__}.{module}")
+def _load(module: str) -> ModuleType:
+    return import_module(f"{__package__}.{module}")
 
 
 def named(name: str) -> Definition | None:
@@ -83,10 +99,40 @@ def all_types() -> list[Definition]:
 
 def data_type_of(type_: Type) -> DataType:
     """Returns the behaviour of a type. `Type.data_type` remembers the result."""
-    if type_.form in _MODULE_OF or type_.form in _BY_NAME:
-        definition = named(type_.form)
-        assert definition is not None
-        return definition(type_)
-    from phantomdb.core.types.plain import Plain
+    definition = named(type_.form or type_.alias)
+    if definition is None and type_.form:
+        return _Unregistered(type_)
+    if definition is None and type_.enumeration is not None:
+        definition = _load("enumerations").Enumerated
+    if definition is None and type_.element is not None:
+        definition = _load("containers").Array
+    definition = definition or named(_name_of_primitive(type_))
+    assert definition is not None
+    return definition(type_)
 
-    return Plain(type_)
+
+def _name_of_primitive(type_: Type) -> str:
+    if type_.kind is Kind.TEXT:
+        return "bpchar" if type_.is_padded else "text" if type_.length is None else "varchar"
+    if type_.kind in (Kind.INT, Kind.FLOAT):
+        return f"{type_.kind.name.lower()}{type_.bits // 8}"
+    return _KINDS.get(type_.kind, "any")
+
+
+class _Unregistered(DataType):
+    """Stands for a type from outside that this process has not registered. Its values can only be read."""
+
+    name, oid, array_oid = "text", 25, 1009
+    is_canonical = False
+
+    def __str__(self) -> str:
+        return self.type.form
+
+    def parse(self, text: str) -> NoReturn:
+        raise UndefinedObject(f'type "{self}" is not registered; import its module before the database is opened')
+
+    def key(self, value: str) -> NoReturn:
+        self.parse(value)
+
+    def format(self, value: object) -> str:
+        return str(value)

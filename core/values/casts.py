@@ -4,18 +4,17 @@
     caster(source, target, is_explicit)         the function for a pair of types, chosen once
     to_text(value, type)                        as PostgreSQL prints it
 
-`caster` looks up the pair of kinds in a table of factories; _READERS read text and _WRITERS write it. coercion.py
-decides whether a cast is allowed in its context. functions/cast_forms.py has DuckDB's form of each cast.
+`caster` has the conversions between the kinds of storage, and asks the data types (core/types) for text forms and all
+other casts. coercion.py decides whether a cast is allowed in its context. functions/cast_forms.py has DuckDB's forms.
 """
 
 from __future__ import annotations
 
 import datetime
-import re
 from collections.abc import Callable, Sequence
 from decimal import Decimal
 from functools import lru_cache
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from msgspec.structs import replace
 
@@ -24,31 +23,19 @@ from phantomdb.core._ext.rows.row_expressions import Strict
 from phantomdb.core.errors.statements import (
     CannotCoerce,
     InvalidParameterValue,
-    InvalidTextRepresentation,
-    StringTooLong,
 )
-from phantomdb.core.support.pattern import pattern
 from phantomdb.core.types import unchanged
 from phantomdb.core.values import (
-    OBJECT_NAMES,
     TEXT,
-    VECTORS,
     Composite,
-    Enumeration,
     Interval,
     Kind,
     Type,
-    intervals,
     moments,
     numbers,
 )
-from phantomdb.core.values.arrays import read_array, write_array
-from phantomdb.core.values.dynamic_types import DOCUMENT_TYPES, type_of
-from phantomdb.core.values.json import read_json, text_of_json_string, write_json
+from phantomdb.core.values.dynamic_types import type_of
 from phantomdb.core.values.records import malformed, read_record, write_record
-
-if TYPE_CHECKING:
-    from uuid import UUID
 
 _MOMENTS = (Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ)
 Caster = Callable[[Any], Any]  # None stays None
@@ -66,21 +53,11 @@ def caster(source: Type, target: Type, is_explicit: bool = False) -> Caster:
     """The function that converts a value; None stays None."""
     if source == target or source.kind is Kind.NULL or target.kind in (Kind.ANY, Kind.NULL):
         return unchanged
-    if target.composite is not None and source.kind is Kind.TEXT:
-        return _optional(_record_caster(source, target.composite, is_explicit))
-    if source.kind is not Kind.ANY and (_is_registered(source) or _is_registered(target)):
+    if source.kind is not Kind.ANY and not (source.is_primitive and target.is_primitive):
         return _optional(_declared_caster(source, target, is_explicit))
-    if (source.form or target.form) and source.kind is not Kind.ANY and target != TEXT:
-        from phantomdb.core.values.forms import form_caster
-
-        if target.kind is Kind.TEXT and not target.form:  # text with a length
-            return _optional(_text_caster(TEXT, target, is_explicit))
-        return _optional(form_caster(source, target, is_explicit))
-    if target.precision is not None and target.kind is not Kind.DECIMAL:
-        from phantomdb.core.values.digits import rounder
-
-        convert, fit = caster(source, Type(target.kind), is_explicit), rounder(target)
-        return _optional(lambda value: fit(convert(value)))
+    if target.precision is not None and target.kind is not Kind.DECIMAL and target.is_primitive:
+        convert, limit = caster(source, Type(target.kind), is_explicit), target.data_type.fit
+        return _optional(lambda value: limit(convert(value), is_explicit))
     if source.kind is target.kind and source.kind in _MOMENTS:  # timestamp(3) is a timestamp
         return unchanged
     if source.kind is Kind.ARRAY and target.kind is Kind.JSON:  # a list as parameter, see Builder.cast
@@ -105,19 +82,15 @@ def caster(source: Type, target: Type, is_explicit: bool = False) -> Caster:
     return _optional(factory(source, target, is_explicit))
 
 
-def _is_registered(type_: Type) -> bool:
-    return bool(type_.form and type_.data_type.name)
-
-
 def _declared_caster(source: Type, target: Type, is_explicit: bool) -> Caster:
     """The cast that one of the data types declares, followed by the modifiers of the target."""
     found = target.data_type.find_cast(source)
     if found is None:
         raise CannotCoerce(f"cannot cast type {source} to {target}")
-    convert = found.convert
-    if target.length is None and target.precision is None:
+    convert = found.explicitly if is_explicit and found.explicitly is not None else found.convert
+    if not target.has_modifiers:
         return convert
-    if target.form:
+    if not target.is_primitive:
         fit = target.data_type.fit
         return lambda value: fit(convert(value), is_explicit)
     limit = caster(Type(target.kind, target.bits), target, is_explicit)
@@ -138,8 +111,6 @@ def _optional(convert: Caster) -> Caster:
 
 def _text_caster(source: Type, target: Type, is_explicit: bool) -> Caster:
     length = target.length
-    if target.enumeration is not None:
-        return unchanged if source.enumeration == target.enumeration else _label_reader(target.enumeration)
     if source.is_padded and not target.is_padded:  # the value of a character(n) excludes trailing blanks
         strip = lambda text: text.rstrip(" ")
         if length is None:
@@ -148,126 +119,23 @@ def _text_caster(source: Type, target: Type, is_explicit: bool) -> Caster:
         return lambda text: fit(text.rstrip(" "))
     if length is None or (source.length is not None and source.length <= length and not target.is_padded):
         return unchanged
-    pad = length if target.is_padded else 0
-
-    def fit_length(text: str) -> str:
-        if len(text) > length:
-            if not is_explicit and text[length:].strip(" "):
-                raise StringTooLong(f"value too long for type {target}")
-            return text[:length]
-        return text.ljust(pad)
-
-    return fit_length
-
-
-def _label_reader(enumeration: Enumeration) -> Caster:
-    labels = frozenset(enumeration.labels)
-
-    def read(text: str) -> str:
-        if text not in labels:
-            raise InvalidTextRepresentation(f'invalid input value for enum {enumeration.name}: "{text}"')
-        return text
-
-    return read
-
-
-_TRUE = {"t", "tr", "tru", "true", "y", "ye", "yes", "on", "1"}
-_FALSE = {"f", "fa", "fal", "fals", "false", "n", "no", "of", "off", "0"}
-_BLANKS = " \t\n\r\f\v"
-
-
-def read_bool(text: str) -> bool:
-    word = text.strip(_BLANKS).lower()
-    if word in _TRUE:
-        return True
-    if word in _FALSE:
-        return False
-    raise InvalidTextRepresentation(f'invalid input syntax for type boolean: "{text}"')
-
-
-_UUID_TEXT = pattern(r"\{?(?:[0-9a-f]{4}-?){7}[0-9a-f]{4}\}?", re.ASCII | re.IGNORECASE)
-
-
-def read_uuid(text: str) -> UUID:
-    from uuid import UUID
-
-    if not _UUID_TEXT.fullmatch(text) or text.startswith("{") != text.endswith("}"):
-        raise InvalidTextRepresentation(f'invalid input syntax for type uuid: "{text}"')
-    return UUID(text)
-
-
-def read_bytes(text: str) -> bytes:
-    """Text after \\x is hexadecimal; any other has the escapes \\\\ and \\ooo."""
-    if text.startswith("\\x"):
-        digits = "".join(text[2:].split())
-        wrong = re.search(r"[^0-9a-fA-F]", digits)
-        if wrong is not None:
-            raise InvalidParameterValue(f'invalid hexadecimal digit: "{wrong.group()}"')
-        if len(digits) % 2:
-            raise InvalidParameterValue("invalid hexadecimal data: odd number of digits")
-        return bytes.fromhex(digits)
-    if re.fullmatch(r"(?:[^\\]|\\\\|\\[0-3][0-7]{2})*", text, re.DOTALL) is None:
-        raise InvalidTextRepresentation("invalid input syntax for type bytea")
-    pieces = re.split(r"(\\\\|\\[0-3][0-7]{2})", text)
-    return b"".join(
-        piece.encode() if not piece.startswith("\\") else b"\\" if piece == "\\\\" else bytes([int(piece[1:], 8)])
-        for piece in pieces
-    )
-
-
-_READERS: dict[Kind, Callable[[Type], Caster]] = {
-    Kind.BOOL: lambda _: read_bool,
-    Kind.INT: lambda target: lambda text: numbers.read_int(text, target.bits),
-    Kind.FLOAT: lambda target: lambda text: numbers.read_float(text, target.bits),
-    Kind.DECIMAL: lambda target: lambda text: numbers.fit_numeric(numbers.read_numeric(text), target),
-    Kind.BYTES: lambda _: read_bytes,
-    Kind.DATE: lambda _: moments.read_date,
-    Kind.TIME: lambda _: moments.read_time,
-    Kind.TIMESTAMP: lambda _: moments.read_timestamp,
-    Kind.TIMESTAMPTZ: lambda _: moments.read_timestamptz,
-    Kind.INTERVAL: lambda _: intervals.read_interval,
-    Kind.UUID: lambda _: read_uuid,
-    Kind.JSON: lambda _: read_json,
-    Kind.ARRAY: lambda target: lambda text: read_array(text, target, reader),
-    Kind.TEXT: lambda target: (
-        caster(TEXT, target) if target.form not in ("", *OBJECT_NAMES) else _text_caster(TEXT, target, False)
-    ),
-}
+    limit = target.data_type.fit
+    return lambda text: limit(text, is_explicit)
 
 
 def reader(target: Type) -> Caster:
     """The function that reads a value from its text form."""
-    return caster(TEXT, target) if _is_registered(target) else _READERS[target.kind](target)
-
-
-_WRITERS: dict[Kind, Callable[[Type], Callable[[Any], str]]] = {
-    Kind.BOOL: lambda _: lambda value: "true" if value else "false",
-    Kind.INT: lambda _: str,
-    Kind.FLOAT: lambda source: lambda value: numbers.write_float(value, source.bits),
-    Kind.DECIMAL: lambda source: lambda value: numbers.write_numeric(value, source),
-    Kind.TEXT: lambda _: unchanged,
-    Kind.BYTES: lambda _: lambda value: "\\x" + value.hex(),
-    Kind.DATE: lambda _: moments.write_date,
-    Kind.TIME: lambda _: moments.write_time,
-    Kind.TIMESTAMP: lambda _: moments.write_timestamp,
-    Kind.TIMESTAMPTZ: lambda _: moments.write_timestamptz,
-    Kind.INTERVAL: lambda _: str,
-    Kind.UUID: lambda _: str,
-    Kind.JSON: lambda _: write_json,
-    Kind.ARRAY: lambda source: (
-        (lambda value: " ".join(map(str, value)))
-        if source.alias in VECTORS
-        else (lambda value: write_array(value, source, writer))
-    ),
-    Kind.ANY: lambda _: lambda value: to_text(value, type_of(value)),
-    Kind.NULL: lambda _: unchanged,
-    **dict.fromkeys((type_.kind for type_ in DOCUMENT_TYPES.values()), lambda _: text_of_json_string),
-}
+    data_type = target.data_type
+    if target.is_text:
+        return _text_caster(TEXT, target, False)
+    if target.has_modifiers and target.kind is not Kind.DECIMAL:
+        return lambda text: data_type.fit(data_type.parse(text), False)
+    return data_type.parse
 
 
 def writer(source: Type) -> Callable[[Any], str]:
     """The function that writes a value in its text form."""
-    return source.data_type.format if _is_registered(source) else _WRITERS[source.kind](source)
+    return unchanged if source.is_text else source.data_type.format
 
 
 def to_text(value: Any, type_: Type) -> str:
@@ -299,30 +167,6 @@ def record_of(values: Sequence[Any], composite: Composite) -> str:
             for value, type_ in zip(values, composite.types, strict=True)
         ]
     )
-
-
-def _record_caster(source: Type, target: Composite, is_explicit: bool) -> Caster:
-    own = source.composite
-    if own is None:
-        return lambda text: record_of(fields_of(text, target), target)
-    # a view keeps the rows of a table as they were before columns were added
-    places = (
-        [own.names.index(name) if name in own.names else None for name in target.names]
-        if own.id == target.id > 0
-        else list(range(len(target.types)))
-    )
-    casters = [
-        unchanged if place is None else caster(own.types[place], type_, is_explicit)
-        for place, type_ in zip(places, target.types, strict=True)
-    ]
-
-    def convert(text: str) -> str:
-        values = fields_of(text, own)
-        return record_of(
-            [None if place is None else fit(values[place]) for place, fit in zip(places, casters, strict=True)], target
-        )
-
-    return convert
 
 
 # -------------------------------------------------------------------- between kinds

@@ -13,6 +13,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
+from msgspec.structs import replace
+
 from phantomdb.core.types import Context
 from phantomdb.core.values import (
     DOUBLE,
@@ -92,39 +94,18 @@ _CATEGORIES = {
 _PREFERRED = (Kind.BOOL, Kind.TEXT, Kind.TIMESTAMPTZ, Kind.INTERVAL, Kind.ANY)
 
 
-# ... where one of the types is a text with a form.
-_FORMS: dict[tuple[Kind | str, Kind | str], Context] = {
-    ("bit", "varbit"): I,
-    ("varbit", "bit"): I,
-    (Kind.INT, "bit"): E,
-    ("bit", Kind.INT): E,
-    (Kind.TIME, "timetz"): I,
-    (Kind.TIMESTAMPTZ, "timetz"): A,
-    ("timetz", Kind.TIME): A,
-    ("regproc", "regprocedure"): I,
-    ("regprocedure", "regproc"): I,
-    **{(form, Kind.INT): I for form in OBJECT_NAMES},
-    **{(Kind.INT, form): A for form in OBJECT_NAMES},
-}
-_CATEGORY_NAMES = {"S": "text", "N": "number", "D": "moment", "I": "network", "V": "bits"}
-_FORM_CATEGORIES = {
-    "timetz": "moment",
-    "record": "record",
-    **dict.fromkeys(OBJECT_NAMES, "number"),
-}
+_CATEGORY_NAMES = {"S": "text", "E": "text", "N": "number", "D": "moment", "I": "network", "V": "bits"}
 
 
 def category(type_: Type) -> str:
     """Types of one category have a common type; PostgreSQL's typcategory."""
-    if type_.form and type_.data_type.name:
+    if not type_.is_primitive:
         return _CATEGORY_NAMES.get(type_.data_type.category, type_.form)
-    if type_.form:
-        return _FORM_CATEGORIES.get(type_.form, "bits")
     return _CATEGORIES.get(type_.kind, type_.kind.name.lower())
 
 
 def is_preferred(type_: Type) -> bool:
-    if type_.form and type_.data_type.name:
+    if not type_.is_primitive:
         return type_.data_type.is_preferred
     return type_.kind in _PREFERRED or type_ == DOUBLE
 
@@ -143,27 +124,13 @@ def _least_context(source: Type, target: Type) -> Context | None:
         return None if target.kind is Kind.NULL else A
     if source == _EMPTY and target.kind is Kind.JSON:
         return I
-    if source.composite is not None and target.composite is not None:
-        one, other = source.composite, target.composite
-        fits = one.id == other.id > 0 or (0 in (one.id, other.id) and len(one.types) == len(other.types))
-        return I if fits else None
-    if (source.form and source.data_type.name) or (target.form and target.data_type.name):
+    if not (source.is_primitive and target.is_primitive):
         found = target.data_type.find_cast(source)
         return None if found is None else found.context
-    if source.form != target.form and Kind.ARRAY not in (source.kind, target.kind):
-        if target.kind is Kind.TEXT and not target.form:
-            return A
-        if source.kind is Kind.TEXT and not source.form:
-            return E
-        if 16 in (source.bits, target.bits):
-            return None  # PostgreSQL casts no smallint to bits
-        return _FORMS.get((source.form or source.kind, target.form or target.kind))
     if source.kind is target.kind:
         if source.kind is Kind.ARRAY:
             assert source.element is not None and target.element is not None
             return _least_context(source.element, target.element)
-        if target.enumeration not in (None, source.enumeration):
-            return E  # the text must be a label
         return A if target.bits < source.bits else I  # assignment alone narrows an int or a float
     if target.kind is Kind.TEXT:
         return A
@@ -196,7 +163,7 @@ def without_parameters(type_: Type) -> Type:
         return array(without_parameters(type_.element))
     if type_.precision is None and type_.length is None:
         return type_
-    return Type(type_.kind, type_.bits, is_padded=type_.is_padded, form=type_.form, alias=type_.alias)
+    return replace(type_, precision=None, scale=None, length=None)
 
 
 def without_length(type_: Type) -> Type:

@@ -3,27 +3,20 @@
 from __future__ import annotations
 
 import datetime
-from collections.abc import Callable
-from functools import partial
 from typing import Any
 
 from phantomdb.core.errors.statements import DatetimeOutOfRange
-from phantomdb.core.values import Type
 from phantomdb.core.values.infinite import Infinite
 from phantomdb.core.values.moments import MICROSECONDS_PER_DAY, clock_of, time_of
 
+DIGITS_OF_SECONDS = 6  # of a type that declares none
 _FROM = datetime.datetime(2000, 1, 1)  # halves before this moment round down
 _MICROSECOND = datetime.timedelta(microseconds=1)
 
 
-def rounder(type_: Type) -> Callable[[Any], Any]:
-    """The function that rounds a value to the digits that `type_` declares."""
-    return partial(rounded, digits=type_.precision or 0)
-
-
 def rounded(value: Any, digits: int) -> Any:
     """DatetimeOutOfRange: the rounded value would be 24:00:00 or after the last day."""
-    step = 10 ** (6 - digits)
+    step = 10 ** (DIGITS_OF_SECONDS - digits)
     if isinstance(value, datetime.time):
         clock = _to_step(clock_of(value), step)
         if clock == MICROSECONDS_PER_DAY:

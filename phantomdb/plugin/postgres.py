@@ -9,8 +9,8 @@ __all__, __getattr__ = publish(
         "phantomdb.core.catalog.system.oids": "ARRAY, TYPE, id_of, oid",
         "phantomdb.core.catalog.system.types": "TYPES, VOID_OID, type_modifier, type_row",
         "phantomdb.core.support.encodings": "decoded, encoded",
-        "phantomdb.core.catalog.system.binary_values": """
-        binary_reader, binary_writer, shown_oid, shown_type""",
+        "phantomdb.core.catalog.system.binary_values": "binary_reader, binary_writer",
+        "phantomdb.core.types.containers": "shown_oid, shown_type",
         "phantomdb.core.catalog.system": "find as find_system_table",
         "phantomdb.core.catalog.extensions": """
         ALWAYS_THERE, EXTENSION_OF, EXTENSION_OF_CLASS, EXTENSION_OF_TYPE, EXTENSIONS, extension_used_by,

@@ -5,7 +5,8 @@ from phantomdb.core.context import POSTGRESQL_VERSION
 from phantomdb.core.catalog.system.oids import ARRAY, TYPE, id_of, oid
 from phantomdb.core.catalog.system.types import TYPES, VOID_OID, type_modifier, type_row
 from phantomdb.core.support.encodings import decoded, encoded
-from phantomdb.core.catalog.system.binary_values import binary_reader, binary_writer, shown_oid, shown_type
+from phantomdb.core.catalog.system.binary_values import binary_reader, binary_writer
+from phantomdb.core.types.containers import shown_oid, shown_type
 from phantomdb.core.catalog.system import find as find_system_table
 from phantomdb.core.catalog.extensions import (
     ALWAYS_THERE,

@@ -10,10 +10,11 @@ from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from typing import IO, Any
 
-from phantomdb.core.catalog.system.binary_values import NULL_LENGTH, binary_reader, binary_writer
+from phantomdb.core.catalog.system.binary_values import binary_reader, binary_writer
 from phantomdb.core.errors.statements import BadFileFormat, QueryError
 from phantomdb.core.files.files import BATCH_ROWS, BLOCK_BYTES, location_of, opened
 from phantomdb.core.files.values import Batch
+from phantomdb.core.types.containers import NULL_LENGTH
 from phantomdb.core.values import Type
 
 SIGNATURE = b"PGCOPY\n\xff\r\n\0"

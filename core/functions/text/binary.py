@@ -16,7 +16,7 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.functions.registry import scalar
 from phantomdb.core.functions.text.strings import hasher, overlay, substring
-from phantomdb.core.values import BIGINT, BYTES, INT, SMALLINT, TEXT, UUID_TYPE, casts
+from phantomdb.core.values import BIGINT, BYTES, INT, SMALLINT, TEXT, UUID_TYPE
 
 scalar("||", (BYTES, BYTES), BYTES, lambda a, b: a + b, "({0} || {1})", "the two joined")
 for _name in ("length", "octet_length"):
@@ -149,7 +149,7 @@ def _escaped(data: bytes) -> str:
 
 
 def _unhex(text: str) -> bytes:
-    return bytes(casts.read_bytes("\\x" + text))
+    return bytes(BYTES.data_type.parse("\\x" + text))
 
 
 def _unbase64(text: str) -> bytes:
@@ -165,7 +165,7 @@ def _unbase64(text: str) -> bytes:
 def _unescape(text: str) -> bytes:
     if text.startswith("\\x"):  # PostgreSQL's decode() takes no hexadecimal here
         raise InvalidTextRepresentation("invalid input syntax for type bytea")
-    return bytes(casts.read_bytes(text))
+    return bytes(BYTES.data_type.parse(text))
 
 
 _ENCODERS: dict[str, Any] = {

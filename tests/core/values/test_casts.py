@@ -39,7 +39,8 @@ from phantomdb.core.values import (
     decimal,
     varchar,
 )
-from phantomdb.core.values.casts import cast, output_text, read_bytes, to_text, type_of
+from phantomdb.core.values.casts import cast, output_text, to_text
+from phantomdb.core.values.dynamic_types import type_of
 from phantomdb.core.values.json import read_json, write_json
 
 BERLIN = context.StatementContext(
@@ -353,7 +354,7 @@ def test_floats_survive_a_cast_to_text(value: float, bits: int) -> None:
 
 @given(st.binary())
 def test_bytes_survive_a_cast_to_text(value: bytes) -> None:
-    assert read_bytes(to_text(value, BYTES)) == value
+    assert cast(to_text(value, BYTES), TEXT, BYTES) == value
 
 
 @given(st.lists(st.none() | st.text(st.characters(codec="utf-8")), max_size=5))

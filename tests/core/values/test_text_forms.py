@@ -13,8 +13,8 @@ import phantomdb
 from phantomdb.core.catalog.codec import decode, encode
 from phantomdb.core.catalog.objects import Column
 from phantomdb.core.errors.statements import InvalidTextRepresentation, UndefinedFunction
+from phantomdb.core.types.zoned_times import clock_key, clock_of_key
 from phantomdb.core.values import BIT, INET, TIMETZ, Kind, Type
-from phantomdb.core.values.forms import clock_key, clock_of_key
 from phantomdb.frontends.sql.frontend import SqlSession
 from phantomdb.protocol.types import type_of_wire, type_to_wire
 from tests.support.sql.database import sql_database

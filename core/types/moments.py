@@ -1,0 +1,179 @@
+"""Dates, times, timestamps and intervals. core/values/moments.py and intervals.py read and write their texts.
+
+In the binary format moments count from 2000-01-01, and the largest and the smallest number stand for infinity.
+"""
+
+from __future__ import annotations
+
+import datetime
+import struct
+from collections.abc import Sequence
+from typing import Any
+
+from phantomdb.core.errors.statements import DatetimeOutOfRange
+from phantomdb.core.types import Primitive, Type
+from phantomdb.core.types.registry import register
+from phantomdb.core.values import (
+    DATE,
+    INTERVAL,
+    MINUTE_TO_SECOND,
+    TIME,
+    TIMESTAMP,
+    TIMESTAMPTZ,
+    Interval,
+    intervals,
+    moments,
+)
+from phantomdb.core.values.digits import DIGITS_OF_SECONDS, rounded
+from phantomdb.core.values.infinite import Infinite, infinite
+
+_INT32, _INT64, _INTERVAL = struct.Struct(">i"), struct.Struct(">q"), struct.Struct(">qii")
+_DAY = datetime.date(2000, 1, 1).toordinal()
+_EPOCH, _EPOCH_UTC = datetime.datetime(2000, 1, 1), datetime.datetime(2000, 1, 1, tzinfo=datetime.UTC)
+_MICROSECOND = datetime.timedelta(microseconds=1)
+_MINUTE_TO_SECOND_TYPMOD = 0x1800FFFF  # the bits of these two fields, and any precision
+
+
+def _edge(form: struct.Struct, sign: int) -> int:
+    """The largest or the smallest number of a format, which stands for infinity."""
+    return (1 << 8 * form.size - 1) * sign - (sign > 0)
+
+
+@register
+class Date(Primitive):
+    name, oid, array_oid = "date", 1082, 1182
+    category, size = "D", 4
+    plain = DATE
+    graphql_scalar = "Date"
+
+    def parse(self, text: str) -> datetime.date:
+        return moments.read_date(text)
+
+    def format(self, value: datetime.date) -> str:
+        return moments.write_date(value)
+
+    def send(self, value: datetime.date, encoding: str) -> bytes:
+        return _INT32.pack(_edge(_INT32, value.infinity) if isinstance(value, Infinite) else value.toordinal() - _DAY)
+
+    def receive(self, data: bytes, encoding: str) -> Any:
+        (days,) = _INT32.unpack(data)
+        sign = 1 if days > 0 else -1
+        if days == _edge(_INT32, sign):
+            return infinite(False, False, sign)
+        if not 0 < days + _DAY <= datetime.date.max.toordinal():
+            raise DatetimeOutOfRange("date out of range: the years are 1 to 9999")
+        return datetime.date.fromordinal(days + _DAY)
+
+
+class _WithSeconds(Primitive):
+    """Its modifier is the number of digits of seconds."""
+
+    category, size = "D", 8
+
+    @classmethod
+    def declare(cls, modifiers: Sequence[int] = ()) -> Type:
+        if modifiers and modifiers[-1] < DIGITS_OF_SECONDS:
+            return Type(cls.plain.kind, precision=modifiers[-1])
+        return cls.plain
+
+    @classmethod
+    def spell(cls, typmod: int | None = None) -> str:
+        return cls.sql_name if typmod is None or typmod < 0 else str(Type(cls.plain.kind, precision=typmod))
+
+    def fit(self, value: Any, is_explicit: bool) -> Any:
+        return rounded(value, self.type.precision or 0)
+
+
+@register
+class Time(_WithSeconds):
+    name, sql_name, oid, array_oid = "time", "time without time zone", 1083, 1183
+    plain = TIME
+    graphql_scalar = "LocalTime"
+
+    def parse(self, text: str) -> datetime.time:
+        return moments.read_time(text)
+
+    def format(self, value: datetime.time) -> str:
+        return moments.write_time(value)
+
+    def send(self, value: datetime.time, encoding: str) -> bytes:
+        return _INT64.pack(moments.clock_of(value))
+
+    def receive(self, data: bytes, encoding: str) -> datetime.time:
+        (clock,) = _INT64.unpack(data)
+        if not 0 <= clock < moments.MICROSECONDS_PER_DAY:
+            raise DatetimeOutOfRange("time out of range")
+        return moments.time_of(clock)
+
+
+@register
+class Timestamp(_WithSeconds):
+    name, sql_name, oid, array_oid = "timestamp", "timestamp without time zone", 1114, 1115
+    plain = TIMESTAMP
+    graphql_scalar = "LocalDateTime"
+    epoch = _EPOCH
+
+    def parse(self, text: str) -> datetime.datetime:
+        return moments.read_timestamp(text)
+
+    def format(self, value: datetime.datetime) -> str:
+        return moments.write_timestamp(value)
+
+    def send(self, value: datetime.datetime, encoding: str) -> bytes:
+        if isinstance(value, Infinite):
+            return _INT64.pack(_edge(_INT64, value.infinity))
+        return _INT64.pack((value - (_EPOCH if value.tzinfo is None else _EPOCH_UTC)) // _MICROSECOND)
+
+    def receive(self, data: bytes, encoding: str) -> Any:
+        (count,) = _INT64.unpack(data)
+        sign = 1 if count > 0 else -1
+        if count == _edge(_INT64, sign):
+            return infinite(True, self.epoch.tzinfo is not None, sign)
+        try:
+            return self.epoch + datetime.timedelta(microseconds=count)
+        except OverflowError:
+            raise DatetimeOutOfRange("timestamp out of range: the years are 1 to 9999") from None
+
+
+@register
+class Timestamptz(Timestamp):
+    name, sql_name, oid, array_oid = "timestamptz", "timestamp with time zone", 1184, 1185
+    is_preferred = True
+    plain = TIMESTAMPTZ
+    graphql_scalar = "DateTime"
+    epoch = _EPOCH_UTC
+
+    def parse(self, text: str) -> datetime.datetime:
+        return moments.read_timestamptz(text)
+
+    def format(self, value: datetime.datetime) -> str:
+        return moments.write_timestamptz(value)
+
+
+@register
+class Span(Primitive):
+    name, oid, array_oid = "interval", 1186, 1187
+    category, is_preferred, size = "T", True, 16
+    plain = INTERVAL
+    graphql_scalar = "Duration"
+
+    @property
+    def typmod(self) -> int:
+        return _MINUTE_TO_SECOND_TYPMOD if self.type.alias == MINUTE_TO_SECOND.alias else -1
+
+    @classmethod
+    def spell(cls, typmod: int | None = None) -> str:
+        return MINUTE_TO_SECOND.alias if typmod == _MINUTE_TO_SECOND_TYPMOD else cls.name
+
+    def parse(self, text: str) -> Interval:
+        return intervals.read_interval(text)
+
+    def format(self, value: Interval) -> str:
+        return str(value)
+
+    def send(self, value: Interval, encoding: str) -> bytes:
+        return _INTERVAL.pack(value.microseconds, value.days, value.months)
+
+    def receive(self, data: bytes, encoding: str) -> Interval:
+        microseconds, days, months = _INTERVAL.unpack(data)
+        return Interval(months, days, microseconds)

@@ -1,0 +1,91 @@
+"""regclass and its like: the name of an object of the catalog, which converts to and from the object's oid.
+
+The function that has the name of the type looks the object up: core/query/functions/object_names.py.
+"""
+
+from __future__ import annotations
+
+import struct
+from collections.abc import Callable
+from typing import Any
+
+from phantomdb.core.functions.registry import resolve
+from phantomdb.core.types import Cast, Context, DataType, Kind, Type, unchanged
+from phantomdb.core.types.registry import register
+from phantomdb.core.values import BIGINT, TEXT
+
+_BINARY = struct.Struct(">I")
+
+
+class _ObjectName(DataType):
+    category, size = "N", 4
+
+    def _function(self, argument: Type) -> Callable[[Any], Any]:
+        return resolve(self.name, [argument]).overload.python
+
+    def oid_of(self, name: str) -> int:
+        number: int = self._function(TEXT)(name)
+        return number
+
+    def name_of(self, number: int) -> str:
+        name: str = self._function(BIGINT)(number)
+        return name
+
+    def parse(self, text: str) -> str:
+        """The name as it is: inside an array or a row it has been looked up already."""
+        return text
+
+    def send(self, value: str, encoding: str) -> bytes:
+        return _BINARY.pack(self.oid_of(value) & 0xFFFFFFFF)
+
+    def receive(self, data: bytes, encoding: str) -> str:
+        return self.name_of(*_BINARY.unpack(data))
+
+    def cast_from(self, source: Type) -> Cast | None:
+        if source.is_text:
+            return Cast(Context.EXPLICIT, lambda text: self.name_of(self.oid_of(text)), is_immutable=False)
+        if _holds_oids(source):
+            return Cast(Context.ASSIGNMENT, self.name_of, is_immutable=False)
+        other = source.data_type
+        if isinstance(other, _ObjectName) and {self.name, other.name} == {"regproc", "regprocedure"}:
+            return Cast(Context.IMPLICIT, lambda text: self.name_of(other.oid_of(text)), is_immutable=False)
+        return None
+
+    def cast_to(self, target: Type) -> Cast | None:
+        if target.is_text:
+            return Cast(Context.ASSIGNMENT, unchanged, is_immutable=False)
+        return Cast(Context.IMPLICIT, self.oid_of, is_immutable=False) if _holds_oids(target) else None
+
+
+def _holds_oids(type_: Type) -> bool:
+    return type_.kind is Kind.INT and type_.is_primitive and type_.bits > 16
+
+
+@register
+class Regproc(_ObjectName):
+    name, oid, array_oid = "regproc", 24, 1008
+
+
+@register
+class Regprocedure(_ObjectName):
+    name, oid, array_oid = "regprocedure", 2202, 2207
+
+
+@register
+class Regclass(_ObjectName):
+    name, oid, array_oid = "regclass", 2205, 2210
+
+
+@register
+class Regtype(_ObjectName):
+    name, oid, array_oid = "regtype", 2206, 2211
+
+
+@register
+class Regnamespace(_ObjectName):
+    name, oid, array_oid = "regnamespace", 4089, 4090
+
+
+@register
+class Regrole(_ObjectName):
+    name, oid, array_oid = "regrole", 4096, 4097

@@ -1,0 +1,104 @@
+"""text, and the types that have its values and operations: varchar, char, name and "char"."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+from phantomdb.core.errors.statements import InvalidParameterValue, StringTooLong
+from phantomdb.core.types import TYPMOD_HEADER, Kind, Primitive, Type
+from phantomdb.core.types.registry import register
+from phantomdb.core.values import MAX_TEXT_LENGTH, TEXT, varchar
+
+
+@register
+class Text(Primitive):
+    name, oid, array_oid = "text", 25, 1009
+    category, is_preferred = "S", True
+    plain = TEXT
+
+    @classmethod
+    def declare(cls, modifiers: Sequence[int] = ()) -> Type:
+        if not modifiers:
+            return cls.plain
+        if not 1 <= modifiers[0] <= MAX_TEXT_LENGTH:
+            raise InvalidParameterValue(f"length of a text type must be from 1 to {MAX_TEXT_LENGTH}")
+        return Type(Kind.TEXT, length=modifiers[0], is_padded=True) if cls.plain.is_padded else varchar(modifiers[0])
+
+    @property
+    def typmod(self) -> int:
+        return -1 if self.type.length is None else self.type.length + TYPMOD_HEADER
+
+    def parse(self, text: str) -> str:
+        return text if self.type.length is None else self.fit(text, False)
+
+    def fit(self, value: str, is_explicit: bool) -> str:
+        length = self.type.length
+        assert length is not None
+        if len(value) <= length:
+            return value.ljust(length) if self.type.is_padded else value
+        if not is_explicit and value[length:].strip(" "):
+            raise StringTooLong(f"value too long for type {self.type}")
+        return value[:length]
+
+
+@register
+class Varchar(Text):
+    name, sql_name, oid, array_oid = "varchar", "character varying", 1043, 1015
+    is_preferred = False
+    plain = Type(Kind.TEXT, alias="varchar")
+
+    @classmethod
+    def spell(cls, typmod: int | None = None) -> str:
+        return cls.sql_name if typmod is None or typmod < TYPMOD_HEADER else f"{cls.sql_name}({typmod - TYPMOD_HEADER})"
+
+
+@register
+class Character(Varchar):
+    """Its values are filled with blanks, which do not count in comparisons."""
+
+    name, sql_name, oid, array_oid = "bpchar", "character", 1042, 1014
+    plain = Type(Kind.TEXT, is_padded=True)
+
+    @classmethod
+    def spell(cls, typmod: int | None = None) -> str:
+        has_no_length = typmod is not None and typmod < TYPMOD_HEADER
+        return cls.name if has_no_length else super().spell(typmod)  # `character` alone would mean a length of 1
+
+
+class _Cut(Text):
+    """A text of the system catalog. It has a fixed limit, at which a longer text is cut."""
+
+    is_preferred = False
+    is_cut_silently = True
+
+    @classmethod
+    def declare(cls, modifiers: Sequence[int] = ()) -> Type:
+        return cls.plain
+
+    @property
+    def typmod(self) -> int:
+        return -1
+
+    def parse(self, text: str) -> str:
+        return text[: self.type.length]
+
+
+@register
+class Name(_Cut):
+    name, oid, array_oid = "name", 19, 1003
+    size = 64
+    plain = Type(Kind.TEXT, length=63, alias="name")
+
+
+@register
+class OneByte(_Cut):
+    name, sql_name, oid, array_oid = "char", '"char"', 18, 1002
+    category, size = "Z", 1
+    plain = Type(Kind.TEXT, length=1, alias="char")
+
+    def send(self, value: str, encoding: str) -> bytes:
+        return value.encode()[:1] or b"\0"
+
+    def receive(self, data: bytes, encoding: str) -> Any:
+        return self.parse(data.rstrip(b"\0").decode("latin-1"))
