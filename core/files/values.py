@@ -247,12 +247,7 @@ def fits(column: pa.Array, source: Type, target: Type) -> bool:
     """Whether it is text that needs no cast, because no value is too long."""
     import pyarrow.compute as pc
 
-    if (
-        source.kind is not Kind.TEXT
-        or target.kind is not Kind.TEXT
-        or target.is_padded
-        or (target.enumeration or target.form)
-    ):
+    if source.kind is not Kind.TEXT or target.kind is not Kind.TEXT or target.is_padded or not target.is_primitive:
         return False
     return target.length is None or (pc.max(pc.utf8_length(column)).as_py() or 0) <= target.length
 

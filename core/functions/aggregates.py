@@ -413,7 +413,7 @@ class FirstValue:
 
 def _extreme_form(name: str) -> DuckForm:
     def form(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
-        if types[0].kind in (Kind.JSON, Kind.ANY, Kind.ARRAY) or types[0].is_padded:
+        if types[0].kind in (Kind.JSON, Kind.ANY, Kind.ARRAY) or types[0].is_padded or types[0].has_key:
             return None
         return f"{name}({arguments[0]}){TAIL}"
 
@@ -431,7 +431,7 @@ def maximum(types: Sequence[Type]) -> Extreme:
 def _extreme_type(types: Sequence[Type]) -> Type:
     """The type of the argument; text for varchar."""
     type_ = types[0]
-    return TEXT if type_.kind is Kind.TEXT and type_.length is not None and not type_.is_padded else type_
+    return TEXT if type_.is_text and type_.length is not None and not type_.is_padded else type_
 
 
 aggregate(
@@ -601,6 +601,7 @@ aggregate(
     "list({distinct}{0}{order}){tail}",
     "the values as an array, NULLs included",
     keeps_nulls=True,
+    operation=Operation.ARRAY_AGGREGATE,
 )
 for _name in ("json_agg", "jsonb_agg"):
     aggregate(

@@ -547,7 +547,12 @@ def _quantified(operator: str, *, is_any: bool) -> Callable[..., bool | None]:
 
 
 def _equal_any_form(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
-    if _is_nested(types[1]) or types[0].kind in (Kind.JSON, Kind.ANY) or types[0].is_padded:
+    if (
+        _is_nested(types[1])
+        or types[0].kind in (Kind.JSON, Kind.ANY)
+        or types[0].is_padded
+        or not types[0].is_canonical
+    ):
         return None
     return once(
         arguments,

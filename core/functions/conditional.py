@@ -49,7 +49,8 @@ def _under_condition(value: Any, holds: bool | None, message: str) -> Any:
 
 def _is_ordered_alike(types: Sequence[Type]) -> bool:
     return all(
-        type_.kind not in (Kind.JSON, Kind.ANY, Kind.ARRAY, Kind.INTERVAL) and not type_.is_padded for type_ in types
+        type_.kind not in (Kind.JSON, Kind.ANY, Kind.ARRAY, Kind.INTERVAL) and not (type_.is_padded or type_.has_key)
+        for type_ in types
     )
 
 

@@ -48,6 +48,8 @@ def _compare(compare: Callable[[Any, Any], bool]) -> Callable[[Sequence[Type]], 
 
 def _is_known_to_duckdb(type_: Type) -> bool:
     """Whether DuckDB orders values of the type as we do. It does not order documents, which are texts there."""
+    if type_.has_key:
+        return False
     while type_.element is not None:
         type_ = type_.element
         if type_.is_padded:
@@ -57,7 +59,7 @@ def _is_known_to_duckdb(type_: Type) -> bool:
 
 def _in_duckdb(symbol: str) -> Callable[[Sequence[str], Sequence[Type], Type], str | None]:
     def form(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
-        if not all(_is_known_to_duckdb(type_) for type_ in types):
+        if not all(_is_known_to_duckdb(type_ if symbol in _LIST_ORDER else type_.for_equality) for type_ in types):
             return None
         left, right = (
             f"rtrim({argument}, ' ')" if type_.is_padded else argument
@@ -190,7 +192,7 @@ def _in(types: Sequence[Type], value: Any, *others: Any) -> bool | None:
 def _in_form(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
     if len(arguments) == 1:
         return "FALSE"
-    if not all(_is_known_to_duckdb(type_) for type_ in types):
+    if not all(_is_known_to_duckdb(type_.for_equality) for type_ in types):
         return None
     if any(type_.is_padded for type_ in types):
         arguments = [f"rtrim({argument}, ' ')" for argument in arguments]

@@ -75,6 +75,7 @@ class Operation(StrEnum):
     AVERAGE = auto()
     MINIMUM = auto()
     MAXIMUM = auto()
+    ARRAY_AGGREGATE = auto()
     INTERPOLATED_PERCENTILE = auto()
     NEIGHBOUR = auto()  # lag() and lead()
     NTILE = auto()

@@ -1,4 +1,5 @@
-"""The functions by which plans compare rows, and arrays of values that have an order of their own: types/keys.py."""
+"""The functions by which earlier releases compared rows and arrays of labels. Their stored views and conditions call
+them, and so does Builder.rank(). The vector executor uses "sorted by rank"."""
 
 from __future__ import annotations
 
@@ -6,7 +7,6 @@ from collections.abc import Sequence
 from typing import Any
 
 from phantomdb.core.functions.registry import Like, scalar
-from phantomdb.core.types.keys import key_of
 from phantomdb.core.types.keys import part_key as rank_of
 from phantomdb.core.values import BOOL, BYTES, INET, TEXT, Type, array
 from phantomdb.core.values.casts import cast, to_text
@@ -94,17 +94,6 @@ scalar(
     takes_types=True,
     is_internal=True,
 )
-scalar(
-    "sort key",
-    (Like.ANY,),
-    BYTES,
-    lambda types: key_of(types[0]),
-    None,
-    "bytes that compare as the values do",
-    is_made_for_types=True,
-    is_internal=True,
-)
-# Stored views and conditions of earlier releases call these.
 scalar(
     "address rank",
     (INET,),

@@ -304,7 +304,7 @@ def _percentile_form(name: str) -> DuckForm:
     def form(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
         if types[1].kind in (Kind.JSON, Kind.ANY, Kind.ARRAY, Kind.INTERVAL) or types[1].is_padded:
             return None
-        if types[1].enumeration is not None or types[1].form:  # DuckDB would give the key by which it sorts
+        if types[1].has_key:  # DuckDB would give the key by which it sorts
             return None
         fraction = _FRACTION.fullmatch(arguments[0])  # DuckDB takes only a constant
         if fraction is None or not 0 <= float(fraction.group(1)) <= 1:

@@ -106,6 +106,7 @@ _COMPARISONS: dict[str, Callable[[Any, Any], bool]] = {
     ">": operator.gt,
     ">=": operator.ge,
 }
+_EQUALITIES = ("=", "<>")
 
 
 def comparison(name: str, left: Type, right: Type) -> Callable[[Any, Any], Any]:
@@ -113,6 +114,7 @@ def comparison(name: str, left: Type, right: Type) -> Callable[[Any, Any], Any]:
     compare = _COMPARISONS[name]
     if not coercion.same_shape(coercion.without_parameters(left), coercion.without_parameters(right)):
         return registry.resolve(name, (left, right)).overload.python
+    left = left.for_equality if name in _EQUALITIES else left
     if is_plain(left):
         return compare
     key = sort_key(left)
@@ -214,7 +216,7 @@ class _Compiler:
             return Constant(None)
         compiled: RowExpression
         is_same = coercion.same_shape(coercion.without_parameters(left.type), coercion.without_parameters(right.type))
-        if is_same and is_plain(left.type):
+        if is_same and is_plain(left.type.for_equality if call.name in _EQUALITIES else left.type):
             compiled = Comparison(call.name, *arguments)
         elif is_same and left.type.kind is Kind.FLOAT:
             compiled = FloatComparison(call.name, *arguments)
@@ -280,7 +282,7 @@ class _Compiler:
             for other, item in zip(others, items, strict=True)
             if not isinstance(item, Constant) or item.constant is not None
         }
-        if len(constants) == len(items) and kinds <= {first.type.kind} and is_plain(first.type):
+        if len(constants) == len(items) and kinds <= {first.type.kind} and is_plain(first.type.for_equality):
             return SetMembership(argument, constants) if items else Constant(False)
         return Membership(
             argument,
@@ -303,7 +305,9 @@ class _Compiler:
         argument, array = self.compile(value, depth), self.compile(items, depth)
         from phantomdb.core.values.order_bytes import order_bytes
 
-        key, context, cache_key = order_bytes(element) or sort_key(element), self.context, object()
+        element = element.for_equality
+        key = (None if element.has_key else order_bytes(element)) or sort_key(element)
+        context, cache_key = self.context, object()
         if not is_plain(element):
             argument = FunctionValue(key, [argument], True)
 

@@ -284,8 +284,7 @@ def _taken_values(type_: Type) -> tuple[type | None, int | None]:
     if (
         type_.is_padded
         or type_.precision is not None
-        or type_.enumeration is not None
-        or type_.form
+        or not type_.is_primitive
         or (type_.kind is Kind.FLOAT and type_.bits != 64)
     ):
         return None, None

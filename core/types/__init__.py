@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
 from msgspec import Struct
 from msgspec.structs import replace
 
-from phantomdb.core.errors.statements import InvalidParameterValue
+from phantomdb.core.errors.statements import InvalidParameterValue, UndefinedFunction
 from phantomdb.core.support.encodings import decoded, encoded
 from phantomdb.core.support.structs import IgnoresLastField, PublicStruct
 
@@ -198,7 +198,15 @@ class Type(PublicStruct, frozen=True, cache_hash=True, dict=True):
     @property
     def is_canonical(self) -> bool:
         """Whether values are equal exactly if their kind of storage takes them for equal."""
-        return not self.has_key or self.data_type.is_canonical
+        return not self.has_key or (self.data_type.is_canonical and self.data_type.is_comparable)
+
+    @property
+    def for_equality(self) -> Type:
+        """The type as which values are equated, grouped and joined: their kind of storage if that will do,
+        since no keys need to be made for it."""
+        if not self.has_key or not self.is_canonical:
+            return self
+        return Type(self.kind, self.bits, element=None if self.element is None else self.element.for_equality)
 
     @property
     def is_text(self) -> bool:
@@ -375,11 +383,11 @@ class DataType:
     def key(self, value: Any) -> bytes:
         """Returns bytes that compare as the values do, byte by byte and the shorter first. A type whose stored values
         compare rightly as they are does not define it. keys.py has the keys of other types to build on."""
-        raise NotImplementedError
+        raise UndefinedFunction(f"could not identify an equality or ordering operator for type {self}")
 
     @property
     def has_key(self) -> bool:
-        return type(self).key is not DataType.key
+        return type(self).key is not DataType.key or not self.is_comparable
 
     def duckdb_key(self, sql: str) -> str | None:
         """Returns an expression of DuckDB that orders the values of the expression `sql` as `key` does. Without one the

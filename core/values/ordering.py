@@ -10,6 +10,9 @@
                 core/_ext/values/key_tuple.pyx
     others      as Python compares them
 
+A data type whose stored values do not compare like that has a key of its own (core/types), which both executors take
+from here. So plans compare, sort and group the values themselves, and no frontend needs to know about keys.
+
 `sort_key(type)` maps a value to an object that Python compares in this order. Callers handle NULL.
 """
 
@@ -145,6 +148,8 @@ _KEYS: dict[Kind, Key] = {
 
 def sort_key(type_: Type) -> Key:
     """The key function for values of `type_` that are not NULL."""
+    if type_.has_key:
+        return type_.data_type.key
     if type_.kind is Kind.ARRAY:
         assert type_.element is not None
         of_item = sort_key(type_.element)
@@ -163,3 +168,8 @@ def compared_by(type_: Type) -> Key | None:
     """sort_key(), but None where values compare as they are: this saves a call per value."""
     key = sort_key(type_)
     return None if key is _same else key
+
+
+def equated_by(type_: Type) -> Key | None:
+    """compared_by() for grouping and joining, where the order does not matter."""
+    return compared_by(type_.for_equality)

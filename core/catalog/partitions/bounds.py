@@ -32,8 +32,7 @@ def _place(value: plan.Expression | str) -> tuple[Any, ...]:
     """What orders one value of a bound."""
     if isinstance(value, str):
         return (-1 if value == MINVALUE else 1,)
-    rank = Builder.rank(value)
-    found, key = compile_expression(rank, {}, EvaluationContext())(()), compared_by(rank.type)
+    found, key = compile_expression(value, {}, EvaluationContext())(()), compared_by(value.type)
     return (2,) if found is None else (0, found if key is None else key(found))
 
 

@@ -41,7 +41,7 @@ _BYTES: dict[Kind, Callable[[Any], bytes]] = {
 
 def _remainder_of(types: Sequence[Type]) -> Callable[..., int]:
     for type_ in types[1:]:
-        if type_.kind not in _BYTES or type_.form or type_.enumeration:
+        if type_.kind not in _BYTES or not type_.is_primitive or not type_.is_canonical:
             raise FeatureNotSupported(f"partitions by the hash of type {type_} are not supported")
 
     def remainder(modulus: int, *values: Any) -> int:

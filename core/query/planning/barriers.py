@@ -52,7 +52,7 @@ def is_safe_operand(operand: plan.Expression) -> bool:
         source, target = operand.argument.type, operand.type
         if source.kind is not target.kind or not (
             (source.kind is Kind.INT and source.bits <= target.bits)
-            or (source.kind is Kind.TEXT and (target.length is None and target.enumeration is None and not target.form))
+            or (source.kind is Kind.TEXT and target.length is None and target.is_primitive)
         ):
             return False
         operand = operand.argument

@@ -300,7 +300,7 @@ def _equality(
             not isinstance(column, plan.Column)
             or column.id not in own
             or not is_hashed(column.type)
-            or (other.type.is_padded)
+            or other.type.is_padded
         ):
             continue
         value = bare(other)

@@ -53,7 +53,7 @@ class Term(NamedTuple):
 
 
 def is_hashed(type_: Type) -> bool:
-    return type_.kind in _HASHED and not type_.is_padded
+    return type_.kind in _HASHED and not type_.is_padded and type_.is_canonical
 
 
 def bare(expression: plan.Expression) -> plan.Expression:

@@ -30,7 +30,7 @@ from phantomdb.core.query.planning.optimizer.pushdown import push_into
 from phantomdb.core.query.rows.parts import ROW_COST, SORT_COST, Assembly, Detail, NotForRows, PhysicalNode, Preparer
 from phantomdb.core.query.rows.sorted_aggregates import sorted_aggregate
 from phantomdb.core.values import BOOL, Kind, Type
-from phantomdb.core.values.ordering import compared_by, is_plain
+from phantomdb.core.values.ordering import equated_by, is_plain
 
 GROUPED_FRACTION = 0.3  # the assumed number of groups, as a fraction of the rows
 
@@ -88,7 +88,7 @@ def _fold(call: plan.Expression) -> tuple[plan.AggregateCall, int, Any, Any]:
         raise NotForRows
     distinct = None
     if call.is_distinct and _is_distinct_by_first_argument(call):
-        distinct = compared_by(call.arguments[0].type) or True
+        distinct = equated_by(call.arguments[0].type) or True
     if call.operation is Operation.COUNT:
         return call, COUNT if call.arguments else COUNT_ROWS, distinct, None
     types = [argument.type for argument in call.arguments]

@@ -22,7 +22,7 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import COMMON, LOCKS, VOLATILE, facts
 from phantomdb.core.plans.rewrite import walk, with_parts
 from phantomdb.core.query.rows.parts import ROW_COST, Assembly, NotForRows, PhysicalNode, Preference, Preparer
-from phantomdb.core.values.ordering import compared_by
+from phantomdb.core.values.ordering import equated_by
 
 GENERATIONS = 10.0  # assumed for a recursive query
 
@@ -160,7 +160,7 @@ class CommonTables:
         )
         if kept.step is not None:
             latest = assembly.latest[table.id] = CommonRows(None, ())
-            functions = None if table.is_union_all else [compared_by(column.type) for column in table.outputs]
+            functions = None if table.is_union_all else [equated_by(column.type) for column in table.outputs]
             operator = assembly.operator(kept.step)
             common_rows.repeat(operator, assembly.slots_of(table.recursive_outputs), latest, functions)
         return common_rows

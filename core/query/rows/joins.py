@@ -19,7 +19,7 @@ from phantomdb.core.query.rows.ahead import MOST_ROWS, ahead, first_rows
 from phantomdb.core.query.rows.common import once_for_a_run
 from phantomdb.core.query.rows.parts import ROW_COST, Assembly, Detail, NotForRows, PhysicalNode, Preference, Preparer
 from phantomdb.core.values import BOOL
-from phantomdb.core.values.ordering import compared_by
+from phantomdb.core.values.ordering import equated_by
 
 MOST_TABLES = 8  # in a chain of inner joins
 LEAST_COST = 4.0  # a nested loop that costs no more is not compared with a hash join
@@ -252,7 +252,7 @@ def _hashed(
             after,
             assembly.expressions(ones),
             assembly.expressions(others),
-            [compared_by(one.type) for one in ones],
+            [equated_by(one.type) for one in ones],
             mode,
             assembly.expressions(tested),
             assembly.unique_slots(inner.columns),

@@ -99,6 +99,7 @@ def _is_plain(term: Term) -> bool:
             own.kind in _KINDS
             and other.kind is own.kind
             and not own.is_padded
+            and not (own.for_equality if term.condition.name == "=" else own).has_key
             and not other.is_padded
             and not facts(term.value).columns
         )

@@ -23,7 +23,7 @@ from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.evaluate import compile_expression
-from phantomdb.core.values.ordering import compared_by
+from phantomdb.core.values.ordering import equated_by
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.rows.row_operators import Operator
@@ -187,8 +187,8 @@ class Assembly:
         return [self.expression(expression) for expression in expressions]
 
     def keys(self, expressions: Iterable[plan.Expression]) -> list[tuple[RowExpression, Callable[[Any], Any] | None]]:
-        """Each expression with the key function by which its values compare; None: they compare as they are."""
-        return [(self.expression(expression), compared_by(expression.type)) for expression in expressions]
+        """Each expression with the key function by which its values are grouped; None: by the values."""
+        return [(self.expression(expression), equated_by(expression.type)) for expression in expressions]
 
     def kept(self, operator: Operator, columns: Sequence[plan.Column]) -> CommonRows:
         """The rows of an operator, computed at most once in a run."""

@@ -48,7 +48,7 @@ from phantomdb.core.query.rows.parts import (
 )
 from phantomdb.core.tables.layout import TableLayout
 from phantomdb.core.values import BYTES, Kind
-from phantomdb.core.values.ordering import any_key, compared_by
+from phantomdb.core.values.ordering import any_key, compared_by, equated_by
 
 if TYPE_CHECKING:
     from phantomdb.core.query.planning.trips import Trips
@@ -272,7 +272,7 @@ class _Scan:
                 operator,
                 assembly.expressions(keys),
                 assembly.expressions(wanted),
-                [compared_by(key.type) for key in keys],
+                [equated_by(key.type) for key in keys],
                 assembly.unique_slots(below.columns),
             )
 

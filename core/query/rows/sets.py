@@ -14,7 +14,7 @@ from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import VOLATILE, facts
 from phantomdb.core.query.rows.parts import ROW_COST, SORT_COST, Assembly, NotForRows, PhysicalNode, Preparer
 from phantomdb.core.values import Type
-from phantomdb.core.values.ordering import compared_by
+from phantomdb.core.values.ordering import equated_by
 
 Rows = list[tuple[Any, ...]]
 Numbered = list[tuple[int, tuple[Any, ...]]]  # (row number, additional values), as WindowRows takes them
@@ -82,7 +82,7 @@ def _remaining(node: plan.SetOperation) -> Callable[[Rows], Numbered]:
 
 def _key(types: Sequence[Type]) -> Callable[[Sequence[Any]], tuple[Any, ...]]:
     """A function from a row to a hashable key of its first values, for which NULLs are equal."""
-    functions = [compared_by(type_) for type_ in types]
+    functions = [equated_by(type_) for type_ in types]
 
     def key(row: Sequence[Any]) -> tuple[Any, ...]:
         return tuple(

@@ -200,12 +200,14 @@ class StatementFunctions:
         return native.replace(f"{forms.PYTHON}(", f"{_quoted(name)}({f'{self._number}, ' * asks}")
 
     def sort_key(self, sql: str, type_: Type) -> str:
-        """SQL text of the key by which DuckDB orders, groups and joins a value: the value itself, or for a document its
-        order-preserving bytes."""
-        order = order_bytes(type_)
+        """SQL text of the key by which DuckDB orders, groups and joins a value: the value itself, the key of its data
+        type, or for a document its order-preserving bytes."""
+        if type_.has_key and (native := type_.data_type.duckdb_key(sql)) is not None:
+            return native
+        order = type_.data_type.key if type_.has_key else order_bytes(type_)
         if order is None:
             return sql
-        name, result = f"order of {_label(type_)}", _bytes_like(type_)
+        name, result = f"order of {_label(type_)}", BYTES if type_.has_key else _bytes_like(type_)
         self._functions.ensure(name, order, (type_,), result, is_strict=True, asks_context=False, is_volatile=False)
         return self._invoke(name, [sql], (type_,), False)
 
@@ -418,10 +420,8 @@ def _name_of(resolved: Resolved) -> str:
 def _label(type_: Type) -> str:
     """A type in the name of a definition. Enumerations and rows get a digest, since their names are used again: in
     other schemas, and after ALTER TYPE."""
-    element = type_
-    while element.element is not None:
-        element = element.element
-    if element.enumeration is None and element.composite is None:
+    element = type_.innermost
+    if element.enumeration is None and element.composite is None and not element.collation:
         return str(type_)
     return f"{type_} {hashlib.blake2b(repr(element).encode(), digest_size=8).hexdigest()}"
 

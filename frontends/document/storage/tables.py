@@ -403,7 +403,7 @@ def _assigned(name: str, value: Any, target: Type) -> Any:
         element = target.element
         return [None if item is None else _assigned(name, item, element) for item in value]
     source = type_of(value)
-    how = CastContext.EXPLICIT if target.enumeration or target.form else CastContext.ASSIGNMENT
+    how = CastContext.ASSIGNMENT if target.is_primitive else CastContext.EXPLICIT
     if not can_cast(source, target, how):
         raise TypeMismatch(f'column "{name}" is of type {target}, the value is of type {source}')
     return caster(source, target, False)(value)

@@ -37,18 +37,15 @@ class Groups:
     def aggregate(self, function: str, name: str) -> plan.Expression:
         item = self.source.entity.attributes[name] if name else None
         value = None if item is None else self._argument(function, item)
-        # the labels of an enumeration have an order of their own
-        argument = value and self.builder.reversible_rank(value) if function in ("min", "max") else value
         if (function, name) not in self.aggregates:
-            arguments = [] if argument is None else [argument]
+            arguments = [] if value is None else [value]
             call = self.builder.aggregate(
                 "count" if function == "countDistinct" else function, arguments, is_distinct=function == "countDistinct"
             )
             self.aggregates[function, name] = plan.Item(
                 self.builder.column(call.type, f"{function} {name}".rstrip()), call
             )
-        column = self.aggregates[function, name].column
-        return column if value is None or argument is value else self.builder.labelled(column, value.type)
+        return self.aggregates[function, name].column
 
     def _argument(self, function: str, item: Attribute) -> plan.Expression:
         value = self.source.value(item)

@@ -34,7 +34,7 @@ from phantomdb.plugin.errors import (
     WrongObjectType,
 )
 from phantomdb.plugin.plans import VOLATILE, FunctionKind, facts, is_untyped, plan
-from phantomdb.plugin.values import BOOL, INT, TEXT, TIMESTAMPTZ, Kind
+from phantomdb.plugin.values import INT, TEXT, TIMESTAMPTZ, Kind
 
 OfGroups = TypeVar("OfGroups", plan.AggregateCall, plan.Call)  # an aggregate, or grouping()
 
@@ -96,8 +96,9 @@ def bind_call(binder: BaseExpressionBinder, body: Node) -> plan.Expression:
         if name in _OF_AN_ORDER and not body.get("agg_within_group"):
             raise WrongObjectType(f"WITHIN GROUP is required for ordered-set aggregate {name}", position=position)
         listed = name if name not in _JSON_LISTS or "agg_distinct" not in body else "array_agg"
-        call = _of_its_level(binder, _aggregate(binder, listed, arguments, body, c.ARGUMENT), position)
-        value = _in_order(binder, call) if listed == "array_agg" else _labelled(binder, call, call)
+        value: plan.Expression = _of_its_level(
+            binder, _aggregate(binder, listed, arguments, body, c.ARGUMENT), position
+        )
         value = rectangular(binder.builder, value) if name == "array_agg" else value
         value = value if listed == name else binder.builder.call("to_jsonb", [value])
         return catalog_types.of_call(binder.builder, name, [], value)
@@ -189,30 +190,17 @@ def _aggregate(
             "in an aggregate with DISTINCT, ORDER BY expressions must appear in argument list",
             position=location_of(body["agg_order"]),
         )
-    if name in ("min", "max"):
-        values = list(map(binder.builder.reversible_rank, values))
     if body.get("agg_within_group"):  # its sort keys are arguments
         values += [key.expression for key in keys]
     if body.get("agg_distinct") and not keys and name in _IN_ORDER:
         keys = [plan.SortKey(binder.builder.resolve_type(values[0]))]
-    is_by_text = body.get("agg_distinct")  # it can sort only by its values: see _in_order()
     return binder.builder.aggregate(
         name,
         values,
         is_distinct=body.get("agg_distinct", False),
-        order_by=keys if is_by_text else binder.builder.ordered(keys),
+        order_by=keys if body.get("agg_distinct") else binder.builder.ordered(keys),
         condition=condition,
         position=body.get("location"),
-    )
-
-
-def _in_order(binder: BaseExpressionBinder, call: plan.AggregateCall) -> plan.Expression:
-    """array_agg(DISTINCT ...), sorted again if the order of its values is not that of their texts."""
-    key = call.order_by[0] if call.is_distinct and call.order_by else None
-    if key is None or binder.builder.rank(key.expression) is key.expression:
-        return call
-    return plan.Call(
-        call.type, "sorted by rank", (call, plan.Literal(BOOL, key.is_descending), plan.Literal(BOOL, key.nulls_first))
     )
 
 
@@ -222,19 +210,6 @@ def _where(condition: plan.Expression, value: plan.Expression) -> plan.Expressio
     if isinstance(value, plan.Literal | plan.Column | plan.Parameter | plan.Field) or value.type.kind is Kind.ROW:
         return value
     return plan.Case(value.type, ((condition, value),), plan.Literal(value.type, None))
-
-
-def _labelled(binder: BaseExpressionBinder, call: plan.AggregateCall, value: plan.Expression) -> plan.Expression:
-    """The least or greatest label, if `call` computes its rank."""
-    argument = call.arguments[0] if call.name in ("min", "max") else None
-    if not isinstance(argument, plan.Call) or argument.name not in (
-        "enum rank",
-        "clock rank",
-        "address rank",
-        "rank and text",
-    ):
-        return value
-    return binder.builder.labelled(value, argument.arguments[0].type)
 
 
 def _of_its_level(binder: BaseExpressionBinder, call: OfGroups, position: int | None) -> OfGroups:
@@ -258,7 +233,7 @@ def _over(binder: BaseExpressionBinder, name: str, arguments: Sequence[_Argument
     if not binder.clause.windows:
         raise WindowingError(f"window functions are not allowed in {binder.clause.name}", position=position)
     call = _aggregate(binder, name, arguments, body, c.WINDOW_ARGUMENT)
-    value = _labelled(binder, call, bind_over(binder, call, body["over"]))
+    value = bind_over(binder, call, body["over"])
     return rectangular(binder.builder, value) if name == "array_agg" else value
 
 

@@ -281,7 +281,7 @@ class ExpressionBinder(BaseExpressionBinder):
                 )
             else:
                 unified = self.builder.unify([value, *self._listed(value, others)], "IN", position)
-                inside = plan.Call(BOOL, "in", tuple(map(self.builder.equated, unified)))
+                inside = plan.Call(BOOL, "in", tuple(unified))
         return self.builder.negate(inside) if names_of(body["name"])[-1] == "<>" else inside
 
     def _listed(self, value: plan.Expression, items: list[plan.Expression]) -> list[plan.Expression]:

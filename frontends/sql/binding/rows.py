@@ -69,7 +69,6 @@ class RowBinder:
             self.builder.unify([value, *others], "IN", location_of(row))
             for value, others in zip(left, zip(*rows, strict=True), strict=True)
         ]
-        unified = [list(map(self.builder.equated, values)) for values in unified]
         lefts = tuple(values[0] for values in unified)
         candidates = zip(*(values[1:] for values in unified), strict=True)
         test: plan.Expression
@@ -246,7 +245,8 @@ class RowBinder:
         builder = self.builder
         if left.type.composite is None or right.type.composite is None:
             left, right = builder.operands(operator, [left, right], position)
-        if left.type.composite is None:  # beside a field of a collection
+        is_stored = left.type == right.type and plan.Column in (type(left), type(right))  # an index may serve it
+        if is_stored or left.type.composite is None:  # or beside a field of a collection
             return builder.compare(operator, left, right, position)
         one, other = builder.parts(left), builder.parts(right)
         if len(one.fields) != len(other.fields):

@@ -170,11 +170,7 @@ def _best(candidates: list[_Candidate], values: list[plan.Expression]) -> list[_
     )
     unknown = [index for index, value in enumerate(values) if is_untyped(value)]
     for index in unknown:
-        texts = [
-            item
-            for item in candidates
-            if item.types[index].kind is Kind.TEXT and not (item.types[index].form or item.types[index].enumeration)
-        ]
+        texts = [item for item in candidates if item.types[index].is_text]
         if texts or len({category(item.types[index]) for item in candidates}) == 1:
             candidates = texts or candidates
             candidates = [item for item in candidates if is_preferred(item.types[index])] or candidates

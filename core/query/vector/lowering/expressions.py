@@ -48,7 +48,7 @@ from phantomdb.core.query.planning.digits import SHOWING, is_free, rounded_digit
 from phantomdb.core.query.vector.functions import asks_context
 from phantomdb.core.query.vector.lowering.literals import literal, parameter_type_name, parameter_value
 from phantomdb.core.query.vector.lowering.scales import common_scale, native_product, require_exact, rescaled, scale_of
-from phantomdb.core.values import ANY, DOUBLE, JSON, NUMERIC, TEXT, Kind, Type, Value, decimal
+from phantomdb.core.values import ANY, BOOL, DOUBLE, JSON, NUMERIC, TEXT, Kind, Type, Value, decimal
 from phantomdb.core.values.order_bytes import order_bytes
 
 MAX_NESTING = 200  # levels of an expression
@@ -260,7 +260,7 @@ class ExpressionPrinter(Struct):
             return self.float_arithmetic(call)
         if call.operation in _MEMBERSHIP and any(argument.type == NUMERIC for argument in call.arguments):
             self.require_exact(*call.arguments)
-        if call.operation in _COMPARING and any(_has_sort_key(argument.type) for argument in call.arguments):
+        if call.operation in _COMPARING and any(_is_compared_by_key(call.operation, side.type) for side in call.arguments):
             return self.compare_keys(call.operation.upper(), *call.arguments)
         if call.operation in _MEMBERSHIP and (text := self.membership(call)) is not None:
             return text
@@ -327,7 +327,7 @@ class ExpressionPrinter(Struct):
         if items.type.element is None or value.type.kind is not items.type.element.kind:
             return None
         keys = self.many_keys(items)
-        return None if keys is None else f"({self.sort_key(value)} {_MEMBERSHIP[call.operation]} ({keys}))"
+        return None if keys is None else f"({self.equality_key(value)} {_MEMBERSHIP[call.operation]} ({keys}))"
 
     def array_overlap(self, call: Call) -> str | None:
         """Overlap with a long constant array, or containment in it; None for any other array."""
@@ -343,7 +343,7 @@ class ExpressionPrinter(Struct):
             or (keys := self.many_keys(items)) is None
         ):
             return None
-        is_member = f"{self.environment.functions.sort_key('x', element)} IN ({keys})"
+        is_member = f"{self.environment.functions.sort_key('x', element.for_equality)} IN ({keys})"
         text = self.print(value)
         test = (
             f"EXISTS (SELECT 1 FROM unnest({text}) u(x) WHERE {is_member})"
@@ -362,7 +362,7 @@ class ExpressionPrinter(Struct):
             or (values := self.many_items(items)) is None
         ):
             return None
-        item = self.environment.functions.sort_key("x", element)
+        item = self.environment.functions.sort_key("x", element.for_equality)
         return f"SELECT {item} FROM ({self.select_items(element, values)}) t(x)"
 
     def many_items(self, items: Expression) -> Items | None:
@@ -410,11 +410,15 @@ class ExpressionPrinter(Struct):
         return once(operands, body)
 
     def sort_key(self, expression: Expression) -> str:
-        """What DuckDB orders and groups it by."""
+        """What DuckDB orders it by."""
         return self.environment.functions.sort_key(self.print(expression), expression.type)
 
+    def equality_key(self, expression: Expression) -> str:
+        """What DuckDB groups it by."""
+        return self.environment.functions.sort_key(self.print(expression), expression.type.for_equality)
+
     def compare_keys(self, symbol: str, left: Expression, right: Expression) -> str:
-        """Documents are compared by bytes, by which DuckDB can also join them."""
+        """Documents and the types that have keys are compared by bytes, by which DuckDB can also join them."""
         return f"({self.sort_key(left)} {symbol} {self.sort_key(right)})"
 
     # ---- subqueries
@@ -466,7 +470,7 @@ class ExpressionPrinter(Struct):
         return test.strip("()") == f"l {name} r"
 
     def compare(self, name: str, left: Expression, right: Expression) -> str:
-        if _has_sort_key(left.type):
+        if _is_compared_by_key(name, left.type):
             return self.compare_keys(name, left, right)
         return self.environment.functions.call(
             _resolved(name, (left.type, right.type)), [self.print(left), self.print(right)]
@@ -515,10 +519,15 @@ class ExpressionPrinter(Struct):
             call.arguments[0]
         ):  # DuckDB takes each row's, not the first's
             raise FeatureNotSupported("ntile() of a number that depends on the row")
-        if call.is_distinct and any(_has_sort_key(argument.type) for argument in call.arguments):
+        if call.operation in (Operation.MINIMUM, Operation.MAXIMUM) and call.arguments[0].type.has_key:
+            key = self.environment.functions.sort_key(arguments[0], call.arguments[0].type)
+            return " ".join([f"arg_{call.name}({arguments[0]}, {key})", *tail, over])
+        if call.is_distinct and any(has_sort_key(argument.type.for_equality) for argument in call.arguments):
             if call.operation is not Operation.COUNT:
-                raise FeatureNotSupported(f"{call.name}(DISTINCT ...) of documents")
-            arguments = [self.sort_key(argument) for argument in call.arguments]
+                raise FeatureNotSupported(f"{call.name}(DISTINCT ...) of type {call.arguments[0].type}")
+            arguments = [self.equality_key(argument) for argument in call.arguments]
+        if call.is_distinct and any(key.expression.type.has_key for key in call.order_by):
+            return self._distinct_in_order(call, arguments, " ".join(tail))
         keys = call.order_by
         if call.operation is Operation.INTERPOLATED_PERCENTILE:  # DuckDB computes with what it orders
             keys = tuple(
@@ -539,10 +548,19 @@ class ExpressionPrinter(Struct):
             ),
         )
 
+    def _distinct_in_order(self, call: AggregateCall, arguments: Texts, tail: str) -> str:
+        """With DISTINCT, DuckDB sorts only by the values themselves, so the array is sorted afterwards."""
+        if call.operation is not Operation.ARRAY_AGGREGATE:
+            raise FeatureNotSupported(f"{call.name}(DISTINCT ... ORDER BY ...) of type {call.arguments[0].type}")
+        functions, key = self.environment.functions, call.order_by[0]
+        items = functions.aggregate(overload_of(call), arguments, is_distinct=True, tail=tail)
+        flags = [str(flag).upper() for flag in (key.is_descending, key.nulls_first)]
+        return functions.call(_resolved("sorted by rank", (call.type, BOOL, BOOL)), [items, *flags])
+
     def window(self, call: WindowCall, volatile: Texts) -> str:
         parts = []
         if call.partition_by:
-            parts.append(f"PARTITION BY {', '.join(map(self.sort_key, call.partition_by))}")
+            parts.append(f"PARTITION BY {', '.join(map(self.equality_key, call.partition_by))}")
         if call.order_by:
             parts.append(f"ORDER BY {self.order(call.order_by)}")
         if call.frame is not None:
@@ -562,8 +580,12 @@ class ExpressionPrinter(Struct):
         return kind.upper() if offset is None else f"{self.print(offset)} {kind.upper()}"
 
 
-def _has_sort_key(type_: Type) -> bool:
-    return order_bytes(type_) is not None
+def has_sort_key(type_: Type) -> bool:
+    return type_.has_key or order_bytes(type_) is not None
+
+
+def _is_compared_by_key(operator: str, type_: Type) -> bool:
+    return has_sort_key(type_ if operator in ("<", "<=", ">", ">=") else type_.for_equality)
 
 
 def _is_floats(call: Call) -> bool:

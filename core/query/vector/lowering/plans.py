@@ -65,10 +65,9 @@ from phantomdb.core.plans.plan import (
     With,
 )
 from phantomdb.core.query.planning.digits import column_definitions, is_free
-from phantomdb.core.query.vector.lowering.expressions import Environment, ExpressionPrinter, conjuncts_of
+from phantomdb.core.query.vector.lowering.expressions import Environment, ExpressionPrinter, conjuncts_of, has_sort_key
 from phantomdb.core.query.vector.lowering.scales import rescaled, scale_of
 from phantomdb.core.values import NUMERIC, Kind, Type, Value, array
-from phantomdb.core.values.order_bytes import order_bytes
 
 MAX_NESTING = 200  # levels of nodes
 CHECKED_ROWS = 1000  # rows of a table function between two checks for cancellation
@@ -299,7 +298,7 @@ class _Printer(Struct, dict=True):
             source = f" FROM ({self.with_items(node.input, computed)})"
         names = [f"c{item.column.id}" if item in computed else self.print(item.expression) for item in node.keys]
         keys = [
-            self.environment.functions.sort_key(name, item.column.type)
+            self.environment.functions.sort_key(name, item.column.type.for_equality)
             for name, item in zip(names, node.keys, strict=True)
         ]
         used = {position for positions in node.sets or () for position in positions}
@@ -307,7 +306,7 @@ class _Printer(Struct, dict=True):
         for position, (name, key, item) in enumerate(zip(names, keys, node.keys, strict=True)):
             if node.sets is not None and position not in used:
                 name = self.expressions.literal(None, item.column.type)
-            elif key != name:  # one of the equal documents
+            elif key != name:  # one of the equal values
                 name = (
                     f"any_value({name})"
                     if node.sets is None
@@ -348,14 +347,14 @@ class _Printer(Struct, dict=True):
         if node.on is None:
             return f"SELECT {self.distinct_by(node.columns)}{items}{self.whole(node.input)}"
         order = f" ORDER BY {self.expressions.order(node.order_by)}" if node.order_by else ""
-        on = ", ".join(map(self.expressions.sort_key, node.on))
+        on = ", ".join(map(self.expressions.equality_key, node.on))
         return f"SELECT DISTINCT ON ({on}) {items} FROM {self.relation(node.input)}{order}"
 
     def distinct_by(self, columns: Sequence[Column]) -> str:
         """DISTINCT over these columns."""
-        if not has_documents(columns):
+        if not needs_keys(columns):
             return "DISTINCT "
-        return f"DISTINCT ON ({', '.join(map(self.expressions.sort_key, columns))}) "
+        return f"DISTINCT ON ({', '.join(map(self.expressions.equality_key, columns))}) "
 
     # ---- limits
 
@@ -409,12 +408,12 @@ class _Printer(Struct, dict=True):
                     side if value == name else f"SELECT * REPLACE ({value} AS {name}) FROM ({side})"
                     for side, value in zip(sides, self.expressions.united(parts, [name, name]), strict=True)
                 ]
-        if has_documents(node.columns) and not (node.is_all and node.kind is SetKind.UNION):
-            return self.set_of_documents(node, *sides)
+        if needs_keys(node.columns) and not (node.is_all and node.kind is SetKind.UNION):
+            return self.set_by_keys(node, *sides)
         return f"({sides[0]}) {node.kind.upper()}{' ALL' if node.is_all else ''} ({sides[1]})"
 
-    def set_of_documents(self, node: SetOperation, left: str, right: str) -> str:
-        """A set operation on documents, where DuckDB would compare bytes and miss documents that are equal."""
+    def set_by_keys(self, node: SetOperation, left: str, right: str) -> str:
+        """A set operation on values of which DuckDB would compare the bytes, and so miss some that are equal."""
         distinct = self.distinct_by(node.columns)
         if node.kind is SetKind.UNION:
             return f"SELECT {distinct}* FROM (({left}) UNION ALL ({right}))"
@@ -423,8 +422,8 @@ class _Printer(Struct, dict=True):
         inner, outer = self.new_name(), self.new_name()
         key = self.environment.functions.sort_key
         same = " AND ".join(
-            f"{key(f'{outer}.c{column.id}', column.type)} IS NOT DISTINCT FROM "
-            f"{key(f'{inner}.c{column.id}', column.type)}"
+            f"{key(f'{outer}.c{column.id}', column.type.for_equality)} IS NOT DISTINCT FROM "
+            f"{key(f'{inner}.c{column.id}', column.type.for_equality)}"
             for column in node.columns
         )
         test = "EXISTS" if node.kind is SetKind.INTERSECT else "NOT EXISTS"
@@ -440,7 +439,7 @@ class _Printer(Struct, dict=True):
         outputs = [(column.id, f"c{column.id}") for column in table.outputs]
         text = self.select(table.plan, outputs)
         if table.recursive is not None:
-            if not table.is_union_all and has_documents(table.outputs):
+            if not table.is_union_all and needs_keys(table.outputs):
                 raise FeatureNotSupported("WITH RECURSIVE ... UNION of documents; use UNION ALL")
             step = self.select(
                 table.recursive,
@@ -604,8 +603,9 @@ _NODES: dict[type[Node], Callable[[_Printer, Any], str]] = {
 }
 
 
-def has_documents(columns: Sequence[Column]) -> bool:
-    return any(order_bytes(column.type) is not None for column in columns)
+def needs_keys(columns: Sequence[Column]) -> bool:
+    """Whether equal values of some column may differ in what DuckDB holds, as documents do."""
+    return any(has_sort_key(column.type.for_equality) for column in columns)
 
 
 def _has_list_form(node: TableFunction, resolved: Resolved, arguments: Sequence[str]) -> bool:
