@@ -12,6 +12,7 @@ from contextlib import contextmanager
 from threading import get_ident
 from typing import TYPE_CHECKING, Any
 
+from phantomdb.core._ext.rows.result_fields import for_programs
 from phantomdb.core.storage.transactions import Isolation, KeyTransaction, TransactionKeyValue
 from phantomdb.core.support.hints import hide
 
@@ -102,13 +103,11 @@ class Transaction(KeyTransaction):
 
     def sql(self, text: str, parameters: Sequence[Any] | Mapping[str, Any] = ()) -> Result:
         """Runs SQL in this transaction. A statement that fails is undone, and the transaction stays open."""
-        result: Result = self.frontend("sql").execute(text, parameters)
-        return result
+        return for_programs(self.frontend("sql").execute(text, parameters))
 
     def executemany(self, text: str, rows: Iterable[Sequence[Any] | Mapping[str, Any]]) -> Result:
         """Like Database.executemany(), in this transaction."""
-        result: Result = self.frontend("sql").execute_each(text, list(rows))
-        return result
+        return for_programs(self.frontend("sql").execute_each(text, list(rows)))
 
     def graphql(
         self, text: str, variables: Mapping[str, Any] | None = None, operation_name: str | None = None

@@ -20,6 +20,7 @@ from phantomdb.core.errors import StorageError
 from phantomdb.core.errors.statements import CharacterNotInRepertoire, FeatureNotSupported, UndefinedColumn
 from phantomdb.core.files.column_names import unique_names
 from phantomdb.core.files.files import FileFormat, opened
+from phantomdb.core.functions.json.operators import document_of
 from phantomdb.core.query.result import RowStream
 from phantomdb.core.values import BOOL, Kind, Type
 from phantomdb.core.values.casts import output_text, to_text, writer
@@ -203,7 +204,10 @@ def _write_csv(result: RowStream, file: IO[bytes], form: FileFormat, report: Rep
 
 def _write_json_lines(result: RowStream, file: IO[bytes], _form: FileFormat, report: Report) -> int:
     plain = {Kind.BOOL, Kind.INT, Kind.FLOAT, Kind.DECIMAL, Kind.JSON, Kind.ANY, Kind.TEXT, Kind.ARRAY}
-    writers = [write_json if type_.kind in plain else partial(_json_text, type_) for type_ in result.types]
+    writers = [
+        write_json if type_.kind in plain and not type_.needs_format else partial(_json_text, type_)
+        for type_ in result.types
+    ]
     names = [write_json(name) for name in unique_names(result.names)]  # most readers keep only the last duplicate
     count = 0
     for rows in _batches(result, report):
@@ -220,7 +224,7 @@ def _write_json_lines(result: RowStream, file: IO[bytes], _form: FileFormat, rep
 
 
 def _json_text(type_: Type, value: Any) -> str:
-    return write_json(to_text(value, type_))
+    return write_json(document_of(value, type_) if type_.needs_format else to_text(value, type_))
 
 
 def _write_parquet(result: RowStream, file: IO[bytes], _form: FileFormat, report: Report) -> int:

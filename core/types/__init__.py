@@ -190,6 +190,12 @@ class Type(PublicStruct, frozen=True, cache_hash=True, dict=True):
         return self.length is not None or self.precision is not None
 
     @property
+    def needs_format(self) -> bool:
+        """Whether JSON and other texts must not show a value as its kind of storage, but as its data type writes it."""
+        inner = self.innermost
+        return bool(inner.form) and not inner.data_type.stores_text
+
+    @property
     def has_key(self) -> bool:
         """Whether stored values do not compare rightly as they are, so that the data type's `key` orders them."""
         inner = self.innermost
@@ -423,7 +429,7 @@ class DataType:
 
     # The classes whose instances a program may pass as parameters, by name, so that no library is loaded for them.
     python_classes: ClassVar[tuple[str, ...]] = ()
-    graphql_scalar: ClassVar[str] = "String"  # carries the text form
+    graphql_scalar: str = "String"  # "String" carries the text form, any other scalar the stored value
 
     @classmethod
     def from_python(cls, instance: Any) -> str:
@@ -442,6 +448,10 @@ class DataType:
     def to_arrow(self, column: pa.Array) -> pa.Array:
         """Returns what a program gets in an Arrow table for a column of stored values."""
         return column
+
+    @property
+    def has_arrow_form(self) -> bool:
+        return type(self).to_arrow is not DataType.to_arrow
 
 
 class Primitive(DataType):

@@ -153,6 +153,10 @@ class Record(DataType):
     is_declarable = False
 
     @property
+    def graphql_scalar(self) -> str:  # type: ignore[override]
+        return "JSON" if self.type.kind is Kind.ROW else "String"
+
+    @property
     def composite(self) -> Composite:
         assert self.type.composite is not None
         return self.type.composite

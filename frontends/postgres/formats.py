@@ -22,7 +22,6 @@ from phantomdb.frontends.postgres._ext.fields import (
 from phantomdb.frontends.postgres.messages import NO_DATA, UINT16, ProtocolViolation, message
 from phantomdb.plugin.errors import InvalidParameterValue
 from phantomdb.plugin.postgres import (
-    TYPES,
     Columns,
     binary_reader,
     binary_writer,
@@ -38,7 +37,6 @@ TEXT_FORMAT, BINARY_FORMAT = b"", b"\0\1"  # as Bind says it for all values
 _COLUMN = struct.Struct(">IhIhih")
 _INTEGERS = {20: 8, 21: 2, 23: 4}  # bytes, by the id of the type
 _TEXTS = (19, 25, 1042, 1043)
-_ENUMERATION_BYTES = 4
 _MOST_DIMENSIONS = 6
 _BY_SETTINGS = (Kind.DATE, Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.ARRAY, Kind.ANY)
 
@@ -83,7 +81,7 @@ class RowFormat:
                     [
                         encoded(name.replace("\0", ""), encoding)
                         + b"\0"
-                        + _COLUMN.pack(*origin, oid, _length(type_, oid), type_modifier(shown_type(type_)), is_binary)
+                        + _COLUMN.pack(*origin, oid, _length(type_), type_modifier(shown_type(type_)), is_binary)
                         for name, type_, oid, is_binary, origin in zip(
                             names, types, self.oids, flags, origins or [(0, 0)] * len(names), strict=True
                         )
@@ -93,8 +91,8 @@ class RowFormat:
         )
 
 
-def _length(type_: Type, oid: int) -> int:
-    return _ENUMERATION_BYTES if type_.enumeration is not None else TYPES[oid].length if oid in TYPES else -1
+def _length(type_: Type) -> int:
+    return shown_type(type_).data_type.size
 
 
 def _output(type_: Type, oid: int, is_binary: bool, encoding: str) -> Converter:

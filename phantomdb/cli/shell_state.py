@@ -28,6 +28,7 @@ from phantomdb.cli.statements import StatementScanner
 from phantomdb.core.errors import PhantomError
 from phantomdb.core.errors.statements import FeatureNotSupported, UndefinedFunction
 from phantomdb.core.functions.text.quoting import quote_ident
+from phantomdb.core.query.result.converted import as_stored
 
 if TYPE_CHECKING:
     from phantomdb.cli.catalog import Names
@@ -175,7 +176,7 @@ class ShellState:
         return text
 
     def _executed(self, text: str, parameters: Sequence[Any]) -> tuple[str, Rows | None, int, list[str]]:
-        result = self.sql.execute(text, parameters)
+        result = as_stored(self.sql.execute(text, parameters))
         rows = Rows(result.names, result.types, result.fetchall()) if result.has_rows else None
         return result.tag, rows, result.row_count, list(self.sql.notices)
 

@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Sequence
 from typing import Any, TypeAlias
 
-from phantomdb.core.query.result import ArrowSource
+from phantomdb.core.query.result import ArrowSource, Result
 from phantomdb.core.values import Type
 
 _Row: TypeAlias = tuple[Any, ...]
@@ -23,3 +23,6 @@ class ResultFields:
     _part_at: int  # its rows that were fetched
     def fetchall(self) -> list[_Row]:
         """The rows not yet fetched."""
+
+def for_programs(result: Result) -> Result:
+    """The result with the Python classes of its data types: core/query/result/converted.py."""

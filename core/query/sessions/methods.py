@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any, Self
 
+from phantomdb.core._ext.rows.result_fields import for_programs
 from phantomdb.core.query.sessions.session import Session
 
 if TYPE_CHECKING:
@@ -26,12 +27,10 @@ class ProgramSession(Session):
     __iter__ = None  # else Python would iterate by __getitem__
 
     def sql(self, text: str, parameters: Sequence[Any] | Mapping[str, Any] = ()) -> Result:
-        result: Result = self.frontend("sql").execute(text, parameters)
-        return result
+        return for_programs(self.frontend("sql").execute(text, parameters))
 
     def executemany(self, text: str, rows: Iterable[Sequence[Any] | Mapping[str, Any]]) -> Result:
-        result: Result = self.frontend("sql").execute_each(text, list(rows))
-        return result
+        return for_programs(self.frontend("sql").execute_each(text, list(rows)))
 
     def graphql(
         self, text: str, variables: Mapping[str, Any] | None = None, operation_name: str | None = None

@@ -47,7 +47,6 @@ from phantomdb.frontends.graphql.schema.model import Entity
 from phantomdb.frontends.graphql.schema.names import field_name
 from phantomdb.frontends.graphql.schema.scalars import loose_shape_of, output_type
 from phantomdb.plugin.errors import InvalidDefinition
-from phantomdb.plugin.frontend import frontend
 from phantomdb.plugin.text import ConvertedShape, JsonShape
 from phantomdb.plugin.values import INT, JSON, TIMESTAMPTZ, TYPES_BY_CLASS, UUID_TYPE, Type, array
 
@@ -77,8 +76,7 @@ class Context:
 
     def sql(self, text: str, parameters: Sequence[Any] | Mapping[str, Any] = ()) -> Result:
         """Runs a SQL statement, as Database.sql() does."""
-        result: Result = frontend("sql").session(self.session).execute(text, parameters)
-        return result
+        return self.session.sql(text, parameters)
 
 
 class Resolver(Struct, frozen=True):

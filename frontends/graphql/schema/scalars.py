@@ -220,32 +220,34 @@ def _quoted(function: Callable[[Any], str]) -> JsonShape:
 _JSON_SHAPE = ValueShape(json_writer.WRITTEN, _document)
 _ISO = _quoted(lambda value: value.isoformat())
 
-_SCALARS: dict[Kind, Scalar] = {
-    Kind.BOOL: Scalar(GraphQLBoolean, BOOL, ValueShape(json_writer.BOOLEAN)),
-    Kind.INT: Scalar(GraphQLInt, INT, ValueShape(json_writer.INTEGER)),
-    Kind.FLOAT: Scalar(GraphQLFloat, DOUBLE, ValueShape(json_writer.FLOAT)),
-    Kind.DECIMAL: Scalar(_DECIMAL, NUMERIC, _quoted(lambda value: f"{value:f}")),
-    Kind.TEXT: Scalar(GraphQLString, TEXT, ValueShape(json_writer.TEXT)),
-    Kind.BYTES: Scalar(_BYTES, BYTES, _quoted(lambda value: base64.b64encode(value).decode())),
-    Kind.DATE: Scalar(_DATE, DATE, _ISO),
-    Kind.TIME: Scalar(_TIME, TIME, _ISO),
-    Kind.TIMESTAMP: Scalar(_TIMESTAMP, TIMESTAMP, _ISO),
-    Kind.TIMESTAMPTZ: Scalar(_MOMENT, TIMESTAMPTZ, _ISO),
-    Kind.INTERVAL: Scalar(_DURATION, INTERVAL, _quoted(_duration)),
-    Kind.UUID: Scalar(_UUID, UUID_TYPE, _quoted(str)),
-    Kind.JSON: Scalar(JSON_SCALAR, JSON, _JSON_SHAPE),
-    Kind.ANY: Scalar(JSON_SCALAR, JSON, _JSON_SHAPE),
-    Kind.OBJECT_ID: Scalar(_OBJECT_ID, Type(Kind.OBJECT_ID), _quoted(str)),
+# By the names that data types give as their `graphql_scalar`.
+_SCALARS: dict[str, Scalar] = {
+    "Boolean": Scalar(GraphQLBoolean, BOOL, ValueShape(json_writer.BOOLEAN)),
+    "Int": Scalar(GraphQLInt, INT, ValueShape(json_writer.INTEGER)),
+    "Float": Scalar(GraphQLFloat, DOUBLE, ValueShape(json_writer.FLOAT)),
+    "Decimal": Scalar(_DECIMAL, NUMERIC, _quoted(lambda value: f"{value:f}")),
+    "String": Scalar(GraphQLString, TEXT, ValueShape(json_writer.TEXT)),
+    "Bytes": Scalar(_BYTES, BYTES, _quoted(lambda value: base64.b64encode(value).decode())),
+    "Date": Scalar(_DATE, DATE, _ISO),
+    "LocalTime": Scalar(_TIME, TIME, _ISO),
+    "LocalDateTime": Scalar(_TIMESTAMP, TIMESTAMP, _ISO),
+    "DateTime": Scalar(_MOMENT, TIMESTAMPTZ, _ISO),
+    "Duration": Scalar(_DURATION, INTERVAL, _quoted(_duration)),
+    "UUID": Scalar(_UUID, UUID_TYPE, _quoted(str)),
+    "JSON": Scalar(JSON_SCALAR, JSON, _JSON_SHAPE),
+    "ObjectId": Scalar(_OBJECT_ID, Type(Kind.OBJECT_ID), _quoted(str)),
+    "BigInt": Scalar(_BIG_INT, BIGINT, ValueShape(json_writer.QUOTED_INTEGER)),
 }
-_BIG = Scalar(_BIG_INT, BIGINT, ValueShape(json_writer.QUOTED_INTEGER))
-ALL_SCALARS = (*_SCALARS.values(), _BIG)
+ALL_SCALARS = tuple(_SCALARS.values())
 
 
 def scalar_of(type_: Type) -> Scalar:
     """The scalar of a type; for an array, that of its elements."""
-    while type_.element is not None:
-        type_ = type_.element
-    return _BIG if type_.kind is Kind.INT and type_.bits == 64 else _SCALARS.get(type_.kind, _SCALARS[Kind.ANY])
+    inner = type_.innermost
+    scalar = _SCALARS[inner.data_type.graphql_scalar]
+    if inner.needs_format and scalar.type == TEXT:
+        return Scalar(scalar.graphql, TEXT, ConvertedShape(inner.data_type.format, scalar.shape, True))
+    return scalar
 
 
 def output_type(type_: Type) -> Any:

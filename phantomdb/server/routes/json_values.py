@@ -12,6 +12,7 @@ from typing import Any
 
 import msgspec
 
+from phantomdb.core.functions.json.operators import document_of
 from phantomdb.core.values import Kind, Type
 from phantomdb.core.values.casts import to_text
 from phantomdb.core.values.json import write_json
@@ -33,6 +34,8 @@ def _document(value: Any) -> Any:
 
 
 def _converter(type_: Type) -> Callable[[Any], Any] | None:
+    if type_.needs_format:
+        return lambda value: document_of(value, type_)
     if type_.kind in _PLAIN:
         return None
     if type_.kind in (Kind.FLOAT, Kind.DECIMAL):

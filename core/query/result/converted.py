@@ -1,0 +1,74 @@
+"""Results as programs get them, where a data type has a Python class or an Arrow form of its own.
+
+Inside the database and on the wire, rows hold stored values. The calls that hand a result to a program pass it through
+result_fields.for_programs(), which comes here only if a column has such a type.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import TYPE_CHECKING
+
+from phantomdb.core.query.result import Result, Row
+from phantomdb.core.values import Type
+
+if TYPE_CHECKING:
+    import pyarrow as pa
+
+
+class _Converter:
+    """The rows of a result, converted as they are asked for."""
+
+    def __init__(self, stored: Result) -> None:
+        self.stored = stored
+
+    def _converted(self, rows: list[Row]) -> list[Row]:
+        columns = list(zip(*rows, strict=True))
+        for position, type_ in enumerate(self.stored.types):
+            if columns and not type_.innermost.is_primitive and type_.data_type.has_python_class:
+                convert = type_.data_type.to_python
+                columns[position] = tuple([None if value is None else convert(value) for value in columns[position]])
+        return list(zip(*columns, strict=True))
+
+    def fetchall(self) -> list[Row]:
+        return self._converted(self.stored._all())
+
+    def parts(self, size: int, start: int = 0) -> Iterator[list[Row]]:
+        source = self.stored._source
+        assert source is not None
+        return map(self._converted, source.parts(size, start))
+
+    def arrow(self) -> pa.Table:
+        table = self.stored.arrow()
+        for position, type_ in enumerate(self.stored.types):
+            if type_.form and type_.data_type.has_arrow_form:
+                column = type_.data_type.to_arrow(table.column(position).combine_chunks())
+                table = table.set_column(position, table.column_names[position], column)
+        return table
+
+
+class ConvertedResult(Result):
+    """A Result whose rows hold the Python classes of their types."""
+
+    def __init__(self, stored: Result) -> None:
+        self._converter = _Converter(stored)
+        rows, source = (self._converter.fetchall(), None) if stored._source is None else (None, self._converter)
+        super().__init__(stored.names, stored.types, rows, source, stored.tag, stored.row_count)
+
+    def arrow(self) -> pa.Table:
+        return self._converter.arrow()
+
+    def _first(self) -> tuple[tuple[str, ...], tuple[Type, ...], list[Row], int]:
+        return self._converter.stored._first()
+
+
+def converted(result: Result) -> Result:
+    """Returns the result with its Python classes; the result itself if its types have none, or if it has them."""
+    data_types = [type_.data_type for type_ in result.types if type_.innermost.form]
+    needs_conversion = any(data_type.has_python_class or data_type.has_arrow_form for data_type in data_types)
+    return ConvertedResult(result) if needs_conversion and not isinstance(result, ConvertedResult) else result
+
+
+def as_stored(result: Result) -> Result:
+    """The inverse of converted(), for code that writes the values as texts."""
+    return result._converter.stored if isinstance(result, ConvertedResult) else result

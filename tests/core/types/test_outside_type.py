@@ -1,0 +1,139 @@
+"""A program adds a data type of its own with one class, through phantomdb.plugin alone."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import pyarrow as pa
+import pytest
+
+import phantomdb
+from phantomdb import dbapi
+from phantomdb.plugin.errors import InvalidArgument, InvalidTextRepresentation, UndefinedFunction
+from phantomdb.plugin.values import INT, Cast, CastContext, DataType, Kind, Type, register_type, scalar_function
+
+
+@dataclass(frozen=True)
+class Version:
+    parts: tuple[int, ...]
+
+    def __str__(self) -> str:
+        return ".".join(map(str, self.parts))
+
+
+@register_type
+class VersionType(DataType):
+    """1.9 comes before 1.10, and 1.2 equals 1.2.0. It is stored as bytes, one for each part."""
+
+    name, oid, array_oid = "version", 9000, 9001
+    storage = Kind.BYTES
+    is_canonical = False
+    python_classes = (f"{__name__}.Version",)
+
+    def parse(self, text: str) -> bytes:
+        try:
+            return bytes(map(int, text.split(".")))
+        except ValueError:
+            raise InvalidTextRepresentation(f'invalid version: "{text}"') from None
+
+    def format(self, value: bytes) -> str:
+        return ".".join(map(str, value))
+
+    def key(self, value: bytes) -> bytes:
+        return value.rstrip(b"\0")
+
+    def cast_from(self, source: Type) -> Cast | None:
+        return Cast(CastContext.ASSIGNMENT, lambda major: bytes([major])) if source == INT else None
+
+    def to_python(self, value: bytes) -> Version:
+        return Version(tuple(value))
+
+    def to_arrow(self, column: pa.Array) -> pa.Array:
+        return pa.array([None if value is None else list(value) for value in column.to_pylist()], pa.list_(pa.uint8()))
+
+
+scalar_function("major_of", (VersionType.declare(),), INT, lambda value: value[0], summary="the first part")
+
+
+@register_type
+class Opaque(DataType):
+    name, oid = "opaque", 9002
+    is_comparable = False
+
+    def parse(self, text: str) -> str:
+        return text
+
+
+@pytest.fixture
+def db(tmp_path: Path) -> Iterator[phantomdb.Database]:
+    with phantomdb.open(tmp_path) as database:
+        database.sql("CREATE TABLE release (id int PRIMARY KEY, v version, older version[])")
+        database.sql("INSERT INTO release VALUES (1, '1.10', '{1.9,1.2}'), (2, '1.9', NULL), (3, '1.9.0', NULL)")
+        database.sql("INSERT INTO release VALUES (4, 2)")
+        yield database
+
+
+def first(db: phantomdb.Database, query: str, *parameters: Any) -> list[Any]:
+    return [row[0] for row in db.sql(query, parameters)]
+
+
+@pytest.mark.parametrize("executor", ["row", "vector"])
+def test_it_sorts_and_groups_by_its_key(db: phantomdb.Database, executor: str) -> None:
+    db.sql(f"SET phantomdb.executor = {executor}")
+    assert first(db, "SELECT id FROM release ORDER BY v, id") == [2, 3, 1, 4]
+    assert first(db, "SELECT count(*) FROM release GROUP BY v ORDER BY v") == [2, 1, 1]
+    assert first(db, "SELECT max(v) FROM release WHERE major_of(v) = 1") == [Version((1, 10))]
+    assert first(db, "SELECT v::text FROM release WHERE '1.2.0' = ANY (older)") == ["1.10"]
+
+
+def test_programs_pass_and_get_its_python_class(db: phantomdb.Database) -> None:
+    for _ in range(3):  # a repeated statement takes another way
+        assert first(db, "SELECT id FROM release WHERE v = ? ORDER BY id", Version((1, 9))) == [2, 3]
+        assert first(db, "SELECT older FROM release WHERE id = ?", 1) == [[Version((1, 9)), Version((1, 2))]]
+    with db.transaction() as transaction:
+        assert transaction.sql("UPDATE release SET v = ? WHERE id = 4 RETURNING v", ["3"]).scalar() == Version((3,))
+    with dbapi.connect(":memory:") as connection:
+        assert connection.execute("SELECT '1.2'::version").fetchall() == [(Version((1, 2)),)]
+    with pytest.raises(InvalidTextRepresentation):
+        db.sql("INSERT INTO release VALUES (5, 'one')")
+
+
+def test_it_has_its_forms_in_arrow_json_and_graphql(db: phantomdb.Database) -> None:
+    result = db.sql("SELECT v FROM release WHERE id = 1")
+    assert result.arrow().to_pylist() == [{"v": [1, 10]}]
+    assert "1.10" in repr(result)
+    assert first(db, "SELECT to_jsonb(older) FROM release WHERE id = 1") == [["1.9", "1.2"]]
+    answer = db.graphql('{ release(where: {v: {gt: "1.9"}}, orderBy: {v: ASC}) { v older } }')
+    assert answer.data == {"release": [{"v": "1.10", "older": ["1.9", "1.2"]}, {"v": "2", "older": None}]}
+
+
+def test_the_catalog_shows_it(db: phantomdb.Database) -> None:
+    types = "SELECT format_type(atttypid, atttypmod) FROM pg_attribute WHERE attrelid = 'release'::regclass"
+    assert first(db, f"{types} AND attnum > 1 ORDER BY attnum") == ["version", "version[]"]
+    assert first(db, "SELECT typarray FROM pg_type WHERE oid = 'version'::regtype") == [9001]
+
+
+def test_a_process_without_the_type_is_told_so(db: phantomdb.Database, tmp_path: Path) -> None:
+    db.close()
+    program = f"import phantomdb; phantomdb.open({str(tmp_path)!r}).sql('SELECT id FROM release ORDER BY v')"
+    done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=False)
+    assert 'type "version" is not registered' in done.stderr
+
+
+def test_a_type_without_equality_is_not_compared(db: phantomdb.Database) -> None:
+    db.sql("CREATE TABLE box (content opaque); INSERT INTO box VALUES ('a'), ('b'); ANALYZE box")
+    assert first(db, "SELECT content FROM box") == ["a", "b"]
+    for query in ("SELECT DISTINCT content FROM box", "SELECT 1 FROM box WHERE content = 'a'"):
+        with pytest.raises(UndefinedFunction):
+            db.sql(query)
+
+
+def test_a_name_or_an_oid_cannot_be_taken_twice() -> None:
+    for name, oid in (("inet", 9100), ("other", 869)):
+        with pytest.raises(InvalidArgument, match="another type has"):
+            register_type(type("Twice", (DataType,), {"name": name, "oid": oid}))
