@@ -47,9 +47,18 @@ def add_label(catalog: Catalog, enumeration: Enumeration, label: str, position: 
     added = replace(
         enumeration,
         labels=(*labels[:position], label, *labels[position:]),
-        positions=_positions_with(enumeration, position),
+        positions=_positions_with(enumeration, position) if _has_keys_of_labels(catalog) else (),
     )
     return replace_object(catalog, added)
+
+
+def _has_keys_of_labels(catalog: Catalog) -> bool:
+    """Whether any index holds the positions of labels. If none does, they may change, and older nodes can read that."""
+    tables = [item for item in catalog.objects.values() if isinstance(item, Table)]
+    formats = [table.key_formats for table in tables] + [
+        index.key_formats for table in tables for index in table.indexes
+    ]
+    return any("enum " in key_format for some in formats for key_format in some)
 
 
 def _positions_with(enumeration: Enumeration, index: int) -> tuple[Decimal, ...]:

@@ -12,6 +12,7 @@ from msgspec import Struct, msgpack
 from msgspec.structs import fields, replace
 
 from phantomdb.core.storage.limits import FORMAT_OF_ROLES, FORMAT_OF_TYPES
+from phantomdb.core.types.index import RESERVED
 
 T = TypeVar("T")
 _CLASSES = frozenset(
@@ -67,10 +68,13 @@ _FIELDS = {
 
 _CLASSES_5: frozenset[str] = frozenset()
 _FIELDS_5 = {
+    "Type": frozenset({"collation"}),
+    "Enumeration": frozenset({"positions"}),
     "IndexColumn": frozenset({"exclusion"}),
     "Index": frozenset({"structure", "key_formats"}),
     "Table": frozenset({"key_formats"}),
 }
+_RELEASED_FORMS = RESERVED | {"", "record", "void"}  # any other would be taken for a bit string
 
 # Those that only tell clients what was declared. Statements of that release set them, so these must not be refused.
 _DESCRIBING = {
@@ -113,6 +117,8 @@ def newer_part(encoded: bytes) -> tuple[int, str] | None:
         if type(item) is dict:
             waiting += item.values()
         elif type(item) is list:
+            if item[0] == "Type" and item[1].get("form", "") not in _RELEASED_FORMS:
+                return FORMAT_OF_TYPES, f"type {item[1]['form']}"
             if (part := _part_among(item, _CLASSES_5, _FIELDS_5)) is not None:
                 return FORMAT_OF_TYPES, part
             if found is None and (part := _part_among(item, _CLASSES, _FIELDS)) is not None:

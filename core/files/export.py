@@ -204,9 +204,9 @@ def _write_csv(result: RowStream, file: IO[bytes], form: FileFormat, report: Rep
 
 def _write_json_lines(result: RowStream, file: IO[bytes], _form: FileFormat, report: Report) -> int:
     plain = {Kind.BOOL, Kind.INT, Kind.FLOAT, Kind.DECIMAL, Kind.JSON, Kind.ANY, Kind.TEXT, Kind.ARRAY}
+    is_plain = [type_.kind in plain and not type_.needs_format for type_ in result.types]
     writers = [
-        write_json if type_.kind in plain and not type_.needs_format else partial(_json_text, type_)
-        for type_ in result.types
+        write_json if is_so else partial(_json_text, type_) for type_, is_so in zip(result.types, is_plain, strict=True)
     ]
     names = [write_json(name) for name in unique_names(result.names)]  # most readers keep only the last duplicate
     count = 0

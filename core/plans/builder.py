@@ -30,7 +30,6 @@ from phantomdb.core.values import (
     ANY,
     BIGINT,
     BOOL,
-    BYTES,
     DOUBLE,
     INT,
     MAX_DECIMAL_PRECISION,
@@ -41,7 +40,6 @@ from phantomdb.core.values import (
     OID,
     SHORT_CLOCK,
     TEXT,
-    TIMETZ,
     Kind,
     Type,
     Value,
@@ -54,13 +52,7 @@ from phantomdb.core.values.numbers import numeric_in_range
 from phantomdb.core.values.parameters import foreign
 
 COMPARISONS = {"=", "<>", "<", "<=", ">", ">="}
-_ORDERING = {"greatest", "least", *[sign + word for sign in ("<", "<=", ">", ">=") for word in ("", " any", " all")]}
-_EQUATING = {
-    "is distinct from",
-    "is not distinct from",
-    *[sign + word for sign in ("=", "<>") for word in ("", " any", " all")],
-}
-_SPELLED = frozenset({Kind.DECIMAL, Kind.FLOAT, Kind.INTERVAL, Kind.TIMESTAMPTZ, Kind.JSON, Kind.ANY})
+_ORDERING = {"<", "<=", ">", ">="}
 MOST_DIMENSIONS = 6  # of an array, as in PostgreSQL
 _NUMBERS = (BIGINT, DOUBLE, NUMERIC)  # the types that numeric fields are read as
 _FIELD_KINDS = frozenset(
@@ -82,10 +74,6 @@ _FIELD_KINDS = frozenset(
 )
 
 
-# Forms of text with their own order: (type of the rank, function to the rank, function back from it).
-_RANKS = {TIMETZ.form: (BIGINT, "clock rank", "ranked clock")}
-
-
 def is_untyped(expression: plan.Expression) -> bool:
     """Whether it is a bare NULL, a quoted literal or a text parameter, which take their type from the context."""
     return expression.type.kind is Kind.NULL or getattr(expression, "is_untyped", False)
@@ -96,26 +84,10 @@ def _is_of_unknown_type(expression: plan.Expression) -> bool:
     return expression.type.kind is Kind.ANY and (isinstance(expression, plan.Field) or plan.calls_python(expression))
 
 
-def _has_rank(type_: Type) -> bool:
-    """Whether the values, which are stored as texts, have an order of their own."""
-    return (
-        type_.enumeration is not None
-        or type_.form in _RANKS
-        or bool(type_.form and type_.data_type.has_key)
-        or type_.composite is not None
-        or (type_.element is not None and _has_rank(type_.element))
-    )
-
-
-def _has_spellings(type_: Type, *, is_field: bool = False) -> bool:
-    """Whether it is a row, or an array of rows, whose equal values may have different texts: (1.0) and (1.00)."""
-    if type_.element is not None:
-        return _has_spellings(type_.element, is_field=is_field)
-    if type_.composite is not None:
-        return any(_has_spellings(field, is_field=True) for field in type_.composite.types)
-    if type_.form:
-        return not type_.data_type.is_canonical
-    return is_field and (type_.is_padded or type_.kind in _SPELLED)
+def _require_one_enumeration(operator: str, left: Type, right: Type, position: int | None) -> None:
+    """Raises UndefinedFunction for labels of two enumerations, which have no common order."""
+    if left.enumeration is not None and right.enumeration is not None and left.enumeration.id != right.enumeration.id:
+        raise UndefinedFunction(f"operator does not exist: {left} {operator} {right}", position=position)
 
 
 def _dimensions(type_: Type) -> int:
@@ -192,9 +164,7 @@ class Builder:
                 f"there is no parameter ${index + 1}: {len(self.parameter_types)} were given", position=position
             )
         type_ = self.parameter_types[index]
-        return plan.Parameter(
-            type_, index, is_untyped=type_.kind in (Kind.TEXT, Kind.NULL) and not (type_.form or type_.enumeration)
-        )
+        return plan.Parameter(type_, index, is_untyped=type_.is_text or type_.kind is Kind.NULL)
 
     # ---------------------------------------------------------------- conversions
 
@@ -268,7 +238,8 @@ class Builder:
                 position=position,
                 column=name,
             )
-        value = self.cast(expression, target, is_explicit=False, position=position)
+        is_cut = bool(target.alias) and target.data_type.is_cut_silently
+        value = self.cast(expression, target, is_explicit=is_cut, position=position)
         if target.alias == MINUTE_TO_SECOND.alias and is_untyped(expression) and expression.type.kind is Kind.TEXT:
             arguments = [expression, plan.Literal(TEXT, SHORT_CLOCK), plan.Literal(TEXT, r"0:\1")]
             return plan.Cast(target, self.call("regexp_replace", arguments), False)
@@ -312,21 +283,9 @@ class Builder:
 
     def call(self, name: str, arguments: Sequence[plan.Expression], position: int | None = None) -> plan.Call:
         """A scalar function or operator."""
+        if name in _ORDERING and len(arguments) == 2:
+            _require_one_enumeration(name, arguments[0].type, arguments[1].type, position)
         arguments, resolved = self._resolved(name, arguments, position)
-        if (name in _ORDERING and _has_rank(arguments[0].type)) or (
-            name in _EQUATING and _has_spellings(arguments[0].type)
-        ):
-            if resolved.result.kind is not Kind.BOOL:  # greatest() and least()
-                ranks = tuple(map(self.reversible_rank, arguments))
-                return self.labelled(plan.Call(ranks[0].type, name, ranks), resolved.result)
-            arguments = (
-                [
-                    plan.Call(BYTES, "value rank", (arguments[0],)),
-                    plan.Call(array(BYTES), "element ranks", (arguments[1],)),
-                ]
-                if name.endswith((" any", " all"))
-                else list(map(self.rank, arguments))
-            )
         return plan.Call(resolved.result, name, tuple(arguments))
 
     def operands(
@@ -335,44 +294,33 @@ class Builder:
         """The arguments, converted to the types that the function takes."""
         return self._resolved(name, arguments, position)[0]
 
+    # Plans need no ranks, since the executors take the order of values from their type. Released frontends call these.
+
     @staticmethod
     def rank(expression: plan.Expression) -> plan.Expression:
-        """The sort key of a value: the position of an enumeration's label, the moment of a time with a zone, ..."""
-        if not _has_rank(expression.type):
-            return expression
-        if expression.type.form in _RANKS:
-            type_, name, _ = _RANKS[expression.type.form]
-            return plan.Call(type_, name, (expression,))
-        if expression.type.enumeration is None:
-            return plan.Call(BYTES, "value rank", (expression,))
-        return plan.Call(INT, "enum rank", (expression,))
+        """The position of an enumeration's label; any other value itself."""
+        return expression if expression.type.enumeration is None else plan.Call(INT, "enum rank", (expression,))
 
-    def reversible_rank(self, expression: plan.Expression) -> plan.Expression:
-        """rank() for the least or greatest of some values. Equal rows may differ in it."""
-        rank = self.rank(expression)
-        return rank if rank is expression or rank.type != BYTES else plan.Call(BYTES, "rank and text", (expression,))
+    reversible_rank = rank
 
     def equated(self, expression: plan.Expression) -> plan.Expression:
-        """What stands for a value in a test for equality."""
-        return self.rank(expression) if _has_spellings(expression.type) else expression
+        return expression
 
     @staticmethod
-    def labelled(rank: plan.Expression, type_: Type) -> plan.Call:
-        """The inverse of reversible_rank(): the value of `type_` that has this rank."""
-        if rank.type == BYTES:
-            return plan.Call(type_, "ranked value", (rank, plan.Literal(type_, None)))
-        if type_.form:
-            return plan.Call(type_, _RANKS[type_.form][2], (rank,))
+    def labelled(rank: plan.Expression, type_: Type) -> plan.Expression:
+        """The inverse of rank()."""
+        if type_.enumeration is None:
+            return rank
         labels = plan.Call(array(type_), "enum_range", (plan.Literal(type_, None),))
         return plan.Call(type_, "subscript", (labels, rank))
 
     def ordered(self, keys: Sequence[plan.SortKey]) -> tuple[plan.SortKey, ...]:
-        """The keys of ORDER BY as the executors sort them: by rank, where a type has one."""
+        """The keys of ORDER BY, with the fields of each row that row() has made, so that it need not be written."""
         ordered: list[plan.SortKey] = []
         for key in keys:
             value, is_descending = key.expression, key.is_descending
-            if value.type.composite is None:
-                ordered.append(plan.SortKey(self.rank(value), is_descending, key.nulls_first))
+            if value.type.composite is None or value not in self._rows:
+                ordered.append(key)
                 continue
             fields, is_null = self.parts(value)
             ordered += self.ordered(

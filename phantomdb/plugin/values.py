@@ -13,6 +13,7 @@ __all__, __getattr__ = publish(
         record, row, uuid_class, varchar""",
         "phantomdb.core.types": "Cast, DataType",
         "phantomdb.core.functions.registry": "scalar as scalar_function",
+        "phantomdb.core.types.index": "RESERVED as RESERVED_TYPES",
         "phantomdb.core.types.keys": "part_key",
         "phantomdb.core.types.registry": """
         named as data_type_named, names as data_type_names, register as register_type""",

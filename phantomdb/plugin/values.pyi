@@ -55,6 +55,8 @@ from phantomdb.core.values import (
     varchar,
 )
 from phantomdb.core.types import Cast, DataType
+from phantomdb.core.functions.registry import scalar as scalar_function
+from phantomdb.core.types.index import RESERVED as RESERVED_TYPES
 from phantomdb.core.types.keys import part_key
 from phantomdb.core.types.registry import named as data_type_named, names as data_type_names, register as register_type
 from phantomdb.core.values.casts import caster, fields_of, output_text, record_of, to_text, writer as text_writer
@@ -101,6 +103,7 @@ __all__ = [
     "OID",
     "REAL",
     "REGCLASS",
+    "RESERVED_TYPES",
     "SHORT_CLOCK",
     "SMALLINT",
     "TEXT",
@@ -151,6 +154,7 @@ __all__ = [
     "register_type",
     "row",
     "same_shape",
+    "scalar_function",
     "text_writer",
     "to_text",
     "type_of",

@@ -196,5 +196,5 @@ def test_a_dump_keeps_all_values(db: phantomdb.Database, port: int) -> None:
         dump = subprocess.run([programs / "pg_dump", "--no-owner", source], check=True, capture_output=True).stdout
         subprocess.run([programs / "psql", "-Xq", "-vON_ERROR_STOP=1", target], input=dump, check=True)
         for name in SAMPLES:
-            query = f"SELECT rank, v, pg_typeof(v) FROM {table_of(name)} ORDER BY v, id"
+            query = f"SELECT rank, v::text, pg_typeof(v) FROM {table_of(name)} ORDER BY v, id"
             assert repr(copy.sql(query).fetchall()) == repr(db.sql(query).fetchall())

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from msgspec.structs import replace
-
 from phantomdb.frontends.sql.binding.intervals import interval_type
 from phantomdb.frontends.sql.syntax import hints
 from phantomdb.frontends.sql.syntax.parse import Node, names_of
@@ -18,42 +16,13 @@ from phantomdb.plugin.errors import (
     UndefinedObject,
     UndefinedTable,
 )
-from phantomdb.plugin.values import Kind, Type, data_type_named, data_type_names
+from phantomdb.plugin.values import RESERVED_TYPES, DataType, Type, data_type_named, data_type_names
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.binding.names import Names
 
-# PostgreSQL's own names, to which its parser maps those of the standard; then names from other databases.
-_BY_NAME: dict[str, Type] = {
-    "bool": v.BOOL,
-    "int2": v.SMALLINT,
-    "int4": v.INT,
-    "int8": v.BIGINT,
-    "float4": v.REAL,
-    "float8": v.DOUBLE,
-    "numeric": v.NUMERIC,
-    "text": v.TEXT,
-    "varchar": Type(Kind.TEXT, alias="varchar"),
-    "bpchar": Type(Kind.TEXT, is_padded=True),
-    "name": replace(v.NAME, length=63),
-    "char": Type(Kind.TEXT, length=1, alias="char"),
-    "bytea": v.BYTES,
-    "date": v.DATE,
-    "time": v.TIME,
-    "timestamp": v.TIMESTAMP,
-    "timestamptz": v.TIMESTAMPTZ,
-    "interval": v.INTERVAL,
-    "uuid": v.UUID_TYPE,
-    "jsonb": v.JSON,
-    "json": replace(v.JSON, alias="json"),
-    "timetz": v.TIMETZ,
-    "bit": v.BIT,
-    "varbit": v.VARBIT,
-    "inet": v.INET,
-    "cidr": v.CIDR,
-    "macaddr": v.MACADDR,
-    "oid": v.OID,
-    **{form: Type(Kind.TEXT, form=form) for form in v.OBJECT_NAMES},
+# Other words for types: PostgreSQL's serials, then names from other databases. Their modifiers have no effect.
+_SPELLINGS: dict[str, Type] = {
     "money": v.decimal(19, 2),
     "smallserial": v.SMALLINT,
     "serial2": v.SMALLINT,
@@ -73,9 +42,6 @@ _BY_NAME: dict[str, Type] = {
     "mediumint": v.INT,
 }
 _SERIALS = {"smallserial", "serial2", "serial", "serial4", "bigserial", "serial8"}
-_MOMENTS = {"time", "timetz", "timestamp", "timestamptz"}
-_BITS = {"bit", "varbit"}
-_TEXTS = {"text", "varchar", "nvarchar", "bpchar"}
 _KNOWN_TO_POSTGRESQL = frozenset(
     """
     aclitem box char circle cstring float int4range int8range line lseg macaddr8 numrange path
@@ -91,14 +57,15 @@ def name_of_type(type_name: Node) -> str:
 
 def type_named(name: str) -> Type | None:
     """The type to which the function of the same name converts: date(x)."""
-    if name in _BY_NAME:
-        return None if name in _SERIALS else _BY_NAME[name]
+    if name in _SPELLINGS:
+        return None if name in _SERIALS else _SPELLINGS[name]
     definition = data_type_named(name)
-    return None if definition is None else definition.declare()
+    return definition.declare() if definition is not None and definition.is_declarable else None
 
 
 def is_built_in(type_name: Node) -> bool:
-    return name_of_type(type_name) in _BY_NAME
+    name = name_of_type(type_name)
+    return name in RESERVED_TYPES or name in _SPELLINGS
 
 
 def require_collation(name: list[Node]) -> None:
@@ -130,39 +97,17 @@ def _names_array(type_name: Node) -> bool:
 
 def _element(type_name: Node, names: Names | None) -> Type:
     name, position = name_of_type(type_name), type_name.get("location")
-    if "typmods" not in type_name and name in _BY_NAME and name != "bit":
-        return _BY_NAME[name]
     if _names_array(type_name):
         return v.array(type_named(name[1:]) or v.TEXT)
     modifiers = modifiers_of(type_name)
     if name == "interval":
         return interval_type(modifiers, position)
-    if name in _MOMENTS and modifiers and modifiers[-1] < 6:  # six digits are the default
-        return replace(_BY_NAME[name], precision=modifiers[-1])
-    if name in _BITS and (modifiers or name == "bit"):
-        length = modifiers[0] if modifiers else 1
-        if not 1 <= length <= v.MAX_TEXT_LENGTH:
-            raise InvalidParameterValue(
-                f"length of a bit string must be from 1 to {v.MAX_TEXT_LENGTH}", position=position
-            )
-        return replace(_BY_NAME[name], length=length)
-    if name == "numeric" and modifiers:
-        precision, scale = modifiers[0], modifiers[1] if len(modifiers) > 1 else 0
-        if not 1 <= precision <= v.MAX_DECIMAL_PRECISION or not 0 <= scale <= precision:
-            raise InvalidParameterValue(
-                f"numeric({precision},{scale}): precision must be from 1 to "
-                f"{v.MAX_DECIMAL_PRECISION}, scale from 0 to precision",
-                position=position,
-            )
-        return v.decimal(precision, scale)
-    if name in _TEXTS and modifiers:
-        if not 1 <= modifiers[0] <= v.MAX_TEXT_LENGTH:
-            raise InvalidParameterValue(
-                f"length of a text type must be from 1 to {v.MAX_TEXT_LENGTH}", position=position
-            )
-        return v.char(modifiers[0]) if name == "bpchar" else v.varchar(modifiers[0])
-    if name in _BY_NAME:
-        return _BY_NAME[name]
+    if name == "nvarchar" and modifiers:
+        name = "varchar"
+    if name in _SPELLINGS:
+        return _SPELLINGS[name]
+    if name in RESERVED_TYPES and (definition := data_type_named(name)) is not None:
+        return _declared(definition, modifiers or [1] * (name == "bit"), position)
     if names is not None and (enumeration := names.enumeration(names_of(type_name["names"]), position)) is not None:
         return v.enumerated(enumeration)
     if names is not None and (domain := names.domain(names_of(type_name["names"]), position)) is not None:
@@ -177,16 +122,24 @@ def _element(type_name: Node, names: Names | None) -> Type:
     definition = data_type_named(last)  # after the catalog's types, which may have had the name first
     if definition is not None and definition.extension:
         if names is not None and names.finds_in_extension(definition.extension, ".".join(schema)):
-            return definition.declare(modifiers)
+            return _declared(definition, modifiers, position)
         hint = "" if names is None else names.hint_at_extension(definition.extension)
         raise UndefinedObject(f'type "{name}" does not exist{hint}', position=position)
-    if definition is not None and schema in ([], ["pg_catalog"]):
-        return definition.declare(modifiers)
+    if definition is not None and definition.is_declarable and schema in ([], ["pg_catalog"]):
+        return _declared(definition, modifiers, position)
     if name.removeprefix("public.") in _KNOWN_TO_POSTGRESQL:
         raise FeatureNotSupported(f"type {name} is not supported", position=position)
-    here, known = hints.TYPES.get(name), [*_BY_NAME, *data_type_names(), "integer", "bigint", "smallint", "boolean"]
+    here, known = hints.TYPES.get(name), [*_SPELLINGS, *data_type_names(), "integer", "bigint", "smallint", "boolean"]
     hint = f"; PostgreSQL's SQL has {here}" if here else hints.meant(name, known)
     raise UndefinedObject(f'type "{name}" does not exist{hint}', position=position)
+
+
+def _declared(definition: type[DataType], modifiers: list[int], position: int | None) -> Type:
+    try:
+        return definition.declare(modifiers)
+    except InvalidParameterValue as error:
+        error.position = position
+        raise
 
 
 def stored_type(type_name: Node, names: Names) -> Type:
@@ -228,7 +181,7 @@ def column_type(names: Names, path: list[str]) -> tuple[Type, int | None]:
 
 def domain_of(type_name: Node, names: Names) -> Domain | None:
     """The domain that a TypeName means; None: another type, or an array."""
-    if "arrayBounds" in type_name or name_of_type(type_name) in _BY_NAME or _names_array(type_name):
+    if "arrayBounds" in type_name or is_built_in(type_name) or _names_array(type_name):
         return None
     return names.domain(names_of(type_name["names"]), type_name.get("location"))
 

@@ -26,8 +26,6 @@ from phantomdb.core.catalog.system.types import (
 from phantomdb.core.types import registry
 from phantomdb.core.values import Enumeration
 
-_PREFERRED = ("bool", "text", "float8", "timestamptz", "interval", "oid", "varbit")
-
 
 def storage_of(row: TypeRow) -> str:
     return "m" if row.name in ("numeric", "inet", "cidr") else "x" if row.length == -1 else "p"
@@ -65,9 +63,8 @@ def _type(row: TypeRow) -> dict[str, object]:
 @cache
 def _built_in(row: TypeRow) -> Row:
     vectors = {"int2vector": {"typelem": 21}, "oidvector": {"typelem": 26}}
-    own = {"typtype": "p" if row.category in "PX" else "b", "typispreferred": row.name in _PREFERRED}
-    if (definition := registry.named(row.name)) is not None:
-        own = {"typtype": definition.typtype, "typispreferred": definition.is_preferred}
+    definition = registry.named(row.name)  # None for an array
+    own = {} if definition is None else {"typtype": definition.typtype, "typispreferred": definition.is_preferred}
     return _type(row) | own | vectors.get(row.name, {})
 
 
