@@ -10,7 +10,6 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Literal, NoReturn, TypeVar, Unpack
 
-from phantomdb.core._ext.rows.result_fields import for_programs
 from phantomdb.core._ext.storage.keyspace import KeySpace, Snapshot
 from phantomdb.core.catalog.keys import CATALOG_PREFIX
 from phantomdb.core.catalog.upkeep import NO_UPKEEP
@@ -169,12 +168,13 @@ class Database(Resource):
         execute: Callable[..., Result] | None = getattr(self._threads, "sql", None)
         if execute is None:
             execute = self._threads.sql = self.frontend("sql").execute
-        return for_programs(execute(text, parameters))
+        return execute(text, parameters).for_programs()
 
     def executemany(self, text: str, rows: Iterable[Sequence[Any] | Mapping[str, Any]]) -> Result:
         """Runs one INSERT, UPDATE, DELETE or MERGE for each row of parameters: for all of them, or for none. The result
         has the total `row_count`, and the rows of RETURNING in the order of the parameters."""
-        return for_programs(self.frontend("sql").execute_each(text, list(rows)))
+        result: Result = self.frontend("sql").execute_each(text, list(rows))
+        return result.for_programs()
 
     def graphql(
         self, text: str, variables: Mapping[str, Any] | None = None, operation_name: str | None = None

@@ -12,7 +12,6 @@ from contextlib import contextmanager
 from threading import get_ident
 from typing import TYPE_CHECKING, Any
 
-from phantomdb.core._ext.rows.result_fields import for_programs
 from phantomdb.core.storage.transactions import Isolation, KeyTransaction, TransactionKeyValue
 from phantomdb.core.support.hints import hide
 
@@ -103,11 +102,13 @@ class Transaction(KeyTransaction):
 
     def sql(self, text: str, parameters: Sequence[Any] | Mapping[str, Any] = ()) -> Result:
         """Runs SQL in this transaction. A statement that fails is undone, and the transaction stays open."""
-        return for_programs(self.frontend("sql").execute(text, parameters))
+        result: Result = self.frontend("sql").execute(text, parameters)
+        return result.for_programs()
 
     def executemany(self, text: str, rows: Iterable[Sequence[Any] | Mapping[str, Any]]) -> Result:
         """Like Database.executemany(), in this transaction."""
-        return for_programs(self.frontend("sql").execute_each(text, list(rows)))
+        result: Result = self.frontend("sql").execute_each(text, list(rows))
+        return result.for_programs()
 
     def graphql(
         self, text: str, variables: Mapping[str, Any] | None = None, operation_name: str | None = None

@@ -351,7 +351,7 @@ def _equal_to(type_: Type, wanted: Any) -> Callable[[Any], bool]:
     """A test for elements equal to `wanted`, where NULL equals NULL."""
     if wanted is None:
         return lambda item: item is None
-    key = sort_key(type_)
+    key = sort_key(type_.for_equality)
     wanted_key = key(wanted)
     return lambda item: item is not None and bool(key(item) == wanted_key)
 
@@ -370,7 +370,7 @@ def _position(types: Sequence[Type], items: list[Any] | None, wanted: Any, start
     if start is None:
         raise NullValueNotAllowed("initial position must not be null")
     first = max(start, 1)
-    if (positions := long_arrays.positions_of(items, wanted, sort_key(element))) is not None:
+    if (positions := long_arrays.positions_of(items, wanted, sort_key(element.for_equality))) is not None:
         return next(iter(positions[bisect_left(positions, first) :]), None)
     is_wanted = _equal_to(element, wanted)
     return next((index for index, item in enumerate(items[first - 1 :], first) if is_wanted(item)), None)
@@ -380,7 +380,7 @@ def _positions(types: Sequence[Type], items: list[Any] | None, wanted: Any) -> l
     element = _refuse_dimensions(types[0], "searching for elements in")
     if items is None:
         return None
-    if (positions := long_arrays.positions_of(items, wanted, sort_key(element))) is not None:
+    if (positions := long_arrays.positions_of(items, wanted, sort_key(element.for_equality))) is not None:
         return list(positions)
     is_wanted = _equal_to(element, wanted)
     return [index for index, item in enumerate(items, 1) if is_wanted(item)]
@@ -469,7 +469,7 @@ def _sides(types: Sequence[Type], a: list[Any], b: list[Any]) -> tuple[list[Any]
     """The elements of both arrays, and their sort key."""
     if _is_nested(types[0]) or _is_nested(types[1]):
         a, b = list(flat(a, types[0])), list(flat(b, types[1]))
-    return a, b, sort_key(base_type(types[0]))
+    return a, b, sort_key(base_type(types[0]).for_equality)
 
 
 def _contains(types: Sequence[Type], items: list[Any], part: list[Any]) -> bool:

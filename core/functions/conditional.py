@@ -20,7 +20,7 @@ def _coalesce(*values: Any) -> Any:
 def _nullif(types: Sequence[Type], value: Any, other: Any) -> Any:
     if value is None or other is None:
         return value
-    key = sort_key(types[0])
+    key = sort_key(types[0].for_equality)
     return None if key(value) == key(other) else value
 
 

@@ -147,7 +147,7 @@ for _name, _test, _form in (
 def _differ(types: Sequence[Type], left: Any, right: Any) -> bool:
     if left is None or right is None:
         return left is not right
-    key = sort_key(types[0])
+    key = sort_key(types[0].for_equality)
     return bool(key(left) != key(right))
 
 
@@ -183,7 +183,7 @@ _scalar(
 def _in(types: Sequence[Type], value: Any, *others: Any) -> bool | None:
     if value is None:
         return None if others else False
-    key = sort_key(types[0])
+    key = sort_key(types[0].for_equality)
     if any(other is not None and key(other) == key(value) for other in others):
         return True
     return None if None in others else False

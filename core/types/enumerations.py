@@ -47,7 +47,7 @@ class Enumerated(DataType):
         return text
 
     def key(self, value: str) -> bytes:
-        return self._keys[self.parse(value)]
+        return self._keys.get(value) or b"\xff" + value.encode()  # rows have an old label while it is being renamed
 
     def duckdb_key(self, sql: str) -> str | None:
         return _rank_form([sql], [self.type], INT)

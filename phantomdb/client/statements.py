@@ -13,7 +13,6 @@ from phantomdb.client.pages import Items, Paged, Rest
 from phantomdb.client.rows import RemoteRows, rows_of
 from phantomdb.client.states import NONE
 from phantomdb.client.texts import Effect, effects_of
-from phantomdb.core._ext.rows.result_fields import for_programs
 from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.query.result import Result, Row
 from phantomdb.protocol.answers import Done, Rows
@@ -57,7 +56,7 @@ async def _sql(connection: Connection, text: str, parameters: Parameters) -> Res
     if rows is None:
         return Result(tag=answer.tag, row_count=answer.row_count)
     if answer.rest is None:
-        return for_programs(Result(statement.names, statement.types, rows, None, answer.tag, answer.row_count))
+        return Result(statement.names, statement.types, rows, None, answer.tag, answer.row_count).for_programs()
     again = None
     only_reads = connection.session.transaction is NONE and set(effects_of(text)) == {Effect.READS}
     if only_reads and not given_files.may_upload(text, parameters):  # a repeated call would come without the files
@@ -65,7 +64,7 @@ async def _sql(connection: Connection, text: str, parameters: Parameters) -> Res
     source = RemoteRows(statement.names, statement.types, rows, _rest_of(connection, answer, answer.rest), again)
     if connection.driver.gives_coroutines:  # the methods of a Result cannot be awaited
         await source.fetch_all(connection)
-    return for_programs(Result(statement.names, statement.types, None, source, answer.tag, answer.row_count))
+    return Result(statement.names, statement.types, None, source, answer.tag, answer.row_count).for_programs()
 
 
 async def _first_run(connection: Connection, text: str, parameters: Parameters) -> Rows:
@@ -142,7 +141,7 @@ async def executemany(connection: Connection, text: str, rows: Iterable[Paramete
     rest = None if answer.rest is None else _rest_of(connection, answer, answer.rest)
     source = RemoteRows(names, types, answer.rows, rest, None)
     await source.fetch_all(connection)
-    return for_programs(Result(names, types, source.fetchall(), None, answer.tag, answer.row_count))
+    return Result(names, types, source.fetchall(), None, answer.tag, answer.row_count).for_programs()
 
 
 async def graphql(

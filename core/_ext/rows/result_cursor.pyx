@@ -5,8 +5,6 @@ from functools import partial
 
 from .result_fields cimport ResultFields
 
-from .result_fields import for_programs
-
 cdef enum:
     MAX_STATEMENTS = 1000
     MAX_ROWS = 1000                  # of a result that is kept for comparison
@@ -81,7 +79,7 @@ cdef class ResultCursor:
         except Exception as error:
             self._raise(error)
             raise
-        self._result, self.rowcount = for_programs(result), result.row_count
+        self._result, self.rowcount = result.for_programs(), result.row_count
         return self
 
     def fetchall(self):

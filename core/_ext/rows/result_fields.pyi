@@ -23,6 +23,5 @@ class ResultFields:
     _part_at: int  # its rows that were fetched
     def fetchall(self) -> list[_Row]:
         """The rows not yet fetched."""
-
-def for_programs(result: Result) -> Result:
-    """The result with the Python classes of its data types: core/query/result/converted.py."""
+    def for_programs(self) -> Result:
+        """The result with the Python classes of its data types: core/query/result/converted.py."""

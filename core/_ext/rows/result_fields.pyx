@@ -3,6 +3,8 @@ cimport cython
 
 from importlib import import_module
 
+cdef object _plain_types = None      # of the latest result that needed no conversion; a statement's results share them
+
 
 @cython.auto_pickle(True)            # users copy and pickle results
 cdef class ResultFields:
@@ -15,19 +17,15 @@ cdef class ResultFields:
         self._at = len(rows)
         return (<list> rows)[at:] if type(rows) is list else list(rows[at:])
 
-
-cdef object _plain_types = None      # of the latest result that needed no conversion; a statement's results share them
-
-
-def for_programs(ResultFields result not None):
-    """The result with the Python classes of its data types: core/query/result/converted.py."""
-    global _plain_types
-    if result.types is _plain_types or not result.types:
-        return result
-    for type_ in result.types:
-        while type_.element is not None:
-            type_ = type_.element
-        if type_.form:
-            return import_module("phantomdb.core.query.result.converted").converted(result)
-    _plain_types = result.types
-    return result
+    def for_programs(self):
+        """The result with the Python classes of its data types: core/query/result/converted.py."""
+        global _plain_types
+        if self.types is _plain_types or not self.types:
+            return self
+        for type_ in self.types:
+            while type_.element is not None:
+                type_ = type_.element
+            if type_.form:
+                return import_module("phantomdb.core.query.result.converted").converted(self)
+        _plain_types = self.types
+        return self

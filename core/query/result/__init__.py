@@ -206,7 +206,7 @@ class Result(ResultFields):
 
 
 lead(Result, RESULT)
-hide(Result, "parts", "streams")
+hide(Result, "parts", "streams", "for_programs")
 
 
 def result_of(names: Sequence[str], types: Sequence[Type], rows: list[Row], tag: str = "") -> Result:

@@ -1,7 +1,7 @@
 """Results as programs get them, where a data type has a Python class or an Arrow form of its own.
 
 Inside the database and on the wire, rows hold stored values. The calls that hand a result to a program pass it through
-result_fields.for_programs(), which comes here only if a column has such a type.
+Result.for_programs(), which comes here only if a column has such a type.
 """
 
 from __future__ import annotations

@@ -10,7 +10,6 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any, Self
 
-from phantomdb.core._ext.rows.result_fields import for_programs
 from phantomdb.core.query.sessions.session import Session
 
 if TYPE_CHECKING:
@@ -27,10 +26,12 @@ class ProgramSession(Session):
     __iter__ = None  # else Python would iterate by __getitem__
 
     def sql(self, text: str, parameters: Sequence[Any] | Mapping[str, Any] = ()) -> Result:
-        return for_programs(self.frontend("sql").execute(text, parameters))
+        result: Result = self.frontend("sql").execute(text, parameters)
+        return result.for_programs()
 
     def executemany(self, text: str, rows: Iterable[Sequence[Any] | Mapping[str, Any]]) -> Result:
-        return for_programs(self.frontend("sql").execute_each(text, list(rows)))
+        result: Result = self.frontend("sql").execute_each(text, list(rows))
+        return result.for_programs()
 
     def graphql(
         self, text: str, variables: Mapping[str, Any] | None = None, operation_name: str | None = None
