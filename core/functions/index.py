@@ -117,12 +117,6 @@ NAMES: dict[str, set[str]] = {
     "functions.documents.matching": {
         "document_matches",
     },
-    "functions.enumerations": {
-        "enum rank",
-        "enum_first",
-        "enum_last",
-        "enum_range",
-    },
     "functions.json.operators": {
         "#-",
         "#>",
@@ -226,16 +220,6 @@ NAMES: dict[str, set[str]] = {
         "to_timestamp",
         "transaction_timestamp",
     },
-    "functions.moments.zoned_times": {
-        "+",
-        "-",
-        "at time zone",
-        "clock rank",
-        "current_time",
-        "date_part",
-        "extract",
-        "ranked clock",
-    },
     "functions.numbers.arithmetic": {
         "%",
         "*",
@@ -337,7 +321,6 @@ NAMES: dict[str, set[str]] = {
         "rank and text",
         "ranked address",
         "ranked value",
-        "sort key",
         "sorted by rank",
         "value rank",
     },
@@ -416,25 +399,6 @@ NAMES: dict[str, set[str]] = {
         "trim",
         "uuid_send",
         "||",
-    },
-    "functions.text.bits": {
-        "#",
-        "&",
-        "<<",
-        ">>",
-        "bit_count",
-        "bit_length",
-        "get_bit",
-        "length",
-        "octet_length",
-        "overlay",
-        "set_bit",
-        "strpos",
-        "substr",
-        "substring",
-        "|",
-        "||",
-        "~",
     },
     "functions.text.patterns": {
         "!~",
@@ -685,6 +649,12 @@ NAMES: dict[str, set[str]] = {
         "uuid_generate_v4",
         "version",
     },
+    "types.enumerations": {
+        "enum rank",
+        "enum_first",
+        "enum_last",
+        "enum_range",
+    },
     "types.network": {
         "&&",
         "+",
@@ -772,9 +742,36 @@ NAMES: dict[str, set[str]] = {
         "upper_inc",
         "upper_inf",
     },
+    "types.zoned_times": {
+        "clock rank",
+        "current_time",
+        "ranked clock",
+    },
 }
 
 FOR_OWN_TYPES: dict[str, set[str]] = {
+    "types.bits": {
+        "#",
+        "&",
+        "<<",
+        ">>",
+        "bit_and",
+        "bit_count",
+        "bit_length",
+        "bit_or",
+        "bit_xor",
+        "get_bit",
+        "length",
+        "octet_length",
+        "overlay",
+        "set_bit",
+        "strpos",
+        "substr",
+        "substring",
+        "|",
+        "||",
+        "~",
+    },
     "types.ranges.functions": {
         "&&",
         "*",
@@ -787,6 +784,13 @@ FOR_OWN_TYPES: dict[str, set[str]] = {
         "lower",
         "unnest",
         "upper",
+    },
+    "types.zoned_times": {
+        "+",
+        "-",
+        "at time zone",
+        "date_part",
+        "extract",
     },
 }
 
