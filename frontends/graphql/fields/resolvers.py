@@ -76,7 +76,8 @@ class Context:
 
     def sql(self, text: str, parameters: Sequence[Any] | Mapping[str, Any] = ()) -> Result:
         """Runs a SQL statement, as Database.sql() does."""
-        return self.session.sql(text, parameters)
+        result: Result = frontend("sql").session(self.session).execute(text, parameters)
+        return result.for_programs()
 
 
 class Resolver(Struct, frozen=True):
