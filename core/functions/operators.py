@@ -59,7 +59,9 @@ def _is_known_to_duckdb(type_: Type) -> bool:
 
 def _in_duckdb(symbol: str) -> Callable[[Sequence[str], Sequence[Type], Type], str | None]:
     def form(arguments: Sequence[str], types: Sequence[Type], _result: Type) -> str | None:
-        if not all(_is_known_to_duckdb(type_ if symbol in _LIST_ORDER else type_.for_equality) for type_ in types):
+        if not all(
+            _is_known_to_duckdb(type_ if symbol in ("<", "<=", ">", ">=") else type_.for_equality) for type_ in types
+        ):
             return None
         left, right = (
             f"rtrim({argument}, ' ')" if type_.is_padded else argument

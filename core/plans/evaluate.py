@@ -216,7 +216,7 @@ class _Compiler:
             return Constant(None)
         compiled: RowExpression
         is_same = coercion.same_shape(coercion.without_parameters(left.type), coercion.without_parameters(right.type))
-        if is_same and is_plain(left.type.for_equality if call.name in _EQUALITIES else left.type):
+        if is_same and is_plain(left.type.for_equality if call.operation in _EQUALITIES else left.type):
             compiled = Comparison(call.name, *arguments)
         elif is_same and left.type.kind is Kind.FLOAT:
             compiled = FloatComparison(call.name, *arguments)

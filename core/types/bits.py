@@ -168,7 +168,9 @@ scalar("bit_count", (BIT,), BIGINT, lambda bits: bits.count("1"), None, "the num
 scalar("get_bit", (BIT, INT), INT, lambda bits, index: int(bits[_position(bits, index)]), None, "the n-th bit, from 0")
 scalar("set_bit", (BIT, INT, INT), BIT, _set, None, "the bits with the n-th set to 0 or 1")
 for _name in ("substring", "substr"):
-    scalar(_name, (BIT, INT, INT), BIT, substring, None, "the n bits from a position on", optional=1, is_not_longer=True)
+    scalar(
+        _name, (BIT, INT, INT), BIT, substring, None, "the n bits from a position on", optional=1, is_not_longer=True
+    )
 scalar("overlay", (BIT, BIT, INT, INT), BIT, overlay, None, "a part replaced", optional=1)
 scalar(
     "strpos",

@@ -104,7 +104,16 @@ def _range_form(arguments: Sequence[str], types: Sequence[Type], _result: Type) 
     return f"CAST([{', '.join(map(_sql, _labels(types)))}] AS VARCHAR[])"
 
 
-scalar("enum rank", (Like.ANY,), INT, _rank, _rank_form, "the position of a label in its type", takes_types=True, is_internal=True)
+scalar(
+    "enum rank",
+    (Like.ANY,),
+    INT,
+    _rank,
+    _rank_form,
+    "the position of a label in its type",
+    takes_types=True,
+    is_internal=True,
+)
 scalar(
     "enum_range",
     (Like.ELEMENT, Like.ELEMENT),

@@ -267,5 +267,13 @@ def _at_offset(text: str, span: Interval) -> str:
 
 scalar("at time zone", (TIMETZ, INTERVAL), TIMETZ, _at_offset, None, "the time at another offset from UTC")
 scalar(
-    "current_time", (INT,), TIMETZ, _now, None, "the time of day in the session's zone", volatility=STABLE, optional=1, depends_on=Source.CLOCK
+    "current_time",
+    (INT,),
+    TIMETZ,
+    _now,
+    None,
+    "the time of day in the session's zone",
+    volatility=STABLE,
+    optional=1,
+    depends_on=Source.CLOCK,
 )

@@ -12,7 +12,7 @@ from typing import Any
 from phantomdb.core._ext.rows.row_expressions import RowFunction
 from phantomdb.core._ext.rows.row_operators import Operator, TooManyRows
 from phantomdb.core._ext.rows.row_reads import KeyedRead
-from phantomdb.core.functions.properties import RANGE_COMPARISONS
+from phantomdb.core.functions.properties import RANGE_COMPARISONS, Operation
 from phantomdb.core.indexes.terms import Term, terms
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.facts import ROUTINE, SUBQUERY, facts
@@ -99,7 +99,7 @@ def _is_plain(term: Term) -> bool:
             own.kind in _KINDS
             and other.kind is own.kind
             and not own.is_padded
-            and not (own.for_equality if term.condition.name == "=" else own).has_key
+            and not (own.for_equality if term.condition.operation is Operation.EQUAL else own).has_key
             and not other.is_padded
             and not facts(term.value).columns
         )

@@ -47,6 +47,7 @@ from phantomdb.frontends.graphql.schema.model import Entity
 from phantomdb.frontends.graphql.schema.names import field_name
 from phantomdb.frontends.graphql.schema.scalars import loose_shape_of, output_type
 from phantomdb.plugin.errors import InvalidDefinition
+from phantomdb.plugin.frontend import frontend
 from phantomdb.plugin.text import ConvertedShape, JsonShape
 from phantomdb.plugin.values import INT, JSON, TIMESTAMPTZ, TYPES_BY_CLASS, UUID_TYPE, Type, array
 

@@ -96,9 +96,7 @@ def bind_call(binder: BaseExpressionBinder, body: Node) -> plan.Expression:
         if name in _OF_AN_ORDER and not body.get("agg_within_group"):
             raise WrongObjectType(f"WITHIN GROUP is required for ordered-set aggregate {name}", position=position)
         listed = name if name not in _JSON_LISTS or "agg_distinct" not in body else "array_agg"
-        value = _of_its_level(
-            binder, _aggregate(binder, listed, arguments, body, c.ARGUMENT), position
-        )
+        value = _of_its_level(binder, _aggregate(binder, listed, arguments, body, c.ARGUMENT), position)
         value = rectangular(binder.builder, value) if name == "array_agg" else value
         value = value if listed == name else binder.builder.call("to_jsonb", [value])
         return catalog_types.of_call(binder.builder, name, [], value)

@@ -260,7 +260,9 @@ class ExpressionPrinter(Struct):
             return self.float_arithmetic(call)
         if call.operation in _MEMBERSHIP and any(argument.type == NUMERIC for argument in call.arguments):
             self.require_exact(*call.arguments)
-        if call.operation in _COMPARING and any(_is_compared_by_key(call.operation, side.type) for side in call.arguments):
+        if call.operation in _COMPARING and any(
+            _is_compared_by_key(call.operation, side.type) for side in call.arguments
+        ):
             return self.compare_keys(call.operation.upper(), *call.arguments)
         if call.operation in _MEMBERSHIP and (text := self.membership(call)) is not None:
             return text
