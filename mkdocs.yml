@@ -80,6 +80,7 @@ nav:
       - plugin.md
       - statements.md
       - functions.md
+      - extensions.md
       - errors.md
       - options.md
       - protocol.md

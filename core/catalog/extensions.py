@@ -8,7 +8,7 @@ extension is only noted in Database.extensions, which those releases can read.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
@@ -67,15 +67,20 @@ ALWAYS_THERE = frozenset(name for name, available in EXTENSIONS.items() if avail
 EXTENSION_OF = {function: name for name, available in EXTENSIONS.items() for function in available.functions}
 EXTENSION_OF_TYPE = {type_: name for name, available in EXTENSIONS.items() for type_ in available.types}
 EXTENSION_OF_CLASS = {class_: name for name, available in EXTENSIONS.items() for class_ in available.operator_classes}
+_IN_PUBLIC = dict.fromkeys(ALWAYS_THERE, DEFAULT_SCHEMA)
+_WITH_FUNCTION: dict[str, list[str]] = {}
+for _extension, _names in ONLY_IN_EXTENSIONS.items():
+    for _name in _names:
+        _WITH_FUNCTION.setdefault(_name, []).append(_extension)
 
 
 def is_always_there(name: str) -> bool:
     return name in ALWAYS_THERE
 
 
-def extensions_with_function(name: str) -> list[str]:
+def extensions_with_function(name: str) -> Sequence[str]:
     """The extensions that bring a function of this name, if PostgreSQL has none without them."""
-    return [extension for extension, names in ONLY_IN_EXTENSIONS.items() if name in names]
+    return _WITH_FUNCTION.get(name, ())
 
 
 def extension_used_by(part: object) -> str:
@@ -92,7 +97,7 @@ def extension_used_by(part: object) -> str:
 
 def schemas_of_extensions(catalog: Catalog, database: int) -> Mapping[str, str]:
     """The name of the schema of each extension that SQL may use in a database."""
-    schemas = dict.fromkeys(ALWAYS_THERE, DEFAULT_SCHEMA)
+    schemas = _IN_PUBLIC.copy()
     for name, extension in catalog.extensions(database).items():
         is_system = extension.schema == SYSTEM_SCHEMA_ID
         schemas[name] = "pg_catalog" if is_system else catalog.schema_by_id(extension.schema).name

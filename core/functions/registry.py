@@ -223,7 +223,7 @@ def overload_of(name: str, arguments: Sequence[Typed]) -> Overload:
     candidates = overloads(name)
     if not candidates:
         return _UNKNOWN
-    if len(candidates) > 1 or any(name in names for names in FOR_OWN_TYPES.values()):
+    if len(candidates) > 1 or name in _shared_with_types():
         return resolve(name, [argument.type for argument in arguments]).overload
     with _REGISTERING:
         if _OVERLOADS.get(name) is candidates:
@@ -244,6 +244,12 @@ def all_overloads() -> list[Overload]:
 def _waiting() -> set[str]:
     """Names whose modules may not be loaded yet."""
     return {name for names in NAMES.values() for name in names}
+
+
+@cache
+def _shared_with_types() -> frozenset[str]:
+    """Names that get further overloads when a type is loaded."""
+    return frozenset().union(*FOR_OWN_TYPES.values())
 
 
 def _load(name: str) -> None:
