@@ -23,7 +23,7 @@ from phantomdb.core.catalog.objects import TEMPORARY_SCHEMA, Function, Policy, S
 from phantomdb.core.catalog.views import shown_rows, view_below
 from phantomdb.core.errors.statements import InsufficientPrivilege, InvalidObjectDefinition
 from phantomdb.core.plans import plan
-from phantomdb.core.plans.conditions import conjunction
+from phantomdb.core.plans.conditions import branches, conjunction
 from phantomdb.core.plans.facts import MODIFIES, SUBQUERY, facts, traits_of
 from phantomdb.core.plans.locks import carrying, with_keys
 from phantomdb.core.plans.rewrite import apart_from_changes, references, renumbered, transform, walk
@@ -369,13 +369,18 @@ class Guard:
             raise InvalidObjectDefinition(
                 f'infinite recursion detected in policy for relation "{table.name}"', table=table.name
             )
+        # As in PostgreSQL, a role needs no rights for a subquery that stands beside a plain `true`.
+        permissive = [stored for policy, stored in policies if not policy.is_restrictive]
+        is_open = any(map(_is_always_true, permissive))
         self._inside.append(table.id)
-        conditions = [(policy, self._condition(stored, column)) for policy, stored in policies]
-        self._inside.pop()
-        return [
-            ("", _any([condition for policy, condition in conditions if not policy.is_restrictive])),
-            *[(policy.name, condition) for policy, condition in conditions if policy.is_restrictive],
+        conditions = [("", plan.TRUE if is_open else _any([self._condition(stored, column) for stored in permissive]))]
+        conditions += [
+            (policy.name, self._condition(stored, column))
+            for policy, stored in policies
+            if policy.is_restrictive and not _is_always_true(stored)
         ]
+        self._inside.pop()
+        return conditions
 
     def _condition(self, stored: StoredExpression, column: Callable[[int], plan.Column]) -> plan.Expression:
         """The condition of a policy over the given columns. Its subqueries are read with the role's rights."""
@@ -397,6 +402,10 @@ class Guard:
         condition = self._settings.without_settings(condition)
         condition = self._read(condition, _Reading(references(condition)))
         return transform(condition, lambda part: columns.get(part.id, part) if isinstance(part, plan.Column) else part)
+
+
+def _is_always_true(stored: StoredExpression) -> bool:
+    return plan.TRUE in branches(stored.bound)
 
 
 def _has_subquery(policy: Policy) -> bool:

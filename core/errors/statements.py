@@ -231,6 +231,18 @@ class IndeterminateDatatype(QueryError):
     code, sqlstate = "indeterminate_datatype", "42P18"
 
 
+class CollationMismatch(QueryError):
+    code, sqlstate = "collation_mismatch", "42P21"
+
+
+class IndeterminateCollation(QueryError):
+    code, sqlstate = "indeterminate_collation", "42P22"
+
+
+class NameTooLong(QueryError):
+    code, sqlstate = "name_too_long", "42622"
+
+
 class CannotCoerce(QueryError):
     code, sqlstate = "cannot_coerce", "42846"
 

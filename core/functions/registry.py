@@ -325,9 +325,7 @@ def _best_fit(
 _OF_SEARCH = frozenset(
     """
     to_tsvector to_tsquery plainto_tsquery phraseto_tsquery websearch_to_tsquery setweight ts_rank ts_rank_cd
-    ts_headline
-    similarity word_similarity show_trgm unaccent l2_distance cosine_distance inner_product
-    <-> <=> <#> <% %>""".split()
+    ts_headline l2_distance cosine_distance inner_product <=> <#>""".split()
 )
 _FORMS = {"coalesce", "greatest", "least"}
 # PostgreSQL's operator for each word of the language, as its messages name it.
@@ -422,7 +420,8 @@ def _fit(overload: Overload, types: Sequence[Type], free: Sequence[bool]) -> tup
             target = coercion.exact_decimal(type_) if is_whole else pattern
         if is_free:
             guessed += _cost_of_guess(target)
-            if len(types) == 2 and not free[1 - index]:
+            prefers_text = target.is_text and overload.name.isidentifier()  # a function does, an operator does not
+            if len(types) == 2 and not free[1 - index] and not prefers_text:
                 mismatched += not coercion.same_shape(target, types[1 - index])
         elif coercion.same_shape(type_, target):
             exact += isinstance(pattern, Type)

@@ -10,6 +10,10 @@ MODULES = {
     "object_names": "regproc regprocedure regclass regtype regnamespace regrole",
     "bits": "bit varbit",
     "zoned_times": "timetz",
+    "citext": "citext",
+    "hstore": "hstore",
+    "ltree.paths": "ltree lquery ltxtquery",
+    "unaccent": "regdictionary",
     "network": "inet cidr macaddr",
     "ranges.functions": """int4range int8range numrange daterange tsrange tstzrange int4multirange int8multirange
         nummultirange datemultirange tsmultirange tstzmultirange""",

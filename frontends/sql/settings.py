@@ -99,6 +99,16 @@ def _whole(name: str, low: int, high: int, text: str) -> str:
     return str(number)
 
 
+def _share(name: str, text: str) -> str:
+    try:
+        number = float(text)
+    except ValueError:
+        raise InvalidParameterValue(f'invalid value for parameter "{name}": "{text}"') from None
+    if not 0 <= number <= 1:
+        raise InvalidParameterValue(f'{text} is outside the valid range for parameter "{name}" (0 .. 1)')
+    return f"{number:g}"
+
+
 def milliseconds(text: str) -> int:
     """'250', '5s', '1min'. InvalidParameterValue."""
     text = text.strip()
@@ -235,6 +245,10 @@ def _only(name: str, value: str, meaning: str) -> Setting:
     return Setting(value, partial(_one_of, name, (value,)), meaning)
 
 
+def _threshold(name: str, default: str, operator: str) -> dict[str, Setting]:
+    return {name: Setting(default, partial(_share, name), f"least similarity at which {operator} is true")}
+
+
 def _server_version() -> str:
     return f"{POSTGRESQL_VERSION} (PhantomDB {__version__})"
 
@@ -282,6 +296,9 @@ SETTINGS: dict[str, Setting] = {
     "max_identifier_length": _fixed("63", "bytes of a name"),
     "max_index_keys": _fixed("32", "columns of an index"),
     "max_prepared_transactions": _fixed("0", "there is no PREPARE TRANSACTION"),
+    **_threshold("pg_trgm.similarity_threshold", "0.3", "%"),
+    **_threshold("pg_trgm.strict_word_similarity_threshold", "0.5", "<<%"),
+    **_threshold("pg_trgm.word_similarity_threshold", "0.6", "<%"),
     "phantomdb.executor": Setting(
         "auto",
         partial(_one_of, "phantomdb.executor", ("auto", "row", "vector")),

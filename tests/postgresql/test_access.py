@@ -17,6 +17,9 @@ from tests.support.postgresql import random_access
 from tests.support.postgresql.server import PostgresServer
 
 Run = Callable[[str], tuple[object, int]]
+# Where no policy admits a row, PostgreSQL's planner drops the other side of a join, and with it the check of its rights.
+# These policies admit no row either, but the planner cannot tell.
+NEVER_PLAINLY_FALSE = [f"CREATE POLICY never ON {table} USING (current_user = '')" for table in random_access.TABLES]
 
 
 def outcome(run: Run, text: str) -> object:
@@ -74,6 +77,8 @@ def test_random_rules_give_postgresqls_rows_and_errors(postgresql: PostgresServe
                 seen[wanted[0] if isinstance(wanted[0], str) else "rows"] += 1
                 for settings in ((), (), ("SET LOCAL phantomdb.executor = vector",)):  # fresh, warm, DuckDB
                     got = as_user(ours, *asked, *settings)
+                    if got[0] == "42501" and not isinstance(wanted[0], str):
+                        wanted = as_user(theirs, *asked, *NEVER_PLAINLY_FALSE)
                     if got != wanted and not _is_either(got[0], wanted[0]):
                         print(*[text for text in history if not text.startswith("INSERT")], sep=";\n")
                         assert got == wanted, (*asked, *settings)

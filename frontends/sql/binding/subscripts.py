@@ -52,6 +52,10 @@ def with_subscripts(
     if before.type.kind is Kind.JSON and not any(subscript.get("is_slice") for subscript in subscripts):
         keys = [builder.cast(binder.bind(subscript["uidx"]), TEXT) for subscript in subscripts]
         return builder.call("with member", [before, builder.array(keys), builder.assign(value, JSON, name)])
+    if before.type.element is None and len(subscripts) == 1 and not subscripts[0].get("is_slice"):
+        key = binder.bind(subscripts[0]["uidx"])  # a type with subscripts of its own defines these two functions
+        element_type = builder.call("subscript", [before, key]).type
+        return builder.call("with element", [before, key, builder.assign(value, element_type, name)])
     if before.type.element is None or len(subscripts) > 1:
         raise FeatureNotSupported(f'more than one subscript of column "{name}", or one of what has no elements')
     (subscript,) = subscripts

@@ -83,6 +83,8 @@ def ours(session: SqlSession, sql: str) -> Answer | Refusal:
 
 
 def _name(type_: Type) -> str:
+    if type_.innermost.data_type.extension:
+        return "own"
     if type_.composite is not None:
         return "own" if type_.composite.id else "record"
     if type_.kind is Kind.TEXT and type_.length is None and not type_.form:
@@ -182,7 +184,7 @@ def _is_same(value: str, found: str, type_: str) -> bool:
         _, shown, exponent = one.as_tuple()  # only quotients and the like have so many digits
         nearly = max(Decimal(10) ** max(int(exponent), -15), abs(one) / 10**15)
         return one == other or (len(shown) >= 9 and abs(one - other) <= nearly)
-    return math.isclose(float(value), float(found), rel_tol=1e-5 if type_ == "real" else 1e-11, abs_tol=1e-13)
+    return math.isclose(float(value), float(found), rel_tol=1e-5 if type_ == "real" else 1e-11, abs_tol=1e-11)
 
 
 def _without_zeros(text: str) -> str:

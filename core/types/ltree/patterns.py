@@ -1,0 +1,93 @@
+"""lquery: a pattern for a whole path. Each of its steps takes a number of labels: one, unless it says otherwise.
+
+    *           any labels, however many       *{2,}       at least two
+    a|b         the label a or b               !a|b{,3}    up to three labels that are neither
+"""
+
+from __future__ import annotations
+
+import re
+from functools import lru_cache
+from typing import NamedTuple
+
+from phantomdb.core import context
+from phantomdb.core.errors.statements import ProgramLimitExceeded
+from phantomdb.core.types.ltree.labels import LEVELS_MAX, WORD, LtreeType, Word, labels_of, syntax_error
+from phantomdb.core.types.registry import register
+
+_STEP = re.compile(rf"(?:\*|(!?)({WORD}(?:\|{WORD})*+))(?:\{{(?!\}})([0-9]*+)(,?)([0-9]*+)\}})?")
+_CHECKED_LEVELS = 100  # longer paths may take long enough to be worth cancelling
+
+
+class _Step(NamedTuple):
+    words: tuple[Word, ...]  # none: any label
+    is_negated: bool
+    counts: tuple[int, int] | None  # the least and the most labels, if the pattern gives them
+
+    def __str__(self) -> str:
+        written = "!" * self.is_negated + ("|".join(map(str, self.words)) or "*")
+        if self.counts is None or (not self.words and self.counts == (0, LEVELS_MAX)):
+            return written
+        least, most = self.counts
+        if least == most:
+            return f"{written}{{{least}}}"
+        return f"{written}{{{least or ''},{'' if most == LEVELS_MAX else most}}}"
+
+    def takes(self, label: str) -> bool:
+        return not self.words or any(word.matches(label) for word in self.words) != self.is_negated
+
+
+def _count(digits: str, default: int) -> int:
+    digits = digits.lstrip("0") or digits[:1]
+    if len(digits) > len(str(LEVELS_MAX)) or int(digits or 0) > LEVELS_MAX:
+        raise ProgramLimitExceeded(f"lquery syntax error: a count of labels may be at most {LEVELS_MAX}")
+    return int(digits) if digits else default
+
+
+def _read_step(written: str) -> _Step:
+    if (match := _STEP.fullmatch(written)) is None:
+        raise syntax_error("lquery", written, "* or labels with | between them, and then perhaps {least,most}")
+    negation, words, least, comma, most = match.groups()
+    counts = None if least is None else (_count(least, 0), _count(most if comma else least, LEVELS_MAX))
+    if counts is not None and counts[0] > counts[1]:
+        raise syntax_error("lquery", written, "the lower limit first")
+    return _Step(tuple(map(Word.read, words.split("|"))) if words else (), bool(negation), counts)
+
+
+@lru_cache(maxsize=32)
+def _steps(pattern: str) -> tuple[_Step, ...]:
+    if pattern.count(".") >= LEVELS_MAX:
+        raise ProgramLimitExceeded(f"number of lquery items exceeds the maximum allowed ({LEVELS_MAX})")
+    return tuple(map(_read_step, pattern.split(".")))
+
+
+def matches(path: str, pattern: str) -> bool:
+    """Whether the pattern matches the whole path. It takes time for steps times labels, since nothing is tried twice."""
+    labels = labels_of(path)
+    reached = 1  # bit n: the steps so far can take the first n labels
+    for step in _steps(pattern):
+        least, most = step.counts or ((1, 1) if step.words else (0, LEVELS_MAX))
+        if len(labels) > _CHECKED_LEVELS:
+            context.current().check()
+        after = run = 0  # run: how many labels before `end` the step takes
+        for end in range(len(labels) + 1):
+            if end:
+                run = run + 1 if step.takes(labels[end - 1]) else 0
+            longest = min(run, most)
+            if longest >= least and reached >> end - longest & (1 << longest - least + 1) - 1:
+                after |= 1 << end
+        if not (reached := after):
+            return False
+    return bool(reached >> len(labels))
+
+
+@register
+class Lquery(LtreeType):
+    name, oid, array_oid = "lquery", 8022, 8023
+    is_comparable = False
+
+    def parse(self, text: str) -> str:
+        return ".".join(map(str, _steps(text)))
+
+
+LQUERY = Lquery.declare()

@@ -1,0 +1,81 @@
+"""The extension unaccent: text without accents, and with ligatures and typographic signs in plain letters.
+
+Its one function may be given the name of a dictionary, as a regdictionary, and there is one dictionary. The rules are
+ICU's for turning Latin into ASCII, from which PostgreSQL's are made too.
+"""
+
+from __future__ import annotations
+
+import unicodedata
+from functools import cache
+from typing import TYPE_CHECKING
+
+from phantomdb.core.errors.statements import UndefinedObject
+from phantomdb.core.functions.forms import ASCII, fast
+from phantomdb.core.functions.registry import scalar
+from phantomdb.core.types import DataType
+from phantomdb.core.types.registry import register
+from phantomdb.core.values import TEXT
+
+if TYPE_CHECKING:
+    import icu
+
+_DICTIONARY = "unaccent"
+_ACCENTS = [*range(0x300, 0x363), *range(0x20DD, 0x20E1), *range(0x20E2, 0x20E5)]
+_BEYOND_LATIN = {"\N{CYRILLIC CAPITAL LETTER IO}", "\N{CYRILLIC SMALL LETTER IO}"}
+_DEGREES = {"\N{DEGREE CELSIUS}", "\N{DEGREE FAHRENHEIT}"}
+
+
+@register
+class Regdictionary(DataType):
+    name, oid, array_oid = "regdictionary", 3769, 3770
+
+    def parse(self, text: str) -> str:
+        if text.rpartition(".")[2].strip().strip('"').lower() != _DICTIONARY:
+            raise UndefinedObject(f'text search dictionary "{text}" does not exist; there is only "{_DICTIONARY}"')
+        return _DICTIONARY
+
+
+@cache
+def _latin_to_ascii() -> icu.Transliterator:
+    import icu
+
+    return icu.Transliterator.createInstance("Latin-ASCII")
+
+
+def _plain(character: str) -> str:
+    base, *marks = unicodedata.normalize("NFD", character)
+    is_greek_letter = base.isalpha() and unicodedata.name(base, "").startswith("GREEK")
+    if marks and (is_greek_letter or character in _BEYOND_LATIN):
+        return base
+    if character in _DEGREES:
+        return unicodedata.normalize("NFKC", character)
+    plain: str = _latin_to_ascii().transliterate(character).strip()
+    return plain if plain and plain.isascii() else character
+
+
+class _Replacements(dict[int, str]):
+    """The table for str.translate(), which is filled as characters are met."""
+
+    def __missing__(self, code: int) -> str:
+        self[code] = plain = _plain(chr(code))
+        return plain
+
+
+_REPLACEMENTS = _Replacements(dict.fromkeys(_ACCENTS, ""))
+
+
+def unaccent(text: str) -> str:
+    return text if text.isascii() else text.translate(_REPLACEMENTS)
+
+
+scalar("unaccent", (TEXT,), TEXT, unaccent, fast(ASCII, "{0}"), "the text without accents", extension="unaccent")
+scalar(
+    "unaccent",
+    (Regdictionary.declare(), TEXT),
+    TEXT,
+    lambda _dictionary, text: unaccent(text),
+    None,
+    "the same, by the dictionary unaccent",
+    extension="unaccent",
+)

@@ -1,0 +1,23 @@
+-- in both executors
+create extension pg_trgm;
+create extension unaccent;
+select show_trgm('Cat''s a-1'), show_trgm(''), show_trgm('_');
+create table place (name text);
+insert into place values ('Saint-Étienne'), ('Sankt Pölten'), ('St Etienne du Mont'), ('Stettin'), ('Mont Saint Michel'), (''), (null);
+select name, similarity(name, 'saint etienne'), name <-> 'saint etienne' from place order by 1;
+select name, word_similarity('saint', name), strict_word_similarity('mont st', name) from place order by 1;
+select name, 'etiene' <% name, name %> 'etiene', 'mont' <<% name, name %>> 'mont', 'st' <<-> name, name <->>> 'st' from place order by 1;
+select name from place where name % 'saint etienne' order by 1;
+set pg_trgm.similarity_threshold = 0.1;
+select name from place where name % 'saint etienne' order by 1;
+set pg_trgm.similarity_threshold = 2;
+select set_limit(0.5), 7 % 4;
+select show_limit(), current_setting('pg_trgm.similarity_threshold');
+select name from place where name % 'saint etienne' order by 1;
+reset pg_trgm.similarity_threshold;
+select name, unaccent(name) from place order by 1;
+select unaccent('Æsop ß Łódź ½ « ﬁn » ёж ώ 東京 ℃ é'), unaccent('unaccent', 'Ñ');
+select unaccent('other', 'Ñ');
+create function plain(text) returns text immutable language sql as $$ select public.unaccent('public.unaccent'::regdictionary, $1) $$;
+create index on place (plain(name));
+select name from place where plain(name) = 'Sankt Polten';
