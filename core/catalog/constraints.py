@@ -108,6 +108,7 @@ class IndexDefinition(PublicStruct, frozen=True):
     method: str = "btree"
     is_deferrable: bool = False
     is_deferred: bool = False
+    collation: str = ""
 
 
 ConstraintDefinition = KeyDefinition | CheckDefinition | ForeignKeyDefinition | ReferenceDefinition | IndexDefinition
@@ -357,6 +358,7 @@ def create_index(catalog: Catalog, table: int, definition: IndexDefinition) -> C
         state=IndexState.WRITE_ONLY,
         included=definition.included,
         method=definition.method,
+        collation=definition.collation,
     )
     return Change(catalog.with_object(of.with_index(index)), (BuildIndex(of.id, index.id),), index.id)
 

@@ -71,7 +71,7 @@ _FIELDS_5 = {
     "Type": frozenset({"collation"}),
     "Enumeration": frozenset({"positions"}),
     "IndexColumn": frozenset({"exclusion"}),
-    "Index": frozenset({"structure", "key_formats"}),
+    "Index": frozenset({"structure", "key_formats", "collation"}),
     "Table": frozenset({"key_formats"}),
 }
 _RELEASED_FORMS = RESERVED | {"", "record", "void"}  # any other would be taken for a bit string

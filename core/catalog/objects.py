@@ -170,6 +170,7 @@ class Index(PublicStruct, frozen=True):
     is_primary: bool = False  # ... as its primary key
     structure: str = ""  # the name of the IndexMethod that keeps its entries; empty: an ordered or multi-key one
     key_formats: tuple[str, ...] = ()  # of its parts in the entries: core/indexes/formats.py
+    collation: str = ""  # over fields of a collection: the ICU locale by which it compares their texts
 
     @property
     def is_ordered(self) -> bool:

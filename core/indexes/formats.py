@@ -66,6 +66,9 @@ def current(index: Index, table: Table) -> Index:
         from phantomdb.core.indexes.intervals.declarations import check_exclusion
 
         check_exclusion(index, table)
+    if index.collation and (collated := method_named("collated")) is not None:
+        made = collated.key_formats(index, table) or ()
+        return replace(index, structure=collated.name, key_formats=made, is_multi_key=False)
     needs_order = index.is_unique or index.ttl_s is not None or any(part.path for part in index.columns)
     if needs_order and not is_built_in(index.method):
         raise FeatureNotSupported(f'access method "{index.method}" does not support unique indexes, expiry or paths')
@@ -100,3 +103,8 @@ def _as_released(index: Index, table: Table) -> Index:
     if any(expression_of(part, table).type.kind is Kind.ARRAY for part in index.columns):
         return replace(index, is_multi_key=True)
     return replace(index, predicate=_NO_ROWS)
+
+
+def is_outdated(index: Index, table: Table) -> bool:
+    """Whether the entries of an index are not in today's format."""
+    return current(index, table) != index

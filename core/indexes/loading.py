@@ -13,6 +13,7 @@ GROUP = "phantomdb.indexes"
 
 # By the name of a built-in method, the modules under phantomdb.core that register it and its operator classes.
 BUILT_IN: dict[str, tuple[str, ...]] = {
+    "collated": ("indexes.collated",),
     "intervals": ("indexes.intervals.method",),
 }
 

@@ -53,7 +53,9 @@ class Hstore(DataType):
         at = 0 if text.strip() else len(text)
         while at < len(text):
             if (match := _PAIR.match(text, at)) is None:
-                raise SyntaxFailure(f'syntax error in hstore at position {at}: expected key=>value, not "{text[at:][:40]}"')
+                raise SyntaxFailure(
+                    f'syntax error in hstore at position {at}: expected key=>value, not "{text[at:][:40]}"'
+                )
             quoted_key, key, quoted_value, value = match.groups("")
             is_null = _unescaped(value).upper() == "NULL"
             pairs.append((_unescaped(quoted_key or key), None if is_null else _unescaped(quoted_value or value)))
@@ -273,7 +275,9 @@ _define(
     "the pairs of both; the second one's values win",
 )
 _define("@>", (HSTORE, HSTORE), BOOL, _contains, "whether it has all pairs of the second", commutator="<@")
-_define("<@", (HSTORE, HSTORE), BOOL, lambda a, b: _contains(b, a), "whether the second has all its pairs", commutator="@>")
+_define(
+    "<@", (HSTORE, HSTORE), BOOL, lambda a, b: _contains(b, a), "whether the second has all its pairs", commutator="@>"
+)
 _define("akeys", (HSTORE,), _TEXTS, lambda stored: list(pairs_of(stored)), "the keys")
 _define("avals", (HSTORE,), _TEXTS, lambda stored: list(pairs_of(stored).values()), "the values")
 _define("%% hstore_to_array", (HSTORE,), _TEXTS, lambda stored: _flat(pairs_of(stored)), "keys and values in turns")
@@ -288,7 +292,16 @@ _define(
     _loose_json,
     "a JSON object with numbers and booleans where the values look like them",
 )
-scalar("with element", (HSTORE, TEXT, TEXT), HSTORE, _with_value, None, "pairs[key] = value", is_strict=False, is_internal=True)
+scalar(
+    "with element",
+    (HSTORE, TEXT, TEXT),
+    HSTORE,
+    _with_value,
+    None,
+    "pairs[key] = value",
+    is_strict=False,
+    is_internal=True,
+)
 
 for _name, _rows, _columns, _summary in (
     ("skeys", lambda stored: list(pairs_of(stored)), (), "a row for each key"),

@@ -23,11 +23,12 @@ from phantomdb.frontends.document.calls import bulk, parts
 from phantomdb.frontends.document.calls.distinct import one_of_each
 from phantomdb.frontends.document.calls.operations import Delete, FilterArgument, Insert, Outcome, Projection, Update
 from phantomdb.frontends.document.calls.runner import CollectionRunner
-from phantomdb.frontends.document.collation import collation_of, find_matches
+from phantomdb.frontends.document.collation import collated, locale_of
 from phantomdb.frontends.document.cursor import (
     CommandCursor,
     Cursor,
     SortArgument,
+    locale_for,
     refuse_collation,
     refuse_others,
     sort_pairs,
@@ -47,7 +48,7 @@ from phantomdb.frontends.document.pipelines import Aggregation, writes
 from phantomdb.frontends.document.sorting import Empty, path_values
 from phantomdb.frontends.document.stages.compiler import Pipeline
 from phantomdb.frontends.document.storage.names import check_name, find, is_listed, renamed, table_in
-from phantomdb.frontends.document.storage.tables import ID, document_table
+from phantomdb.frontends.document.storage.tables import ID, default_locale, document_table, is_of_id
 from phantomdb.frontends.document.updates.compiler import fast_update
 from phantomdb.frontends.document.values import MISSING, Document, order_key
 from phantomdb.frontends.document.watching import ChangeStream
@@ -190,14 +191,9 @@ class Collection:
         collation: Any = None,
         maxTimeMS: int | None = None,  # noqa: N803
     ) -> int:
-        compiled, compared = compile_filter(filter), collation_of(collation)
-        with self._runner.read(session, maxTimeMS) as documents:
-            if documents is None:
-                count = 0
-            elif compared is None:
-                count = documents.count(compiled, hint)
-            else:
-                count = sum(1 for _ in compared.find(documents, filter, {}, hint=hint))
+        with self._runner.read(session, maxTimeMS) as documents, collated(locale_for(collation, documents)):
+            compiled = compile_filter(filter)
+            count = 0 if documents is None else documents.count(compiled, hint)
         count = max(count - skip, 0)
         return min(count, limit) if limit else count
 
@@ -223,18 +219,19 @@ class Collection:
         """The distinct values of a field. Each element of an array is a value."""
         if not isinstance(key, str):
             raise TypeError(f"key must be an instance of str, not {type(key).__name__}")
-        compiled, path, compared = compile_filter(filter), tuple(key.split(".")), collation_of(collation)
+        path = tuple(key.split("."))
         by_key: dict[Any, Any] = {}
-        with self._runner.read(session) as documents:
+        with self._runner.read(session) as documents, collated(locale_for(collation, documents)):
+            compiled = compile_filter(filter)
             sources: Iterable[Document] | None = () if documents is None else None
-            if documents is not None and compiled.tree == TRUE and compared is None:
+            if documents is not None and compiled.tree == TRUE and not compiled.locale:
                 sources = one_of_each(documents, key)
             if documents is not None and sources is None:
-                sources = (match.document for match in find_matches(documents, filter, compiled, compared, hint=hint))
+                sources = (match.document for match in documents.find(compiled, hint=hint))
             for document in sources or ():
                 for value in path_values(document, path):
                     if value is not MISSING and not isinstance(value, Empty):
-                        by_key.setdefault(order_key(value if compared is None else compared.with_keys(value)), value)
+                        by_key.setdefault(order_key(value), value)
         return [by_key[order] for order in sorted(by_key)]
 
     @_statement
@@ -252,22 +249,23 @@ class Collection:
         **others: Any,
     ) -> CommandCursor:
         """Runs a pipeline. It returns when the first documents are computed, or $out or $merge has written all."""
-        refuse_collation("aggregate", collation)
         refuse_others("aggregate", others)
         core = self._runner.session(session)
-        aggregation = Aggregation(core, self.name, pipeline, let, maxTimeMS)
+        if (locale := locale_of(collation)) is None:
+            locale = "" if (table := find(core, core.catalog, self.name)) is None else default_locale(table)
+        aggregation = Aggregation(core, self.name, pipeline, let, maxTimeMS, locale)
         if writes(pipeline):
             try:
                 core.run(lambda rows: list(aggregation.run(rows, hint)))
             except LimitExceeded:
                 if core.rows is not None:
                     raise
-                parts.aggregate(self._runner, pipeline, let, hint, maxTimeMS, self._replace_collection)
+                parts.aggregate(self._runner, pipeline, let, hint, maxTimeMS, locale, self._replace_collection)
             return CommandCursor(())
 
         def explain() -> Document:
             with self._runner.read_tables(session) as rows:
-                return Aggregation(core, self.name, pipeline, let).explain(rows, hint)
+                return Aggregation(core, self.name, pipeline, let, None, locale).explain(rows, hint)
 
         documents = self._aggregated(session, aggregation, hint)
         first = list(itertools.islice(documents, FIRST_BATCH))
@@ -447,11 +445,7 @@ class Collection:
         try:
             return self._runner.write(session, operation.run, creates=operation.creates)
         except LimitExceeded:
-            if (
-                not operation.is_many
-                or operation.collation is not None
-                or (self._runner.session(session).rows is not None)
-            ):
+            if not operation.is_many or self._runner.session(session).rows is not None:
                 raise
             return parts.change_many(self._runner, operation)
 
@@ -600,7 +594,7 @@ class Collection:
 
     def create_index(self, keys: Any, session: Transaction | None = None, comment: Any = None, **options: Any) -> str:
         """Creates an index and returns its name. Options: name, unique, sparse, partialFilterExpression,
-        expireAfterSeconds."""
+        expireAfterSeconds, collation."""
         return self.create_indexes([IndexModel(keys, **options)], session)[0]
 
     @_statement
@@ -643,7 +637,7 @@ class Collection:
         def work(core: Session, rows: RowTransaction, table: Table) -> bool:
             known = document_table(core.engine, table)
             if name == "*":
-                doomed = [index.name for index in table.indexes if not index.is_constraint]
+                doomed = [index.name for index in table.indexes if not (index.is_constraint or is_of_id(index, table))]
             else:
                 doomed = [index.name for index in table.indexes if known.index_name(index) == name]
             if name == ID_INDEX:

@@ -11,13 +11,13 @@ from typing import TYPE_CHECKING, Any, Protocol, Self
 
 from pymongo.errors import InvalidOperation
 
-from phantomdb.frontends.document.collation import collation_of, find_matches
+from phantomdb.frontends.document.collation import collated, document_of, each_collated, locale_of
 from phantomdb.frontends.document.errors import CommandNotSupported
 from phantomdb.frontends.document.expressions.base import CHECK
 from phantomdb.frontends.document.filters.compiler import Filter, compile_filter
 from phantomdb.frontends.document.hints import CURSOR
 from phantomdb.frontends.document.planning import plans
-from phantomdb.frontends.document.projections import compile_projection
+from phantomdb.frontends.document.projections import Projection, compile_projection
 from phantomdb.frontends.document.storage.tables import ID
 from phantomdb.frontends.document.values import Document
 from phantomdb.plugin.frontend import add_hints
@@ -66,8 +66,23 @@ def sort_pairs(key: SortArgument, direction: Any = None) -> list[tuple[str, Any]
 
 def refuse_collation(what: str, collation: Any) -> None:
     """Refuses every collation except "simple", which compares as PhantomDB does."""
-    if collation_of(collation) is not None:
+    if locale_of(collation):
         raise CommandNotSupported(f"{what}: collation is not supported; text is compared by code point")
+
+
+def locale_for(collation: Any, documents: Documents | None) -> str:
+    """The collation of a call: that of its argument, or else that of the collection."""
+    locale = None if collation is None else locale_of(collation)
+    return locale if locale is not None else "" if documents is None else documents.table.locale
+
+
+def _compiled(projection: Any) -> Projection | None:
+    return compile_projection(projection if projection is None or isinstance(projection, Mapping) else list(projection))
+
+
+def _checked(collation: Any) -> dict[str, Any] | None:
+    locale = locale_of(collation)
+    return None if locale is None else document_of(locale)
 
 
 def refuse_others(command: str, others: Mapping[str, Any]) -> None:
@@ -110,17 +125,13 @@ class Cursor:
         self.collection, self._session = collection, session
         if filter is not None and not isinstance(filter, (dict, Mapping)):  # dict first: that test is fast
             raise TypeError(f"filter must be an instance of dict, not {type(filter).__name__}")
-        self._projection = (
-            None
-            if projection is None
-            else compile_projection(projection if isinstance(projection, Mapping) else list(projection))
-        )
+        self._projection = None if projection is None else _compiled(projection)
         self._sort = None if sort is None else sort_pairs(sort)
         self._skip = _count("skip", skip)
         self._limit = abs(_count("limit", limit, -1 << 31))
         self._hint, self._max_time_ms = hint, None if max_time_ms is None else _milliseconds(max_time_ms)
         self._arguments: dict[str, Any] = {"filter": filter, "projection": projection, "let": let, "session": session}
-        self._collation = None if collation is None else collation_of(collation)
+        self._collation = None if collation is None else _checked(collation)
         self._documents: Iterator[Document] | None = None
         self._is_closed = False
 
@@ -148,7 +159,7 @@ class Cursor:
 
     def collation(self, collation: Any) -> Self:
         """How text is compared in filter and sort: {"locale": "en", "strength": 2} is without case."""
-        return self._set(lambda: setattr(self, "_collation", collation_of(collation)))
+        return self._set(lambda: setattr(self, "_collation", _checked(collation)))
 
     def max_time_ms(self, max_time_ms: int | None) -> Self:
         return self._set(lambda: setattr(self, "_max_time_ms", _milliseconds(max_time_ms)))
@@ -199,25 +210,35 @@ class Cursor:
         with runner.read(self._session, self._max_time_ms) as documents:
             if documents is None:
                 return
+            if locale := locale_for(self._collation, documents):
+                yield from each_collated(locale, lambda: self._collated(documents))
+                return
             if projection is not None and documents.check is not None:
                 projection.variables[CHECK] = documents.check
             if (
                 projection is None
-                and self._collation is None
                 and (plain := documents.documents(filter_, sort, skipped, self._limit, self._hint)) is not None
             ):
                 yield from plain
                 return
             limit = skipped + self._limit if self._limit else 0
-            if self._collation is None and (planned := self._by_plan(documents, filter_, limit)) is not None:
+            if (planned := self._by_plan(documents, filter_, limit)) is not None:
                 yield from planned if projection is None else map(projection.apply, planned)
                 return
-            matches = find_matches(
-                documents, self._arguments["filter"], filter_, self._collation, sort, limit, self._hint
-            )
-            for match in itertools.islice(matches, skipped, limit or None):
-                document = match.document
-                yield document if projection is None else projection.apply(document, match.position)
+            yield from self._found(documents, filter_, projection)
+
+    def _found(self, documents: Documents, filter_: Filter, projection: Projection | None) -> Iterator[Document]:
+        limit = self._skip + self._limit if self._limit else 0
+        matches = documents.find(filter_, self._sort or (), limit, self._hint)
+        for match in itertools.islice(matches, self._skip, limit or None):
+            yield match.document if projection is None else projection.apply(match.document, match.position)
+
+    def _collated(self, documents: Documents) -> Iterator[Document]:
+        """The documents under the current collation, for which filter and projection are compiled anew."""
+        projection = _compiled(self._arguments["projection"])
+        if projection is not None and documents.check is not None:
+            projection.variables[CHECK] = documents.check
+        return self._found(documents, self._filter, projection)
 
     def _by_plan(self, documents: Documents, filter_: Filter, limit: int) -> list[Document] | None:
         """The first documents in an order that no index has, by a plan. None: there is no plan, or another path is
@@ -244,9 +265,7 @@ class Cursor:
 
     def explain(self) -> Document:
         """The access path in `queryPlanner.winningPlan`, and how many documents it examines."""
-        if self._collation is not None:
-            raise CommandNotSupported("explain: collation is not supported; no index has its order")
-        with self.collection._runner.read(self._session) as documents:
+        with self.collection._runner.read(self._session) as documents, collated(locale_for(self._collation, documents)):
             return (
                 {} if documents is None else documents.explain(self._filter, self._sort or (), self._limit, self._hint)
             )

@@ -11,15 +11,18 @@ from typing import TYPE_CHECKING, Any
 from bson.json_util import RELAXED_JSON_OPTIONS, dumps, loads
 
 from phantomdb.frontends.document import sharding
+from phantomdb.frontends.document.collation import document_of, locale_of
 from phantomdb.frontends.document.collection import Collection
 from phantomdb.frontends.document.cursor import refuse_collation
 from phantomdb.frontends.document.errors import CommandNotSupported, NamespaceExists, NamespaceNotFound
 from phantomdb.frontends.document.filters.compiler import compile_filter
 from phantomdb.frontends.document.filters.validators import Validator
+from phantomdb.frontends.document.indexes.definitions import id_definition
 from phantomdb.frontends.document.stages.compiler import Pipeline
 from phantomdb.frontends.document.storage.names import create, find, is_listed, schemas
+from phantomdb.frontends.document.storage.tables import default_locale
 from phantomdb.frontends.document.watching import ChangeStream
-from phantomdb.plugin.ddl import Change, set_validator
+from phantomdb.plugin.ddl import Change, create_index, set_validator
 
 if TYPE_CHECKING:
     from phantomdb.plugin.rows import RowTransaction
@@ -76,6 +79,8 @@ class DocumentDatabase:
                 if not is_listed(core, catalog, table):
                     continue
                 options = {"validator": loads(table.validator)} if table.validator else {}
+                if locale := default_locale(table):
+                    options["collation"] = document_of(locale)
                 names.setdefault(table.name, {"name": table.name, "type": "collection", "options": options})
         return iter([description for description in names.values() if wanted.matches(description)])
 
@@ -87,20 +92,23 @@ class DocumentDatabase:
         check_exists: bool | None = True,
         validator: Mapping[str, Any] | None = None,
         shard_key: Mapping[str, Any] | None = None,
+        collation: Any = None,
         **options: Any,
     ) -> Collection:
         """Creates a collection. `validator`: a filter, mostly {"$jsonSchema": ...}, that all documents written from
-        then on must match. `shard_key`: {"_id": "hashed"} spreads it over the groups of a cluster. NamespaceExists, a
-        CollectionInvalid: the name is taken."""
+        then on must match. `shard_key`: {"_id": "hashed"} spreads it over the groups of a cluster. `collation`: of its
+        _id, and of all indexes and calls that name none. NamespaceExists, a CollectionInvalid: the name is taken."""
         for option, value in options.items():
             if value is not None and (option, value) not in _USUAL:
                 raise CommandNotSupported(f"create_collection: the option {option}={value!r} is not supported")
-        core = self._core_session(session)
+        core, locale = self._core_session(session), locale_of(collation)
 
         def work(rows: RowTransaction) -> None:
             if find(core, rows.catalog, name) is not None:
                 raise NamespaceExists(f"collection {name} already exists")
             table = create(core, rows, name, validator_text(validator))
+            if locale:
+                core.define(rows, lambda catalog: create_index(catalog, table.id, id_definition(table, locale)))
             if shard_key is not None:
                 sharding.shard(core, rows, table, shard_key)
 

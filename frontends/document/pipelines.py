@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any
 from bson import ObjectId
 
 from phantomdb.frontends.document.calls.limits import check_of, limited
+from phantomdb.frontends.document.collation import collated, each_collated
 from phantomdb.frontends.document.errors import CommandNotSupported, DuplicateKey, ExpressionError
 from phantomdb.frontends.document.expressions.base import CHECK
 from phantomdb.frontends.document.expressions.compiler import compile_evaluate
@@ -122,8 +123,10 @@ class Aggregation:
         pipeline: Pipeline,
         let: Mapping[str, Any] | None,
         max_time_ms: int | None = None,
+        locale: str = "",
     ) -> None:
-        self.session, self.name = session, name
+        """`locale`: of the collation. Only the stages themselves know it, so with one no plan takes their place."""
+        self.session, self.name, self._locale = session, name, locale
         self._max_time_ms, self._check = max_time_ms, check_of(session, max_time_ms)
         self._rows: RowTransaction | None = None
         variables = stored({name: value for name, value in (let or {}).items() if name != CHECK})
@@ -132,16 +135,26 @@ class Aggregation:
         self._context = Context(
             variables, self._find, self._out, self._merge, self._lookup_worth, session.engine.workspace, self._find
         )
-        pipeline = reordered(pipeline)
+        with collated(locale):
+            self._compile(reordered(pipeline))
+
+    def _compile(self, pipeline: Pipeline) -> None:
         filter_, count = leading_filter(pipeline)
         self._filter = compile_filter(filter_, self._context.variables)
         self._run = compile_pipeline(pipeline[count:], self._context)
         self._pipeline, self._matches = pipeline, count
         first = pipeline[count] if len(pipeline) > count else {}
-        self._group = plain_group(first)
+        self._group = None if self._locale else plain_group(first)
         # Each part reads the collection itself, so that none has to hold all documents.
         self._facets = {
-            title: Aggregation(session, name, [*pipeline[:count], *part], self._context.variables, max_time_ms)
+            title: Aggregation(
+                self.session,
+                self.name,
+                [*pipeline[:count], *part],
+                self._context.variables,
+                self._max_time_ms,
+                self._locale,
+            )
             for title, part in first.get("$facet", {}).items()
         }
         self._run_behind = compile_pipeline(pipeline[count + 1 :], self._context)
@@ -149,11 +162,16 @@ class Aggregation:
         self._counted: str | None = first.get("$count") if len(pipeline) == count + 1 else None
         self._sort, self._limit = first_of_order(pipeline[count:])
         self._has_source = bool(pipeline) and "$documents" in pipeline[0]
-        self._few = few_of(pipeline[count:])
+        self._few = None if self._locale else few_of(pipeline[count:])
 
     def run(self, rows: RowTransaction, hint: Any = None) -> Iterator[Document]:
         """Runs in the transaction of `rows`, which must stay open until the end."""
         self._rows = rows
+        if self._locale:
+            return each_collated(self._locale, lambda: self._documents_of(rows, hint))
+        return self._documents_of(rows, hint)
+
+    def _documents_of(self, rows: RowTransaction, hint: Any) -> Iterator[Document]:
         if self._facets:
             return self._run_behind([{title: list(part.run(rows, hint)) for title, part in self._facets.items()}])
         if (few := self._read_few(hint)) is not None:
@@ -211,6 +229,7 @@ class Aggregation:
         """The result of a plan; None: there is a faster path, or no plan."""
         if (
             self._has_source
+            or self._locale
             or hint is not None
             or self._counted is not None
             or (self._group is not None and not self.session.engine.has_vector)
@@ -251,13 +270,9 @@ class Aggregation:
         documents = None if self._has_source else self._documents(self.name)
         if documents is None:
             return {"stages": list(self._pipeline), "ok": 1.0}
-        return {
-            "stages": [
-                {"$cursor": documents.explain(self._filter, self._sort, self._limit, hint)},
-                *self._pipeline[self._matches :],
-            ],
-            "ok": 1.0,
-        }
+        with collated(self._locale):
+            cursor = documents.explain(self._filter, self._sort, self._limit, hint)
+        return {"stages": [{"$cursor": cursor}, *self._pipeline[self._matches :]], "ok": 1.0}
 
     # ---- other collections
 

@@ -22,6 +22,7 @@ from uuid import UUID
 
 from bson import Binary, Code, Decimal128, Int64, MaxKey, MinKey, ObjectId, Regex, Timestamp
 
+from phantomdb.frontends.document.collation import current as current_collation
 from phantomdb.plugin.documents import DECIMAL_CONTEXT, InvalidDocument, decode_document, encode_document, write_regex
 from phantomdb.plugin.errors import CorruptionError
 from phantomdb.plugin.values import Interval, own_value
@@ -201,10 +202,11 @@ _DATE, _MOMENT, _TIME, _INTERVAL, _TIMESTAMP, _REGEX, _CODE, _MAX_KEY = 0x78, 0x
 
 def order_key(value: Any) -> tuple[Any, ...]:
     """A key for sorted() and dict: equal for equal values. Numbers by value, NaN before all others; objects member by
-    member in their own order: class, name, value."""
+    member in their own order: class, name, value. Texts by code point, or by the current collation."""
     class_ = type(value)
     if class_ is str:
-        return (_TEXT, value)  # by code point, as bytes of UTF-8 are
+        collator = current_collation()
+        return (_TEXT, value if collator is None else collator.key(value))
     if class_ is int or class_ is Int64:
         return (_NUMBER, 1, value)
     if class_ is float:
@@ -248,7 +250,7 @@ def _other_key(value: Any) -> tuple[Any, ...]:
         case Code():
             return (_CODE, str(value))
         case str():
-            return (_TEXT, str(value))
+            return order_key(str.__str__(value))
         case Binary() if value.subtype not in (0, 4):
             return (_BINARY, value.subtype, bytes(value))
         case Binary() if value.subtype == 4:

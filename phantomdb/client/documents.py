@@ -279,7 +279,7 @@ class RemoteCursor(Cursor):
                 "sort": self._sort,
                 "hint": self._hint,
                 "max_time_ms": self._max_time_ms,
-                "collation": self._collation and dict(self._collation.document),
+                "collation": self._collation,
             },
         )
 

@@ -7,7 +7,7 @@ from phantomdb.core.indexes.access import ENTRY_COST, START_COST, Access, Figure
 from phantomdb.core._ext.rows.index_search import EntryReader
 from phantomdb.core.indexes.method import IndexMethod, Part, Search
 from phantomdb.core.indexes.operator_classes import OperatorClass, register_operator_class
-from phantomdb.core.indexes.formats import check_index
+from phantomdb.core.indexes.formats import check_index, is_outdated
 from phantomdb.core.indexes.conditions import Condition
 from phantomdb.core.indexes.registry import has_index_method, register_index_method
 from phantomdb.core.indexes.terms import Choice, Term
@@ -42,6 +42,7 @@ __all__ = [
     "denied_ranges",
     "fraction_of",
     "has_index_method",
+    "is_outdated",
     "register_index_method",
     "register_operator_class",
 ]

@@ -14,6 +14,7 @@ __all__, __getattr__ = publish(
         "phantomdb.core.types": "Cast, DataType",
         "phantomdb.core.functions.registry": "scalar as scalar_function",
         "phantomdb.core.types.index": "RESERVED as RESERVED_TYPES",
+        "phantomdb.core.types.collators": "collation_key, is_known_locale, with_sort_keys",
         "phantomdb.core.types.keys": "part_key",
         "phantomdb.core.types.registry": """
         named as data_type_named, names as data_type_names, register as register_type""",

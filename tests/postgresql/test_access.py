@@ -17,8 +17,8 @@ from tests.support.postgresql import random_access
 from tests.support.postgresql.server import PostgresServer
 
 Run = Callable[[str], tuple[object, int]]
-# Where no policy admits a row, PostgreSQL's planner drops the other side of a join, and with it the check of its rights.
-# These policies admit no row either, but the planner cannot tell.
+# Where no policy admits a row, PostgreSQL's planner drops the other side of a join, and with it the check of its
+# rights. These policies admit no row either, but the planner cannot tell.
 NEVER_PLAINLY_FALSE = [f"CREATE POLICY never ON {table} USING (current_user = '')" for table in random_access.TABLES]
 
 

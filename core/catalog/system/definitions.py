@@ -95,6 +95,8 @@ def predicate_of(index: Index) -> StoredExpression | None:
 def index_parameters(index: Index) -> dict[str, str]:
     """The parameters after WITH, in SQL's form."""
     parameters = {} if index.ttl_s is None else {"expire_after": f"'{_span(index.ttl_s)}'"}
+    if index.collation:
+        parameters["collation"] = f"'{index.collation}'"
     return parameters | ({"multi_key": "true"} if index.is_multi_key and index.method == "btree" else {})
 
 

@@ -138,6 +138,12 @@ for _measure, _setting, _summary, (_test, _distance), (_swapped_test, _swapped_d
     _define_operators(_swapped(_measure), _setting, _swapped_test, _test, _swapped_distance, f"{_name}(b, a)")
 _define("show_trgm", (TEXT,), array(TEXT), lambda text: sorted(trigrams(text)), None, "the trigrams of a text")
 _define(
-    "show_limit", (), REAL, lambda: to_real(threshold(SIMILARITY)), None, "the threshold of %", volatility=Volatility.STABLE
+    "show_limit",
+    (),
+    REAL,
+    lambda: to_real(threshold(SIMILARITY)),
+    None,
+    "the threshold of %",
+    volatility=Volatility.STABLE,
 )
 _define("set_limit", (REAL,), REAL, _set_limit, None, "sets the threshold of %", volatility=Volatility.VOLATILE)

@@ -140,7 +140,9 @@ _define("||", (LTREE, LTREE), LTREE, _joined, None, "one path after the other")
 _define("||", (LTREE, TEXT), LTREE, lambda path, text: _joined(path, _read(text)), None, "one path after the other")
 _define("||", (TEXT, LTREE), LTREE, lambda text, path: _joined(_read(text), path), None, "one path after the other")
 _define("nlevel", (LTREE,), INT, lambda path: len(labels_of(path)), None, "the number of labels")
-_define("subltree", (LTREE, INT, INT), LTREE, _part, None, "the labels from one position, counted from 0, up to another")
+_define(
+    "subltree", (LTREE, INT, INT), LTREE, _part, None, "the labels from one position, counted from 0, up to another"
+)
 _define(
     "subpath",
     (LTREE, INT, INT),
@@ -150,7 +152,9 @@ _define(
     "so many labels from a position on; negative numbers count from the end",
     optional=1,
 )
-_define("index", (LTREE, LTREE, INT), INT, _index, None, "the position of the second path in the first, or -1", optional=1)
+_define(
+    "index", (LTREE, LTREE, INT), INT, _index, None, "the position of the second path in the first, or -1", optional=1
+)
 _define("lca", (LTREES,), LTREE, _common_ancestor, None, "the longest path that lies above all")
 _define(
     "lca",

@@ -1,7 +1,7 @@
 """lquery: a pattern for a whole path. Each of its steps takes a number of labels: one, unless it says otherwise.
 
-    *           any labels, however many       *{2,}       at least two
-    a|b         the label a or b               !a|b{,3}    up to three labels that are neither
+*           any labels, however many       *{2,}       at least two
+a|b         the label a or b               !a|b{,3}    up to three labels that are neither
 """
 
 from __future__ import annotations
@@ -62,7 +62,7 @@ def _steps(pattern: str) -> tuple[_Step, ...]:
 
 
 def matches(path: str, pattern: str) -> bool:
-    """Whether the pattern matches the whole path. It takes time for steps times labels, since nothing is tried twice."""
+    """Whether the pattern matches the whole path. Nothing is tried twice, so the time is steps times labels."""
     labels = labels_of(path)
     reached = 1  # bit n: the steps so far can take the first n labels
     for step in _steps(pattern):

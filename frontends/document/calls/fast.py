@@ -60,7 +60,7 @@ class FastCollection(FastChange):
     def of(cls, session: Session, catalog: Catalog, name: str, table: Table) -> FastCollection | None:
         """The fast path of a collection; None: it has none."""
         documents = document_table(session.engine, table)
-        if documents.plain is None or catalog.referencing(table.id):
+        if documents.plain is None or documents.locale or catalog.referencing(table.id):
             return None
         return cls(catalog, name, documents, DocumentWriter(rules_of(session.engine.tables.layouts, catalog, table.id)))
 

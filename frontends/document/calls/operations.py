@@ -3,17 +3,17 @@ transaction."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Protocol
 
 from bson import ObjectId
 from bson.raw_bson import RawBSONDocument
 from msgspec import Struct
 
-from phantomdb.frontends.document.collation import collation_of, find_matches
+from phantomdb.frontends.document.collation import collated, locale_of
 from phantomdb.frontends.document.cursor import SortArgument, sort_pairs
-from phantomdb.frontends.document.filters.compiler import compile_filter
-from phantomdb.frontends.document.indexes.access import AccessPath
+from phantomdb.frontends.document.filters.compiler import Filter, compile_filter
+from phantomdb.frontends.document.indexes.access import AccessPath, Sort
 from phantomdb.frontends.document.projections import compile_projection
 from phantomdb.frontends.document.storage.documents import Documents, Match
 from phantomdb.frontends.document.storage.tables import ID
@@ -69,7 +69,47 @@ class Insert:
         return dict(self.document)
 
 
-class Update:
+class _OfMatches:
+    """An operation on the documents that match a filter, under the collation of the call or else of the collection."""
+
+    filter: Filter
+    sort: Sort
+    hint: Any
+    is_many: bool
+
+    def _compile(self) -> None:
+        raise NotImplementedError
+
+    def _run(self, documents: Documents, among: AccessPath | None) -> Outcome:
+        raise NotImplementedError
+
+    def _prepare(self, collation: Any) -> None:
+        self._own_locale = None if collation is None else locale_of(collation)
+        self._compile_under(self._own_locale or "")
+
+    def _compile_under(self, locale: str) -> None:
+        with collated(locale):
+            self._compile()
+
+    def locale_for(self, documents: Documents) -> str:
+        """Returns the collation that holds for these documents, after compiling the operation for it if need be."""
+        locale = documents.table.locale if self._own_locale is None else self._own_locale
+        if locale != self.filter.locale:
+            self._compile_under(locale)
+        return locale
+
+    def run(self, documents: Documents, among: AccessPath | None = None) -> Outcome:
+        """`among`: the documents to look at."""
+        with collated(self.locale_for(documents)):
+            return self._run(documents, among)
+
+    def _matches(self, documents: Documents, among: AccessPath | None) -> Iterator[Match]:
+        if among is not None:
+            return documents.read(among, self.filter)
+        return documents.find(self.filter, self.sort, 0 if self.is_many else 1, self.hint)
+
+
+class Update(_OfMatches):
     """update_one, update_many, replace_one, find_one_and_update, find_one_and_replace."""
 
     name = "update"
@@ -91,31 +131,26 @@ class Update:
         projection: Projection = None,
         gives_new: bool | None = None,
     ) -> None:
-        self.collation = collation_of(collation)
-        if self.collation is not None:
-            self.collation.check_update(update, array_filters)
-        self.source = filter_, update
+        self.source, self._array_filters, self._let = (filter_, update), array_filters, let
         self.is_many, self.creates = is_many, bool(upsert)
-        self.filter = compile_filter(filter_, dict(let or {}))
-        self.update: CompiledUpdate = compile_update(update, array_filters, let)
+        self._projection = projection
+        self._prepare(collation)
         if self.update.is_replacement() != is_replacement or (is_replacement and not isinstance(update, Mapping)):
             raise ValueError(
                 "replacement can not include $ operators" if is_replacement else "update only works with $ operators"
             )
         self.sort, self.hint = [] if sort is None else sort_pairs(sort), hint
         self.validates, self.gives_new = validates, gives_new  # None: it returns no document
-        self.projection = compile_projection(projection)
 
-    def run(self, documents: Documents, among: AccessPath | None = None) -> Outcome:
-        """`among`: the documents to look at."""
+    def _compile(self) -> None:
+        self.filter = compile_filter(self.source[0], dict(self._let or {}))
+        self.update: CompiledUpdate = compile_update(self.source[1], self._array_filters, self._let)
+        self.projection = compile_projection(self._projection)
+
+    def _run(self, documents: Documents, among: AccessPath | None) -> Outcome:
         outcome = Outcome()
-        limit = 0 if self.is_many else 1
         documents.aim("update", self.source[1])
-        for match in (
-            documents.read(among, self.filter)
-            if among is not None
-            else find_matches(documents, self.source[0], self.filter, self.collation, self.sort, limit, self.hint)
-        ):
+        for match in self._matches(documents, among):
             changed = self.update.apply(match.document, match.position)
             if self.update.gives_all:
                 changed = documents.table.with_key_of(match.document, changed)
@@ -143,7 +178,7 @@ class Update:
         return {"q": self.source[0], "u": self.source[1], "multi": self.is_many, "upsert": self.creates}
 
 
-class Delete:
+class Delete(_OfMatches):
     """delete_one, delete_many, find_one_and_delete."""
 
     name, creates = "delete", False
@@ -159,22 +194,18 @@ class Delete:
         collation: Any = None,
         projection: Projection = None,
     ) -> None:
-        self.collation = collation_of(collation)
-        self.source, self.is_many = filter_, is_many
-        self.filter = compile_filter(filter_, dict(let or {}))
+        self.source, self.is_many, self._let, self._projection = filter_, is_many, let, projection
+        self._prepare(collation)
         self.sort, self.hint = [] if sort is None else sort_pairs(sort), hint
-        self.projection = compile_projection(projection)
 
-    def run(self, documents: Documents, among: AccessPath | None = None) -> Outcome:
-        """`among`: the documents to look at."""
+    def _compile(self) -> None:
+        self.filter = compile_filter(self.source, dict(self._let or {}))
+        self.projection = compile_projection(self._projection)
+
+    def _run(self, documents: Documents, among: AccessPath | None) -> Outcome:
         outcome = Outcome()
-        limit = 0 if self.is_many else 1
         documents.aim("delete")
-        for match in (
-            documents.read(among, self.filter)
-            if among is not None
-            else find_matches(documents, self.source, self.filter, self.collation, self.sort, limit, self.hint)
-        ):
+        for match in self._matches(documents, among):
             if not documents.remove(match):
                 if self.is_many:
                     continue

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.calls.operations import Delete, Insert, Outcome, Update
 from phantomdb.frontends.document.calls.runner import CollectionRunner
+from phantomdb.frontends.document.collation import collated
 from phantomdb.frontends.document.indexes.access import AccessPath
 from phantomdb.frontends.document.pipelines import Aggregation
 from phantomdb.frontends.document.storage.names import find
@@ -64,8 +65,9 @@ def change_many(runner: CollectionRunner, operation: Update | Delete) -> Outcome
     with runner.read() as documents:
         if documents is None:
             return total
-        access = documents.access_path(operation.filter, (), 0, operation.hint)
-        keys = [(item.row_key, len(item.data)) for item in documents.read(access, operation.filter, ())]
+        with collated(operation.locale_for(documents)):
+            access = documents.access_path(operation.filter, (), 0, operation.hint)
+            keys = [(item.row_key, len(item.data)) for item in documents.read(access, operation.filter, ())]
         prefix = documents.table.layout.keys.prefix
 
     def run(part: list[tuple[bytes, int]]) -> None:
@@ -86,13 +88,14 @@ def aggregate(
     let: Mapping[str, Any] | None,
     hint: Any,
     max_time_ms: int | None,
+    locale: str,
     replace: Callable[[str, Sequence[Document]], None],
 ) -> None:
     """A pipeline that ends with $out or $merge. `replace`: writes the result of $out to the collection of a name.
     `max_time_ms` limits computing the result; once parts of it are written, the rest follows."""
     session, (verb, argument) = runner.session(None), next(iter(pipeline[-1].items()))
     with runner.read_tables() as rows:
-        documents = list(Aggregation(session, runner.name, pipeline[:-1], let, max_time_ms).run(rows, hint))
+        documents = list(Aggregation(session, runner.name, pipeline[:-1], let, max_time_ms, locale).run(rows, hint))
     if verb == "$out":
         name = argument if isinstance(argument, str) else argument["coll"]
         table = find(session, session.catalog, name)
@@ -106,7 +109,7 @@ def aggregate(
 
     def merge(part: list[Document]) -> None:
         stages = [{"$documents": [{"$literal": document} for document in part]}, pipeline[-1]]
-        session.run(lambda rows: list(Aggregation(session, runner.name, stages, let).run(rows)))
+        session.run(lambda rows: list(Aggregation(session, runner.name, stages, let, None, locale).run(rows)))
 
     for part in parts_of(session, documents, lambda document: len(values.encode(document)) + OPERATION_BYTES):
         run_part(part, merge)

@@ -8,6 +8,7 @@ not have ($where, $text, the geographic ones) raise CommandNotSupported."""
 from __future__ import annotations
 
 import datetime
+import operator
 import re
 from collections.abc import Callable, Iterable, Mapping
 from functools import cached_property
@@ -16,8 +17,9 @@ from uuid import UUID
 
 from bson import Int64, ObjectId
 from msgspec import Struct, field
+from msgspec.structs import replace
 
-from phantomdb.frontends.document import values
+from phantomdb.frontends.document import collation, values
 from phantomdb.frontends.document.errors import BadValue, CommandNotSupported, of_some_depth
 from phantomdb.frontends.document.expressions.base import CHECK, is_true
 from phantomdb.frontends.document.filters.conjuncts import Conjunct, FilterTerms, has_operators, is_regex, option_flags
@@ -34,6 +36,7 @@ PLAIN = frozenset({int, Int64, str, bool, ObjectId, UUID, datetime.datetime})
 TRUE: Tree = ("and",)
 FALSE: Tree = ("or",)
 _NESTED_MAX = 150
+_COMPARISONS = {"eq": operator.eq, "lt": operator.lt, "lte": operator.le, "gt": operator.gt, "gte": operator.ge}
 _GEOGRAPHIC = (
     "$geoWithin",
     "$geoIntersects",
@@ -59,6 +62,9 @@ class Filter(Struct, dict=True):
     # For each $or, the conjuncts of each clause: every match fulfils one of the clauses.
     choices: tuple[tuple[tuple[Conjunct, ...], ...], ...] = ()
     variables: dict[str, Any] = field(default_factory=dict)  # of $expr, read when it runs
+    # Under a collation `conjuncts` and `choices` have no texts. `keyed` has all conjuncts, with sort keys for texts.
+    locale: str = ""
+    keyed: tuple[Conjunct, ...] = ()
 
     @cached_property
     def matcher(self) -> Matcher:
@@ -80,7 +86,7 @@ def compile_filter(filter_: Mapping[str, Any] | None, variables: Mapping[str, An
         filter_ = {}
     if not isinstance(filter_, Mapping):
         raise TypeError(f"filter must be an instance of dict, not {type(filter_).__name__}")
-    if len(filter_) == 1:
+    if len(filter_) == 1 and collation.current() is None:
         ((name, value),) = filter_.items()
         if type(value) in PLAIN and type(name) is str and name[:1] != "$":
             return Filter(
@@ -98,7 +104,7 @@ def _compile(filter_: Mapping[str, Any], variables: dict[str, Any]) -> Filter:
     tree = reader.read(filter_, 0)
     terms = FilterTerms(variables)
     terms.add(filter_)
-    return Filter(
+    compiled = Filter(
         tree,
         tuple(terms.conjuncts),
         tuple(terms.equalities),
@@ -106,6 +112,28 @@ def _compile(filter_: Mapping[str, Any], variables: dict[str, Any]) -> Filter:
         choices=tuple(terms.choices),
         variables=variables,
     )
+    if (collator := reader.collator) is None:
+        return compiled
+    return replace(
+        compiled,
+        conjuncts=tuple([item for item in terms.conjuncts if not has_text(item.value)]),
+        choices=tuple(
+            [
+                choice
+                for choice in terms.choices
+                if not any(has_text(item.value) for clause in choice for item in clause)
+            ]
+        ),
+        locale=collator.locale,
+        keyed=tuple([replace(item, value=collator.with_keys(item.value)) for item in terms.conjuncts]),
+    )
+
+
+def has_text(value: Any) -> bool:
+    """Whether a value is a text, or contains one."""
+    if isinstance(value, Mapping):
+        return any(map(has_text, value.values()))
+    return any(map(has_text, value)) if isinstance(value, list | tuple) else value.__class__ is str
 
 
 # -------------------------------------------------------------------- operators
@@ -133,6 +161,8 @@ class _Reader:
     def __init__(self, variables: Mapping[str, Any]) -> None:
         self.variables = variables
         self.calls_python = False
+        self.collator = collation.current()
+        self._is_in_element = False  # of $elemMatch
 
     def read(self, filter_: Mapping[str, Any], depth: int) -> Tree:
         if depth > _NESTED_MAX:
@@ -203,7 +233,7 @@ class _Reader:
             return self.operators(path, value, depth)
         if is_regex(value):
             return self.pattern(path, value)
-        return ("eq", path, values.encode(value))
+        return self.compare("eq", path, value)
 
     def operators(self, path: Path, operators: Mapping[str, Any], depth: int) -> Tree:
         parts: list[Tree] = []
@@ -233,29 +263,55 @@ class _Reader:
 
     # ---- comparison
 
-    def compare(self, operator: str, path: Path, value: Any) -> Tree:
-        if is_regex(value) and operator != "eq":
-            raise BadValue(f"Can't have RegEx as arg to predicate over field '{'.'.join(path)}' (${operator}).")
-        return (operator, path, values.encode(value))
+    def compare(self, how: str, path: Path, value: Any) -> Tree:
+        if is_regex(value) and how != "eq":
+            raise BadValue(f"Can't have RegEx as arg to predicate over field '{'.'.join(path)}' (${how}).")
+        if self.collator is None or not has_text(value):
+            return (how, path, values.encode(value))
+        if value.__class__ is not str:
+            return self._with_inner_texts(self.collator, how, path, value)
+        key, test = self.collator.key, _COMPARISONS[how]
+        wanted = key(value)
+        return self._of_text(path, lambda text: test(key(text), wanted))
+
+    def _of_text(self, path: Path, test: Callable[[str], bool]) -> Tree:
+        """The node of a pattern calls `test` for each text at the path. No other value equals its operand, a text."""
+        self.calls_python = True
+        return ("regex", path, test, values.encode(""))
+
+    def _with_inner_texts(self, collator: collation.Collator, how: str, path: Path, value: Any) -> Tree:
+        """A comparison with an array or object that has texts: of the document and the value, both with sort keys."""
+        if self._is_in_element:
+            raise CommandNotSupported("collation: $elemMatch cannot compare with an array or object that has texts")
+        self.calls_python = True
+        keyed = Filter((how, path, values.encode(collator.with_keys(values.stored(value)))))
+        return ("whole", lambda document: keyed.matches(collator.with_keys(document)))
 
     def not_equal(self, path: Path, value: Any, _depth: int) -> Tree:
         if is_regex(value):
             raise BadValue("Can't have regex as arg to $ne.")
-        return ("not", ("eq", path, values.encode(value)))
+        return ("not", self.compare("eq", path, value))
 
     def in_(self, path: Path, value: Any, _depth: int, name: str = "$in") -> Tree:
         if not isinstance(value, list | tuple):
             raise BadValue(f"{name} needs an array")
-        plain, regexes = [], []
+        plain, others, keys = [], [], set()
         for item in value:
             if has_operators(item):
                 raise BadValue(f"cannot nest $ under {name}")
             if is_regex(item):
-                regexes.append(self.pattern(path, item))
-            else:
+                others.append(self.pattern(path, item))
+            elif self.collator is None or not has_text(item):
                 plain.append(item)
+            elif item.__class__ is str:
+                keys.add(self.collator.key(item))
+            else:
+                others.append(self.compare("eq", path, item))
+        if self.collator is not None and keys:
+            key = self.collator.key
+            others.append(self._of_text(path, lambda text: key(text) in keys))
         tree: Tree = ("in", path, _ordered(map(values.encode, plain)))
-        return ("or", tree, *regexes) if regexes else tree
+        return ("or", tree, *others) if others else tree
 
     def not_in(self, path: Path, value: Any, depth: int) -> Tree:
         return ("not", self.in_(path, value, depth, "$nin"))
@@ -322,12 +378,18 @@ class _Reader:
                 raise BadValue("no $ expressions in $all")
         return (
             "and",
-            *(self.pattern(path, item) if is_regex(item) else ("eq", path, values.encode(item)) for item in value),
+            *(self.pattern(path, item) if is_regex(item) else self.compare("eq", path, item) for item in value),
         )
 
     def elements(self, path: Path, value: Any, depth: int) -> Tree:
         if not isinstance(value, Mapping):
             raise BadValue("$elemMatch needs an Object")
+        was_in_element, self._is_in_element = self._is_in_element, True
+        tree = self._element(path, value, depth)
+        self._is_in_element = was_in_element
+        return tree
+
+    def _element(self, path: Path, value: Mapping[str, Any], depth: int) -> Tree:
         first = next(iter(value), "")
         if has_operators(value) and first not in ("$and", "$or", "$nor", "$expr", "$jsonSchema", "$where"):
             return ("values", path, self.operators((), value, depth + 1))

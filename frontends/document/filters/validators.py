@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from phantomdb.frontends.document.collation import collated
 from phantomdb.frontends.document.errors import DocumentValidationFailure
 from phantomdb.frontends.document.filters.compiler import compile_filter
 from phantomdb.frontends.document.filters.json_schema import Schema
@@ -18,13 +19,15 @@ class Validator:
     """The validator of a collection: a filter, with or without $jsonSchema."""
 
     def __init__(self, validator: Mapping[str, Any]) -> None:
-        self.filter = compile_filter(validator)
         self.specification = dict(validator)
         schema = validator.get("$jsonSchema")
-        self.schema = Schema(schema) if schema is not None else None
+        with collated(None):  # the call that first needs the validator may have a collation
+            self.filter = compile_filter(validator)
+            self.schema = Schema(schema) if schema is not None else None
 
     def is_valid(self, document: Document) -> bool:
-        return self.filter.matches(document)
+        with collated(None):
+            return self.filter.matches(document)
 
     def check(self, document: Document) -> None:
         """DocumentValidationFailure, whose details name the rules the document breaks."""

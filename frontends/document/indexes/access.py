@@ -96,6 +96,8 @@ def choose(
     core: TransactionCore, table: DocumentTable, filter_: Filter, sort: Sort, limit: int, hint: Any, figures: Figures
 ) -> AccessPath:
     """The cheapest access path. BadValue: there is no index as `hint` says."""
+    if filter_.locale:
+        return _under_collation(core, table, filter_, sort, limit, hint, figures)
     if not filter_.choices or hint is not None:
         return _single(core, table, filter_, sort, limit, hint, figures)[0]
     # A limit may still read everything if few documents match: only a known number of matches makes it cheap.
@@ -118,6 +120,29 @@ def choose(
         access_path, cost, _ = _single(core, table, filter_, sort, limit, None, figures, most)
         best = access_path if cost < least else best
     return best
+
+
+def _under_collation(
+    core: TransactionCore, table: DocumentTable, filter_: Filter, sort: Sort, limit: int, hint: Any, figures: Figures
+) -> AccessPath:
+    """An index with the filter's collation serves all conjuncts and the order, any other only those without text."""
+    keyed = Filter(filter_.tree, filter_.keyed)
+    found: list[tuple[AccessPath, float, float]] = []
+    for index, as_plain in table.collated_indexes(filter_.locale):
+        if as_plain.covers(as_plain.table.indexes[0], keyed) and (hint is None or _is_hinted(table, index, hint)):
+            found.append(_single(core, as_plain, keyed, sort, limit, index, figures))
+    if found and hint is not None:
+        return found[0][0]
+    plain = choose(core, table, replace(filter_, locale=""), (), 0, hint, figures)
+    paths = [plain, *(path for path, _, _ in found)]
+    return max(paths, key=lambda path: _merit(path, has_limit=bool(limit)))
+
+
+def _merit(path: AccessPath, *, has_limit: bool) -> tuple[object, ...]:
+    """Ranks access paths by how much of the filter and of the sort they serve."""
+    access = path.planned or Access()
+    is_narrow = bool(path.parts) or not access.is_everything
+    return access.is_unique, len(access.equal), has_limit and path.is_sorted, is_narrow, path.is_sorted
 
 
 def _single(
@@ -274,6 +299,8 @@ def _share(access: Access, terms: Sequence[Term], conditions: Sequence[plan.Expr
 
 
 def _is_hinted(table: DocumentTable, index: Index | None, hint: Any) -> bool:
+    if isinstance(hint, Index):
+        return index is not None and index.id == hint.id
     if isinstance(hint, str):
         return hint == table.index_name(index)
     wanted = list(hint.items()) if hasattr(hint, "items") else [tuple(item) for item in hint]

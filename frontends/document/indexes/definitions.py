@@ -8,6 +8,7 @@ from typing import Any
 
 from bson.json_util import RELAXED_JSON_OPTIONS, dumps
 
+from phantomdb.frontends.document.collation import document_of, locale_of
 from phantomdb.frontends.document.errors import (
     BadValue,
     CannotCreateIndex,
@@ -18,16 +19,16 @@ from phantomdb.frontends.document.errors import (
 from phantomdb.frontends.document.filters.compiler import Tree, compile_filter
 from phantomdb.frontends.document.indexes.names import ID_INDEX, generated_name, stored_name
 from phantomdb.frontends.document.indexes.partial import SPARSE, filter_of
-from phantomdb.frontends.document.storage.tables import DocumentTable
+from phantomdb.frontends.document.storage.tables import DocumentTable, is_of_id
 from phantomdb.frontends.document.values import Document
-from phantomdb.plugin.catalog import FLEXIBLE_KEY, IndexColumn, StoredExpression
+from phantomdb.plugin.catalog import FLEXIBLE_KEY, IndexColumn, StoredExpression, Table
 from phantomdb.plugin.ddl import IndexDefinition
 from phantomdb.plugin.documents import MATCH_FUNCTION, encode_document
 from phantomdb.plugin.plans import plan
 from phantomdb.plugin.values import ANY, BOOL, BYTES, JSON
 
-_KNOWN = {"name", "key", "unique", "sparse", "partialFilterExpression", "expireAfterSeconds"}
-_IDENTITY = ("unique", "sparse", "partialFilterExpression")  # they distinguish indexes over the same keys
+_KNOWN = {"name", "key", "unique", "sparse", "partialFilterExpression", "expireAfterSeconds", "collation"}
+_IDENTITY = ("unique", "sparse", "partialFilterExpression", "collation")  # of indexes over the same keys
 _WITHOUT_EFFECT = {"background", "v", "comment", "commitQuorum", "maxTimeMS"}
 
 
@@ -56,6 +57,12 @@ def definition(table: DocumentTable, document: Mapping[str, Any]) -> IndexDefini
     tree, text = _predicate(document, [path for path, _ in keys])
     if tree is not None and not table.table.is_flexible:
         raise CommandNotSupported("create_index: use CREATE INDEX ... WHERE for a partial index of a SQL table")
+    locale = _locale(table, document)
+    if locale and _compares_text(document.get("partialFilterExpression")):
+        raise CommandNotSupported("create_index: with a collation, partialFilterExpression cannot compare texts")
+    ttl_s = _seconds(document.get("expireAfterSeconds"), len(keys))
+    if ttl_s is not None and not document.get("collation"):
+        locale = ""  # moments need no collation, so the collection's is not inherited
     return IndexDefinition(
         tuple(columns),
         stored_name(table.table.name, name, keys),
@@ -63,8 +70,27 @@ def definition(table: DocumentTable, document: Mapping[str, Any]) -> IndexDefini
         nulls_distinct=not table.table.is_flexible,
         predicate=None if tree is None else _condition(table, tree, text),
         is_multi_key=table.table.is_flexible,
-        ttl_s=_seconds(document.get("expireAfterSeconds"), len(keys)),
+        ttl_s=ttl_s,
+        collation=locale,
     )
+
+
+def id_definition(table: Table, locale: str) -> IndexDefinition:
+    """The index that gives a new collection its collation: tables.is_of_id()."""
+    name = stored_name(table.name, "_id_collated", [(FLEXIBLE_KEY, 1)])
+    part = IndexColumn(table.columns[0].id, nulls_first=True)
+    return IndexDefinition((part,), name, is_unique=True, nulls_distinct=False, is_multi_key=True, collation=locale)
+
+
+def _locale(table: DocumentTable, document: Mapping[str, Any]) -> str:
+    locale = locale_of(document.get("collation"))
+    return table.locale if locale is None else locale
+
+
+def _compares_text(condition: Any) -> bool:
+    if isinstance(condition, Mapping):
+        return any(_compares_text(value) for name, value in condition.items() if name != "$type")
+    return any(map(_compares_text, condition)) if isinstance(condition, list | tuple) else isinstance(condition, str)
 
 
 def _seconds(seconds: Any, count: int) -> float | None:
@@ -117,6 +143,8 @@ def existing(table: DocumentTable, document: Mapping[str, Any]) -> str | None:
     if keys == [(FLEXIBLE_KEY, 1)]:
         return ID_INDEX
     wanted = {option: document[option] for option in _KNOWN - {"key"} if document.get(option) not in (None, False)}
+    locale = "" if "expireAfterSeconds" in wanted and "collation" not in wanted else _locale(table, document)
+    wanted["collation"] = document_of(locale) if locale else None
     existing = described(table)
     for index in sorted(existing, key=lambda index: index["name"] != wanted["name"]):  # the one of that name first
         is_named = index["name"] == wanted["name"]
@@ -143,6 +171,9 @@ def described(table: DocumentTable) -> list[Document]:
     if not table.layout.has_hidden_key:
         documents.append({"v": 2, "key": dict(table.index_keys(None)), "name": ID_INDEX})
     for index in table.table.indexes:
+        if is_of_id(index, table.table):
+            documents[0]["collation"] = document_of(index.collation)
+            continue
         document: Document = {"v": 2, "key": dict(table.index_keys(index)), "name": table.index_name(index)}
         if index.is_unique:
             document["unique"] = True
@@ -153,5 +184,7 @@ def described(table: DocumentTable) -> list[Document]:
                 document["partialFilterExpression"] = filter_of(index.predicate.text)
         if index.ttl_s is not None:
             document["expireAfterSeconds"] = index.ttl_s if index.ttl_s % 1 else int(index.ttl_s)
+        if index.collation:
+            document["collation"] = document_of(index.collation)
         documents.append(document)
     return documents

@@ -10,14 +10,16 @@ All threads share one object for each definition of a table.
 
 from __future__ import annotations
 
+import copy
 import datetime
 import itertools
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from bson import ObjectId, Regex
 from bson.json_util import loads
+from msgspec.structs import replace
 
 from phantomdb.frontends.document import values
 from phantomdb.frontends.document.errors import ImmutableField, InvalidIdField, TypeMismatch, UnknownField
@@ -31,7 +33,7 @@ from phantomdb.plugin.catalog import FLEXIBLE_KEY, Index, IndexState, Table
 from phantomdb.plugin.documents import decode_document, encode_document, is_exact_in_keys, tree_in
 from phantomdb.plugin.errors import QueryError
 from phantomdb.plugin.frontend import Bounded
-from phantomdb.plugin.indexes import ByteRange, OrderedKeys, class_range, denied_ranges
+from phantomdb.plugin.indexes import ByteRange, OrderedKeys, class_range, denied_ranges, is_outdated
 from phantomdb.plugin.rows import DEFAULT, HIDDEN, Row, TableLayout
 from phantomdb.plugin.sessions import QueryEngine
 from phantomdb.plugin.values import ANY, JSON, JSON_NULL, CastContext, Kind, Type, Value, can_cast, caster, type_of
@@ -48,6 +50,18 @@ class FieldColumn(NamedTuple):
     path: tuple[str, ...] = ()
 
 
+def is_of_id(index: Index, table: Table) -> bool:
+    """Whether it is the index that keeps _id unique under a collation, and so gives a collection its default one."""
+    return (
+        bool(index.collation) and index.is_unique and [part.column for part in index.columns] == [table.columns[0].id]
+    )
+
+
+def default_locale(table: Table) -> str:
+    """The collation of the calls and indexes of a collection that name none."""
+    return next((index.collation for index in table.indexes if is_of_id(index, table)), "")
+
+
 class DocumentTable:
     """Base of collections and SQL tables."""
 
@@ -58,6 +72,7 @@ class DocumentTable:
         self.has_partial_indexes = any(index.predicate is not None for index in self.table.indexes)
         self.keys = engine.tables.committed_keys()
         self.shapes: Bounded[Any, Any] = Bounded(CACHED_SHAPES)
+        self.locale = default_locale(self.table)
 
     # ---- indexes, for access.py
 
@@ -71,11 +86,24 @@ class DocumentTable:
 
     def index_name(self, index: Index | None) -> str:
         """The name that users see."""
-        return ID_INDEX if index is None else shown_name(self.table, index.name, self.index_keys(index))
+        if index is None or is_of_id(index, self.table):
+            return ID_INDEX
+        return shown_name(self.table, index.name, self.index_keys(index))
 
     def covers(self, index: Index, filter_: Filter) -> bool:
         """Whether the index has all matching documents."""
         return index.is_ordered and has_all(index, [path for path, _ in self.index_keys(index)], filter_.conjuncts)
+
+    def collated_indexes(self, locale: str) -> Iterator[tuple[Index, DocumentTable]]:
+        """Each usable index with this collation, and a view of the table that has it as its only index, a plain one.
+        A filter whose texts are sort keys can be planned over that view as any filter is."""
+        for index in self.table.indexes:
+            if index.collation == locale and index.state is IndexState.PUBLIC and not is_outdated(index, self.table):
+                view = copy.copy(self)
+                view.table = replace(
+                    self.table, indexes=(replace(index, structure="", key_formats=(), is_multi_key=True),)
+                )
+                yield index, view
 
     def has_unique_index(self, paths: Sequence[str]) -> bool:
         return any(

@@ -16,6 +16,7 @@ from typing import Any
 from msgspec import Struct
 
 from phantomdb.frontends.document import values
+from phantomdb.frontends.document.collation import collated
 from phantomdb.frontends.document.errors import (
     BadValue,
     ConflictingUpdateOperators,
@@ -63,9 +64,14 @@ class Update:
         return False
 
 
+def _is_same(old: Any, new: Any) -> bool:
+    with collated(None):
+        return values.equal(old, new)
+
+
 def _check_id(before: Document, after: Document) -> None:
     old, new = before.get("_id", MISSING), after.get("_id", MISSING)
-    if new is not old and old is not MISSING and (new is MISSING or not values.equal(old, new)):
+    if new is not old and old is not MISSING and (new is MISSING or not _is_same(old, new)):
         raise ImmutableField("Performing an update on the path '_id' would modify the immutable field '_id'")
 
 

@@ -81,8 +81,8 @@ def list_collections(context: Context, command: Command) -> dict[str, Any]:
 
 
 def create(context: Context, command: Command) -> dict[str, Any]:
-    if (index := command.take("idIndex")) is not None and (index.get("key") != {"_id": 1} or index.get("collation")):
-        raise BadValue("idIndex: every collection has the index {_id: 1}, without a collation")
+    if (index := command.take("idIndex")) is not None and index.get("key") != {"_id": 1}:
+        raise BadValue("idIndex: every collection has the index {_id: 1}, with the collation of the collection")
     context.make_database()
     context.documents.create_collection(command.collection, **command.all())
     return {"ok": 1.0}

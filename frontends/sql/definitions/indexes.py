@@ -73,7 +73,7 @@ def bind_create_index(work: Work, node: Node) -> None:
             raise FeatureNotSupported(f'access method "{method}": vectors are not supported')
         raise UndefinedObject(f'access method "{method}" does not exist')
     is_unique = "unique" in node
-    is_multi_key, ttl_s = _options(work, node.get("options", []))
+    is_multi_key, ttl_s, collation = _options(work, node.get("options", []))
     if node.get("if_not_exists") and work.names.catalog.is_taken(table.schema, name):
         work.notice(f'relation "{name}" already exists, skipping')
         return
@@ -106,6 +106,7 @@ def bind_create_index(work: Work, node: Node) -> None:
                 ttl_s,
                 tuple(column.id for column in columns_named(of, included, "index")) if included else (),
                 method,
+                collation=collation,
             ),
         )
         after = change.catalog.table(of.id)
@@ -116,14 +117,16 @@ def bind_create_index(work: Work, node: Node) -> None:
     work.add(apply)
 
 
-def _options(work: Work, items: list[Node]) -> tuple[bool | None, float | None]:
-    """(multi_key, or None: the table decides; expire_after in seconds)"""
+def _options(work: Work, items: list[Node]) -> tuple[bool | None, float | None, str]:
+    """(multi_key, or None: the table decides; expire_after in seconds; the locale of the option collation)"""
     settings = options(items)
     multi_key, expire_after = settings.pop("multi_key", None), settings.pop("expire_after", None)
+    collation = settings.pop("collation", None)
     pass_over(work, settings.values())
     return (
         None if multi_key is None else option_flag(multi_key),
         None if expire_after is None else expiry(expire_after),
+        "" if collation is None else option_text(collation),
     )
 
 

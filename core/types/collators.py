@@ -1,0 +1,83 @@
+"""ICU's collators: the order of texts in a language, as sort keys.
+
+A locale is a language tag, "de-u-co-phonebk-ks-level2", or one of ICU's older names, "de@collation=phonebook". Its
+keywords say whether case and accents count, whether digits are numbers, and so on. This module is loaded, and ICU with
+it, only when a collation is used.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import cache, lru_cache
+from typing import Any
+
+import icu
+
+from phantomdb.core.errors.statements import InvalidParameterValue
+from phantomdb.core.support.pattern import pattern
+
+VERSION: str = icu.ICU_VERSION  # sort keys of different versions cannot be compared
+# ICU does not list these: older names of listed locales, and languages for which it has no order of their own.
+_OTHER_LOCALES = "pa_IN sr_BA sr_ME sr_RS zh_CN zh_HK zh_MO zh_SG zh_TW aa bal cu sgs ssy vo".split()
+_LOCALE = pattern(r"[A-Za-z0-9_@=;-]{0,150}")
+
+
+def _locale(name: str) -> icu.Locale:
+    if not _LOCALE.fullmatch(name):
+        raise InvalidParameterValue(f'"{name[:150]}" is not the name of a locale; one is "de-AT" or "und-u-ks-level2"')
+    return icu.Locale.createFromName(name)
+
+
+@lru_cache(maxsize=256)
+def collation_key(locale: str) -> Callable[[str], bytes]:
+    """Returns the function from a text to its key. Keys are equal if the locale takes the texts for equal, and each
+    ends with its only zero byte. Raises InvalidParameterValue if the locale is malformed or of an unknown language."""
+    parsed = _locale(locale)
+    if parsed.getLanguage() not in _languages():
+        raise InvalidParameterValue(f'ICU locale "{locale}" has unknown language "{parsed.getLanguage()}"')
+    try:
+        key: Callable[[str], bytes] = icu.Collator.createInstance(parsed).getSortKey
+    except icu.ICUError:
+        raise InvalidParameterValue(f'could not open collator for locale "{locale}": check its keywords') from None
+    return key
+
+
+@cache
+def _languages() -> frozenset[str]:
+    return frozenset({"", "und", "root", *[name.partition("_")[0] for name in _locales()]})
+
+
+def is_known_locale(locale: str, variant: str = "") -> bool:
+    """Whether ICU has data for exactly this locale, which has no keywords, and for a variant of its order."""
+    if not _LOCALE.fullmatch(locale) or (locale != "und" and _locale(locale).getName() not in _locales()):
+        return False
+    return not variant or variant in icu.Collator.getKeywordValuesForLocale("collation", _locale(locale), False)
+
+
+@cache
+def _locales() -> frozenset[str]:
+    return frozenset({*icu.Locale.getAvailableLocales(), *_OTHER_LOCALES})
+
+
+def in_lower_case(locale: str) -> Callable[[str], str]:
+    parsed = _locale(locale)
+    return lambda text: str(icu.UnicodeString(text).toLower(parsed))
+
+
+def in_upper_case(locale: str) -> Callable[[str], str]:
+    parsed = _locale(locale)
+    return lambda text: str(icu.UnicodeString(text).toUpper(parsed))
+
+
+def in_title_case(locale: str) -> Callable[[str], str]:
+    parsed = _locale(locale)
+    return lambda text: str(icu.UnicodeString(text).toTitle(parsed))
+
+
+def with_sort_keys(value: Any, key: Callable[[str], bytes]) -> Any:
+    """Returns a value of a document with each text in it replaced by a text that compares as its sort key does."""
+    if value.__class__ is str:
+        return key(value)[:-1].hex()
+    if isinstance(value, dict):
+        return {name: with_sort_keys(item, key) for name, item in value.items()}
+    return [with_sort_keys(item, key) for item in value] if value.__class__ in (list, tuple) else value
