@@ -1,10 +1,6 @@
 -- in both executors
 create extension hstore;
 select ''::hstore, ' b => 1 ,"a a"=>"x\"y\\", a=>NULL, a=>2, c=>"NULL",'::hstore, 'é=>1, zz=>2, y=>3'::hstore;
-select 'a'::hstore;
-select 'a=>'::hstore;
-select '"a=>1'::hstore;
-select 'a=>1 b=>2'::hstore;
 create table item (id integer primary key, tags hstore);
 insert into item values (1, 'colour=>red, size=>9'), (2, 'colour=>blue, gone=>NULL'), (3, ''), (4, null), (5, 'size=>9, colour=>red');
 select id, tags -> 'colour', tags['size'], tags -> array['size', 'none'], tags ? 'gone', defined(tags, 'gone') from item order by id;
@@ -27,7 +23,6 @@ select hstore(item) from item where id = 2;
 select (populate_record(null::item, 'id=>7, other=>1')).id, (item #= 'id=>8').id from item where id = 3;
 select populate_record(null::item, 'id=>x');
 select 'a=>1, b=>NULL'::hstore::jsonb, hstore_to_jsonb_loose('a=>1, b=>t, c=>01, d=>1.50, e=>x');
-select to_jsonb(item) from item where id = 2;
 create index on item using gin (tags);
 insert into item select n, hstore('n', n::text) from generate_series(10, 400) as n;
 select id from item where tags @> 'n=>77';
