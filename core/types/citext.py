@@ -14,6 +14,7 @@ from typing import Any
 from msgspec.structs import replace
 
 from phantomdb.core.functions import registry
+from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import Overload, resolve
 from phantomdb.core.functions.text.strings import lower, upper
 from phantomdb.core.types import Cast, Context, DataType, unchanged
@@ -62,6 +63,8 @@ def _define(name: str, like: Overload, python: Callable[..., Any] | None = None,
             duckdb=None if python else like.duckdb,
             summary=f"{name} that ignores case",
             extension=Citext.extension,
+            operation=Operation.OTHER,
+            negator="",
         )
     )
 

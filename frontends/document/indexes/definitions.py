@@ -63,6 +63,8 @@ def definition(table: DocumentTable, document: Mapping[str, Any]) -> IndexDefini
     ttl_s = _seconds(document.get("expireAfterSeconds"), len(keys))
     if ttl_s is not None and not document.get("collation"):
         locale = ""  # moments need no collation, so the collection's is not inherited
+    if locale and (ttl_s is not None or not table.table.is_flexible):
+        raise CommandNotSupported("create_index: an index of a SQL table, or with expireAfterSeconds, has no collation")
     return IndexDefinition(
         tuple(columns),
         stored_name(table.table.name, name, keys),

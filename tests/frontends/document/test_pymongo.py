@@ -186,7 +186,7 @@ def test_duplicate_keys_raise_pymongos_errors_with_their_details(client: Any) ->
 @pytest.mark.parametrize(
     ("call", "code"),
     [
-        (lambda item: item.watch(collation={"locale": "en"}), 115),
+        (lambda item: item.create_index("a", expireAfterSeconds=1, collation={"locale": "en"}), 115),
         (lambda item: item.find(return_key=True).to_list(), 115),
         (lambda item: item.create_index([("a", "text")]), 115),
         (lambda item: item.find({"$nope": 1}).to_list(), 2),
