@@ -57,6 +57,7 @@ from phantomdb.core.values import (
 from phantomdb.core.types import Cast, DataType
 from phantomdb.core.functions.registry import scalar as scalar_function
 from phantomdb.core.types.index import RESERVED as RESERVED_TYPES
+from phantomdb.core.types.collators import collation_key, is_known_locale, with_sort_keys
 from phantomdb.core.types.keys import part_key
 from phantomdb.core.types.registry import named as data_type_named, names as data_type_names, register as register_type
 from phantomdb.core.values.casts import caster, fields_of, output_text, record_of, to_text, writer as text_writer
@@ -132,6 +133,7 @@ __all__ = [
     "caster",
     "category",
     "char",
+    "collation_key",
     "common_type",
     "composed",
     "data_type_named",
@@ -140,6 +142,7 @@ __all__ = [
     "enumerated",
     "fields_of",
     "interval_key",
+    "is_known_locale",
     "is_preferred",
     "is_wide",
     "name_of_offset",
@@ -160,6 +163,7 @@ __all__ = [
     "type_of",
     "uuid_class",
     "varchar",
+    "with_sort_keys",
     "without_parameters",
     "write_json",
     "zone_named",

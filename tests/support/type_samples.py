@@ -66,6 +66,10 @@ SAMPLES: dict[str, list[str | tuple[str, ...]]] = {
         "{[1999-01-01,2024-02-29),[2024-10-01,)}",
         "{[2024-02-29,2024-10-01)}",
     ],
+    "citext": ["", ("a", "A"), "ab", ("B", "b"), ("é", "É")],
+    "hstore": ["", ("a=>1, b=>2", '"b"=>"2","a"=>"1"'), "a=>2", "a=>NULL"],  # here by their texts
+    "ltree": ["", "A", "a", "a.b", "a.b.c", "a.c", "a_b", "ab"],
+    "regdictionary": [("unaccent", "public.unaccent")],
     "mood": ["sad", "ok", "happy"],
     "mood[]": ["{}", "{sad,happy}", "{sad,NULL}", "{ok}", "{happy}"],
     "int4[]": ["{}", "{9}", "{9,1}", "{10}"],
