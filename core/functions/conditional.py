@@ -203,5 +203,6 @@ register(
         _no_row_address,
         summary="the value, or an error if it is or holds a ctid of PostgreSQL's",
         is_internal=True,
+        operation=Operation.CHECK_ROW_ADDRESS,
     )
 )

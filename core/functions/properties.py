@@ -68,6 +68,7 @@ class Operation(StrEnum):
     ROUTINE = auto()  # a user's function; the first argument is its id
     SEQUENCE_STATE = auto()  # likewise
     NEXT_VALUE = auto()
+    CHECK_ROW_ADDRESS = auto()  # refuses a ctid of PostgreSQL's
 
     # aggregates, window functions and table functions
     COUNT = auto()
@@ -87,6 +88,7 @@ RANGE_COMPARISONS = frozenset(
     {Operation.EQUAL, Operation.LESS, Operation.LESS_OR_EQUAL, Operation.GREATER, Operation.GREATER_OR_EQUAL}
 )
 COMPARISONS = RANGE_COMPARISONS | {Operation.NOT_EQUAL}
+ARITHMETIC = frozenset({Operation.ADD, Operation.SUBTRACT, Operation.MULTIPLY, Operation.DIVIDE, Operation.REMAINDER})
 
 
 class Source(StrEnum):

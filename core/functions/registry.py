@@ -124,6 +124,11 @@ class Overload(PublicStruct, frozen=True):
     can_continue: bool = False  # an aggregate that can give a result and then take further rows
 
     @property
+    def is_bound(self) -> bool:
+        """Whether `python` can be called as it is; otherwise resolve() makes it for the types of the arguments."""
+        return not (self.takes_types or self.is_made_for_types)
+
+    @property
     def unites_arguments(self) -> bool:
         """Whether its result is one or all of any number of arguments, which therefore get one type: coalesce()."""
         return self.is_variadic and set(self.arguments) == {Like.ELEMENT} and self.result in (Like.ELEMENT, Like.ARRAY)
@@ -140,11 +145,12 @@ class Overload(PublicStruct, frozen=True):
 
 class Resolved(PublicStruct, frozen=True):
     """An overload, the types to which its arguments are converted, and the type of its value. `python` of the overload
-    is bound to these types already."""
+    is bound to these types already; `declared` is the overload as it was registered."""
 
     overload: Overload
     arguments: tuple[Type, ...]
     result: Type
+    declared: Overload
 
 
 PYTHON_PREFIX = "python "  # of the names of a program's own functions: core/python_functions/declarations.py
@@ -152,8 +158,8 @@ _OVERLOADS: dict[str, list[Overload]] = {}
 _REGISTERING = threading.Lock()
 _UNSORTED: set[str] = set()  # names with overloads that are not yet in the order of _precedence()
 SOLE_OVERLOADS: dict[str, Overload] = {}  # of the names that have been called and have one overload
-# Stands in for a call that only a binder knows, such as grouping(): it declares nothing.
-_UNKNOWN = Overload("", FunctionKind.SCALAR, (), Like.ANY, lambda: None, is_strict=False)
+# Stands in for a call that only a binder knows, such as grouping(): it declares nothing, and cannot be run.
+_UNKNOWN = Overload("", FunctionKind.SCALAR, (), Like.ANY, lambda: None, is_strict=False, takes_types=True)
 CACHED_RESOLUTIONS = 4096
 _Key = tuple[str, tuple[Type, ...], tuple[bool, ...], tuple[str, ...], frozenset[str] | None]
 _RESOLUTIONS: Bounded[_Key, tuple[Sequence[Overload] | None, Resolved | None]] = Bounded(CACHED_RESOLUTIONS)
@@ -218,13 +224,12 @@ def extensions_with_overload(name: str) -> list[str]:
 
 
 def overload_of(name: str, arguments: Sequence[Typed]) -> Overload:
-    """The overload that a call in a plan means. Its arguments have been converted already. Use it for the properties:
-    `python` may not be bound to the types, as that of resolve() is."""
+    """The registered overload that a call in a plan means. Its arguments have been converted already."""
     candidates = overloads(name)
     if not candidates:
         return _UNKNOWN
     if len(candidates) > 1 or name in _shared_with_types():
-        return resolve(name, [argument.type for argument in arguments]).overload
+        return resolve(name, [argument.type for argument in arguments]).declared
     with _REGISTERING:
         if _OVERLOADS.get(name) is candidates:
             SOLE_OVERLOADS[name] = candidates[0]
@@ -445,6 +450,7 @@ def _fit(overload: Overload, types: Sequence[Type], free: Sequence[bool]) -> tup
         result = overload.result(wanted)
     if result is None:
         return None
+    declared = overload
     if overload.columns_of is not None:
         if (columns := overload.columns_of(wanted)) is None:
             return None
@@ -454,7 +460,7 @@ def _fit(overload: Overload, types: Sequence[Type], free: Sequence[bool]) -> tup
     elif overload.is_made_for_types:
         overload = replace(overload, python=overload.python(tuple(wanted)), is_made_for_types=False)
     cost = (-exact, mismatched, -preferred, guessed, distance)
-    return cost, Resolved(overload, tuple(wanted), result)
+    return cost, Resolved(overload, tuple(wanted), result, declared)
 
 
 _GUESSED_LIKE_TEXT = ("", "inet", "cidr", "bit", "varbit", "timetz")

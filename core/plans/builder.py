@@ -24,6 +24,7 @@ from phantomdb.core.errors.statements import (
     UndefinedFunction,
     UndefinedParameter,
 )
+from phantomdb.core.functions.properties import ARITHMETIC, Operation
 from phantomdb.core.functions.registry import FunctionKind, Resolved, resolve
 from phantomdb.core.plans import plan
 from phantomdb.core.values import (
@@ -286,7 +287,7 @@ class Builder:
         if name in _ORDERING and len(arguments) == 2:
             _require_one_enumeration(name, arguments[0].type, arguments[1].type, position)
         arguments, resolved = self._resolved(name, arguments, position)
-        return plan.Call(resolved.result, name, tuple(arguments))
+        return plan.Call(resolved.result, name, tuple(arguments)).meaning(resolved.declared)
 
     def operands(
         self, name: str, arguments: Sequence[plan.Expression], position: int | None = None
@@ -403,19 +404,18 @@ class Builder:
     def _with_typed_fields(self, name: str, arguments: Sequence[plan.Expression]) -> list[plan.Expression]:
         """Gives arguments of unknown type the types that the function `name` expects."""
         free = [is_untyped(argument) or _is_of_unknown_type(argument) for argument in arguments]
-        types = resolve(
-            name, [argument.type for argument in arguments], untyped=free, extensions=self.extensions
-        ).arguments
+        resolved = resolve(name, [argument.type for argument in arguments], untyped=free, extensions=self.extensions)
 
         def typed(argument: plan.Expression, type_: Type) -> plan.Expression:
             if not _is_of_unknown_type(argument):
                 return argument
             if isinstance(argument, plan.Field):
                 return plan.Field(self.field_type(argument.path, type_), argument.document, argument.path)
-            is_arithmetic = type_.kind is Kind.INT and name in ("+", "-", "*", "/", "%")  # f(x) + 1 may have a fraction
+            # f(x) + 1 may have a fraction
+            is_arithmetic = type_.kind is Kind.INT and resolved.overload.operation in ARITHMETIC
             return self.cast(argument, NUMERIC if is_arithmetic else type_, is_explicit=False)
 
-        return list(map(typed, arguments, types))
+        return list(map(typed, arguments, resolved.arguments))
 
     def field_type(self, path: tuple[str, ...], known: Type) -> Type:
         """The type in which to read a field whose values seemed to have the type `known`. Each mismatch widens it:
@@ -447,7 +447,8 @@ class Builder:
     ) -> plan.AggregateCall:
         """A call of an aggregate function, or of a window function that will be part of a WindowCall."""
         arguments, resolved = self._resolved(name, arguments, position)
-        return plan.AggregateCall(resolved.result, name, tuple(arguments), is_distinct, tuple(order_by), condition)
+        call = plan.AggregateCall(resolved.result, name, tuple(arguments), is_distinct, tuple(order_by), condition)
+        return call.meaning(resolved.declared)
 
     def compare(
         self, operator: str, left: plan.Expression, right: plan.Expression, position: int | None = None
@@ -524,12 +525,12 @@ def _numeric_as_text(expression: plan.Expression, target: Type, is_explicit: boo
         return _numeric_as_text(inner, target, is_explicit)
 
     match expression:
-        case plan.Call(name="coalesce"):
+        case plan.Call(operation=Operation.COALESCE):
             return plan.Call(target, "coalesce", tuple(map(own, expression.arguments)))
         case plan.Case():
             branches = tuple([(condition, own(value)) for condition, value in expression.branches])
             return plan.Case(target, branches, own(expression.default))
-        case plan.Call(name="round" | "trunc", arguments=(number, plan.Literal(value=int() as digits))) if (
+        case plan.Call(operation=Operation.ROUND, arguments=(number, plan.Literal(value=int() as digits))) if (
             number.type.precision is not None
         ):
             whole = number.type.precision - (number.type.scale or 0) + 1

@@ -42,6 +42,7 @@ from phantomdb.core._ext.rows.row_expressions import (
 from phantomdb.core.context import running
 from phantomdb.core.errors.statements import CardinalityViolation, FeatureNotSupported, QueryError, StatementTooComplex
 from phantomdb.core.functions import registry
+from phantomdb.core.functions.properties import ARITHMETIC, COMPARISONS, Operation, Source
 from phantomdb.core.functions.registry import Volatility
 from phantomdb.core.plans.plan import (
     TRUE,
@@ -136,7 +137,7 @@ class _Compiler:
             case Parameter():
                 return ParameterValue(self.context, expression.index)
             case Call():
-                special = _SPECIAL.get(expression.name)
+                special = _SPECIAL.get(expression.operation)
                 return special(self, expression, depth + 1) if special else self.calls(expression, depth + 1)
             case Cast():
                 return self.cast(expression, depth + 1)
@@ -162,7 +163,7 @@ class _Compiler:
         while (
             (arguments := chain[-1].arguments)
             and isinstance(first := arguments[0], Call)
-            and (first.name not in _SPECIAL)
+            and (first.operation not in _SPECIAL)
         ):
             chain.append(first)
         if len(chain) > MAX_CHAIN:
@@ -175,18 +176,19 @@ class _Compiler:
         return compiled
 
     def call(self, call: Call, arguments: list[RowExpression]) -> RowExpression:
-        resolved = registry.resolve(call.name, [argument.type for argument in call.arguments])
-        overload, result = resolved.overload, resolved.result
+        overload, result = call.overload, call.type
+        if not overload.is_bound:
+            overload = registry.resolve(call.name, [argument.type for argument in call.arguments]).overload
         compiled: RowExpression = FunctionValue(overload.python, arguments, overload.is_strict)
         is_plain_number = result.kind is Kind.INT or (result.kind is Kind.FLOAT and result.bits == 64)
         if (
-            call.name in ("+", "-", "*", "/", "%")
+            overload.operation in ARITHMETIC
             and is_plain_number
             and ({part.type.kind for part in call.arguments} == {result.kind})
         ):
             left, right = arguments
-            compiled = Arithmetic(call.name, overload.python, left, right, result.bits)
-        elif call.name in ("now", "transaction_timestamp", "current_timestamp") and not arguments:
+            compiled = Arithmetic(overload.operation.value, overload.python, left, right, result.bits)
+        elif overload.operation is Operation.TRANSACTION_TIME and not arguments:
             from phantomdb.core._ext.rows.row_times import TransactionTime
 
             compiled = TransactionTime(running, overload.python)
@@ -194,8 +196,9 @@ class _Compiler:
             compiled = for_runs(arguments, self.context.kept)  # a Python function of the program
         if overload.volatility is Volatility.IMMUTABLE:
             return self.computed_once(compiled, arguments)
-        is_stable_routine = call.name == "call routine" and call.arguments[1] != TRUE  # it may not write
-        return self.once_per_run(compiled, arguments) if is_stable_routine or call.name in _OF_THE_TIME else compiled
+        is_stable_routine = call.operation is Operation.ROUTINE and call.arguments[1] != TRUE  # it may not write
+        is_of_time = overload.volatility is Volatility.STABLE and overload.depends_on in _TIME
+        return self.once_per_run(compiled, arguments) if is_stable_routine or is_of_time else compiled
 
     def computed_once(self, expression: RowExpression, arguments: Sequence[RowExpression]) -> RowExpression:
         """`expression`, which is immutable, computed now if its arguments are constant, or once per run if they depend
@@ -266,12 +269,12 @@ class _Compiler:
         return Negation(self.compile(call.arguments[0], depth))
 
     def null_test(self, call: Call, depth: int) -> RowExpression:
-        return NullTest(self.compile(call.arguments[0], depth), call.name == "is null")
+        return NullTest(self.compile(call.arguments[0], depth), call.operation is Operation.IS_NULL)
 
     def distinct(self, call: Call, depth: int) -> RowExpression:
         equal = comparison("=", *(argument.type for argument in call.arguments))
         left, right = self.all(call.arguments, depth)
-        return DistinctTest(equal, left, right, call.name == "is distinct from")
+        return DistinctTest(equal, left, right, call.operation is Operation.DISTINCT)
 
     def membership(self, call: Call, depth: int) -> RowExpression:
         first, *others = call.arguments
@@ -323,7 +326,7 @@ class _Compiler:
             return membership(row)
 
         compiled = members(array.constant) if isinstance(array, Constant) else RowFunction(test)
-        return compiled if call.name == "= any" else Negation(compiled)
+        return compiled if call.operation is Operation.EQUAL_ANY else Negation(compiled)
 
     def between(self, call: Call, depth: int) -> RowExpression:
         argument, low, high = self.all(call.arguments, depth)
@@ -365,27 +368,25 @@ class _Compiler:
         return RowFunction(quantified)
 
 
-_SPECIAL: dict[str, Callable[[_Compiler, Call, int], RowExpression]] = {
-    **dict.fromkeys(_COMPARISONS, _Compiler.compare),
-    "and": _Compiler.connective,
-    "or": _Compiler.connective,
-    "not": _Compiler.negation,
-    "is null": _Compiler.null_test,
-    "is not null": _Compiler.null_test,
-    "is distinct from": _Compiler.distinct,
-    "is not distinct from": _Compiler.distinct,
-    **dict.fromkeys(("= any", "<> all"), _Compiler.array_membership),
-    "in": _Compiler.membership,
-    "between": _Compiler.between,
-    "coalesce": _Compiler.coalesce,
-    "choice": _Compiler.choice,
+_SPECIAL: dict[Operation, Callable[[_Compiler, Call, int], RowExpression]] = {
+    **dict.fromkeys(COMPARISONS, _Compiler.compare),
+    Operation.AND: _Compiler.connective,
+    Operation.OR: _Compiler.connective,
+    Operation.NOT: _Compiler.negation,
+    Operation.IS_NULL: _Compiler.null_test,
+    Operation.IS_NOT_NULL: _Compiler.null_test,
+    Operation.DISTINCT: _Compiler.distinct,
+    Operation.NOT_DISTINCT: _Compiler.distinct,
+    **dict.fromkeys((Operation.EQUAL_ANY, Operation.NOT_EQUAL_ALL), _Compiler.array_membership),
+    Operation.IN: _Compiler.membership,
+    Operation.BETWEEN: _Compiler.between,
+    Operation.COALESCE: _Compiler.coalesce,
+    Operation.CHOICE: _Compiler.choice,
 }
 
 
 _MOMENTS = frozenset({Kind.DATE, Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ})
-_OF_THE_TIME = frozenset(
-    {"now", "transaction_timestamp", "current_timestamp", "current_date", "localtimestamp", "+", "-", "date_trunc"}
-)
+_TIME = (Source.CLOCK, Source.TIME_ZONE)
 
 
 def is_immutable_cast(source: Type, target: Type) -> bool:

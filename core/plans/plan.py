@@ -21,7 +21,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from enum import StrEnum
 from itertools import count
-from typing import Any, cast
+from typing import Any, Self, cast
 
 from msgspec import Struct
 
@@ -69,6 +69,11 @@ class Calling:
     def operation(self: Any) -> Operation:
         overload: Overload = SOLE_OVERLOADS.get(self.name) or self.overload
         return overload.operation
+
+    def meaning(self, overload: Overload) -> Self:
+        """The call itself. Whoever has resolved it already spares `overload` the work."""
+        _keep_overload(self, overload)
+        return self
 
 
 _keep_overload: Callable[[Any, Overload], None] = vars(Part)["_overload"].__set__  # plans are frozen

@@ -14,6 +14,7 @@ from uuid import UUID
 from phantomdb.core._ext.rows.row_reads import RangeQuery
 from phantomdb.core._ext.rows.statement_runs import ComparedRead
 from phantomdb.core.catalog.objects import Table
+from phantomdb.core.functions.properties import Operation
 from phantomdb.core.indexes.access import Access
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.conditions import conjuncts
@@ -66,7 +67,11 @@ class ReadPreparer(Preparer):
             case Access(
                 is_unique=True,
                 index=None,
-                rest=[plan.Call(name="=", arguments=(plan.Column() as column, plan.Parameter() as value)) as test],
+                rest=[
+                    plan.Call(
+                        operation=Operation.EQUAL, arguments=(plan.Column() as column, plan.Parameter() as value)
+                    ) as test
+                ],
             ) if column.type == value.type and column.type in _CLASSES:
                 key = self.key(simple.scan, [condition for condition in simple.conditions if condition != test])
             case _:

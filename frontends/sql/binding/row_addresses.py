@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from phantomdb.plugin.plans import facts, plan, transform
+from phantomdb.plugin.plans import Operation, facts, plan, transform
 from phantomdb.plugin.values import BYTES, Kind
 
 _ADDRESS_KINDS = (Kind.BYTES, Kind.TEXT)
@@ -28,7 +28,7 @@ def _is_ctid(operand: plan.Expression) -> bool:
 
 
 def _checked(operand: plan.Expression) -> plan.Expression:
-    is_checked = isinstance(operand, plan.Call) and operand.name == "no row address"
+    is_checked = isinstance(operand, plan.Call) and operand.operation is Operation.CHECK_ROW_ADDRESS
     if is_checked or facts(operand).columns or (operand.type.element or operand.type).kind not in _ADDRESS_KINDS:
         return operand
     return plan.Call(operand.type, "no row address", (operand,))

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import ast
 import itertools
+import re
+from collections.abc import Iterator
 
 import pytest
 
@@ -13,6 +16,69 @@ from phantomdb.core.functions.properties import COMPARISONS, Operation
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.builder import Builder
 from phantomdb.core.values import INT, INTERVAL, TEXT, Type
+from tests.support.paths import ROOT
+
+CONNECTIVES = {"and", "or", "not"}
+DEFINING = ("core/functions/", "core/types/", "core/query/functions/")
+# They write a call as SQL, which spells some functions in ways of their own.
+PRINTERS = ("core/catalog/system/expressions.py", "core/query/explain/expressions.py")
+
+
+def texts_in(node: ast.AST, constants: dict[str, ast.expr]) -> Iterator[str]:
+    """The words of the texts in an expression, and in the module's constants that it names."""
+    for part in ast.walk(node):
+        if isinstance(part, ast.Constant) and isinstance(part.value, str):
+            yield from (part.value, *part.value.split())
+        elif isinstance(part, ast.Name) and part.id in constants:
+            yield from texts_in(constants[part.id], {})
+
+
+def compared_names(source: str) -> Iterator[tuple[int, str]]:
+    """Each text with which the source compares the `name` of something, and the line."""
+    tree = ast.parse(source)
+    constants = {
+        target.id: node.value
+        for node in tree.body
+        if isinstance(node, ast.Assign | ast.AnnAssign) and node.value is not None
+        for target in (node.targets if isinstance(node, ast.Assign) else [node.target])
+        if isinstance(target, ast.Name)
+    }
+    for node in ast.walk(tree):
+        match node:
+            case ast.Compare(left=ast.Attribute(attr="name"), comparators=[other]):
+                pass
+            case ast.Subscript(value=other, slice=ast.Attribute(attr="name")):
+                pass
+            case ast.Call(func=ast.Attribute(value=other, attr="get"), args=[ast.Attribute(attr="name"), *_]):
+                pass
+            case ast.MatchClass(kwd_attrs=attributes, kwd_patterns=patterns) if "name" in attributes:
+                other = patterns[attributes.index("name")]
+            case _:
+                continue
+        yield from ((node.lineno, text) for text in texts_in(other, constants))
+
+
+@pytest.mark.parametrize(
+    "source",
+    [
+        "call.name == '<'",
+        "SET = frozenset('< >'.split())\ncall.name not in SET",
+        "TABLE: dict = {'<': 1}\nTABLE.get(call.name)",
+        "match call:\n    case Call(name='<' | '>'): pass",
+    ],
+)
+def test_the_search_finds_a_test_of_a_name(source: str) -> None:
+    assert "<" in {text for _, text in compared_names(source)}
+
+
+def test_only_the_connectives_are_known_by_name() -> None:
+    names = {overload.name for overload in registry.all_overloads()} - CONNECTIVES
+    found = set()
+    for path in itertools.chain(*((ROOT / folder).rglob("*.py") for folder in ("core", "cluster", "frontends"))):
+        source, shown = path.read_text("utf-8"), path.relative_to(ROOT).as_posix()
+        if not shown.startswith(DEFINING + PRINTERS) and re.search(r"(Call|TableFunction)\b", source):
+            found |= {f"{shown}:{line}: {text}" for line, text in compared_names(source) if text in names}
+    assert not found, "ask call.operation or call.overload"
 
 
 def test_the_operation_of_a_call_is_that_of_its_overload() -> None:
