@@ -61,7 +61,7 @@ class Instance:
         self.store.is_in_memory = self._disk is not None
         self._folder = None if options.file_system is not None else _folder(path)
         self.use_count = 0  # guarded by the lock of its _Slot
-        self._mutex = threading.Lock()
+        self._mutex = threading.RLock()  # the thread that creates the engine opens sessions meanwhile
         self._queries: QueryEngine | None = None  # guarded by the mutex
         if needs_upkeep(self.store.engine):
             threading.Thread(
@@ -95,7 +95,16 @@ class Instance:
                 from phantomdb.core.query.engine import QueryEngine
 
                 self._queries = QueryEngine(self.store, self.shortcuts, self.session)
+                if self.store.replica is None and not self.store.options.read_only:
+                    self.rebuild_outdated()
             return self._queries
+
+    def rebuild_outdated(self) -> None:
+        """Builds the indexes again whose keys have an outdated format. In a cluster its leader calls this."""
+        if self.queries.may_have_outdated_keys():
+            from phantomdb.core.query.outdated_keys import rebuild_outdated
+
+            rebuild_outdated(self.queries, self.session)
 
     def session(self, name: str = "main", user: str = "phantomdb", role: Role = Role.ADMIN) -> Session:
         from phantomdb.core.query.sessions.session import Session

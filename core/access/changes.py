@@ -212,8 +212,9 @@ class _Commit:
         changed = {repr(change.key) for change in changes if change.table.id == table.id}  # values may be lists
         found: list[RowChange] = []
         for row_key in sorted(keys):
-            key = layout.keys.decode(layout.key_of(row_key))
-            if repr(key) not in changed and (row := rows.get(layout, row_key)) is not None:
+            row = rows.get(layout, row_key)
+            key = layout.key_values(layout.key_of(row_key), row)
+            if row is not None and repr(key) not in changed:
                 found.append(RowChange(table, key, row, row))
             if len(found) > REVEALED_ROWS_MAX:
                 raise outdated(table)

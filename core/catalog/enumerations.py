@@ -98,10 +98,8 @@ def rename_label(catalog: Catalog, enumeration: Enumeration, old: str, new: str)
         if columns:
             stored = replace(table, columns=tuple([replace(column, missing=None) for column in table.columns]))
             catalog = catalog.with_object(stored)
-            was = before.table(table.id)
-            for column in columns:  # each step reads the rows as the previous one left them
-                work.append(ConvertColumn(was, stored, column.id, _renamed(column, old, new)))
-                was = stored
+            first, *others = [(column.id, _renamed(column, old, new)) for column in columns]
+            work.append(ConvertColumn(before.table(table.id), stored, *first, tuple(others)))
     return Change(catalog, tuple(work))
 
 

@@ -149,6 +149,10 @@ class IndexColumn(PublicStruct, frozen=True):
     operator_class: str = ""  # as declared
     exclusion: str = ""  # in an exclusion constraint: the operator after WITH
 
+    def type_in(self, table: Table) -> Type:
+        """The type of the expression or of the column; for a path, that of the whole column."""
+        return table.column_by_id(self.column or 0).type if self.expression is None else self.expression.bound.type
+
 
 class Index(PublicStruct, frozen=True):
     id: int
@@ -340,6 +344,10 @@ class Table(PublicStruct, frozen=True):
 
     def index(self, name: str) -> Index | None:
         return next((index for index in self.indexes if index.name == name), None)
+
+    def is_read_from_key(self, column: int) -> bool:
+        """Whether a row has the column's value in its key, and not in its record."""
+        return column in self.primary_key and (not self.key_formats or column not in self.record_columns)
 
     @property
     def has_hidden_key(self) -> bool:

@@ -35,6 +35,14 @@ class FillColumn(Struct, frozen=True):
     column: int
 
 
+class RebuildIndex(Struct, frozen=True):
+    """Replaces the entries of a public index inside the transaction, so that a constraint holds at every moment. May
+    raise UniqueViolation."""
+
+    table: int
+    index: int
+
+
 class RewriteRows(Struct, frozen=True):
     """Converts the rows of `before` to rows of `after`, which has another primary key, and their index entries, which
     contain it. May raise NotNullViolation or UniqueViolation."""
@@ -57,6 +65,7 @@ class ConvertColumn(Struct, frozen=True):
     after: Table
     column: int
     conversion: StoredExpression
+    others: tuple[tuple[int, StoredExpression], ...] = ()  # more columns that change at once, with their conversions
 
 
 class ValidateNotNull(Struct, frozen=True):
@@ -129,6 +138,7 @@ class EndAtCommit(Struct, frozen=True):
 RowWork = (
     DropRange
     | BuildIndex
+    | RebuildIndex
     | FillColumn
     | RewriteRows
     | ValidateNotNull

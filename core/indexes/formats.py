@@ -1,20 +1,37 @@
-"""An index records how its entries are made: the name of its method, and a format for each of its parts.
+"""How keys are made is recorded: the method of an index, and a format for each part of an index or primary key.
 
-Every change of the catalog passes through with_key_formats(), so a frontend only declares an index.
+A key whose recorded format is not today's is outdated: an older release has written it, or the order of a type has
+changed with a library. It is kept up in its old format where that is possible, serves no search that it would answer
+wrongly (key_ranges.py), and is built again by rebuilt().
+
+Every change of the catalog passes through with_key_formats(), so a frontend only declares tables and indexes.
 """
 
 from __future__ import annotations
+
+from collections.abc import Iterator
 
 from msgspec.structs import replace
 
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import Index, IndexState, StoredExpression, Table
-from phantomdb.core.catalog.work import BuildIndex, Change, DropRange, RowWork
+from phantomdb.core.catalog.work import (
+    BuildIndex,
+    Change,
+    ConvertColumn,
+    CopyRows,
+    DropRange,
+    RebuildIndex,
+    RewriteRows,
+    RowWork,
+)
 from phantomdb.core.errors.statements import FeatureNotSupported, UndefinedObject
-from phantomdb.core.indexes.method import IndexMethod, expression_of
-from phantomdb.core.indexes.registry import check_operator_class, is_built_in, method_named, structures_for
+from phantomdb.core.indexes.keys import format_at
+from phantomdb.core.indexes.method import expression_of
+from phantomdb.core.indexes.registry import check_operator_class, is_built_in, method_named, method_of, structures_for
 from phantomdb.core.plans import plan
 from phantomdb.core.storage.limits import FORMAT_OF_TYPES
+from phantomdb.core.types.keys import key_format
 from phantomdb.core.values import Kind, Type
 
 _NO_ROWS = StoredExpression("false", plan.FALSE)
@@ -22,29 +39,39 @@ _OF_EXCLUSIONS = "intervals"  # the method that keeps them, whichever they name
 _OF_PARTS = ("gin", "gist")  # the methods that look into values
 
 
+# -------------------------------------------------------------------- definitions
+
+
 def with_key_formats(before: Catalog, change: Change, allowed_format: int) -> Change:
-    """The change, with today's formats recorded in its new indexes. An index whose format the change alters, such as by
-    a column's type, is built again. Before a cluster's upgrade is finalized, new indexes get the older form."""
+    """The change, with today's formats recorded for its new keys. A key whose format the change alters, such as by a
+    column's type, is built again. Until a cluster's upgrade is finalized, keys get the format of the older nodes."""
     catalog, work = change.catalog, list[RowWork](change.work)
+    copied = {item.target for item in work if isinstance(item, CopyRows)}  # their keys are copied as they are
+    rewritten = {item.after.id for item in work if isinstance(item, RewriteRows | ConvertColumn)}
+    is_finalized = allowed_format >= FORMAT_OF_TYPES
     for number in catalog.objects.differences(before.objects):
         table, old = catalog.get(number), before.get(number)
-        if not isinstance(table, Table) or not table.indexes:
+        if not isinstance(table, Table) or number in copied:
             continue
-        earlier = {index.id: index for index in old.indexes} if isinstance(old, Table) else {}
+        old = old if isinstance(old, Table) else None
+        has_same_key = old is not None and _key_types(old) == _key_types(table)
+        formats = table.key_formats if has_same_key else _key_formats(table) if is_finalized else ()
+        needs_rewrite = old is not None and number not in rewritten and formats != old.key_formats
+        is_written_anew = old is None or number in rewritten or needs_rewrite
+        earlier = {} if old is None else {index.id: _types(index, old) for index in old.indexes}
         indexes = []
         for index in table.indexes:
-            if index.id not in earlier:
-                index = current(index, table) if allowed_format >= FORMAT_OF_TYPES else _as_released(index, table)
-            elif (
-                not index.is_ordered
-                and _types(earlier[index.id], old) != _types(index, table)
-                and (wanted := current(index, table)) != index
-            ):
-                index = replace(wanted, state=IndexState.WRITE_ONLY)
-                work += [DropRange(index.id), BuildIndex(table.id, index.id)]
+            if earlier.get(index.id) != _types(index, table):
+                wanted = current(index, table) if is_finalized else _as_released(index, table)
+                if wanted != index and index.id in earlier and not is_written_anew:
+                    wanted = _rebuilding(wanted, table, work)
+                index = wanted
             indexes.append(index)
-        if tuple(indexes) != table.indexes:
-            catalog = catalog.with_object(replace(table, indexes=tuple(indexes)))
+        after = replace(_with_key(table, formats) if is_written_anew else table, indexes=tuple(indexes))
+        if old is not None and needs_rewrite:
+            work.insert(0, RewriteRows(old, after))
+        if after != table:
+            catalog = catalog.with_object(after)
     return change._replace(catalog=catalog, work=tuple(work))
 
 
@@ -74,37 +101,114 @@ def current(index: Index, table: Table) -> Index:
         raise FeatureNotSupported(f'access method "{index.method}" does not support unique indexes, expiry or paths')
     for structure in () if needs_order else structures_for(_OF_EXCLUSIONS if index.is_exclusion else index.method):
         method = method_named(structure)
-        if method is not None and (formats := _formats(method, index, table)) is not None:
+        if method is not None and (formats := method.key_formats(index, table)) is not None:
             return replace(index, structure=structure, key_formats=formats, is_multi_key=False)
     if not is_built_in(index.method):
         raise UndefinedObject(f'access method "{index.method}" has no operator class for a part of "{index.name}"')
-    return _as_released(index, table)
-
-
-def _types(index: Index, table: object) -> list[Type]:
-    assert isinstance(table, Table)
-    return [expression_of(part, table).type for part in index.columns]
-
-
-def _formats(method: IndexMethod, index: Index, table: Table) -> tuple[str, ...] | None:
-    """None: the method lacks an operator class for some part."""
-    classes = [part.operator_class for part in method.parts(index, table)]
-    if None in classes:
-        return None
-    return tuple([f"{method.version} {item.name} {item.version}" for item in classes])
+    ordered = _as_released(index, table)
+    formats = method_of(ordered, table).key_formats(ordered, table)
+    return replace(ordered, key_formats=formats) if formats and ordered.predicate is not _NO_ROWS else ordered
 
 
 def _as_released(index: Index, table: Table) -> Index:
-    """The index as an ordered one. With gin and gist an array has an entry for each element; other values, which may be
-    too long for a key, have none."""
+    """The index as an ordered one of stored values. With gin and gist an array has an entry for each element; other
+    values, which may be too long for a key, have none."""
     index = replace(index, structure="", key_formats=())
     if index.method not in _OF_PARTS or index.is_exclusion:
         return index
-    if any(expression_of(part, table).type.kind is Kind.ARRAY for part in index.columns):
+    if any(type_.kind is Kind.ARRAY for type_ in _types(index, table)):
         return replace(index, is_multi_key=True)
     return replace(index, predicate=_NO_ROWS)
 
 
+def _types(index: Index, table: Table) -> list[Type]:
+    return [expression_of(part, table).type for part in index.columns]
+
+
+def _key_types(table: Table) -> list[tuple[int, Type]]:
+    return [] if table.has_hidden_key else [(number, table.column_by_id(number).type) for number in table.primary_key]
+
+
+def _key_formats(table: Table) -> tuple[str, ...]:
+    """Today's formats for the primary key; none if all its columns stand in it as they are stored."""
+    formats = tuple([key_format(type_) for _, type_ in _key_types(table)])
+    return formats if any(formats) else ()
+
+
+def _with_key(table: Table, formats: tuple[str, ...]) -> Table:
+    """The table with these formats for its primary key. A record also holds the columns that have a sort key there."""
+    key = [number for number, _ in _key_types(table)]
+    others = [number for number in table.record_columns if number not in key]
+    repeated = [number for position, number in enumerate(key) if format_at(formats, position)]
+    return replace(table, key_formats=formats, record_columns=(*others, *repeated))
+
+
+def _rebuilding(index: Index, table: Table, work: list[RowWork]) -> Index:
+    """Adds the work that replaces the index's entries, and returns the index as it is meanwhile."""
+    if index.state is IndexState.PUBLIC and (index.is_unique or index.is_exclusion):
+        work.append(RebuildIndex(table.id, index.id))
+        return index
+    work += [DropRange(index.id), BuildIndex(table.id, index.id)]
+    return replace(index, state=IndexState.WRITE_ONLY)
+
+
+# -------------------------------------------------------------------- outdated keys
+
+
 def is_outdated(index: Index, table: Table) -> bool:
     """Whether the entries of an index are not in today's format."""
-    return current(index, table) != index
+    return _renewed(index, table) != index
+
+
+def outdated(table: Table) -> Iterator[int]:
+    """The ids of a table's outdated keys that this process can build again: its own for the primary key, then those of
+    indexes."""
+    if table.key_formats != _key_formats(table):
+        yield table.id
+    for index in table.indexes:
+        if index.state is not IndexState.DROPPING and is_outdated(index, table):
+            yield index.id
+
+
+def rebuilt(catalog: Catalog, table_id: int, number: int) -> Change:
+    """Gives a key that outdated() has named today's format. The work raises UniqueViolation if values that differed are
+    equal now."""
+    table = catalog.get(table_id)
+    if not isinstance(table, Table) or number not in outdated(table):
+        return Change(catalog)
+    if number == table.id:
+        # The rewrite makes all entries anew, which only today's formats allow.
+        indexes = tuple([_renewed(index, table) for index in table.indexes])
+        after = replace(_with_key(table, _key_formats(table)), indexes=indexes)
+        return Change(catalog.with_object(after), (RewriteRows(table, after),))
+    work: list[RowWork] = []
+    indexes = tuple(
+        [_rebuilding(_renewed(index, table), table, work) if index.id == number else index for index in table.indexes]
+    )
+    return Change(catalog.with_object(replace(table, indexes=indexes)), tuple(work))
+
+
+def _renewed(index: Index, table: Table) -> Index:
+    """A stored index in today's format; unchanged if this process lacks its method or one of its operator classes."""
+    if not index.is_ordered:
+        method = method_named(index.structure)
+        formats = None if method is None else method.key_formats(index, table)
+        return index if formats is None else replace(index, key_formats=formats)
+    if index.predicate == _NO_ROWS and not index.is_unique:
+        declared = _as_declared(index, table)
+        if declared.method in _OF_PARTS and not (renewed := current(declared, table)).is_ordered:
+            return renewed
+    return current(index, table)
+
+
+def _as_declared(index: Index, table: Table) -> Index:
+    """The declaration behind an index to which a release has given no entries. Release 799e944 recorded no method, and
+    f251e1f none for trigrams, so an index of documents or texts WHERE false counts as an inverted one."""
+    types = _types(index, table)
+    if index.method != "btree" or not all(type_.kind in (Kind.JSON, Kind.TEXT) for type_ in types):
+        return replace(index, predicate=None)
+    columns = [
+        replace(part, operator_class="gin_trgm_ops") if type_.kind is Kind.TEXT else part
+        for part, type_ in zip(index.columns, types, strict=True)
+    ]
+    return replace(index, predicate=None, method="gin", columns=tuple(columns))

@@ -9,10 +9,20 @@ from collections.abc import Sequence
 
 from phantomdb.core.catalog.objects import Index, IndexColumn, Table
 from phantomdb.core.indexes.access import Access, Bound, KeyOrder, Request
+from phantomdb.core.indexes.keys import finds_equal, format_at
 from phantomdb.core.indexes.selectivity import fraction_of, fraction_of_rest
 from phantomdb.core.indexes.terms import Choice, Term
 from phantomdb.core.plans import plan
-from phantomdb.core.values import Kind
+from phantomdb.core.types.keys import key_format
+from phantomdb.core.values import ANY, Kind, Type
+
+
+def key_type(part: IndexColumn, table: Table, is_multi_key: bool) -> Type:
+    """The type of a part's values in an ordered key."""
+    type_ = ANY if part.path else part.type_in(table)
+    if is_multi_key and type_.element is not None:
+        type_ = type_.element
+    return ANY if type_.kind is Kind.JSON else type_
 
 
 def range_access(
@@ -25,8 +35,11 @@ def range_access(
     is_multi_key = index is not None and index.is_multi_key
     used: list[Term] = []
     fraction = 1.0
-    for part in parts:
+    formats = (index or table).key_formats
+    for position, part in enumerate(parts):
         about = [term for term in key_terms if term.is_about(part, is_multi_key, table)]
+        if about:
+            about = _answered(about, key_type(part, table, is_multi_key), format_at(formats, position))
         same = min(
             (term for term in about if term.operator == "="),
             key=lambda term: (isinstance(term.value, Choice), not term.exact),
@@ -93,6 +106,13 @@ def range_access(
     return access
 
 
+def _answered(terms: list[Term], type_: Type, recorded: str) -> list[Term]:
+    """The terms that a part answers rightly. That is all of them, unless its keys have an outdated format."""
+    if recorded == key_format(type_):
+        return terms
+    return [term for term in terms if term.operator == "="] if finds_equal(type_, recorded) else []
+
+
 def _order(table: Table, index: Index | None, access: Access) -> tuple[KeyOrder, ...]:
     """The order of the rows in a range: by the key's parts after the equal ones, then by the primary key. An index with
     several entries for a row has an order only if each row has one entry in the range."""
@@ -100,7 +120,7 @@ def _order(table: Table, index: Index | None, access: Access) -> tuple[KeyOrder,
         return ()
     order: list[KeyOrder] = []
     parts = () if index is None else index.columns
-    for part in parts[len(access.equal) :]:
+    for position, part in list(enumerate(parts))[len(access.equal) :]:
         if part.column is not None and part.path:
             is_bounded = not order and (access.low is not None or access.high is not None or access.is_not_null)
             order.append(((part.column, part.path), part.is_descending, None if is_bounded else part.nulls_first))
@@ -108,6 +128,8 @@ def _order(table: Table, index: Index | None, access: Access) -> tuple[KeyOrder,
         if part.column is None or table.column_by_id(part.column).type.kind in (Kind.JSON, Kind.ANY, Kind.ARRAY):
             return tuple(order)
         column = table.column_by_id(part.column)
+        if index is not None and format_at(index.key_formats, position) != key_format(column.type):
+            return tuple(order)
         has_nulls = column.is_nullable and part.column not in table.primary_key
         if not order and (access.low or access.high or access.is_not_null):
             has_nulls = False
@@ -115,7 +137,9 @@ def _order(table: Table, index: Index | None, access: Access) -> tuple[KeyOrder,
         if column.type.kind is Kind.INTERVAL:  # equal intervals are ordered by their fields
             return tuple(order)
     skipped = len(access.equal) if index is None else 0
-    for number in table.primary_key[skipped:]:
+    for position, number in list(enumerate(table.primary_key))[skipped:]:
+        if number and format_at(table.key_formats, position) != key_format(table.column_by_id(number).type):
+            break
         order.append((number or plan.ROW_KEY, False, None))
         if number and table.column_by_id(number).type.kind is Kind.INTERVAL:
             break

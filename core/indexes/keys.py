@@ -5,6 +5,10 @@
     unique   t | index id | indexed values                   -> row key
 
 A transaction's keyspace already adds the prefix `t`, so the keys here begin with the id.
+
+Most values stand in a key as they are stored. A type with an order or equality of its own stands there as its sort key
+(core/types/keys.py), from which the value cannot be read back. The catalog records the format of each such part; the
+empty format means the stored value, which is what releases before format 5 wrote for all types.
 """
 
 from __future__ import annotations
@@ -18,6 +22,8 @@ from typing import Any
 from phantomdb.core._ext.rows.row_expressions import only_item
 from phantomdb.core._ext.values.key_tuple import KeyCodec
 from phantomdb.core.catalog.keys import id_prefix, id_range
+from phantomdb.core.errors.statements import NotInThatState
+from phantomdb.core.types.keys import key_format, key_of
 from phantomdb.core.values import MAX_DECIMAL_PRECISION, Kind, Type, Value
 
 ID_BYTES = 4
@@ -43,15 +49,32 @@ def picker(positions: Sequence[int]) -> Callable[[Sequence[Any]], tuple[Any, ...
     return itemgetter(*positions)
 
 
+class SortKey(bytes):
+    """What decoding a key gives in place of a value that stands there as its sort key. Encoding takes it back."""
+
+
+def format_at(formats: Sequence[str], position: int) -> str:
+    """The recorded format of a part of a key."""
+    return formats[position] if position < len(formats) else ""
+
+
+def finds_equal(type_: Type, recorded: str) -> bool:
+    """Whether equal values of the type have the same bytes in keys of the recorded format."""
+    return recorded == key_format(type_) or (not recorded and type_.is_canonical)
+
+
 class OrderedKeys:
-    """Keys of one table or index, ordered by values: encoding, decoding, ranges."""
+    """Keys of one table or index, ordered by values: encoding, decoding, ranges. `formats`: as the catalog records
+    them. `conversions`: for each part, the function from a value to what the codec takes, or None."""
 
     __slots__ = (
         "_changes",
         "_restores",
         "codec",
+        "conversions",
         "encode",
         "first_interval",
+        "formats",
         "is_plain",
         "nulls_first",
         "prefix",
@@ -62,23 +85,28 @@ class OrderedKeys:
     )
 
     def __init__(
-        self, number: int, types: Sequence[Type], descending: Sequence[bool], nulls_first: Sequence[bool]
+        self,
+        number: int,
+        types: Sequence[Type],
+        descending: Sequence[bool],
+        nulls_first: Sequence[bool],
+        formats: Sequence[str] = (),
     ) -> None:
         self.prefix = id_prefix(number)
         self.start, self.stop = id_range(number)
         self.types = tuple(types)
         self.reversed, self.nulls_first = tuple(descending), tuple(nulls_first)
-        self.codec = KeyCodec(
-            [(int(type_.kind), down, first) for type_, down, first in zip(types, descending, nulls_first, strict=True)]
-        )
-        # trailing blanks of character(n) are not significant
-        self._changes = [position for position, type_ in enumerate(types) if type_.is_padded]
-        self._restores = [
-            (position, restore) for position, type_ in enumerate(types) if (restore := _restoring(type_)) is not None
-        ]
+        self.formats = tuple([format_at(formats, position) for position in range(len(types))])
+        parts = list(zip(types, self.formats, strict=True))
+        kinds = [Kind.BYTES if recorded else type_.kind for type_, recorded in parts]
+        self.codec = KeyCodec(list(zip(map(int, kinds), descending, nulls_first, strict=True)))
+        self.conversions = tuple([_conversion(type_, recorded) for type_, recorded in parts])
+        self._changes = [(position, convert) for position, convert in enumerate(self.conversions) if convert]
+        restores = [SortKey if recorded else _restoring(type_) for type_, recorded in parts]
+        self._restores = [(position, restore) for position, restore in enumerate(restores) if restore]
         self.is_plain = not self._changes  # the codec takes the values unchanged
         # Equal intervals may have several adjacent keys: see holder().
-        self.first_interval = next((at for at, type_ in enumerate(types) if type_.kind is Kind.INTERVAL), None)
+        self.first_interval = next((at for at, kind in enumerate(kinds) if kind is Kind.INTERVAL), None)
         # values[, count] -> the key tuple without the prefix; `count` limits it to the first values
         self.encode: Callable[..., bytes] = self._encode_changed if self._changes else self.codec.encode
 
@@ -99,9 +127,9 @@ class OrderedKeys:
 
     def _encode_changed(self, values: tuple[Value, ...], count: int | None = None) -> bytes:
         changed = list(values)
-        for position in self._changes:
-            if position < len(changed) and isinstance(text := changed[position], str):
-                changed[position] = text.rstrip(" ")
+        for position, convert in self._changes:
+            if position < len(changed) and changed[position] is not None:
+                changed[position] = convert(changed[position])
         return self.codec.encode(changed, count)
 
     def prefix_of(self, values: Sequence[Value]) -> bytes:
@@ -140,6 +168,29 @@ class OrderedKeys:
             edge = self.prefix_of((*equal, high))
             stop = after(edge) if high_inclusive else edge
         return start, max(start, stop)
+
+
+def _conversion(type_: Type, recorded: str) -> Callable[[Any], Any] | None:
+    if not recorded:
+        return _without_blanks if type_.is_padded else None
+    key = key_of(type_) if recorded == key_format(type_) else None
+
+    def sort_key(value: Any) -> bytes:
+        if type(value) is SortKey:
+            return bytes(value)
+        if key is None:
+            raise NotInThatState(
+                f'an index or primary key has keys of format "{recorded}", and type {type_} now has '
+                f'"{key_format(type_)}": run REINDEX'
+            )
+        return key(value)
+
+    return sort_key
+
+
+def _without_blanks(text: Any) -> Any:
+    """The trailing blanks of character(n) are not significant."""
+    return text.rstrip(" ") if isinstance(text, str) else text
 
 
 def _restoring(type_: Type) -> Callable[[Any], Any] | None:

@@ -30,6 +30,7 @@ from phantomdb.core.indexes.operator_classes import operator_class_for
 from phantomdb.core.indexes.selectivity import fraction_of_rest
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.rewrite import columns_of
+from phantomdb.core.types.keys import key_format
 from phantomdb.core.values import ANY, Type, Value
 
 if TYPE_CHECKING:
@@ -104,6 +105,17 @@ class IndexMethod:
             parts.append(Part(expression, operator_class_for(self.name, column.operator_class, expression.type)))
         return parts
 
+    def key_formats(self, index: Index, table: Table) -> tuple[str, ...] | None:
+        """For each part, a text that changes whenever its entries would; None: a part has no operator class."""
+        parts = self.parts(index, table)
+        if any(part.operator_class is None for part in parts):
+            return None
+        formats = []
+        for part in parts:
+            words = self.version, part.operator_class.name, part.operator_class.version, key_format(part.type)
+            formats.append(" ".join(map(str, words)).strip())
+        return tuple(formats)
+
     def layout(self, index: Index, table: Table, positions: dict[int, int]) -> IndexLayout:
         """How rows become entries. `positions`: of the table's columns in a row, by their ids."""
         parts = self.parts(index, table)
@@ -115,7 +127,8 @@ class IndexMethod:
             return self.entries(parts, [evaluate(row) for evaluate in evaluators])
 
         inputs = [positions[column] for part in parts for column in columns_of(part.expression)]
-        return IndexLayout(index, OrderedKeys(index.id, types, ascending, ascending), positions, inputs, entry_values)
+        keys = OrderedKeys(index.id, types, ascending, ascending, [key_format(type_) for type_ in types])
+        return IndexLayout(index, keys, positions, inputs, entry_values)
 
     def match(self, index: Index, request: Request, covered: Sequence[plan.Expression]) -> Access | None:
         """The access that the index offers; None: it has none. `covered`: the conditions that its predicate implies."""

@@ -15,13 +15,14 @@ from phantomdb.core._ext.rows.row_format import ColumnIndex
 from phantomdb.core.catalog.objects import Index, IndexColumn, Table
 from phantomdb.core.errors.statements import ProgramLimitExceeded
 from phantomdb.core.indexes.access import Access, Request
-from phantomdb.core.indexes.key_ranges import range_access
+from phantomdb.core.indexes.key_ranges import key_type, range_access
 from phantomdb.core.indexes.keys import OrderedKeys, picker
 from phantomdb.core.indexes.layout import IndexLayout, compiled
 from phantomdb.core.indexes.method import IndexMethod
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.rewrite import columns_of
-from phantomdb.core.values import JSON_NULL, Kind, Type, Value
+from phantomdb.core.types.keys import key_format
+from phantomdb.core.values import JSON_NULL, Kind, Value
 
 if TYPE_CHECKING:
     from phantomdb.core._ext.rows.documents.index import DocumentIndex
@@ -31,6 +32,10 @@ MAX_ENTRIES_PER_ROW = 10_000  # in one multi-key index
 
 class Ordered(IndexMethod):
     name = "ordered"
+
+    def key_formats(self, index: Index, table: Table) -> tuple[str, ...] | None:
+        formats = tuple([key_format(key_type(part, table, index.is_multi_key)) for part in index.columns])
+        return formats if any(formats) else ()
 
     def layout(self, index: Index, table: Table, positions: dict[int, int]) -> IndexLayout:
         return OrderedLayout(index, table, positions)
@@ -68,6 +73,7 @@ class OrderedLayout(IndexLayout):
             [part.type for part in parts],
             [part.is_descending for part in index.columns],
             [part.nulls_first for part in index.columns],
+            index.key_formats,
         )
         inputs = [position for part in parts for position in part.inputs]
         super().__init__(index, keys, positions, inputs, _entry_values(parts, index.is_multi_key))
@@ -119,31 +125,19 @@ class _IndexPart:
 
     def __init__(self, part: IndexColumn, table: Table, positions: dict[int, int], is_multi_key: bool) -> None:
         self.position: int | None = None
-        self.is_array = False
         self.evaluate: Callable[[Any], Any]
+        self.type = key_type(part, table, is_multi_key)
+        self.is_array = is_multi_key and part.type_in(table).kind in (Kind.ARRAY, Kind.JSON, Kind.ANY)
         if part.expression is not None:
-            bound = part.expression.bound
-            self.type = bound.type
-            self.inputs = {positions[column] for column in columns_of(bound)}
-            self.evaluate = compiled(bound, positions)
-        elif part.path:
-            assert part.column is not None
-            path, position = part.path, positions[part.column]
-            self.type, self.inputs = Type(Kind.ANY), {position}
-            self.evaluate = lambda row: value_at(row[position], path)
-        else:
-            assert part.column is not None
-            self.position = positions[part.column]
-            self.inputs = {self.position}
-            self.type = table.columns[self.position].type
-            self.evaluate = itemgetter(self.position)
-        if is_multi_key and self.type.kind is Kind.ARRAY:
-            assert self.type.element is not None
-            self.type, self.is_array, self.position = self.type.element, True, None
-        elif is_multi_key and self.type.kind in (Kind.JSON, Kind.ANY):
-            self.is_array, self.position = True, None
-        if self.type.kind is Kind.JSON:
-            self.type = Type(Kind.ANY)
+            self.inputs = {positions[column] for column in columns_of(part.expression.bound)}
+            self.evaluate = compiled(part.expression.bound, positions)
+            return
+        assert part.column is not None
+        path, position = part.path, positions[part.column]
+        self.inputs = {position}
+        self.evaluate = (lambda row: value_at(row[position], path)) if path else itemgetter(position)
+        if not path and not self.is_array:
+            self.position = position
 
 
 def _entry_values(parts: Sequence[_IndexPart], is_multi_key: bool) -> Callable[[Sequence[Any]], list[tuple[Any, ...]]]:

@@ -20,8 +20,8 @@ _USING: dict[str, tuple[str, ...]] = {
     "hash": (),
     "brin": (),
     "spgist": ("intervals",),
-    "gin": (),
-    "gist": ("intervals",),
+    "gin": ("inverted",),
+    "gist": ("intervals", "inverted"),
 }
 _ORDERED, _MULTI_KEY = Ordered(), MultiKey()
 _methods: dict[str, IndexMethod] = {}
@@ -51,11 +51,17 @@ def method_named(structure: str) -> IndexMethod | None:
     return _methods.get(structure)
 
 
-def method_of(index: Index) -> IndexMethod:
+def method_of(index: Index, table: Table) -> IndexMethod:
     """The method that keeps the entries of an index."""
     if index.is_ordered:
         return _MULTI_KEY if index.is_multi_key else _ORDERED
-    return method_named(index.structure) or Unusable(f'its access method "{index.structure}" is not registered')
+    method = method_named(index.structure)
+    if method is None:
+        return Unusable(f'its access method "{index.structure}" is not registered')
+    formats = method.key_formats(index, table)
+    if formats is None:
+        return Unusable("one of its operator classes is not registered")
+    return method if formats == index.key_formats else Unusable("its entries have another format; run REINDEX")
 
 
 def structures_for(using: str) -> tuple[str, ...]:

@@ -130,7 +130,7 @@ def _like(
     sources: Sources,
 ) -> Iterator[Term]:
     """The range of texts that begin like the pattern. A LIKE with ESCAPE gives no term."""
-    if escape or not is_fixed(pattern, sources):
+    if escape or not is_fixed(pattern, sources) or side.type.has_key:
         return
     for operator, name in ((">=", "like start"), ("<", "like end")):
         bound: plan.Expression = plan.Call(TEXT, name, (pattern,))
@@ -185,8 +185,10 @@ def _comparison(
 ) -> Iterator[Term]:
     if sources.keys().isdisjoint(facts(side).columns) or not is_stored(side, sources):
         return
+    if value.type.kind is side.type.kind and not have_same_keys(side.type, value.type):
+        return
     field = _field(side, sources)
-    if field is not None and field.type.kind not in (*_UNORDERED, Kind.INTERVAL):
+    if field is not None and field.type.kind not in (*_UNORDERED, Kind.INTERVAL) and not field.type.has_key:
         yield _column_term(condition, field, operator, value, sources)
         return
     if side.type.kind is Kind.INTERVAL:
@@ -427,7 +429,17 @@ def keeps_order(column: Type, compared: Type) -> bool:
     same keys. Equal intervals have several keys, see _span()."""
     if column.kind is Kind.INTERVAL or column.kind is not compared.kind or column.is_padded != compared.is_padded:
         return False
-    return column.kind not in _UNORDERED
+    return column.kind not in _UNORDERED and (column is compared or have_same_keys(column, compared))
+
+
+def have_same_keys(one: Type, other: Type) -> bool:
+    """Whether two types of one kind have the same sort keys, or both have none."""
+    if not (one.has_key and other.has_key):
+        return one.has_key == other.has_key
+    has_same_function = type(one.data_type).key is type(other.data_type).key  # such as inet and cidr
+    return has_same_function and all(
+        getattr(one, name) == getattr(other, name) for name in ("enumeration", "composite", "collation", "element")
+    )
 
 
 # -------------------------------------------------------------------- documents
@@ -555,7 +567,8 @@ def _constant_comparison(condition: plan.Call) -> tuple[plan.Expression, str, An
             and other.value is not None
             and other.type.kind
             in (Kind.INT, Kind.DECIMAL, Kind.TEXT, Kind.BOOL, Kind.DATE, Kind.TIMESTAMP, Kind.TIMESTAMPTZ)
-            and not (other.type.is_padded)
+            and not other.type.is_padded
+            and not other.type.has_key
         ):
             return _column(side) or side, operator, other.value
     return None

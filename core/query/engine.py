@@ -13,10 +13,10 @@ from collections.abc import Callable, Collection, Iterable
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 from weakref import WeakMethod
 
-from phantomdb.core.catalog.objects import DEFAULT_DATABASE, DEFAULT_SCHEMA
+from phantomdb.core.catalog.objects import DEFAULT_DATABASE, DEFAULT_SCHEMA, Table
 from phantomdb.core.catalog.upkeep import needs_upkeep
 from phantomdb.core.context import StatementContext
-from phantomdb.core.errors import DatabaseClosed
+from phantomdb.core.errors import DatabaseClosed, PhantomError
 from phantomdb.core.errors.statements import UndefinedTable
 from phantomdb.core.storage.file_names import COLUMN_COPIES
 from phantomdb.core.support import machine
@@ -110,6 +110,21 @@ class QueryEngine:
         from phantomdb.core.tables.upkeep import Upkeep
 
         return Upkeep(self.tables, self.background_context)
+
+    def may_have_outdated_keys(self) -> bool:
+        """Whether some key is more than plain values in order. Most databases thus load nothing to find out."""
+        try:
+            tables = [item for item in self.tables.catalogs.as_of(0).objects.values() if isinstance(item, Table)]
+        except PhantomError:  # the first statement reports it
+            return False
+        for table in tables:
+            keyed = [part.type_in(table) for index in table.indexes for part in index.columns]
+            keyed += [column.type for column in table.columns if column.id in table.primary_key]
+            if any(type_.has_key for type_ in keyed) or any(
+                index.method != "btree" or index.predicate for index in table.indexes
+            ):
+                return True
+        return False
 
     def detached_routines(self, caller: object = None) -> DetachedRoutines:
         """Runs users' functions for work that has no session, with the role and settings of the session `caller`."""

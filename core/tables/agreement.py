@@ -53,7 +53,7 @@ def _check_table(rows: RowTransaction, table: Table) -> dict[str, int]:
                 unchecked += 1
                 continue
             expected[index] += len(entries)
-            if (fault := method_of(index.index).verify(rows.space, entries)) is not None:
+            if (fault := method_of(index.index, table).verify(rows.space, entries)) is not None:
                 raise _disagreement(table, index, fault)
     for index, number in expected.items():
         there = sum(1 for _ in rows.space.scan(index.keys.start, index.keys.stop))

@@ -172,9 +172,8 @@ class RowDecoder:
                 if before is None or key[:ID_BYTES] in changes
                 else (before.get(key) if old_rows is None else old_rows.get(before, batch.changes, at))
             )
-            changes[key] = RowChange(
-                table, layout.keys.decode(key), None if record is None else layout.decode(key, record), new
-            )
+            old = None if record is None else layout.decode(key, record)
+            changes[key] = RowChange(table, layout.key_values(key, new or old), old, new)
         if before is None:
             return tuple(changes.values())
         if self._old_rows is not None:

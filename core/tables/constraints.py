@@ -36,6 +36,7 @@ from phantomdb.core.catalog.objects import Action, ForeignKey, Index, IndexState
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.indexes.keys import after, picker
 from phantomdb.core.indexes.layout import IndexLayout
+from phantomdb.core.indexes.terms import have_same_keys
 from phantomdb.core.plans.evaluate import compile_expression
 from phantomdb.core.storage.locks import RowMode
 from phantomdb.core.tables import violations
@@ -101,7 +102,8 @@ class Reference(ReferenceRule):
             else ColumnIndex(keys.prefix, keys.codec, [children[at] for at in order], len(child.positions), True, False)
         )
 
-        access = _child_access(child, key) if is_on_bytes else None
+        formats = {number: keys.formats[order.index(at)] for at, number in enumerate(key.columns)}
+        access = _child_access(child, key, formats) if is_on_bytes else None
         self._child_index, order = access or (None, [])
         self._in_child_order = None if access is None else picker(order)
         keys = (self._child_index or child).keys
@@ -354,6 +356,8 @@ class SharedKey(Struct, frozen=True):
         entries = list(rows.space.scan(self.key, after(self.key), False, 2))
         if len(entries) > 1:
             values = index.keys.decode(self.key)
+            if index.index.key_formats and (row := rows.get(layout, index.row_key(*entries[0]))) is not None:
+                values = next(iter(index.values(row)))
             raise violations.duplicate_entry(layout.table, index.index, index.keys.types, values)
         if entries and not entries[0][1]:
             rows.space.put(self.key, index.row_key(*entries[0]))
@@ -370,14 +374,16 @@ def _find_key(rows: RowTransaction, table: int, name: str) -> tuple[Table, Forei
     return None if key is None else (child, key)  # type: ignore[return-value]
 
 
-def _child_access(layout: TableLayout, key: ForeignKey) -> tuple[IndexLayout | None, list[int]] | None:
+def _child_access(
+    layout: TableLayout, key: ForeignKey, formats: Mapping[int, str]
+) -> tuple[IndexLayout | None, list[int]] | None:
     """An index of the child (None: its primary key) that begins with the columns of the foreign key, and the place of
-    each of these in the foreign key."""
+    each of these in the foreign key. `formats`: of the parent's keys, by the child's columns; the index needs the same,
+    or it would have another equality."""
     count, wanted = len(key.columns), sorted(key.columns)
-    if sorted(layout.table.primary_key[:count]) == wanted:
-        return None, [key.columns.index(number) for number in layout.table.primary_key[:count]]
-    for index in layout.indexes:
-        if _is_plain(index.index) and sorted(first := _columns(index.index)[:count]) == wanted:
+    for index in (None, *[index for index in layout.indexes if _is_plain(index.index)]):
+        first = (layout.table.primary_key if index is None else _columns(index.index))[:count]
+        if sorted(first) == wanted and (index or layout).keys.formats[:count] == tuple(map(formats.get, first)):
             return index, [key.columns.index(number) for number in first]
     return None
 
@@ -399,7 +405,7 @@ def _columns(index: Index) -> list[int]:
 
 def _same_keys(a: Type, b: Type) -> bool:
     """Whether equal values of the two types have equal keys."""
-    return a.kind is b.kind and a.is_padded == b.is_padded
+    return a.kind is b.kind and a.is_padded == b.is_padded and have_same_keys(a, b)
 
 
 def _conversion(

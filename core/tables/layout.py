@@ -1,7 +1,7 @@
 """The conversion between the rows of a table and bytes; core/indexes/keys.py has their keys.
 
 A row is a tuple of values in the order of `table.columns`. Its *row key* is the key tuple of its primary key, without
-the table's id.
+the table's id. A column that stands there as its sort key (core/indexes/keys.py) is stored in the record as well.
 
 All threads share one TableLayout for each definition of a table. Its constructor computes everything that does not
 depend on the row.
@@ -88,7 +88,7 @@ class TableLayout:
             else [table.column_by_id(number).type for number in table.primary_key]
         )
         flags = [False] * len(key_types)
-        self.keys = OrderedKeys(table.id, key_types, flags, flags)
+        self.keys = OrderedKeys(table.id, key_types, flags, flags, table.key_formats)
         self.key_positions = () if self.has_hidden_key else tuple(self.positions[n] for n in table.primary_key)
         self._pick_key = picker(self.key_positions)
 
@@ -109,7 +109,7 @@ class TableLayout:
         self._pick_row = picker([stored_at[column.id] for column in columns])
 
         self.indexes = tuple(
-            method_of(index).layout(index, table, self.positions)
+            method_of(index, table).layout(index, table, self.positions)
             for index in table.indexes
             if index.state is not IndexState.DROPPING
         )
@@ -144,8 +144,8 @@ class TableLayout:
             self.record_positions,
             self.missing,
             [
-                self.keys.restore(self.key_positions.index(at)) if at in self.key_positions else None
-                for at in range(len(columns))
+                self.keys.restore(self.key_positions.index(at)) if table.is_read_from_key(column.id) else None
+                for at, column in enumerate(columns)
             ],
         )
 
@@ -188,7 +188,7 @@ class TableLayout:
             return FROM_ROW_KEY, 0, None, None
         if source == ROW_RECORD:
             return FROM_WHOLE_RECORD, 0, None, None
-        if source in self.table.primary_key:
+        if self.table.is_read_from_key(source):
             position = self.table.primary_key.index(source)
             return FROM_KEY, position, None, self.keys.restore(position)
         position = self.table.record_columns.index(source)
@@ -230,6 +230,10 @@ class TableLayout:
             None if at in dropped else field(record, at, missing) for at, missing in enumerate(self.missing)
         ]
         return tuple(values)
+
+    def key_values(self, key: bytes, row: Sequence[Value] | None) -> Row:
+        """The values of the primary key in a whole key. A sort key gives way to the value in `row`, if there is one."""
+        return self._pick_key(row) if row is not None and self.table.key_formats else self.keys.decode(key)
 
     def key_of(self, row_key: bytes) -> bytes:
         """The whole key of the row."""

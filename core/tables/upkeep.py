@@ -28,6 +28,7 @@ from phantomdb.core.catalog.keys import CATALOG_PREFIX, UPKEEP, after
 from phantomdb.core.catalog.objects import Table
 from phantomdb.core.catalog.work import BuildIndex
 from phantomdb.core.errors import DatabaseClosed, SnapshotTooOld
+from phantomdb.core.indexes.formats import outdated
 from phantomdb.core.support import clock
 from phantomdb.core.tables.sweep import Swept, sweep_table
 from phantomdb.core.tables.temporary import left_ids, remove_left
@@ -61,6 +62,7 @@ class Upkeep:
             self._waiting, self._left = unfinished_builds(tables.catalogs.as_of(0)), left_ids(tables)
         self._running: dict[BuildIndex, int] = {}  # rows added so far, by build
         self._errors: dict[str, str] = {}  # by the work that failed and is not yet done
+        self._outdated: dict[tuple[int, int], str] = {}  # why a key could not be built again, by table and key
         self._swept = Swept()
         self._is_sweep_due = bool(tables.store.options.sweep_interval_s)
         self._thread = threading.Thread(target=self._loop, name="phantomdb-upkeep", daemon=True)
@@ -85,6 +87,11 @@ class Upkeep:
         with self._condition:
             self._waiting += [item for item in waiting if item not in self._waiting and item not in self._running]
             self._condition.notify_all()
+
+    def note_outdated(self, table: int, number: int, message: str) -> None:
+        """Has the figures show the message as long as this key of the table is outdated."""
+        with self._condition:
+            self._outdated[table, number] = message
 
     def stop(self, *, waits: bool = True) -> None:
         """Ends the thread after its current transaction."""
@@ -125,6 +132,10 @@ class Upkeep:
         with self._condition:
             running, waiting = dict(self._running), list(self._waiting)
             error, swept = next(iter(list(self._errors.values())), None), self._swept
+            noted = dict(self._outdated)
+        for (number, key), message in noted.items():
+            if error is None and isinstance(table := catalog.get(number), Table) and key in outdated(table):
+                error = message
         builds = [(item, running.get(item, 0)) for item in dict.fromkeys([*running, *waiting])]
         return {
             "index_builds": [

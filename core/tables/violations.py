@@ -18,6 +18,7 @@ from phantomdb.core.errors.statements import (
     NotNullViolation,
     UniqueViolation,
 )
+from phantomdb.core.indexes.keys import SortKey
 from phantomdb.core.plans import plan
 from phantomdb.core.values import Type, Value
 from phantomdb.core.values.casts import to_text
@@ -207,6 +208,8 @@ def _failing_row(table: Table, row: Sequence[Value]) -> str:
 
 
 def _text(value: Value, type_: Type) -> str:
+    if isinstance(value, SortKey):  # only the key of the value is at hand
+        return "..."
     if value is None:
         return "null"
     try:

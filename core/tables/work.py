@@ -34,6 +34,7 @@ from phantomdb.core.catalog.work import (
     FillColumn,
     MoveRows,
     RebindView,
+    RebuildIndex,
     RefuseRows,
     RewriteRows,
     RowWork,
@@ -82,6 +83,9 @@ def execute(rows: RowTransaction, work: Iterable[RowWork]) -> Catalog:
                 rows.catalog_space.delete(_progress_key(item.id))
             case BuildIndex():
                 _build_all(rows, item)
+            case RebuildIndex():
+                rows.delete_ranges([id_range(item.index)])
+                _build_all(rows, BuildIndex(item.table, item.index))
             case FillColumn():
                 _fill(rows, item)
             case RewriteRows():
@@ -204,11 +208,14 @@ def _rewrite(rows: RowTransaction, item: RewriteRows) -> None:
     statement = RowStatement(rows)
     before = TableLayout(item.before)
     writer = statement.writer(item.after.id, is_upkeep=True)
-    rows_before = [row for _, row in rows.scan(before)]
+    is_alive = rows.life_test(before)
+    records = rows.space.scan(*before.range(), False)  # reads the rows as they were before their removal
     rows.delete_ranges([before.range(), *(id_range(index.id) for index in item.before.indexes)])
     positions = [before.positions[column.id] for column in writer.layout.table.columns]
-    for row in rows_before:
-        writer.insert([row[position] for position in positions])
+    for key, record in records:
+        row = before.decode(key, record)
+        if is_alive is None or is_alive(row):
+            writer.insert([row[position] for position in positions])
     statement.finish()
 
 
@@ -216,8 +223,11 @@ def _convert(rows: RowTransaction, item: ConvertColumn) -> None:
     """Converts row by row; the result uses the transaction's memory and must fit its limit."""
     statement = RowStatement(rows)
     before, writer = TableLayout(item.before), statement.writer(item.after.id, is_upkeep=True)
-    evaluate = compile_expression(item.conversion.bound, before.positions, EvaluationContext())
-    position, is_alive = before.positions[item.column], rows.life_test(before)
+    conversions = [
+        (before.positions[column], compile_expression(conversion.bound, before.positions, EvaluationContext()))
+        for column, conversion in ((item.column, item.conversion), *item.others)
+    ]
+    is_alive = rows.life_test(before)
     records = rows.space.scan(*before.range(), False)  # reads the rows as they were before their removal
     rows.delete_ranges([before.range(), *(id_range(index.id) for index in item.before.indexes)])
     rows.catalog_space.delete(statistics_key(item.after.id))
@@ -225,7 +235,8 @@ def _convert(rows: RowTransaction, item: ConvertColumn) -> None:
         row = before.decode(key, record)
         if is_alive is None or is_alive(row):
             values: list[object] = list(row)
-            values[position] = evaluate(row)
+            for position, evaluate in conversions:
+                values[position] = evaluate(row)
             writer.insert(values)
     statement.finish()
 

@@ -7,14 +7,15 @@ from phantomdb.core.indexes.access import ENTRY_COST, START_COST, Access, Figure
 from phantomdb.core._ext.rows.index_search import EntryReader
 from phantomdb.core.indexes.method import IndexMethod, Part, Search
 from phantomdb.core.indexes.operator_classes import OperatorClass, register_operator_class
-from phantomdb.core.indexes.formats import check_index, is_outdated
+from phantomdb.core.indexes.formats import check_index, outdated, rebuilt
 from phantomdb.core.indexes.conditions import Condition
 from phantomdb.core.indexes.registry import has_index_method, register_index_method
 from phantomdb.core.indexes.terms import Choice, Term
 from phantomdb.core.indexes.selectivity import fraction_of
 from phantomdb.core.query.rows.parts import ROW_COST, SORT_COST
 from phantomdb.core.indexes.keys import ByteRange, OrderedKeys
-from phantomdb.core.indexes.released import EntryLayout, IndexLayout
+from phantomdb.core.indexes.layout import IndexLayout as EntryLayout
+from phantomdb.core.indexes.ordered import OrderedLayout as IndexLayout
 from phantomdb.core.tables.class_ranges import class_range, denied_ranges
 
 __all__ = [
@@ -42,7 +43,8 @@ __all__ = [
     "denied_ranges",
     "fraction_of",
     "has_index_method",
-    "is_outdated",
+    "outdated",
+    "rebuilt",
     "register_index_method",
     "register_operator_class",
 ]

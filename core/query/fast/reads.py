@@ -158,6 +158,7 @@ def _is_reverse(table: Table, access: Access, simple: SimpleScan) -> bool:
         if number <= 0 or (table.column_by_id(number).is_nullable and number not in table.primary_key):
             break
         order.append((number, is_descending))
+    del order[len(access.order) :]  # keys of an outdated format have no order
     wanted = simple.order
     if order[: len(wanted)] == wanted:
         return False

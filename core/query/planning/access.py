@@ -62,7 +62,7 @@ def _accesses(request: Request, implies: Callable[[Index], list[plan.Expression]
     for index in table.indexes:
         if index.state is not IndexState.PUBLIC or (covered := implies(index)) is None:
             continue
-        if (access := method_of(index).match(index, request, covered)) is not None:
+        if (access := method_of(index, table).match(index, request, covered)) is not None:
             accesses.append(access)
     return accesses
 

@@ -421,7 +421,7 @@ class _Scan:
         keys = layout.keys if index is None else index.keys
         loops: list[tuple[EachValue, int]] = []
         equal = [
-            _key_value(assembly, value, keys.types[position].is_padded, loops)
+            _key_value(assembly, value, keys.conversions[position], loops)
             for position, value in enumerate(access.equal)
         ]
         operator: Operator
@@ -437,7 +437,7 @@ class _Scan:
             else:
                 reader, codec = _entry_reader(engine, layout, index, positions), None
             low, high = (
-                None if bound is None else _key_value(assembly, bound.expression, keys.types[len(equal)].is_padded, [])
+                None if bound is None else _key_value(assembly, bound.expression, keys.conversions[len(equal)], [])
                 for bound in (access.low, access.high)
             )
             marked: tuple[Any, ...] = ()
@@ -482,7 +482,7 @@ class _Scan:
 
 
 def _key_value(
-    assembly: Assembly, value: plan.Expression, is_padded: bool, loops: list[tuple[EachValue, int]]
+    assembly: Assembly, value: plan.Expression, convert: Callable[[Any], Any] | None, loops: list[tuple[EachValue, int]]
 ) -> RowExpression:
     """The value of a key. For a Choice, a loop around the read writes each value into the frame."""
     if isinstance(value, Choice):
@@ -506,11 +506,7 @@ def _key_value(
         compiled: RowExpression = ColumnValue(slot)
     else:
         compiled = assembly.expression(value)
-    return FunctionValue(_without_blanks, [compiled], True) if is_padded else compiled
-
-
-def _without_blanks(text: str) -> str:
-    return text.rstrip(" ")
+    return compiled if convert is None else FunctionValue(convert, [compiled], True)
 
 
 def _ranges(access: Access, is_reverse: bool) -> list[tuple[bool, bool] | tuple[()] | None]:
@@ -545,7 +541,7 @@ def _entry_positions(
             part.column is not None
             and not part.path
             and index.keys.types[at].kind in _SAME_IN_KEYS
-            and not (index.keys.types[at].is_padded)
+            and index.keys.conversions[at] is None
         ):
             positions.setdefault(part.column, at)
     if not layout.has_hidden_key:
@@ -553,7 +549,7 @@ def _entry_positions(
             if (
                 number not in positions
                 and layout.keys.types[at].kind in _SAME_IN_KEYS
-                and not (layout.keys.types[at].is_padded)
+                and layout.keys.conversions[at] is None
             ):
                 positions[number] = len(index.index.columns) + at
     return [positions[source] for source in sources] if all(source in positions for source in sources) else None

@@ -24,7 +24,7 @@ def search_read(
     """Puts the rows of an access with searched conditions at `base` of the frame, if all `tests` are true."""
     index = access.index
     assert index is not None
-    method, keys = method_of(index), layout.index(index.id).keys
+    method, keys = method_of(index, layout.table), layout.index(index.id).keys
     parts = method.parts(index, layout.table)
     arguments = [(condition, assembly.expressions(condition.arguments)) for condition in access.searched]
 

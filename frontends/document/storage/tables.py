@@ -387,6 +387,8 @@ class SqlTable(DocumentTable):
         ]
 
     def is_ordered(self, index: Index | None, path: str) -> bool:
+        if any(self.table.columns[at].type.has_key for at, name in enumerate(self.names) if name == path):
+            return False  # documents order the texts of such values
         if index is None:
             return True
         part = next(part for part in index.columns if part.column and self.table.column_by_id(part.column).name == path)
@@ -396,6 +398,8 @@ class SqlTable(DocumentTable):
 
     def ranges(self, keys: OrderedKeys, equal: Sequence[Sequence[Any]], low: Any, high: Any) -> list[ByteRange] | None:
         last = keys.types[min(len(equal), len(keys.types) - 1)]
+        if last.has_key and (low is not None or high is not None):  # documents compare the texts of such values
+            return None
         exact = [
             [_exactly(value, type_) for value in alternatives if not isinstance(value, Regex)]  # no row has one
             for alternatives, type_ in zip(equal, keys.types, strict=False)

@@ -36,6 +36,7 @@ from phantomdb.cluster.transactions.service import Transactions
 from phantomdb.cluster.transport import Transport
 from phantomdb.core.activity.backends import Backends
 from phantomdb.core.catalog.upkeep import needs_upkeep
+from phantomdb.core.database import Database
 from phantomdb.core.errors import CorruptionError, InvalidArgument, NewerFormat, NotLeader, PhantomError
 from phantomdb.core.storage.limits import FORMAT_OF_ROLES, FORMAT_OF_TYPES, FORMAT_REPLICATED
 from phantomdb.core.storage.store import LocalStore
@@ -125,6 +126,7 @@ class Member:
         self._had_leader_at = time.monotonic()
         self._led_term = -1  # the last term of consensus in which this node led
         self._resumed: Term | None = None  # the last term whose upkeep has begun
+        self._rebuilt: Term | None = None  # ... in which outdated indexes were looked for
         works = {
             "members": self._tend,
             "health": self.health.watch,
@@ -446,6 +448,9 @@ class Member:
             return
         is_new, self._resumed = term is not self._resumed, term
         has_lost, self._has_lost_follower = self._has_lost_follower, False
+        if term is not self._rebuilt and self._allowed_format() >= FORMAT_OF_TYPES:
+            self._rebuilt = term
+            threading.Thread(target=_rebuild_outdated, args=(database,), name="phantomdb-rebuild", daemon=True).start()
         if needs_upkeep(database.store.engine):
             upkeep = database.queries.upkeep  # its thread begins
             if is_new:
@@ -669,6 +674,11 @@ class Member:
         )
         seen.spread = groups_status.seen(self.groups, faults)
         return seen
+
+
+def _rebuild_outdated(database: Database) -> None:
+    with suppress(PhantomError):  # the node is closing; the next leader does the work
+        database._instance.rebuild_outdated()
 
 
 def _explained(failure: BaseException) -> BaseException:

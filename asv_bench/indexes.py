@@ -1,0 +1,128 @@
+"""Searches by index, beside the installed PostgreSQL: both as servers, through psycopg with prepared statements.
+
+    python asv_bench/indexes.py [--rows 100000] [--only TEXT]
+
+Each line is the median time of a query as the client sees it, over queries with different values. The servers take
+turns, so that other work on the machine meets both alike. A ratio below 1 is faster than PostgreSQL.
+"""
+
+from __future__ import annotations
+
+import argparse
+import hashlib
+import ipaddress
+import json
+import statistics
+import tempfile
+import time
+from collections.abc import Callable
+from contextlib import ExitStack
+from pathlib import Path
+from typing import NamedTuple
+
+import psycopg
+from pgbench import phantomdb, postgres
+
+QUERIES = 600
+WARMING = 50
+
+
+class Line(NamedTuple):
+    """`value`: of the column in row n, as an expression of SQL. `arguments`: those that find row n."""
+
+    name: str
+    column: str
+    value: str
+    index: str
+    condition: str
+    arguments: Callable[[int], list[str]]
+    row_count: int = 1
+
+
+def address(n: int) -> str:
+    return str(ipaddress.IPv4Address("10.0.0.0") + n)
+
+
+LINES = [
+    Line(
+        "one row by `@>` of jsonb",
+        "jsonb",
+        "jsonb_build_object('k', n, 'kind', 'k' || n % 10, 'tags', jsonb_build_array(n % 100, 'all'))",
+        "gin (v)",
+        "v @> %s::jsonb",
+        lambda n: [json.dumps({"k": n, "tags": ["all"]})],
+    ),
+    Line(
+        "one row by `@>` of an array",
+        "int[]",
+        "ARRAY[n, -1 - n % 10, -100 - n % 1000]",
+        "gin (v)",
+        "v @> %s::int[]",
+        lambda n: [f"{{{n},{-1 - n % 10}}}"],
+    ),
+    Line(
+        "one row by `LIKE '%x%'`",
+        "text",
+        "md5(n::text)",
+        "gin (v gin_trgm_ops)",
+        "v LIKE %s",
+        lambda n: [f"%{hashlib.md5(str(n).encode()).hexdigest()[8:20]}%"],
+    ),
+    Line(
+        "five rows by a range of `inet`",
+        "inet",
+        "('10.' || n / 65536 || '.' || n / 256 % 256 || '.' || n % 256)::inet",
+        "btree (v)",
+        "v BETWEEN %s::inet AND %s::inet",
+        lambda n: [address(n), address(n + 4)],
+        5,
+    ),
+]
+
+
+def build(connection: psycopg.Connection, line: Line, rows: int) -> float:
+    """Fills the table, and returns the seconds that its index takes."""
+    connection.execute(f"DROP TABLE IF EXISTS t; CREATE TABLE t (id int PRIMARY KEY, v {line.column})")
+    connection.execute(f"INSERT INTO t SELECT n, {line.value} FROM generate_series(1, {rows}) n")
+    began = time.perf_counter()
+    connection.execute(f"CREATE INDEX ON t USING {line.index}")
+    seconds = time.perf_counter() - began
+    connection.execute("VACUUM ANALYZE t")
+    return seconds
+
+
+def query(connection: psycopg.Connection, line: Line, n: int) -> float:
+    arguments, began = line.arguments(n), time.perf_counter()
+    found = connection.execute(f"SELECT id FROM t WHERE {line.condition}", arguments, prepare=True).fetchall()
+    seconds = time.perf_counter() - began
+    assert len(found) == line.row_count and (n,) in found, (line.name, n, found)
+    return seconds
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--rows", type=int, default=100_000)
+    parser.add_argument("--only", default="", help="the lines that have this text")
+    options = parser.parse_args()
+    with tempfile.TemporaryDirectory() as folder, ExitStack() as stack:
+        connections = [
+            stack.enter_context(psycopg.connect(start(stack, Path(folder, name), False).target, autocommit=True))
+            for name, start in (("ours", phantomdb), ("theirs", postgres))
+        ]
+        for connection in connections:
+            connection.execute("CREATE EXTENSION pg_trgm")
+        print("| | PhantomDB, µs | PostgreSQL, µs | ratio | CREATE INDEX, s | PostgreSQL, s |")
+        print("|---" * 6 + "|")
+        for line in LINES:
+            if options.only not in line.name:
+                continue
+            builds = [build(connection, line, options.rows) for connection in connections]
+            numbers = [1 + turn * 7919 % (options.rows - line.row_count) for turn in range(WARMING + QUERIES)]
+            times = [[query(connection, line, n) for connection in connections] for n in numbers][WARMING:]
+            ours, theirs = (statistics.median(own) * 1e6 for own in zip(*times, strict=True))
+            cells = f"{ours:.0f}", f"{theirs:.0f}", f"{ours / theirs:.2f}", *(f"{seconds:.1f}" for seconds in builds)
+            print(f"| {line.name} | {' | '.join(cells)} |")
+
+
+if __name__ == "__main__":
+    main()

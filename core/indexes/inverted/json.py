@@ -1,0 +1,83 @@
+"""The operator classes for jsonb.
+
+    {"a": [1, {"b": "x"}]}     leaves   a = 1,  a.b = "x"        for @>, <@ and =
+                               keys     a                        for ?, ?| and ?&; not in jsonb_path_ops
+
+A leaf is a scalar with the names that lead to it. Arrays on the way do not count, so a document has all leaves of each
+document that it contains.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+from phantomdb.core.indexes.inverted import Query, TermClass, all_of, any_of, shortened
+from phantomdb.core.indexes.operator_classes import register_operator_class
+from phantomdb.core.values import Kind, Type
+from phantomdb.core.values.order_bytes import json_bytes
+
+_LEAF, _KEY, _NO_LEAVES = b"v", b"k", b"e"  # what a term begins with
+
+
+class JsonPaths(TermClass):
+    name = "jsonb_path_ops"
+    is_default = False
+    operators = frozenset({"@>", "<@", "="})
+
+    def takes(self, type_: Type) -> bool:
+        return type_.kind is Kind.JSON
+
+    def takes_argument(self, operator: str, argument: Type, type_: Type) -> bool:
+        return operator.startswith("?") or argument.kind is Kind.JSON
+
+    def terms(self, value: Any, type_: Type) -> list[bytes]:
+        return _leaves(value) or [_NO_LEAVES]
+
+    def query(self, operator: str, values: Sequence[Any], type_: Type) -> Query | None:
+        leaves = _leaves(values[0])
+        if operator == "<@":
+            return any_of([*leaves, _NO_LEAVES])
+        return all_of(leaves if operator == "@>" else leaves or [_NO_LEAVES])
+
+
+class JsonKeysAndPaths(JsonPaths):
+    name = "jsonb_ops"
+    is_default = True
+    operators = JsonPaths.operators | {"?", "?|", "?&"}
+
+    def terms(self, value: Any, type_: Type) -> list[bytes]:
+        return super().terms(value, type_) + _keys(value)
+
+    def query(self, operator: str, values: Sequence[Any], type_: Type) -> Query | None:
+        if operator.startswith("?"):
+            return any_of(_keys(values[0])) if operator == "?|" else all_of(_keys(values[0]))
+        return super().query(operator, values, type_) or all_of(_keys(values[0]))
+
+
+def _leaves(document: Any) -> list[bytes]:
+    leaves = []
+    waiting = [(_LEAF, document)]
+    while waiting:
+        path, value = waiting.pop()
+        if isinstance(value, dict):
+            waiting += [(shortened(path + _encoded(name) + b"\0"), item) for name, item in value.items()]
+        elif isinstance(value, list):
+            waiting += [(path, item) for item in value]
+        else:
+            leaves.append(path + json_bytes(value))
+    return leaves
+
+
+def _keys(document: Any) -> list[bytes]:
+    """What ? finds: the names in an object, the texts in an array, or the text that the document is."""
+    candidates = document if isinstance(document, dict | list) else [document]
+    return [_KEY + _encoded(name) for name in candidates if isinstance(name, str)]
+
+
+def _encoded(text: str) -> bytes:
+    return text.encode("utf-8", "surrogatepass")
+
+
+register_operator_class(JsonPaths())
+register_operator_class(JsonKeysAndPaths())

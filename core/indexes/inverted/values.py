@@ -1,0 +1,84 @@
+"""The operator classes for whole values, and for the elements of arrays."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+from phantomdb.core.indexes.inverted import Query, TermClass, all_of, any_of
+from phantomdb.core.indexes.operator_classes import register_operator_class
+from phantomdb.core.indexes.terms import have_same_keys
+from phantomdb.core.types.keys import part_key
+from phantomdb.core.values import Kind, Type
+
+_NO_ELEMENTS = b""  # the term of an array that has no elements but NULL; the key of a value is never empty
+
+
+class WholeValues(TermClass):
+    """Lets any column be a part of an inverted index, as PostgreSQL's extension btree_gin does."""
+
+    name = "value_ops"
+    operators = frozenset({"="})
+
+    def takes(self, type_: Type) -> bool:
+        return True
+
+    def takes_argument(self, operator: str, argument: Type, type_: Type) -> bool:
+        return compare_alike(argument, type_)
+
+    def terms(self, value: Any, type_: Type) -> list[bytes]:
+        return [part_key(type_)(value)]
+
+    def query(self, operator: str, values: Sequence[Any], type_: Type) -> Query | None:
+        return all_of(self.terms(values[0], type_))
+
+
+class Elements(TermClass):
+    name = "array_ops"
+    operators = frozenset({"@>", "<@", "&&", "=", "has element"})
+
+    def takes(self, type_: Type) -> bool:
+        """A list in an array of documents could be an element or a dimension, so such arrays count as whole values."""
+        return type_.element is not None and _innermost(type_).kind not in (Kind.JSON, Kind.ANY)
+
+    def takes_argument(self, operator: str, argument: Type, type_: Type) -> bool:
+        is_element = argument.element is None
+        return is_element == (operator == "has element") and compare_alike(_innermost(argument), _innermost(type_))
+
+    def terms(self, value: Any, type_: Type) -> list[bytes]:
+        return list(_element_keys(value, type_)) or [_NO_ELEMENTS]
+
+    def query(self, operator: str, values: Sequence[Any], type_: Type) -> Query | None:
+        if operator == "has element":
+            return all_of([part_key(_innermost(type_))(values[0])])
+        keys = _element_keys(values[0], type_)
+        if operator == "@>":
+            return all_of(keys)
+        if operator == "=":
+            return all_of(self.terms(values[0], type_))
+        return any_of(keys if operator == "&&" else [*keys, _NO_ELEMENTS])
+
+
+def compare_alike(one: Type, other: Type) -> bool:
+    """Whether equal values of the two types have the same keys."""
+    return one.kind is other.kind and one.is_padded == other.is_padded and have_same_keys(one, other)
+
+
+def _innermost(type_: Type) -> Type:
+    return type_ if type_.element is None else _innermost(type_.element)
+
+
+def _element_keys(items: list[Any], type_: Type) -> Iterator[bytes]:
+    """The keys of the elements that are not NULL, in all dimensions."""
+    key = part_key(_innermost(type_))
+    waiting = [items]
+    while waiting:
+        for item in waiting.pop():
+            if isinstance(item, list):
+                waiting.append(item)
+            elif item is not None:
+                yield key(item)
+
+
+register_operator_class(WholeValues())
+register_operator_class(Elements())

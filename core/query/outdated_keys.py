@@ -1,0 +1,69 @@
+"""Builds outdated indexes and primary keys again (core/indexes/formats.py).
+
+A database does so before its first statement, and a cluster's leader once the upgrade is finalized. Each key has a
+transaction of its own, so the work may end at any moment. An index that enforces nothing is built in the background if
+its table is large. A key that cannot be built, such as a unique one whose values are now duplicates, stays as it is:
+the log and stats() name it, and REINDEX or the next opening tries again.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import closing
+from functools import partial
+from typing import TYPE_CHECKING, Protocol, TypeVar
+
+from phantomdb.core.catalog.objects import Table
+from phantomdb.core.errors import DatabaseClosed, PhantomError
+from phantomdb.core.indexes.formats import outdated, rebuilt
+
+if TYPE_CHECKING:
+    from phantomdb.core.catalog.catalog import Catalog
+    from phantomdb.core.catalog.work import Change
+    from phantomdb.core.query.engine import QueryEngine
+    from phantomdb.core.tables.rows import RowTransaction
+
+LOGGER = "phantomdb.indexes"
+T = TypeVar("T")
+
+
+class _Session(Protocol):
+    def run(self, function: Callable[[RowTransaction], T]) -> T: ...
+    def define(self, rows: RowTransaction, apply: Callable[[Catalog], Change]) -> Change: ...
+    def close(self) -> None: ...
+
+
+def rebuild_outdated(engine: QueryEngine, open_session: Callable[[str], _Session]) -> None:
+    """`open_session`: gives a session of the admin in the database of that name."""
+    catalog = engine.tables.catalogs.as_of(0)
+    keys = [(item, key) for item in catalog.objects.values() if isinstance(item, Table) for key in outdated(item)]
+    for table, number in keys:
+        database = catalog.objects[catalog.schema_by_id(table.schema).database]
+        try:
+            with closing(open_session(database.name)) as session:
+                session.run(partial(_rebuild, session, table.id, number))
+        except DatabaseClosed:
+            return
+        except PhantomError as error:
+            _report(engine, table, number, error)
+    if keys:
+        engine.upkeep.resume_builds()
+
+
+def _rebuild(session: _Session, table: int, number: int, rows: RowTransaction) -> None:
+    from phantomdb.core.tables.work import put_off_builds
+
+    session.define(rows, lambda catalog: put_off_builds(rows, rebuilt(catalog, table, number))[0])
+
+
+def _report(engine: QueryEngine, table: Table, number: int, error: PhantomError) -> None:
+    import logging
+
+    name = next((index.name for index in table.indexes if index.id == number), table.primary_key_name)
+    cause = " ".join(filter(None, (f"{error}.", getattr(error, "detail", None))))
+    message = (
+        f'index "{name}" of table "{table.name}" has an outdated format and could not be built again: {cause} '
+        f'No row is lost. Mend the cause, then run REINDEX TABLE "{table.name}"'
+    )
+    logging.getLogger(LOGGER).warning(message)
+    engine.upkeep.note_outdated(table.id, number, message)

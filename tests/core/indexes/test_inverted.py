@@ -1,0 +1,135 @@
+"""USING gin: which conditions the index serves, and that it gives what a scan gives."""
+
+from __future__ import annotations
+
+import json
+from typing import Any
+
+import pytest
+
+import phantomdb
+from phantomdb.errors import RetryableConflict
+from tests.support.indexes import by_index, column, plan_of
+
+DOCUMENTS = [
+    *({"k": n, "tags": [n % 3, "x"], "in": {"deep": [{"n": n % 5}]}} for n in range(40)),
+    *({}, [], [[]], {"a": {}}, {"a": None}, ["k", 1.0], "k", 1, None, {"long" * 40: "text" * 40}),
+]
+ARRAYS = ["{}", "{NULL}", "{1}", "{1,1,2}", "{2,NULL}", "{3,4,5}", None]
+LONG = json.dumps(DOCUMENTS[-1])
+
+
+@pytest.fixture
+def filled(db: phantomdb.Database) -> phantomdb.Database:
+    """`t` is for indexes, and `plain` has the same rows."""
+    db.sql("CREATE TABLE t (id int PRIMARY KEY, doc jsonb, numbers int[], words varchar(9)[], kind text)")
+    for number, document in enumerate(DOCUMENTS):
+        row = [number, json.dumps(document), ARRAYS[number % 7], [f"w{number}", "all"], "ab"[number % 2]]
+        db.sql("INSERT INTO t VALUES (?, ?::text::jsonb, ?::text::int[], ?, ?)", row)
+    db.sql("INSERT INTO t (id) SELECT generate_series(100, 400); CREATE TABLE plain AS TABLE t")
+    return db
+
+
+def assert_same(db: phantomdb.Database, condition: str, parameters: Any = ()) -> None:
+    expected = column(db, f"SELECT id FROM plain WHERE {condition}", parameters)
+    assert sorted(by_index(db, "i", f"SELECT id FROM t WHERE {condition}", parameters)) == sorted(expected), condition
+
+
+@pytest.mark.parametrize("operator_class", ["", "jsonb_ops", "jsonb_path_ops"])
+def test_containment_of_documents(filled: phantomdb.Database, operator_class: str) -> None:
+    filled.sql(f"CREATE INDEX i ON t USING gin (doc {operator_class})")
+    values = ['{"k": 7.0}', '{"tags": [1]}', '{"in": {"deep": [{"n": 2}]}, "tags": ["x", 0]}', '"k"', "1", "null"]
+    for value in (*values, '{"a": null}', '["k", 1, []]', LONG):
+        for condition in ("doc @> '{}'", "'{}' <@ doc", "doc <@ '{}'", "doc = '{}'"):
+            assert_same(filled, condition.format(value))
+    for value in ("{}", "[]", '{"a": {}}', None):
+        assert_same(filled, "doc @> ?::text::jsonb", [value])
+
+
+def test_keys_of_documents(filled: phantomdb.Database) -> None:
+    filled.sql("CREATE INDEX i ON t USING gin (doc)")
+    for condition in ("? 'k'", "? 'deep'", "?| '{a,k,NULL}'", "?| '{}'", "?& '{k,in}'", "?& '{k,a}'"):
+        assert_same(filled, f"doc {condition}")
+    assert len(column(filled, "SELECT id FROM t WHERE doc ?& '{}'")) == len(DOCUMENTS)
+
+
+def test_elements_of_arrays(filled: phantomdb.Database) -> None:
+    filled.sql("CREATE INDEX i ON t USING gin (numbers, words, kind)")
+    for value in (*ARRAYS, "{1,2}", "{5,3}", "{9}"):
+        for operator in ("@>", "<@", "&&", "="):
+            assert_same(filled, f"numbers {operator} ?::text::int[]", [value])
+    for condition in (
+        "2 = ANY (numbers)",
+        "numbers @> ARRAY[1::bigint]",
+        "words && ARRAY['w1', 'w2']",
+        "words @> '{all}' AND numbers && '{1,3}' AND kind = 'a'",
+        "words @> '{w1}' OR numbers @> '{3}'",
+    ):
+        assert_same(filled, condition)
+
+
+def test_expressions_partial_indexes_and_joins(filled: phantomdb.Database) -> None:
+    filled.sql("CREATE INDEX i ON t USING gin ((doc -> 'tags')) WHERE kind = 'a'")
+    assert_same(filled, "doc -> 'tags' @> '[2]' AND kind = 'a'")
+    assert "index i" not in plan_of(filled, "SELECT id FROM t WHERE doc -> 'tags' @> '[2]'")
+    filled.sql("DROP INDEX i; CREATE INDEX i ON t USING gin (words)")
+    joined = "SELECT t.id FROM plain p JOIN t ON t.words @> p.words WHERE p.id IN (3, 4) ORDER BY 1"
+    filled.sql("ALTER TABLE plain ADD PRIMARY KEY (id)")
+    assert by_index(filled, "i", joined) == [3, 4]
+
+
+def test_a_change_by_the_index_meets_each_row_once(filled: phantomdb.Database) -> None:
+    filled.sql("CREATE INDEX i ON t USING gin (words)")
+    filled.sql("UPDATE t SET id = id + 1000, words = words || 'more'::varchar WHERE words @> '{all}'")
+    assert column(filled, "SELECT id FROM t WHERE words @> '{more,all}' ORDER BY id") == list(range(1000, 1050))
+    filled.verify()
+
+
+def test_own_writes_the_past_and_serializable_reads(filled: phantomdb.Database) -> None:
+    filled.sql("CREATE INDEX i ON t USING gin (words)")
+    query, before = "SELECT id FROM t{} WHERE words @> '{{w1,all}}' ORDER BY id", filled.timestamp
+    with filled.transaction() as transaction:
+        assert transaction.sql(query.format("")).fetchall() == [(1,)]
+        filled.sql("INSERT INTO t (id, words) VALUES (50, '{other}')")  # it does not match, so it is no conflict
+        transaction.sql("UPDATE t SET words = '{all,w1}' WHERE id = 2")
+        assert transaction.sql(query.format("")).fetchall() == [(1,), (2,)]
+    assert by_index(filled, "i", query.format(f" AS OF SYSTEM TIME {before}")) == [1]
+    for number in (-1, 60):
+        with pytest.raises(RetryableConflict), filled.transaction() as transaction:
+            transaction.sql(query.format("")).fetchall()
+            filled.sql("INSERT INTO t (id, words) VALUES (?, '{w1,all}')", [number])
+            transaction.sql("DELETE FROM plain WHERE id = 1")
+
+
+def test_the_index_shows_no_row_that_a_policy_hides(filled: phantomdb.Database) -> None:
+    filled.sql("""CREATE INDEX i ON t USING gin (words); CREATE ROLE member; GRANT SELECT ON t TO member;
+                  ALTER TABLE t ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON t USING (words @> '{w1}');
+                  SET ROLE member""")
+    assert column(filled, "SELECT id FROM t WHERE words @> '{all}' AND 1 / (id - 2) = -1") == [1]
+
+
+def test_the_definition_is_shown_as_declared_and_follows_the_column(filled: phantomdb.Database) -> None:
+    filled.sql("CREATE INDEX i ON t USING gin (doc jsonb_path_ops, numbers) WHERE id > 0")
+    assert column(filled, "SELECT pg_get_indexdef('i'::regclass)") == [
+        "CREATE INDEX i ON public.t USING gin (doc jsonb_path_ops, numbers) WHERE (id > 0)"
+    ]
+    filled.sql("ALTER TABLE t ALTER numbers TYPE text[]")
+    assert by_index(filled, "i", "SELECT count(*) FROM t WHERE numbers @> '{4}' AND id > 0") == [7]
+    filled.verify()
+
+
+@pytest.mark.parametrize(
+    "definition",
+    [
+        "INDEX ON t USING gin (id, kind text_ops)",
+        "INDEX ON t USING gin (id jsonb_ops)",
+        "INDEX ON t USING gin (numbers gin__int_ops) WITH (fastupdate = off)",
+        "INDEX ON t USING gist (id gist_int4_ops, doc)",
+        "INDEX ON t USING spgist (kind)",
+        "UNIQUE INDEX ON t USING gin (kind)",
+    ],
+)
+def test_what_releases_have_accepted_still_runs(filled: phantomdb.Database, definition: str) -> None:
+    filled.sql(f"CREATE {definition}; INSERT INTO t (id, kind) VALUES (-1, 'c')")
+    assert column(filled, "SELECT id FROM t WHERE kind = 'c'") == [-1]
+    filled.verify()
