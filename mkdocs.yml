@@ -64,6 +64,7 @@ nav:
       - clients.md
       - workers.md
       - subscriptions.md
+      - indexes.md
       - columns.md
       - files.md
       - python.md

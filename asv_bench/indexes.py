@@ -2,8 +2,8 @@
 
     python asv_bench/indexes.py [--rows 100000] [--only TEXT]
 
-Each line is the median time of a query as the client sees it, over queries with different values. The servers take
-turns, so that other work on the machine meets both alike. A ratio below 1 is faster than PostgreSQL.
+Each line has the median time of a query as the client sees it, and the server's processor time for it, over queries
+with different values. The servers take turns, so that other work on the machine meets both alike.
 """
 
 from __future__ import annotations
@@ -11,6 +11,7 @@ from __future__ import annotations
 import argparse
 import hashlib
 import ipaddress
+import itertools
 import json
 import statistics
 import tempfile
@@ -21,10 +22,10 @@ from pathlib import Path
 from typing import NamedTuple
 
 import psycopg
-from pgbench import phantomdb, postgres
+from pgbench import phantomdb, postgres, processor_s
 
-QUERIES = 600
-WARMING = 50
+QUERIES = 4000
+WARMING = 500
 
 
 class Line(NamedTuple):
@@ -105,23 +106,24 @@ def main() -> None:
     parser.add_argument("--only", default="", help="the lines that have this text")
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as folder, ExitStack() as stack:
-        connections = [
-            stack.enter_context(psycopg.connect(start(stack, Path(folder, name), False).target, autocommit=True))
-            for name, start in (("ours", phantomdb), ("theirs", postgres))
-        ]
+        servers = [start(stack, Path(folder, start.__name__), False) for start in (phantomdb, postgres)]
+        connections = [stack.enter_context(psycopg.connect(server.target, autocommit=True)) for server in servers]
         for connection in connections:
             connection.execute("CREATE EXTENSION pg_trgm")
-        print("| | PhantomDB, µs | PostgreSQL, µs | ratio | CREATE INDEX, s | PostgreSQL, s |")
-        print("|---" * 6 + "|")
+        print("| PhantomDB / PostgreSQL | query, µs | processor, µs | CREATE INDEX, s |\n|---|---|---|---|")
         for line in LINES:
             if options.only not in line.name:
                 continue
-            builds = [build(connection, line, options.rows) for connection in connections]
+            builds = [f"{build(connection, line, options.rows):.1f}" for connection in connections]
             numbers = [1 + turn * 7919 % (options.rows - line.row_count) for turn in range(WARMING + QUERIES)]
-            times = [[query(connection, line, n) for connection in connections] for n in numbers][WARMING:]
-            ours, theirs = (statistics.median(own) * 1e6 for own in zip(*times, strict=True))
-            cells = f"{ours:.0f}", f"{theirs:.0f}", f"{ours / theirs:.2f}", *(f"{seconds:.1f}" for seconds in builds)
-            print(f"| {line.name} | {' | '.join(cells)} |")
+            for n, connection in itertools.product(numbers[:WARMING], connections):
+                query(connection, line, n)
+            before = [processor_s(server.process) for server in servers]
+            times = [[query(connection, line, n) for connection in connections] for n in numbers[WARMING:]]
+            used = [processor_s(server.process) - earlier for server, earlier in zip(servers, before, strict=True)]
+            medians = [f"{statistics.median(own) * 1e6:.0f}" for own in zip(*times, strict=True)]
+            cells = medians, [f"{seconds / QUERIES * 1e6:.0f}" for seconds in used], builds
+            print(f"| {line.name} | {' | '.join(map(' / '.join, cells))} |")
 
 
 if __name__ == "__main__":

@@ -12,6 +12,7 @@ __all__, __getattr__ = publish(
         "phantomdb.core.indexes.method": "IndexMethod, Part, Search",
         "phantomdb.core.indexes.operator_classes": "OperatorClass, register_operator_class",
         "phantomdb.core.indexes.formats": "check_index, is_outdated, outdated, rebuilt",
+        "phantomdb.core.indexes.inverted": "TermClass, Query as TermQuery, all_of, any_of",
         "phantomdb.core.indexes.conditions": "Condition",
         "phantomdb.core.indexes.registry": "has_index_method, register_index_method",
         "phantomdb.core.indexes.terms": "Choice, Term",

@@ -7,7 +7,8 @@ from phantomdb.core.indexes.access import ENTRY_COST, START_COST, Access, Figure
 from phantomdb.core._ext.rows.index_search import EntryReader
 from phantomdb.core.indexes.method import IndexMethod, Part, Search
 from phantomdb.core.indexes.operator_classes import OperatorClass, register_operator_class
-from phantomdb.core.indexes.formats import check_index, outdated, rebuilt
+from phantomdb.core.indexes.formats import check_index, is_outdated, outdated, rebuilt
+from phantomdb.core.indexes.inverted import TermClass, Query as TermQuery, all_of, any_of
 from phantomdb.core.indexes.conditions import Condition
 from phantomdb.core.indexes.registry import has_index_method, register_index_method
 from phantomdb.core.indexes.terms import Choice, Term
@@ -37,12 +38,17 @@ __all__ = [
     "Part",
     "Search",
     "Term",
+    "TermClass",
+    "TermQuery",
+    "all_of",
+    "any_of",
     "candidates_for_terms",
     "check_index",
     "class_range",
     "denied_ranges",
     "fraction_of",
     "has_index_method",
+    "is_outdated",
     "outdated",
     "rebuilt",
     "register_index_method",

@@ -1,5 +1,6 @@
 """Every index has the entries of the rows and no others, whatever happened: changes, failed statements, savepoints,
-rollbacks, indexes that come and go, crashes, reopening. All kinds of index at once.
+rollbacks, indexes that come and go, crashes, reopening. All kinds of index at once. A search by an index
+gives the rows of a scan.
 
 check_tables (core/tables/agreement.py) compares, as Database.verify() does; here it is also shown to find each kind of
 disagreement.
@@ -7,6 +8,7 @@ disagreement.
 
 from __future__ import annotations
 
+import itertools
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
@@ -19,6 +21,8 @@ import phantomdb
 from phantomdb.core.errors import CorruptionError
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.filesystems import MemoryFileSystem
+from phantomdb.core.indexes.access import Access
+from phantomdb.core.indexes.loading import BUILT_IN
 from phantomdb.core.tables.agreement import check_tables
 from phantomdb.core.tables.rows import RowTransaction
 from phantomdb.frontends.sql.frontend import SqlSession
@@ -41,6 +45,23 @@ INDEXES = {
     "field": "CREATE INDEX field ON t (doc.x.y)",
     "field_elements": "CREATE INDEX field_elements ON t (doc.tags, a) WITH (multi_key = true)",
     "nulls_too": "CREATE UNIQUE INDEX nulls_too ON t (a, b) NULLS NOT DISTINCT",
+}
+OF_OTHER_METHODS = {
+    "documents": "CREATE INDEX documents ON t USING gin (doc)",
+    "lists": "CREATE INDEX lists ON t USING gin (tags, b) WHERE c >= 0",
+    "trigrams": "CREATE INDEX trigrams ON t USING gin (b gin_trgm_ops)",
+    "spans": "CREATE INDEX spans ON t USING gist (int8range(a, a + 2))",
+    "addresses": "CREATE INDEX addresses ON t ((('1.1.1.' || (a * 5)::text)::inet))",
+}
+ALL_INDEXES = INDEXES | OF_OTHER_METHODS
+SEARCHES = {  # by an index that serves each
+    "descending": ["a = 1 AND b > ''"],
+    "elements": ["1 = ANY (tags)"],
+    "documents": ["""doc @> '{"x": [{"y": 2}]}'""", "doc ? 'tags'", """doc <@ '{"tags": [1, 2]}'"""],
+    "lists": ["tags <@ '{0,1}' AND c >= 0", "tags = '{2,1}' AND c >= 0"],
+    "trigrams": ["b ILIKE 'A%'"],
+    "spans": ["int8range(a, a + 2) && int8range(2, 3)"],
+    "addresses": ["('1.1.1.' || (a * 5)::text)::inet > '1.1.1.7'"],
 }
 DOCUMENTS = ["{}", '{"x": {"y": 1}}', '{"x": [{"y": 2}, {"y": 3}]}', '{"tags": [1, "a", null]}', '{"tags": []}', "null"]
 Step = tuple[Any, ...]
@@ -65,7 +86,7 @@ STEPS = st.one_of(
     st.sampled_from([("truncate",), ("savepoint",), ("roll back to",), ("release",), ("roll back to",)]),
     st.sampled_from([("begin",), ("begin",), ("commit",), ("roll back",)]),
     st.sampled_from([("reopen",), ("crash", "lost"), ("crash", "kept"), ("crash", "torn"), ("compact",)]),
-    st.tuples(st.sampled_from(["drop index", "create index"]), st.sampled_from(sorted(INDEXES))),
+    st.tuples(st.sampled_from(["drop index", "create index"]), st.sampled_from(sorted(ALL_INDEXES))),
     st.sampled_from([("add column",), ("drop column",), ("retype",)]),
 )
 
@@ -136,7 +157,7 @@ class Machine:
             case ("drop index", name):
                 self.run(f"DROP INDEX {name}")
             case ("create index", name):
-                self.run(INDEXES[name])
+                self.run(ALL_INDEXES[name])
             case ("add column",):
                 self.run("ALTER TABLE t ADD COLUMN extra integer DEFAULT 5")
             case ("drop column",):
@@ -168,20 +189,42 @@ class Machine:
         with self.transaction() as rows:
             return check_tables(rows)
 
+    def compare_searches(self) -> None:
+        for condition in () if self.sql.session.is_failed else itertools.chain(*SEARCHES.values()):
+            found, scanned = (
+                sorted(self.sql.execute(f"SELECT id FROM t WHERE {form}").fetchall())
+                for form in (condition, f"coalesce({condition}, false)")
+            )
+            assert found == scanned, condition
+
     @contextmanager
     def transaction(self) -> Iterator[RowTransaction]:
         with self.db.transaction(isolation="snapshot") as transaction:
             yield self.db.queries.tables.rows(transaction)
 
 
-def play(steps: list[Step]) -> None:
+@pytest.fixture
+def prefers_indexes(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The table is so small that the planner would scan it."""
+    monkeypatch.setattr(Access, "cost", property(lambda access: 1e3 if access.is_everything else 1.0))
+
+
+def with_all_indexes() -> Machine:
     machine = Machine()
+    for statement in OF_OTHER_METHODS.values():
+        machine.sql.execute(statement)
+    return machine
+
+
+def play(steps: list[Step]) -> None:
+    machine = with_all_indexes()
     for number, letter in enumerate("abcdef", 1):
         machine.apply(("insert", number, (number, letter, number % 3, [number, 1], DOCUMENTS[number % 6])))
     try:
         for step in steps:
             machine.apply(step)
             machine.check()
+            machine.compare_searches()
         machine.apply(("roll back",))
         machine.apply(("crash", "kept"))
         counts = machine.check()
@@ -190,6 +233,20 @@ def play(steps: list[Step]) -> None:
         machine.close()
 
 
+@pytest.mark.usefixtures("prefers_indexes")
+def test_the_searches_use_every_built_in_method() -> None:
+    machine = with_all_indexes()
+    for name, conditions in SEARCHES.items():
+        for condition in conditions:
+            plan = str(machine.sql.execute(f"EXPLAIN SELECT id FROM t WHERE {condition}").fetchall())
+            assert "Access: index" in plan and (name in INDEXES or f"index {name} " in plan), plan
+    with machine.transaction() as rows:
+        (table,) = (item for item in rows.catalog.objects.values() if getattr(item, "name", "") == "t")
+    assert {index.structure for index in table.indexes} == {"", *BUILT_IN} - {"collated"}  # only collections have it
+    machine.close()
+
+
+@pytest.mark.usefixtures("prefers_indexes")
 @settings(max_examples=25)
 @given(st.lists(STEPS, min_size=4, max_size=25))
 def test_indexes_agree_with_rows(steps: list[Step]) -> None:
@@ -197,7 +254,8 @@ def test_indexes_agree_with_rows(steps: list[Step]) -> None:
 
 
 @pytest.mark.long
-@settings(max_examples=1500)
+@pytest.mark.usefixtures("prefers_indexes")
+@settings(max_examples=1000)
 @given(st.lists(STEPS, min_size=10, max_size=60))
 def test_indexes_agree_with_rows_after_many_random_histories(steps: list[Step]) -> None:
     play(steps)

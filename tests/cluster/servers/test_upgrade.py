@@ -14,11 +14,13 @@ import pytest
 
 import phantomdb
 from phantomdb.client.cluster import compared, compared_groups
+from phantomdb.cluster import members
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.protocol.questions import ask, nodes_at
 from phantomdb.server.listening import reserve
 from tests.support.cluster.isolation_checker import Workload
 from tests.support.cluster.servers import Server, are_equal, eventually, groups_are_whole, spread, status
+from tests.support.indexes import column, plan_of
 from tests.support.released import BEFORE_GROUPS, WITH_GROUPS, Release, built
 
 pytestmark = pytest.mark.long
@@ -108,7 +110,7 @@ def test_an_upgraded_cluster_spreads_tables_after_finalize(tmp_path: Path, stack
         eventually(lambda number=number: status(servers[number])["survives"] == 1)
     with pytest.raises(InvalidArgument, match="cluster finalize"):
         ask(nodes_at(url), "spread", None)
-    eventually(lambda: ask(nodes_at(url), "finalize") == 2)
+    eventually(lambda: ask(nodes_at(url), "finalize") == members.FORMAT)
     workload.goes_on()
     spread(servers[1])
     with phantomdb.connect(url) as db:
@@ -199,3 +201,29 @@ def test_nodes_of_both_versions_see_each_others_locks(tmp_path: Path, stack: Exi
             with other.transaction(force_rollback=True):
                 other.execute(asked)
         assert new.execute("SELECT DISTINCT n FROM job").fetchall() == [(6 if leader == 1 else 12,)]
+
+
+def test_outdated_indexes_are_built_again_after_finalize(tmp_path: Path, stack: ExitStack) -> None:
+    servers, url = three_nodes(built(WITH_GROUPS), tmp_path, stack)
+    spread(servers[1])
+    with phantomdb.connect(url) as db:
+        db.sql("CREATE TABLE host (ip inet PRIMARY KEY, doc jsonb) PARTITION BY HASH (ip)")
+        db.sql("CREATE INDEX by_doc ON host USING gin (doc)")
+        db.sql("INSERT INTO host SELECT ('1.1.1.' || n)::inet, to_jsonb(n) FROM generate_series(1, 250) n")
+    queries = {
+        "SELECT host(ip) FROM host WHERE ip BETWEEN '1.1.1.9' AND '1.1.1.10' ORDER BY ip": ["1.1.1.9", "1.1.1.10"],
+        "SELECT host(ip) FROM host WHERE doc @> '7'": ["1.1.1.7"],
+    }
+    for number, server in servers.items():
+        assert server.stop() == 0
+        server.start()
+        eventually(lambda number=number: status(servers[number])["survives"] == 1 and groups_are_whole(servers[number]))
+        with phantomdb.connect(f"phantomdb://{server.address}") as db:
+            db.sql(f"CREATE ROLE role{number}; INSERT INTO host VALUES ('2.2.2.{number}')")  # format 3 stays in use
+            assert {query: column(db, query) for query in queries} == queries
+            assert not any("Access: index" in plan_of(db, query) for query in queries)
+    eventually(lambda: ask(nodes_at(url), "finalize") == members.FORMAT)
+    with phantomdb.connect(url) as db:
+        eventually(lambda: all("Access: index" in plan_of(db, query) for query in queries))
+        assert {query: column(db, query) for query in queries} == queries
+        assert column(db, "SELECT count(*) FROM host") == [253]

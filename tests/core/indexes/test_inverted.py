@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import itertools
 import json
+import re
 from typing import Any
 
 import pytest
@@ -133,3 +135,39 @@ def test_what_releases_have_accepted_still_runs(filled: phantomdb.Database, defi
     filled.sql(f"CREATE {definition}; INSERT INTO t (id, kind) VALUES (-1, 'c')")
     assert column(filled, "SELECT id FROM t WHERE kind = 'c'") == [-1]
     filled.verify()
+
+
+# -------------------------------------------------------------------- trigrams
+
+TEXTS = ["Tower of London", "power-off", "100% a_b", "", "of", "ΟΔΟΣ οδοσήμανση", "Straße", "ſtrict İzmir", "東京都庁"]
+
+
+@pytest.fixture(params=["gin (kind gin_trgm_ops)", "gist (kind gist_trgm_ops)"])
+def texts(db: phantomdb.Database, request: pytest.FixtureRequest) -> phantomdb.Database:
+    db.sql("CREATE EXTENSION pg_trgm; CREATE TABLE t (id int PRIMARY KEY, kind varchar(40))")
+    db.sql("INSERT INTO t SELECT n, text FROM unnest(?::text[]) WITH ORDINALITY AS given (text, n)", [TEXTS])
+    db.sql("INSERT INTO t SELECT n, 'row ' || n FROM generate_series(100, 400) n; CREATE TABLE plain AS TABLE t")
+    db.sql(f"CREATE INDEX i ON t USING {request.param}")
+    return db
+
+
+def test_every_part_of_a_text_is_found_by_like_and_ilike(texts: phantomdb.Database) -> None:
+    for number, text in enumerate(TEXTS, 1):
+        for start, stop in itertools.combinations(range(len(text) + 1), 2):
+            part = re.sub("[%_]", r"\\\g<0>", text[start:stop])
+            pattern = "%" * (start > 0) + part + "%" * (stop < len(text))
+            assert number in column(texts, "SELECT id FROM t WHERE kind LIKE ?", [pattern]), pattern
+    for pattern in ("%OWER_of%", "%οδος%", "%ΔΟΣΉ%", "%STRICT%", "%izmir", "%STRAßE", "%京都庁", "row 1_0", "%ow 12%"):
+        assert_same(texts, "kind ILIKE ?", [pattern])
+    for condition in ("kind = 'of'", "kind LIKE '100!% a!_b' ESCAPE '!'", "kind LIKE '%ower%of%'"):
+        assert_same(texts, condition)
+    assert "index i" not in plan_of(texts, "SELECT id FROM t WHERE kind LIKE '%ow%'")
+
+
+def test_similarity_goes_by_the_session_s_threshold(texts: phantomdb.Database) -> None:
+    for threshold in (0.3, 0.1, 0.5, 1, 0):
+        for setting in ("similarity", "word_similarity", "strict_word_similarity"):
+            texts.sql(f"SET pg_trgm.{setting}_threshold = {threshold}")
+        for condition in ("kind % ?", "? % kind", "? <% kind", "kind %>> ?"):
+            for text in ("tower of", "row 123", "οδος", "?"):
+                assert_same(texts, condition, [text])

@@ -21,6 +21,7 @@ SEARCHES = {
     "by_mood": ("SELECT id FROM post WHERE mood > 'ok' ORDER BY mood, id LIMIT 2", [2, 5]),
     "by_doc": ("""SELECT id FROM post WHERE doc @> '{"k": 7}'""", [7]),
     "by_tags": ("SELECT id FROM post WHERE tags @> ARRAY['t8']", [8]),
+    "by_title": ("SELECT id FROM post WHERE title LIKE '%st 299%'", [299]),
 }
 
 
