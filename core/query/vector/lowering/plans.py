@@ -652,6 +652,7 @@ def _list_of(resolved: Resolved, position: int, column: Column) -> Resolved:
         ),
         resolved.arguments,
         result,
+        resolved.declared,
     )
 
 
