@@ -20,6 +20,7 @@ from msgspec.structs import replace
 
 from phantomdb.core.plans.plan import Expression, Query
 from phantomdb.core.support.structs import PublicStruct
+from phantomdb.core.types import Collation
 from phantomdb.core.values import Composite, Enumeration, Type
 
 # Names that exist in every database.
@@ -126,7 +127,7 @@ class Column(PublicStruct, frozen=True):
     missing: object = None  # the value in rows written before ADD COLUMN
     comment: str = ""
     domain: int | None = None  # id of its domain; `type` is then the domain's base type
-    collation: str = ""  # as declared; all that there are order by code point
+    collation: str = ""  # the name of one by code point, as declared; any other is part of the type
 
 
 ROW_ID = 0  # column id of the hidden key; a user's columns begin at 1
@@ -466,7 +467,7 @@ class Function(PublicStruct, frozen=True):
 
 
 Securable = Database | Schema | Table | View | Sequence | Function
-SchemaObject = Table | View | Sequence | Function | Enumeration | Composite | Domain
+SchemaObject = Table | View | Sequence | Function | Enumeration | Composite | Domain | Collation
 CatalogObject = SchemaObject | Database | Schema | Extension | RoleDefinition
 
 

@@ -659,4 +659,5 @@ scalar(
     "the parts of a text between separators",
     optional=1,
     is_strict=False,
+    searches_text=True,
 )

@@ -244,6 +244,7 @@ _table(
     None,
     "the groups of the first match; with flag g, a row for each match",
     optional=1,
+    searches_text=True,
 )
 _table(
     "regexp_split_to_table",
@@ -253,6 +254,7 @@ _table(
     None,
     "a row for each part of a text between matches",
     optional=1,
+    searches_text=True,
 )
 _table(
     "string_to_table",
@@ -263,4 +265,5 @@ _table(
     "a row for each part of a text between separators",
     optional=1,
     is_strict=False,
+    searches_text=True,
 )

@@ -25,8 +25,10 @@ from phantomdb.core.errors.statements import (
     UndefinedParameter,
 )
 from phantomdb.core.functions.properties import ARITHMETIC, Operation
-from phantomdb.core.functions.registry import FunctionKind, Resolved, resolve
+from phantomdb.core.functions.registry import FunctionKind, Like, Resolved, resolve
 from phantomdb.core.plans import plan
+from phantomdb.core.plans.collations import Derivation, declared_with, is_collatable, under, with_collation
+from phantomdb.core.types import Collation
 from phantomdb.core.values import (
     ANY,
     BIGINT,
@@ -129,6 +131,7 @@ class Builder:
         self.is_kept = False  # the plan is cached for later statements
         self.extensions: frozenset[str] | None = None  # whose functions and operators may be called; None: all
         self._last_column = 0
+        self._collations = Derivation()
         self._rows: dict[plan.Expression, RowParts] = {}  # what row() has made them of
 
     # ---------------------------------------------------------------- leaves
@@ -194,7 +197,21 @@ class Builder:
             raise CannotCoerce(f"cannot cast type {source} to {target}", position=position)
         if source.kind is Kind.DECIMAL and target.kind is Kind.TEXT:
             return _numeric_as_text(expression, target, is_explicit)
-        return plan.Cast(target, expression, is_explicit)
+        if not (is_explicit and is_collatable(source)):
+            return plan.Cast(target, expression, is_explicit)
+        collation = target.innermost.collation or source.innermost.collation
+        converted = plan.Cast(with_collation(target, collation) if collation else target, expression, is_explicit)
+        self._collations.derived(converted, [expression], position)
+        return converted
+
+    def collate(
+        self, expression: plan.Expression, collation: Collation, position: int | None = None
+    ) -> plan.Expression:
+        """`expression COLLATE collation`. Raises DatatypeMismatch if it is no text."""
+        if collation.id or collation.locale:
+            expression = self.resolve_type(expression)
+        declared_with(expression.type, collation, position)
+        return self._collations.named(expression, collation)
 
     def _typed(self, literal: plan.Literal, target: Type, is_explicit: bool, position: int | None) -> plan.Expression:
         """A quoted literal as `target`. It is parsed now, so that an error has a position in the statement."""
@@ -267,12 +284,15 @@ class Builder:
             self._do_not_match(what, typed, position)
         if any(is_untyped(expression) and expression.type.kind is not Kind.NULL for expression in expressions):
             target = coercion.without_parameters(target)  # 'abcd' is not a varchar(3), but may be beside one
-        return [
+        unified = [
             self.cast(expression, target, is_explicit=False, position=position)
             if is_untyped(expression) or expression.type != target
             else expression
             for expression in expressions
         ]
+        if is_collatable(target) and (collation := self._collations.common(expressions, position)) is not None:
+            return [under(expression, collation) for expression in unified]
+        return unified
 
     @staticmethod
     def _do_not_match(what: str, types: Sequence[Type], position: int | None) -> NoReturn:
@@ -286,8 +306,11 @@ class Builder:
         """A scalar function or operator."""
         if name in _ORDERING and len(arguments) == 2:
             _require_one_enumeration(name, arguments[0].type, arguments[1].type, position)
-        arguments, resolved = self._resolved(name, arguments, position)
-        return plan.Call(resolved.result, name, tuple(arguments)).meaning(resolved.declared)
+        operands, resolved = self._resolved(name, arguments, position)
+        call = plan.Call(resolved.result, name, tuple(operands)).meaning(resolved.declared)
+        if self._collations.explicit:
+            self._collations.derived(call, arguments, position)
+        return call
 
     def operands(
         self, name: str, arguments: Sequence[plan.Expression], position: int | None = None
@@ -394,12 +417,36 @@ class Builder:
                 position=position,
                 extensions=self.extensions,
             )
-        return [
+        operands = [
             self.cast(argument, type_, is_explicit=False, position=position)
             if is_untyped(argument) or argument.type != type_
             else argument
             for argument, type_ in zip(arguments, resolved.arguments, strict=True)
-        ], resolved
+        ]
+        if resolved.is_collated or self._collations.explicit:
+            return self._collated(arguments, operands, resolved, position)
+        return operands, resolved
+
+    def _collated(
+        self,
+        arguments: Sequence[plan.Expression],
+        operands: list[plan.Expression],
+        resolved: Resolved,
+        position: int | None,
+    ) -> tuple[list[plan.Expression], Resolved]:
+        """Gives a call's result the collation of its arguments, and the operands too where the function goes by it."""
+        overload = resolved.overload
+        is_of_one_type = Like.ELEMENT in overload.arguments or Like.ARRAY in overload.arguments
+        collation = self._collations.common(arguments, position, is_compared=is_of_one_type and resolved.result == BOOL)
+        if collation is None:
+            return operands, resolved
+        if overload.searches_text and not collation.is_deterministic:
+            raise FeatureNotSupported(
+                f'nondeterministic collations are not supported for {overload.name}; add COLLATE "C"', position=position
+            )
+        if is_of_one_type or overload.searches_text:
+            operands = [under(operand, collation) for operand in operands]
+        return operands, replace(resolved, result=with_collation(resolved.result, collation))
 
     def _with_typed_fields(self, name: str, arguments: Sequence[plan.Expression]) -> list[plan.Expression]:
         """Gives arguments of unknown type the types that the function `name` expects."""

@@ -104,6 +104,18 @@ class Composite(IgnoresLastField, PublicStruct, frozen=True):
     comment: str = ""
 
 
+class Collation(IgnoresLastField, PublicStruct, frozen=True):
+    """An order of texts, and part of the type of those that have it. CREATE COLLATION makes a catalog object of it; a
+    built-in one has the id 0. Texts that a deterministic one takes for equal are still told apart by code point."""
+
+    id: int
+    schema: int
+    name: str
+    locale: str  # of ICU (collators.py); "": by code point
+    is_deterministic: bool = True
+    comment: str = ""
+
+
 _hash_of_fields = Struct.__hash__
 
 
@@ -141,7 +153,7 @@ class Type(PublicStruct, frozen=True, cache_hash=True, dict=True):
     # The name of a data type that has the values and operations of the one that the other fields tell: "oid", "varchar"
     # without a length, ... Equality ignores it.
     alias: str = ""
-    collation: str = ""  # text: the order of its values, if that is not the order of code points
+    collation: Collation | None = None  # text: the order of its values; None: by code point
 
     data_type = _DataTypeOf()  # its behaviour
 

@@ -59,19 +59,11 @@ def _locales() -> frozenset[str]:
     return frozenset({*icu.Locale.getAvailableLocales(), *_OTHER_LOCALES})
 
 
-def in_lower_case(locale: str) -> Callable[[str], str]:
-    parsed = _locale(locale)
-    return lambda text: str(icu.UnicodeString(text).toLower(parsed))
-
-
-def in_upper_case(locale: str) -> Callable[[str], str]:
-    parsed = _locale(locale)
-    return lambda text: str(icu.UnicodeString(text).toUpper(parsed))
-
-
-def in_title_case(locale: str) -> Callable[[str], str]:
-    parsed = _locale(locale)
-    return lambda text: str(icu.UnicodeString(text).toTitle(parsed))
+def in_case(case: str, locale: str) -> Callable[[str], str]:
+    """Returns the function that puts a text into "lower", "upper" or "title" case, as the language does."""
+    parsed, unicode = _locale(locale), icu.UnicodeString
+    convert = {"lower": unicode.toLower, "upper": unicode.toUpper, "title": unicode.toTitle}[case]
+    return lambda text: str(convert(unicode(text), parsed))
 
 
 def with_sort_keys(value: Any, key: Callable[[str], bytes]) -> Any:

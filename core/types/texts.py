@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from functools import cached_property
 from typing import Any
 
 from phantomdb.core.errors.statements import InvalidParameterValue, StringTooLong
@@ -40,6 +41,34 @@ class Text(Primitive):
         if not is_explicit and value[length:].strip(" "):
             raise StringTooLong(f"value too long for type {self.type}")
         return value[:length]
+
+    # ---------------------------------------------------------------- under a collation
+
+    @property
+    def has_key(self) -> bool:
+        return self.type.collation is not None and bool(self.type.collation.locale)
+
+    @property
+    def is_canonical(self) -> bool:  # type: ignore[override]
+        return self.type.collation is None or (self.type.collation.is_deterministic and not self.type.is_padded)
+
+    @property
+    def key_version(self) -> str:  # type: ignore[override]
+        from phantomdb.core.types.collators import VERSION
+
+        collation = self.type.collation
+        assert collation is not None
+        return f"1 ICU {VERSION} {collation.locale}" + " deterministic" * collation.is_deterministic
+
+    @cached_property
+    def key(self) -> Callable[[str], bytes]:  # type: ignore[override]
+        from phantomdb.core.types.collators import collation_key
+
+        collation = self.type.collation
+        assert collation is not None
+        of_locale = collation_key(collation.locale)
+        whole = (lambda text: of_locale(text) + text.encode()) if collation.is_deterministic else of_locale
+        return (lambda text: whole(text.rstrip(" "))) if self.type.is_padded else whole
 
 
 @register

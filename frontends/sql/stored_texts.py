@@ -43,6 +43,7 @@ from phantomdb.plugin.postgres import (
 )
 from phantomdb.plugin.sessions import context
 from phantomdb.plugin.text import parse_ident, quote_ident, string_text
+from phantomdb.plugin.values import Collation
 
 _Edit = tuple[int, int, str]  # start, stop, new text
 _WITH_OWN_PRECEDENCE = ("+", "-", "*", "/", "^", "=", "<>", "<", "<=", ">", ">=")
@@ -114,13 +115,18 @@ class _Text:
                 yield node, self.span(node["location"], len(path)), item
 
     def others(self) -> Iterator[tuple[tuple[int, int], SchemaObject]]:
-        """Types and functions."""
+        """Types, collations and functions."""
         tree, catalog = self.statement.node, self.catalog
         for node in _nodes(tree, "TypeName"):
             path = names_of(node["names"])
             where = [] if is_built_in(node) else self._schemas(path)
             if item := catalog.find_object(TYPE_CLASSES, where, path[-1]) or catalog.find_composite(where, path[-1]):
                 yield self.span(node["location"], len(path)), item
+        for node in _nodes(tree, "CollateClause"):
+            path = names_of(node["collname"])
+            if collation := catalog.find_object((Collation,), self._schemas(path), path[-1]):
+                _, start, _ = self.statement.tokens[bisect_left(self.starts, node["location"]) + 1]  # after COLLATE
+                yield self.span(start, len(path)), collation
         for node in _nodes(tree, "FuncCall"):
             path = names_of(node["funcname"])
             found = (function for schema in self._schemas(path) for function in catalog.functions(schema, path[-1]))

@@ -31,6 +31,8 @@ __all__, __getattr__ = publish(
         "phantomdb.core.catalog.domains": """
         add_check as add_domain_check, create_domain, drop_check as drop_domain_check,
         set_default as set_domain_default, validate as validate_domain, with_domain_checks, without_domain_checks""",
+        "phantomdb.core.catalog.collations": "built_in_collation, create_collation, locale_of_system",
+        "phantomdb.core.plans.collations": "declared_with",
         "phantomdb.core.catalog.enumerations": "add_label, create_enumeration, rename_label",
         "phantomdb.core.catalog.composites": "convert_column",
         "phantomdb.core.catalog.triggers": "create_trigger, drop_trigger, enable_triggers, rename_trigger",

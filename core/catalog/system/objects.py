@@ -31,6 +31,7 @@ from phantomdb.core.catalog.objects import (
 )
 from phantomdb.core.catalog.partitions import shown, tree
 from phantomdb.core.catalog.system.oids import OWNER, PRIMARY_INDEX, HashedOids, hashed_oid, id_of, oid
+from phantomdb.core.types import Collation, Composite, Type
 
 __all__ = [
     "OWNER",
@@ -110,6 +111,24 @@ class Directory:
 
     def all(self, kind: type[T]) -> Iterator[tuple[Schema, T]]:
         return ((schema, item) for schema, item in self.members if isinstance(item, kind))
+
+    @cached_property
+    def collations(self) -> list[Collation]:
+        """Its own collations, and those of ICU's hundreds of built-in ones that a column or a type has."""
+        types: list[Type] = []
+        for _, item in self.members:
+            if isinstance(item, Table):
+                types += [column.type for column in item.columns]
+                types += [
+                    part.bound_in(item).type for index in item.indexes for part in index.columns if part.expression
+                ]
+            elif isinstance(item, Domain):
+                types.append(item.type)
+            elif isinstance(item, View | Composite):
+                types += item.column_types if isinstance(item, View) else item.types
+        used = [collation for type_ in types if (collation := type_.innermost.collation) and not collation.id]
+        always = [Collation(0, 0, name, "und") for name in ("und-x-icu", "unicode")]
+        return [*dict.fromkeys(always + used), *(collation for _, collation in self.all(Collation))]
 
     @cached_property
     def tables(self) -> dict[int, Table]:

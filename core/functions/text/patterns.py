@@ -93,6 +93,7 @@ for _names, _python, _form, _summary in (
             _summary,
             optional=len(_arguments) - 2,
             operation=Operation.LIKE if _python is _like else Operation.OTHER,
+            searches_text=True,
         )
         scalar(
             ("!" if _is_symbol else "not ") + _name,
@@ -102,6 +103,7 @@ for _names, _python, _form, _summary in (
             _form("NOT "),
             "the opposite of " + _name,
             optional=len(_arguments) - 2,
+            searches_text=True,
         )
 
 
@@ -142,6 +144,7 @@ scalar(
     "whether the text matches an SQL regular expression",
     optional=1,
     is_long=True,
+    searches_text=True,
 )
 scalar(
     "not similar to",
@@ -152,6 +155,7 @@ scalar(
     "the opposite of similar to",
     optional=1,
     is_long=True,
+    searches_text=True,
 )
 
 # -------------------------------------------------------------------- regular expressions
@@ -189,7 +193,16 @@ for _symbol, _flags, _summary in (
     ("~", "", "whether the text matches the regular expression"),
     ("~*", "i", "whether the text matches the regular expression, ignoring case"),
 ):
-    scalar(_symbol, (TEXT, TEXT), BOOL, _match(_flags), None if _flags else _plain_form(False), _summary, is_long=True)
+    scalar(
+        _symbol,
+        (TEXT, TEXT),
+        BOOL,
+        _match(_flags),
+        None if _flags else _plain_form(False),
+        _summary,
+        is_long=True,
+        searches_text=True,
+    )
     scalar(
         "!" + _symbol,
         (TEXT, TEXT),
@@ -198,6 +211,7 @@ for _symbol, _flags, _summary in (
         None if _flags else _plain_form(True),
         "the opposite of " + _symbol,
         is_long=True,
+        searches_text=True,
     )
 
 
@@ -339,9 +353,18 @@ scalar(
     "the groups of the first match",
     optional=1,
     is_long=True,
+    searches_text=True,
 )
 scalar(
-    "regexp_count", (TEXT, TEXT, INT, TEXT), INT, _regexp_count, None, "the number of matches", optional=2, is_long=True
+    "regexp_count",
+    (TEXT, TEXT, INT, TEXT),
+    INT,
+    _regexp_count,
+    None,
+    "the number of matches",
+    optional=2,
+    is_long=True,
+    searches_text=True,
 )
 scalar(
     "regexp_instr",
@@ -352,9 +375,18 @@ scalar(
     "the position of the n-th match; 0 if there is none",
     optional=5,
     is_long=True,
+    searches_text=True,
 )
 scalar(
-    "regexp_like", (TEXT, TEXT, TEXT), BOOL, _regexp_like, None, "whether there is a match", optional=1, is_long=True
+    "regexp_like",
+    (TEXT, TEXT, TEXT),
+    BOOL,
+    _regexp_like,
+    None,
+    "whether there is a match",
+    optional=1,
+    is_long=True,
+    searches_text=True,
 )
 scalar(
     "regexp_replace",
@@ -365,6 +397,7 @@ scalar(
     "the text with the first match replaced; with flag g, all matches",
     optional=1,
     is_long=True,
+    searches_text=True,
 )
 scalar(
     "regexp_replace",
@@ -375,6 +408,7 @@ scalar(
     "the text with the n-th match from a position on replaced; 0 replaces all",
     optional=2,
     is_long=True,
+    searches_text=True,
 )
 scalar(
     "regexp_split_to_array",
@@ -385,6 +419,7 @@ scalar(
     "the parts between the matches",
     optional=1,
     is_long=True,
+    searches_text=True,
 )
 scalar(
     "regexp_substr",
@@ -395,6 +430,7 @@ scalar(
     "the n-th match",
     optional=4,
     is_long=True,
+    searches_text=True,
 )
 scalar(
     "substring",
@@ -405,6 +441,7 @@ scalar(
     "the first match, or its first group",
     is_long=True,
     is_not_longer=True,
+    searches_text=True,
 )
 scalar(
     "substring",
@@ -415,4 +452,5 @@ scalar(
     "the part between the separators of an SQL regular expression",
     is_long=True,
     is_not_longer=True,
+    searches_text=True,
 )

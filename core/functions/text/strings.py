@@ -133,9 +133,41 @@ def _initcap(text: str) -> str:
     return "".join(letters)
 
 
-scalar("lower", (TEXT,), TEXT, lower, fast(ASCII, "lower({0})"), "the text in lower case", is_not_longer=True)
-scalar("upper", (TEXT,), TEXT, upper, fast(ASCII, "upper({0})"), "the text in upper case", is_not_longer=True)
-scalar("initcap", (TEXT,), TEXT, _initcap, None, "the text with each word capitalized")
+def _in_case(case: str, locale: str) -> Callable[[str], str]:
+    from phantomdb.core.types.collators import in_case  # ICU takes long to load
+
+    return in_case(case, locale)
+
+
+scalar(
+    "lower",
+    (TEXT,),
+    TEXT,
+    lower,
+    fast(ASCII, "lower({0})"),
+    "the text in lower case",
+    is_not_longer=True,
+    in_locale=partial(_in_case, "lower"),
+)
+scalar(
+    "upper",
+    (TEXT,),
+    TEXT,
+    upper,
+    fast(ASCII, "upper({0})"),
+    "the text in upper case",
+    is_not_longer=True,
+    in_locale=partial(_in_case, "upper"),
+)
+scalar(
+    "initcap",
+    (TEXT,),
+    TEXT,
+    _initcap,
+    None,
+    "the text with each word capitalized",
+    in_locale=partial(_in_case, "title"),
+)
 
 
 # -------------------------------------------------------------------- lengths
@@ -230,6 +262,7 @@ scalar(
     fast("{2} > 0 AND {1} <> '' AND {0} <> ''", "split_part({0}, {1}, {2})"),
     "the n-th part between delimiters; negative counts from the end",
     is_not_longer=True,
+    searches_text=True,
 )
 for _name in ("strpos", "position"):
     scalar(
@@ -239,10 +272,17 @@ for _name in ("strpos", "position"):
         lambda text, sought: text.find(sought) + 1,
         "CAST(strpos({0}, {1}) AS INTEGER)",
         "the position of the second in the first; 0 if absent",
+        searches_text=True,
     )
 for _name in ("starts_with", "^@"):
     scalar(
-        _name, (TEXT, TEXT), BOOL, str.startswith, "starts_with({0}, {1})", "whether the first begins with the second"
+        _name,
+        (TEXT, TEXT),
+        BOOL,
+        str.startswith,
+        "starts_with({0}, {1})",
+        "whether the first begins with the second",
+        searches_text=True,
     )
 
 
@@ -349,6 +389,7 @@ scalar(
     _replace,
     fast("strlen({0}) * strlen({2}) < 1000000000", "replace({0}, {1}, {2})"),
     "the text with each occurrence of the second replaced by the third",
+    searches_text=True,
 )
 scalar(
     "translate",

@@ -10,7 +10,6 @@ from msgspec.structs import replace
 from phantomdb.frontends.sql.binding import clauses as c
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
 from phantomdb.frontends.sql.binding.collections import FieldTargets, path_of
-from phantomdb.frontends.sql.binding.datatypes import require_collation
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
 from phantomdb.frontends.sql.binding.from_clause import FromBinder, FromItem
 from phantomdb.frontends.sql.binding.rows import parts_of, subquery_of
@@ -347,11 +346,13 @@ class ChangeBinder:
         )
 
     def _indexed(self, table: Table, body: Node) -> int | plan.Expression:
-        """A column, or an expression as indexes keep it. All operator classes and collations have one equality."""
-        require_collation(body.get("collation", []))
-        if "name" in body:
+        """A column, or an expression as indexes keep it. All operator classes have one equality."""
+        if "name" in body and "collation" not in body:
             return self._column(table, body).id
-        bound = ExpressionBinder(self.queries, Columns.of(table).scope, INDEX).bind_typed(body["expr"])
+        node = body.get("expr") or {"ColumnRef": {"fields": [{"String": {"sval": body["name"]}}]}}
+        if "collation" in body:
+            node = {"CollateClause": {"arg": node, "collname": body["collation"]}}
+        bound = ExpressionBinder(self.queries, Columns.of(table).scope, INDEX).bind_typed(node)
         bound = versioned(inlined(self.queries, bound))
         return bound.id if isinstance(bound, plan.Column) else bound
 

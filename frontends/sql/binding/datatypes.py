@@ -68,12 +68,6 @@ def is_built_in(type_name: Node) -> bool:
     return name in RESERVED_TYPES or name in _SPELLINGS
 
 
-def require_collation(name: list[Node]) -> None:
-    """FeatureNotSupported: COLLATE names an order other than that of code points."""
-    if name and names_of(name)[-1] not in ("C", "POSIX", "default", "ucs_basic"):
-        raise FeatureNotSupported('collations other than "C" are not supported: text is ordered by code point')
-
-
 def is_serial(type_name: Node) -> bool:
     return name_of_type(type_name) in _SERIALS
 

@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 
 from phantomdb.frontends.sql.binding import catalog_types
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
-from phantomdb.frontends.sql.binding.datatypes import domain_of, modifiers_of, name_of_type, require_collation, type_of
+from phantomdb.frontends.sql.binding.datatypes import domain_of, modifiers_of, name_of_type, type_of
 from phantomdb.frontends.sql.binding.intervals import with_fields
 from phantomdb.frontends.sql.binding.rows import RowBinder, parts_of, subquery_of
 from phantomdb.frontends.sql.binding.scope import Relation
@@ -301,8 +301,10 @@ class ExpressionBinder(BaseExpressionBinder):
         return self.builder.call("= any", [value, values], position)
 
     def _collate(self, body: Node) -> plan.Expression:
-        require_collation(body["collname"])
-        return self.bind(body["arg"])
+        position = body.get("location")
+        return self.builder.collate(
+            self.bind(body["arg"]), self.queries.names.collation(body["collname"], position), position
+        )
 
     # ---------------------------------------------------------------- conversions, CASE, arrays
 

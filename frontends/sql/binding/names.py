@@ -7,18 +7,20 @@ from typing import TYPE_CHECKING, Any
 
 from phantomdb.frontends.sql.binding.collections import CollectionFields
 from phantomdb.frontends.sql.syntax import hints
-from phantomdb.frontends.sql.syntax.parse import Node
+from phantomdb.frontends.sql.syntax.parse import Node, names_of
 from phantomdb.plugin.catalog import TEMPORARY_SCHEMA, Catalog, Domain, Schema, Table, View
 from phantomdb.plugin.catalog import Sequence as SequenceObject
+from phantomdb.plugin.ddl import built_in_collation, declared_with
 from phantomdb.plugin.errors import (
     FeatureNotSupported,
     NotInThatState,
+    UndefinedObject,
     UndefinedSchema,
     UndefinedTable,
     WrongObjectType,
 )
 from phantomdb.plugin.postgres import ALWAYS_THERE, schemas_of_extensions
-from phantomdb.plugin.values import Composite, Enumeration
+from phantomdb.plugin.values import Collation, Composite, Enumeration, Type
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax.parse import Node
@@ -101,6 +103,26 @@ class Names:
         if not isinstance(relation, Table):
             raise WrongObjectType(f'"{name}" is not a table', position=position, table=name)
         return relation
+
+    def collation(self, name: list[Node], position: int | None = None) -> Collation:
+        """The collation behind COLLATE. Raises UndefinedObject or UndefinedSchema if there is none."""
+        *schema, last = names_of(name)
+        found = built_in_collation(last) if schema in ([], ["pg_catalog"]) else None
+        if found is None and schema != ["pg_catalog"]:
+            found = self.catalog.find_object((Collation,), self.path(".".join(schema), position), last)
+        if found is None:
+            raise UndefinedObject(
+                f'collation "{last}" does not exist; there are "C", "unicode", and "de-x-icu" and its like',
+                position=position,
+            )
+        return found
+
+    def collated(self, type_: Type, node: Node) -> Type:
+        """The type of a definition that may have COLLATE. Raises UndefinedObject or DatatypeMismatch."""
+        if (clause := node.get("collClause")) is None:
+            return type_
+        position = clause.get("location")
+        return declared_with(type_, self.collation(clause["collname"], position), position)
 
     def has_schema(self, path: Sequence[str]) -> bool:
         """Whether the schema exists that a name of several parts begins with."""

@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from phantomdb.frontends.sql.binding.datatypes import require_collation, type_of
+from phantomdb.frontends.sql.binding.datatypes import type_of
 from phantomdb.frontends.sql.binding.scope import NamedColumns
 from phantomdb.frontends.sql.binding.set_returning import bind_set_call
 from phantomdb.frontends.sql.syntax.parse import Node
@@ -43,11 +43,9 @@ def bind(
         raise UndefinedFunction(f"function {function} does not exist", position=position)
     if function not in TYPING or len(arguments) != 1:
         raise FeatureNotSupported(f"a list of column definitions behind {function}", position=position)
-    for definition in definitions:
-        require_collation(definition["ColumnDef"].get("collClause", {}).get("collname", []))
     columns = [
-        (definition["ColumnDef"]["colname"], type_of(definition["ColumnDef"]["typeName"], names))
-        for definition in definitions
+        (column["colname"], names.collated(type_of(column["typeName"], names), column))
+        for column in [definition["ColumnDef"] for definition in definitions]
     ]
     return _members(builder, arguments[0], columns, function in TYPING_SEVERAL, position)
 

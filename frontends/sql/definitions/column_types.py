@@ -1,4 +1,4 @@
-"""ALTER TABLE ... ALTER COLUMN ... [SET DATA] TYPE type [COLLATE "C"] [USING expression].
+"""ALTER TABLE ... ALTER COLUMN ... [SET DATA] TYPE type [COLLATE name] [USING expression].
 
 The statement rewrites all rows in its transaction, unless the new type holds every value of the old one in the same
 form (a longer varchar, bigint for integer, ...). It binds the default, checks and indexes of the column again over the
@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from phantomdb.frontends.sql.binding.binders import BaseQueryBinder
 from phantomdb.frontends.sql.binding.datatypes import domain_of, is_serial, name_of_type, stored_type
 from phantomdb.frontends.sql.definitions import expressions as x
-from phantomdb.frontends.sql.definitions.columns import check_collation
+from phantomdb.frontends.sql.definitions.columns import plain_collation
 from phantomdb.frontends.sql.definitions.nodes import Written, column_of, only
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.syntax.parse import Node
@@ -36,12 +36,13 @@ def change_type(work: Work, catalog: Catalog, table: int, name: str, node: Node)
     """`node`: the ColumnDef with the new type of column `name`. UndefinedColumn, UndefinedObject, DatatypeMismatch, and
     all errors of alteration.change_type()."""
     only(work, node, "typeName", "collClause", "raw_default")
-    collation = check_collation(node.get("collClause", {}).get("collname", []), node.get("location"))
     if is_serial(node["typeName"]):
         raise UndefinedObject(
             f'type "{name_of_type(node["typeName"])}" does not exist', position=node["typeName"].get("location")
         )
-    of, queries, type_ = catalog.table(table), work.queries, stored_type(node["typeName"], work.names)
+    of, queries = catalog.table(table), work.queries
+    type_ = work.names.collated(stored_type(node["typeName"], work.names), node)
+    collation = plain_collation(type_, node)
     domain, column = domain_of(node["typeName"], work.names), column_of(of, name)
     require_free_column(catalog, table, name, "alter")
     if trigger := next((trigger for trigger in of.triggers if uses_column(trigger, column.id)), None):

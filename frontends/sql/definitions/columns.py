@@ -27,8 +27,9 @@ from phantomdb.plugin.ddl import (
     SequenceDefinition,
 )
 from phantomdb.plugin.errors import FeatureNotSupported, SyntaxFailure
+from phantomdb.plugin.values import Type
 
-_COLLATIONS = {"C", "POSIX", "default", "ucs_basic"}
+_COLLATIONS = {"C", "POSIX", "ucs_basic"}
 IDENTITIES = {"a": "always", "d": "by default"}
 _ACTIONS = {
     "a": Action.NO_ACTION,
@@ -48,13 +49,10 @@ _TIMED = ("deferrable", "initdeferred")
 _OF_COLUMN = ("CONSTR_NULL", "CONSTR_NOTNULL", "CONSTR_DEFAULT", "CONSTR_GENERATED", "CONSTR_IDENTITY")
 
 
-def check_collation(names: list[Node], position: int | None = None) -> str:
-    """The name of the collation; "" for the default one."""
-    if names and names_of(names)[-1] not in _COLLATIONS:
-        raise FeatureNotSupported(
-            'collations other than "C" are not supported: text is ordered by code point', position=position
-        )
-    return names_of(names)[-1].replace("default", "") if names else ""
+def plain_collation(type_: Type, node: Node) -> str:
+    """The name behind COLLATE in a column's definition, if it is a built-in one by code point, which its type lacks."""
+    name = "".join(names_of(node.get("collClause", {}).get("collname", []))[-1:])
+    return name if name in _COLLATIONS and type_.innermost.collation is None else ""
 
 
 # -------------------------------------------------------------------- columns
@@ -66,9 +64,8 @@ def bind_column(work: Work, node: Node, columns: x.Columns) -> ColumnDefinition:
     only(work, node, "colname", "typeName", "collClause", "constraints")
     name, position = node["colname"], node.get("location")
     collation = node.get("collClause", {})
-    declared = check_collation(collation.get("collname", []), collation.get("location"))
     constraints = [item["Constraint"] for item in node.get("constraints", ())]
-    type_ = stored_type(node["typeName"], work.names)
+    type_ = work.names.collated(stored_type(node["typeName"], work.names), node)
     nullable: set[bool] = set()
     values: dict[str, Any] = {"sequence": SequenceDefinition()} if is_serial(node["typeName"]) else {}
     for item in constraints:
@@ -104,7 +101,7 @@ def bind_column(work: Work, node: Node, columns: x.Columns) -> ColumnDefinition:
         nullable |= set() if domain.is_nullable else {False}
         if domain.default is not None and not values.keys() & {"default", "generated", "sequence"}:
             values["default"] = domain.default
-    return ColumnDefinition(name, type_, False not in nullable, collation=declared, **values)
+    return ColumnDefinition(name, type_, False not in nullable, collation=plain_collation(type_, node), **values)
 
 
 def own_constraints(node: Node) -> list[Node]:

@@ -8,7 +8,6 @@ from msgspec.structs import replace
 
 from phantomdb.frontends.sql.binding.datatypes import domain_of, stored_type
 from phantomdb.frontends.sql.definitions import expressions as x
-from phantomdb.frontends.sql.definitions.columns import check_collation
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, Written, only
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.syntax.parse import Node, names_of
@@ -23,8 +22,8 @@ from phantomdb.plugin.values import Type
 def bind_create_domain(work: Work, node: Node) -> None:
     """CreateDomainStmt. A domain over another one copies its current conditions."""
     only(work, node, "domainname", "typeName", "collClause", "constraints")
-    check_collation(node.get("collClause", {}).get("collname", []), node.get("location"))
-    name, type_ = QualifiedName.joined(names_of(node["domainname"])), stored_type(node["typeName"], work.names)
+    name = QualifiedName.joined(names_of(node["domainname"]))
+    type_ = work.names.collated(stored_type(node["typeName"], work.names), node)
     below = domain_of(node["typeName"], work.names)
     if composite_of(type_) is not None:
         raise FeatureNotSupported(f"domains of the composite type {type_} are not supported")

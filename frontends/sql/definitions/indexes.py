@@ -3,7 +3,7 @@
     CREATE [UNIQUE] INDEX [CONCURRENTLY] [[IF NOT EXISTS] name] ON table [USING method] (part, ...)
         [INCLUDE (column, ...)] [NULLS [NOT] DISTINCT] [WITH (option, ...)] [WHERE condition]
 
-    part     column   (expression)   function(...)   column.field   [COLLATE "C"] [operator class] [ASC | DESC]
+    part     column   (expression)   function(...)   column.field   [COLLATE name] [operator class] [ASC | DESC]
              [NULLS FIRST | LAST]
     option   expire_after = '1 hour'    a row expires that long after the time in the column
              multi_key                  an array has an entry for each of its elements
@@ -22,7 +22,6 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from phantomdb.frontends.sql.definitions import expressions as x
-from phantomdb.frontends.sql.definitions.columns import check_collation
 from phantomdb.frontends.sql.definitions.nodes import (
     QualifiedName,
     Written,
@@ -46,6 +45,7 @@ from phantomdb.plugin.ddl import Change, IndexDefinition, columns_named, create_
 from phantomdb.plugin.errors import FeatureNotSupported, QueryError, UndefinedColumn, UndefinedObject, WrongObjectType
 from phantomdb.plugin.indexes import check_index, has_index_method
 from phantomdb.plugin.plans import plan
+from phantomdb.plugin.text import quote_ident
 from phantomdb.plugin.values import Kind, interval_key, read_interval
 
 
@@ -156,7 +156,6 @@ def _generated_name(catalog: Catalog, table: Table, parts: tuple[IndexColumn, ..
 
 def bind_part(work: Work, table: Table, columns: x.Columns, node: Node, is_first: bool) -> IndexColumn:
     only(work, node, "name", "expr", "collation", "opclass", "opclassopts", "ordering", "nulls_ordering")
-    check_collation(node.get("collation", []))
     operator_class = "".join(names_of(node.get("opclass", []))[-1:])
     is_descending = node["ordering"] == "SORTBY_DESC"
     nulls_first = node["nulls_ordering"] == "SORTBY_NULLS_FIRST" or (
@@ -167,8 +166,16 @@ def bind_part(work: Work, table: Table, columns: x.Columns, node: Node, is_first
     path = [node["name"]] if "name" in node else names_of(expression.get("ColumnRef", {}).get("fields", []))
     if "name" in node or (len(path) > 1 and (table.is_flexible or table.column(path[0]) is not None)):
         column, rest = _field(table, path, location_of(expression))
-        return replace(part, column=column, path=rest)
-    stored = x.indexed(work.queries, Written.enclosed(work.statement, expression, is_first), columns)
+        if "collation" not in node or (rest and not work.names.collation(node["collation"]).locale):
+            return replace(part, column=column, path=rest)
+        text = ".".join(map(quote_ident, path))
+    elif "collation" in node:
+        text = f"({Written.enclosed(work.statement, expression, is_first).text})"
+    if "collation" in node:
+        written = Written.parsed(f"{text} COLLATE {'.'.join(map(quote_ident, names_of(node['collation'])))}")
+    else:
+        written = Written.enclosed(work.statement, expression, is_first)
+    stored = x.indexed(work.queries, written, columns)
     if isinstance(stored.bound, plan.Column):
         return replace(part, column=stored.bound.id)
     return replace(part, expression=stored)

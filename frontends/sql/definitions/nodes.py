@@ -227,8 +227,11 @@ class Written(Struct, frozen=True):
     @classmethod
     def stored(cls, expression: StoredExpression) -> Written:
         """An expression of the catalog, parsed so that it can be bound again."""
-        value = Statement(f"SELECT ({expression.text})").node["SelectStmt"]["targetList"][0]["ResTarget"]["val"]
-        return cls(value, expression.text)
+        return cls.parsed(expression.text)
+
+    @classmethod
+    def parsed(cls, text: str) -> Written:
+        return cls(Statement(f"SELECT ({text})").node["SelectStmt"]["targetList"][0]["ResTarget"]["val"], text)
 
 
 def with_renamed_column(stored: StoredExpression, old: str, new: str) -> StoredExpression:

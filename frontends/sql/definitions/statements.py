@@ -28,6 +28,7 @@ from phantomdb.frontends.sql.definitions.alterations import (
     bind_alter_table,
     sequence_owner,
 )
+from phantomdb.frontends.sql.definitions.collations import bind_define, bind_refresh_collation
 from phantomdb.frontends.sql.definitions.comments import bind_comment
 from phantomdb.frontends.sql.definitions.composites import bind_create_composite
 from phantomdb.frontends.sql.definitions.domains import (
@@ -398,6 +399,8 @@ _BINDERS: Mapping[str, Callable[[Work, Node], None]] = {
     "CreateTrigStmt": bind_create_trigger,
     "CreateDomainStmt": bind_create_domain,
     "AlterDomainStmt": bind_alter_domain,
+    "DefineStmt": bind_define,
+    "AlterCollationStmt": bind_refresh_collation,
     "CreateEnumStmt": bind_create_type,
     "AlterEnumStmt": bind_add_value,
     "AlterOwnerStmt": bind_alter_owner,

@@ -5,13 +5,12 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from phantomdb.frontends.sql.definitions import expressions as x
-from phantomdb.frontends.sql.definitions.columns import check_collation
 from phantomdb.frontends.sql.definitions.nodes import Written, column_of
 from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.syntax.parse import Node, location_of, names_of
 from phantomdb.plugin.catalog import DEFAULT_BOUND, MAXVALUE, MINVALUE, Bound, Partitioning, StoredExpression, Table
 from phantomdb.plugin.ddl import Change, in_step, require_key
-from phantomdb.plugin.errors import DatatypeMismatch, InvalidDefinition, InvalidObjectDefinition
+from phantomdb.plugin.errors import DatatypeMismatch, FeatureNotSupported, InvalidDefinition, InvalidObjectDefinition
 from phantomdb.plugin.plans import plan
 from phantomdb.plugin.values import Type
 
@@ -28,7 +27,8 @@ def bind_partitioning(work: Work, table: Table, node: Node) -> Partitioning:
     key = []
     for place, item in enumerate(node["partParams"]):
         part = item["PartitionElem"]
-        check_collation(part.get("collation", []), part.get("location"))
+        if "collation" in part and work.names.collation(part["collation"]).locale:
+            raise FeatureNotSupported("COLLATE in a partition key is not supported; give the column that collation")
         if "name" in part:
             key.append(StoredExpression(part["name"], x.plan_column(column_of(table, part["name"], part["location"]))))
         else:

@@ -12,7 +12,6 @@ from functools import partial
 
 from msgspec.structs import replace
 
-from phantomdb.frontends.sql.binding.datatypes import require_collation
 from phantomdb.frontends.sql.binding.names import Names
 from phantomdb.frontends.sql.definitions.expressions import plan_column
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, column_of
@@ -92,7 +91,8 @@ def bind_create_partition(work: Work, node: Node, schema: int, name: str) -> Non
         require_same_life(catalog, replace(root, schema=schema), root)
         not_null = set()
         for column in (element for kind, element in elements if kind == "ColumnDef"):
-            require_collation(column.get("collClause", {}).get("collname", []))
+            if "collClause" in column and work.names.collation(column["collClause"]["collname"]).locale:
+                raise FeatureNotSupported("a column of a partition has the collation of its table")
             kinds = {item["Constraint"]["contype"] for item in column.get("constraints", ())}
             if kinds & {"CONSTR_DEFAULT", "CONSTR_GENERATED", "CONSTR_IDENTITY"}:
                 raise FeatureNotSupported(

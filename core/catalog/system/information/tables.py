@@ -14,6 +14,7 @@ from phantomdb.core.catalog.system.ownership import current_rights, owner_name
 from phantomdb.core.catalog.system.table import Row, VirtualContext, table
 from phantomdb.core.catalog.system.types import TYPES, UserType, type_oid
 from phantomdb.core.catalog.views import is_updatable
+from phantomdb.core.types import Collation
 from phantomdb.core.values import Composite, Kind, Type
 
 _BYTES_PER_CHARACTER = 4  # of UTF-8, at most
@@ -176,12 +177,8 @@ def _properties(context: VirtualContext, of: Table, column: Column) -> dict[str,
         if column.generated is None
         else {"is_generated": "ALWAYS", "generation_expression": text}
     )
-    if column.collation:
-        row |= {
-            "collation_catalog": context.database,
-            "collation_schema": "pg_catalog",
-            "collation_name": column.collation,
-        }
+    if column.type.innermost.collation or column.collation:
+        row |= _collation(context, column.type.innermost.collation or Collation(0, 0, column.collation, ""))
     if column.domain is not None:
         row |= named(context, "domain", context.catalog.domain(column.domain))
     if column.identity and column.sequence is not None:
@@ -347,4 +344,10 @@ def _character_sets(context: VirtualContext) -> Iterator[Row]:
     name, pad_attribute text=NO PAD""",
 )
 def _collations(context: VirtualContext) -> Iterator[Row]:
-    return ({"collation_catalog": context.database, "collation_name": name} for name in oids.COLLATIONS)
+    by_code_point = [Collation(0, 0, name, "") for name in oids.COLLATIONS]
+    return (_collation(context, collation) for collation in by_code_point + context.directory.collations)
+
+
+def _collation(context: VirtualContext, collation: Collation) -> dict[str, object]:
+    schema = context.catalog.schema_by_id(collation.schema).name if collation.id else "pg_catalog"
+    return {"collation_catalog": context.database, "collation_schema": schema, "collation_name": collation.name}

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from functools import lru_cache
 from typing import NamedTuple
 
+from phantomdb.core.catalog.collations import collation_oid
 from phantomdb.core.catalog.extensions import EXTENSION_OF, EXTENSIONS
 from phantomdb.core.catalog.objects import DEFAULT_SCHEMA, SYSTEM_SCHEMA_ID, Domain, Function, Table, View
 from phantomdb.core.catalog.system import oids
@@ -52,9 +53,20 @@ def _access_methods(context: VirtualContext) -> Iterator[Row]:
     collprovider char=c, collisdeterministic bool=t, collencoding int=-1, collcollate text=C, collctype text=C,
     colliculocale text, collicurules text, collversion text""",
 )
-def _collations(_context: VirtualContext) -> Iterator[Row]:
+def _collations(context: VirtualContext) -> Iterator[Row]:
     for name, number in oids.COLLATIONS.items():
         yield {"oid": number, "collname": name, "collprovider": "d" if name == "default" else "c"}
+    for collation in context.directory.collations:
+        row = {
+            "oid": collation_oid(collation),
+            "collname": collation.name,
+            "collisdeterministic": collation.is_deterministic,
+        }
+        if collation.id:
+            row["collnamespace"] = oid(collation.schema)
+        if collation.locale:
+            row |= {"collprovider": "i", "collcollate": None, "collctype": None, "colliculocale": collation.locale}
+        yield row
 
 
 @table("pg_catalog.pg_tablespace", "oid oid, spcname name, spcowner oid=10, spcacl text[], spcoptions text[]")

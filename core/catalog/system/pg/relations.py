@@ -28,7 +28,7 @@ from phantomdb.core.catalog.system.expressions import expression_text
 from phantomdb.core.catalog.system.objects import IndexEntry, has_default
 from phantomdb.core.catalog.system.oids import TYPE, oid
 from phantomdb.core.catalog.system.ownership import acl_of, owned
-from phantomdb.core.catalog.system.pg.types import alignment_of, collation_of, storage_of
+from phantomdb.core.catalog.system.pg.types import alignment_of, collation_of, collation_of_type, storage_of
 from phantomdb.core.catalog.system.table import Row, VirtualContext, table
 from phantomdb.core.catalog.system.types import ANY_OID, TYPES, TypeRow, type_modifier, type_row
 from phantomdb.core.plans import plan
@@ -174,11 +174,16 @@ def _attributes(context: VirtualContext) -> Iterator[Row]:
 
 def _fields(relation: int, fields: Iterator[tuple[str, Type]]) -> Iterator[dict[str, object]]:
     for number, (name, type_) in enumerate(fields, 1):
-        yield {"attrelid": relation, "attnum": number, "attname": name, **_typed(type_row(type_), type_modifier(type_))}
+        yield {"attrelid": relation, "attnum": number, "attname": name, **_typed(type_)}
+
+
+def _typed(type_: Type) -> dict[str, object]:
+    typed = _of_type_row(type_row(type_), type_modifier(type_))
+    return typed | {"attcollation": collation_of_type(type_)} if type_.innermost.collation else typed
 
 
 @lru_cache(maxsize=256)
-def _typed(row: TypeRow, modifier: int) -> dict[str, object]:
+def _of_type_row(row: TypeRow, modifier: int) -> dict[str, object]:
     if row.oid == ANY_OID:  # no column of PostgreSQL has it; clients get texts
         row = type_row(TEXT)
     return {
@@ -198,7 +203,7 @@ def _column(context: VirtualContext, number: int, column: Column | None) -> dict
         return {"attname": f"........pg.dropped.{number}........", "attisdropped": True, "attstattarget": 0}
     row = {
         "attname": column.name,
-        **_typed(type_row(column.type), type_modifier(column.type)),
+        **_typed(column.type),
         "attnotnull": not column.is_nullable,
         "atthasdef": has_default(context.catalog, column),
         "attidentity": column.identity[:1].replace("b", "d"),
@@ -308,7 +313,7 @@ def _index_row(context: VirtualContext, entry: IndexEntry) -> Row:
         "indisvalid": index.state is IndexState.PUBLIC,
         "indkey": [*keys, *index.included],
         "indoption": [_DESCENDING * part.is_descending + _NULLS_FIRST * part.nulls_first for part in parts],
-        "indcollation": lambda: [collation_of(type_row(_part_type(of, part))) for part in parts],
+        "indcollation": lambda: [collation_of_type(_part_type(of, part)) for part in parts],
         "indclass": lambda: [_operator_class(of, index, part)[0] for part in parts],
         "indexprs": lambda: (
             ", ".join(
@@ -449,7 +454,7 @@ def _partitioned_tables(context: VirtualContext) -> Iterator[Row]:
             ),
             "partattrs": [part.bound.id if isinstance(part.bound, plan.Column) else 0 for part in key],
             "partclass": [_operator_class(item, index, IndexColumn(expression=part))[0] for part in key],
-            "partcollation": [collation_of(type_row(part.bound.type)) for part in key],
+            "partcollation": [collation_of_type(part.bound.type) for part in key],
             "partexprs": ", ".join(
                 expression_text(context.catalog, item, part) for part in key if not isinstance(part.bound, plan.Column)
             )

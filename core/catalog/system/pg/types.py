@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import cache, partial
 
+from phantomdb.core.catalog.collations import collation_oid
 from phantomdb.core.catalog.extensions import EXTENSION_OF_TYPE
 from phantomdb.core.catalog.objects import Domain
 from phantomdb.core.catalog.system import oids
@@ -23,7 +24,7 @@ from phantomdb.core.catalog.system.types import (
     type_row,
     user_type_row,
 )
-from phantomdb.core.types import registry
+from phantomdb.core.types import Type, registry
 from phantomdb.core.values import Enumeration
 
 
@@ -37,6 +38,11 @@ def alignment_of(row: TypeRow) -> str:
 
 def collation_of(row: TypeRow) -> int:
     return oids.COLLATIONS["default"] if TYPES.get(row.element, row).category == "S" else 0
+
+
+def collation_of_type(type_: Type) -> int:
+    collation = type_.innermost.collation
+    return collation_of(type_row(type_)) if collation is None else collation_oid(collation)
 
 
 def _type(row: TypeRow) -> dict[str, object]:
@@ -105,6 +111,7 @@ def _domain(context: VirtualContext, domain: Domain) -> dict[str, object]:
     return {
         "typtype": "d",
         "typbasetype": base.oid,
+        "typcollation": collation_of_type(domain.type),
         "typtypmod": type_modifier(domain.type),
         "typnotnull": not domain.is_nullable,
         "typndims": int(bool(base.element)),

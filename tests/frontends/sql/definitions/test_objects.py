@@ -36,6 +36,9 @@ SAMPLES = {
     ),
     "Enumeration": Sample("TYPE", "CREATE TYPE s.it AS ENUM ('a')", "CREATE DOMAIN user_ AS s.it"),
     "Composite": Sample("TYPE", "CREATE TYPE s.it AS (a int)", "CREATE TABLE other (id int, user_ s.it[])"),
+    "Collation": Sample(
+        "COLLATION", 'CREATE COLLATION s.it FROM "de-x-icu"', "CREATE TABLE other (id int, user_ text COLLATE s.it)"
+    ),
     "Domain": Sample(
         "DOMAIN", "CREATE DOMAIN s.it AS int", "CREATE FUNCTION user_(s.it) RETURNS int LANGUAGE sql AS 'SELECT 1'"
     ),

@@ -1,0 +1,63 @@
+"""Collations: those that CREATE COLLATION makes, and those that every database has.
+
+"C", "POSIX", "ucs_basic", "C.utf8", "default"     by code point
+"de-x-icu", "de-AT-x-icu", "und-x-icu", "unicode"  each locale of ICU; "und" and "unicode" suit most languages
+"de_AT", "de_AT.utf8"                              the names that operating systems use, for the same orders of ICU
+"""
+
+from __future__ import annotations
+
+from zlib import crc32
+
+from msgspec.structs import replace
+
+from phantomdb.core.catalog import names
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.system import oids
+from phantomdb.core.catalog.work import Change
+from phantomdb.core.support.pattern import pattern
+from phantomdb.core.types import Collation
+
+_OF_ICU = "-x-icu"
+_OF_SYSTEMS = pattern(r"(?i)([a-z]{2,3}_[a-z]{2}|C|POSIX)(?:\.utf-?8)?")
+_FIRST_OID = 3 << 30  # of the built-in ones of ICU, far above the oids of objects
+
+
+def locale_of_system(name: str) -> str | None:
+    """ICU's locale for the name that an operating system uses: "" for code points, None if there is none."""
+    if (match := _OF_SYSTEMS.fullmatch(name)) is None:
+        return None
+    return "" if match[1] in ("C", "POSIX") else _known(match[1].replace("_", "-"))
+
+
+def _known(locale: str) -> str | None:
+    from phantomdb.core.types.collators import is_known_locale  # ICU takes long to load
+
+    return locale if is_known_locale(locale) else None
+
+
+def built_in_collation(name: str) -> Collation | None:
+    """The collation of this name that every database has, or None."""
+    if name in oids.COLLATIONS:
+        locale: str | None = ""
+    elif name.endswith(_OF_ICU):
+        locale = _known(name.removesuffix(_OF_ICU))
+    else:
+        locale = "und" if name == "unicode" else locale_of_system(name)
+    return None if locale is None else Collation(0, 0, name, locale)
+
+
+def create_collation(catalog: Catalog, collation: Collation) -> Change:
+    """Gives the collation an id. Raises DuplicateObject if its name is taken, InvalidParameterValue for its locale."""
+    if collation.locale:
+        from phantomdb.core.types.collators import collation_key
+
+        collation_key(collation.locale)
+    created = replace(collation, id=catalog.new_id(), name=names.checked(collation.name))
+    return Change(catalog.with_object(created), created=created.id)
+
+
+def collation_oid(collation: Collation) -> int:
+    if collation.id:
+        return oids.oid(collation.id)
+    return oids.COLLATIONS.get(collation.name) or _FIRST_OID + crc32(collation.name.encode()) % (1 << 29)

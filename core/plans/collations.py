@@ -1,0 +1,91 @@
+"""Which collation an expression has, by the rules of SQL. The collation is part of the expression's type.
+
+One that COLLATE names is explicit, and so is that of anything computed from such an expression. It wins over those of
+columns, which win over none. Two different ones of the same rank conflict.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from msgspec.structs import replace
+
+from phantomdb.core.errors.statements import CollationMismatch, DatatypeMismatch, IndeterminateCollation
+from phantomdb.core.plans import plan
+from phantomdb.core.types import Collation, Type
+
+
+def is_collatable(type_: Type) -> bool:
+    return type_.innermost.is_text
+
+
+def with_collation(type_: Type, collation: Collation | None) -> Type:
+    """The type of texts, or of arrays of them, under a collation. A built-in one by code point is the same as none. Any
+    other type is returned as it is."""
+    if type_.element is not None:
+        return replace(type_, element=with_collation(type_.element, collation))
+    if not type_.is_text:
+        return type_
+    return replace(type_, collation=collation if collation and (collation.id or collation.locale) else None)
+
+
+def declared_with(type_: Type, collation: Collation, position: int | None = None) -> Type:
+    """The type that COLLATE makes of another. Raises DatatypeMismatch if that has no texts to order."""
+    if (collation.id or collation.locale) and not is_collatable(type_):
+        raise DatatypeMismatch(f"collations are not supported by type {type_}", position=position)
+    return with_collation(type_, collation)
+
+
+def under(expression: plan.Expression, collation: Collation | None) -> plan.Expression:
+    """The same value under another collation."""
+    type_ = with_collation(expression.type, collation)
+    if type_ == expression.type:
+        return expression
+    if isinstance(expression, plan.Literal):
+        return plan.Literal(type_, expression.value)
+    return plan.Cast(type_, expression)
+
+
+class Derivation:
+    """The explicit collations of one statement. They are kept by the identity of their expressions, since a plan has no
+    use for them, and `a COLLATE "C"` should stay the column that an index has."""
+
+    def __init__(self) -> None:
+        self.explicit: dict[int, tuple[plan.Expression, Collation]] = {}
+
+    def named(self, expression: plan.Expression, collation: Collation) -> plan.Expression:
+        """The expression with an explicit collation."""
+        marked = replace(under(expression, collation))  # a copy: other places may have the same column
+        self.explicit[id(marked)] = marked, collation
+        return marked
+
+    def explicit_of(self, expressions: Sequence[plan.Expression], position: int | None) -> Collation | None:
+        """The explicit collation among the expressions. Raises CollationMismatch if they have two."""
+        found = [self.explicit[id(item)][1] for item in expressions if id(item) in self.explicit]
+        for other in found[1:]:
+            if other != found[0] and (other.locale or found[0].locale):
+                raise CollationMismatch(
+                    f'collation mismatch between explicit collations "{found[0].name}" and "{other.name}"',
+                    position=position,
+                )
+        return found[0] if found else None
+
+    def common(
+        self, expressions: Sequence[plan.Expression], position: int | None, *, is_compared: bool = False
+    ) -> Collation | None:
+        """The collation of the expressions together. If they are compared, raises IndeterminateCollation where their
+        columns have two; otherwise the first one stands."""
+        if (explicit := self.explicit_of(expressions, position)) is not None:
+            return explicit
+        found = [collation for item in expressions if (collation := item.type.innermost.collation) is not None]
+        if is_compared and len(set(found)) > 1:
+            raise IndeterminateCollation(
+                "could not determine which collation to use for string comparison; name one with COLLATE",
+                position=position,
+            )
+        return found[0] if found else None
+
+    def derived(self, result: plan.Expression, sources: Sequence[plan.Expression], position: int | None) -> None:
+        """Notes that a text is computed from `sources`, so that it has their explicit collation."""
+        if is_collatable(result.type) and (explicit := self.explicit_of(sources, position)) is not None:
+            self.explicit[id(result)] = result, explicit

@@ -1,0 +1,61 @@
+"""CREATE COLLATION name (provider = icu, locale = 'de-u-ks-level2', deterministic = false), or FROM another."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only, option_flag, option_text, options
+from phantomdb.frontends.sql.definitions.steps import Work
+from phantomdb.frontends.sql.syntax.parse import Node, names_of
+from phantomdb.plugin.ddl import create_collation, locale_of_system
+from phantomdb.plugin.errors import FeatureNotSupported, InvalidObjectDefinition, InvalidParameterValue, SyntaxFailure
+from phantomdb.plugin.values import Collation
+
+_OPTIONS = {"provider", "locale", "lc_collate", "lc_ctype", "deterministic", "version"}
+
+
+def bind_define(work: Work, node: Node) -> None:
+    """DefineStmt, which also stands for CREATE AGGREGATE, OPERATOR and others that are refused."""
+    if node["kind"] != "OBJECT_COLLATION":
+        raise FeatureNotSupported(f"{work.definition.tag} is not supported")
+    only(work, node, "kind", "defnames", "definition", "if_not_exists")
+    name = QualifiedName.joined(names_of(node["defnames"]))
+    schema = work.names.creation_schema(name.schema).id
+    if node.get("if_not_exists") and work.names.catalog.find_object((Collation,), [schema], name.name):
+        work.notice(f'collation "{name.name}" already exists, skipping')
+        return
+    settings = options(node.get("definition", []))
+    if list(settings) == ["from"]:
+        like = work.names.collation(settings["from"]["arg"]["List"]["items"])
+    else:
+        like = _described(settings)
+    work.add(lambda catalog: create_collation(catalog, replace(like, schema=schema, name=name.name, comment="")))
+
+
+def _described(settings: dict[str, Node]) -> Collation:
+    """The collation of these options. Every order but that of code points is ICU's, whichever provider they name."""
+    if "rules" in settings:
+        raise FeatureNotSupported("RULES of a collation are not supported; use the keywords of a locale")
+    if unknown := settings.keys() - _OPTIONS:
+        raise SyntaxFailure(f'collation attribute "{min(unknown)}" not recognized')
+    provider = option_text(settings["provider"]).lower() if "provider" in settings else "libc"
+    if provider not in ("icu", "libc"):
+        raise InvalidObjectDefinition(f"unrecognized collation provider: {provider}")
+    if (named := settings.get("locale") or settings.get("lc_collate")) is None:
+        raise InvalidObjectDefinition('parameter "locale" must be specified')
+    written = option_text(named)
+    is_deterministic = "deterministic" not in settings or option_flag(settings["deterministic"])
+    if provider == "icu":
+        return Collation(0, 0, "", written or "und", is_deterministic)
+    if not is_deterministic:
+        raise FeatureNotSupported("nondeterministic collations not supported with this provider; say provider = icu")
+    if (locale := locale_of_system(written)) is None:
+        raise InvalidParameterValue(f'could not create locale "{written}"; one is "de_AT.utf8"')
+    return Collation(0, 0, "", locale)
+
+
+def bind_refresh_collation(work: Work, node: Node) -> None:
+    """AlterCollationStmt: REFRESH VERSION has nothing to do, since each index records the version of its keys."""
+    only(work, node, "collname")
+    work.names.collation(node["collname"])
+    work.notice("version has not changed")
