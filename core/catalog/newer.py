@@ -25,7 +25,6 @@ _CLASSES = frozenset(
         "Bound",
         "Partition",
         "Composite",
-        "Extension",
         "plan.ViewScan",
         "plan.PolicyCheck",
         "plan.Lock",
@@ -66,7 +65,7 @@ _FIELDS = {
     }.items()
 }
 
-_CLASSES_5: frozenset[str] = frozenset()
+_CLASSES_5 = frozenset({"Collation", "Extension"})
 _FIELDS_5 = {
     "Type": frozenset({"collation"}),
     "Enumeration": frozenset({"positions"}),

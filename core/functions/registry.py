@@ -121,7 +121,6 @@ class Overload(PublicStruct, frozen=True):
     # The vector executor would compute a volatile argument too often, or its threads would have to write.
     needs_rows_if_volatile: bool = False
     searches_text: bool = False  # it looks for a part of a text, so a nondeterministic collation is refused
-    in_locale: Callable[[str], Callable[..., Any]] | None = None  # gives `python` for the locale of a collation
     keeps_nulls: bool = False  # an aggregate that collects NULLs, too
     can_continue: bool = False  # an aggregate that can give a result and then take further rows
 
@@ -463,10 +462,7 @@ def _fit(overload: Overload, types: Sequence[Type], free: Sequence[bool]) -> tup
     elif overload.is_made_for_types:
         overload = replace(overload, python=overload.python(tuple(wanted)), is_made_for_types=False)
     cost = (-exact, mismatched, -preferred, guessed, distance)
-    collation = next(filter(None, [type_.innermost.collation for type_ in types]), None)
-    if collation is not None and collation.locale and overload.in_locale is not None:
-        overload = replace(overload, python=overload.in_locale(collation.locale), duckdb=None)
-    return cost, Resolved(overload, tuple(wanted), result, declared, collation is not None)
+    return cost, Resolved(overload, tuple(wanted), result, declared, any(type_.innermost.collation for type_ in types))
 
 
 _GUESSED_LIKE_TEXT = ("", "inet", "cidr", "bit", "varbit", "timetz")

@@ -15,7 +15,13 @@ GROUP = "phantomdb.indexes"
 BUILT_IN: dict[str, tuple[str, ...]] = {
     "collated": ("indexes.collated",),
     "intervals": ("indexes.intervals.method",),
-    "inverted": ("indexes.inverted.values", "indexes.inverted.json", "indexes.inverted.trigrams"),
+    "inverted": (
+        "indexes.inverted.values",
+        "indexes.inverted.json",
+        "indexes.inverted.trigrams",
+        "indexes.inverted.hstore",
+        "indexes.inverted.ltree",
+    ),
 }
 
 

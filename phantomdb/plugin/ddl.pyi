@@ -100,6 +100,8 @@ from phantomdb.core.catalog.domains import (
     with_domain_checks,
     without_domain_checks,
 )
+from phantomdb.core.catalog.collations import built_in_collation, create_collation, locale_of_system
+from phantomdb.core.plans.collations import declared_with
 from phantomdb.core.catalog.enumerations import add_label, create_enumeration, rename_label
 from phantomdb.core.catalog.composites import convert_column
 from phantomdb.core.catalog.triggers import create_trigger, drop_trigger, enable_triggers, rename_trigger
@@ -151,11 +153,13 @@ __all__ = [
     "alter_sequence",
     "altered",
     "attach",
+    "built_in_collation",
     "change_type",
     "collection",
     "columns_named",
     "convert_column",
     "copy_database",
+    "create_collation",
     "create_database",
     "create_domain",
     "create_enumeration",
@@ -166,6 +170,7 @@ __all__ = [
     "create_trigger",
     "create_view",
     "declarations_of",
+    "declared_with",
     "detach",
     "drop_column",
     "drop_composite",
@@ -192,6 +197,7 @@ __all__ = [
     "in_step",
     "inherited_triggers",
     "install_extension",
+    "locale_of_system",
     "move_object",
     "move_relation",
     "note_extension",

@@ -5,6 +5,7 @@ from __future__ import annotations
 SETUP = """
 CREATE TYPE mood AS ENUM ('sad', 'happy');
 ALTER TYPE mood ADD VALUE 'ok' BEFORE 'happy';
+CREATE COLLATION blind (provider = icu, locale = 'und-u-ks-level2', deterministic = false);
 CREATE TYPE amount AS (value numeric, currency text);
 CREATE TYPE visit AS (mood mood, host inet)
 """
@@ -66,6 +67,8 @@ SAMPLES: dict[str, list[str | tuple[str, ...]]] = {
         "{[1999-01-01,2024-02-29),[2024-10-01,)}",
         "{[2024-02-29,2024-10-01)}",
     ],
+    'text COLLATE "de-x-icu"': ["", "a", "A", "Ärger", "Arm", "b", "Z"],
+    "varchar COLLATE blind": ["", ("a", "A"), ("ä", "Ä"), ("Ab", "aB"), "z"],
     "citext": ["", ("a", "A"), "ab", ("B", "b"), ("é", "É")],
     "hstore": ["", ("a=>1, b=>2", '"b"=>"2","a"=>"1"'), "a=>2", "a=>NULL"],  # here by their texts
     "ltree": ["", "A", "a", "a.b", "a.b.c", "a.c", "a_b", "ab"],

@@ -120,7 +120,7 @@ class Directory:
             if isinstance(item, Table):
                 types += [column.type for column in item.columns]
                 types += [
-                    part.bound_in(item).type for index in item.indexes for part in index.columns if part.expression
+                    part.expression.bound.type for index in item.indexes for part in index.columns if part.expression
                 ]
             elif isinstance(item, Domain):
                 types.append(item.type)

@@ -133,41 +133,27 @@ def _initcap(text: str) -> str:
     return "".join(letters)
 
 
-def _in_case(case: str, locale: str) -> Callable[[str], str]:
-    from phantomdb.core.types.collators import in_case  # ICU takes long to load
+def _define_case(name: str, case: str, plain: Callable[[str], str], form: str, summary: str) -> None:
+    """Adds a function that changes the case of a text: as the language does, if the text has a collation."""
 
-    return in_case(case, locale)
+    def for_types(types: Sequence[Type]) -> Callable[[str], str]:
+        if (collation := types[0].collation) is None or not collation.locale:
+            return plain
+        from phantomdb.core.types.collators import in_case  # ICU takes long to load
+
+        return in_case(case, collation.locale)
+
+    def duckdb(arguments: Sequence[str], types: Sequence[Type], result: Type) -> str | None:
+        return fast(ASCII, form)(arguments, types, result) if not types[0].has_key else None
+
+    scalar(
+        name, (TEXT,), TEXT, for_types, duckdb if form else None, summary, is_made_for_types=True, is_not_longer=True
+    )
 
 
-scalar(
-    "lower",
-    (TEXT,),
-    TEXT,
-    lower,
-    fast(ASCII, "lower({0})"),
-    "the text in lower case",
-    is_not_longer=True,
-    in_locale=partial(_in_case, "lower"),
-)
-scalar(
-    "upper",
-    (TEXT,),
-    TEXT,
-    upper,
-    fast(ASCII, "upper({0})"),
-    "the text in upper case",
-    is_not_longer=True,
-    in_locale=partial(_in_case, "upper"),
-)
-scalar(
-    "initcap",
-    (TEXT,),
-    TEXT,
-    _initcap,
-    None,
-    "the text with each word capitalized",
-    in_locale=partial(_in_case, "title"),
-)
+_define_case("lower", "lower", lower, "lower({0})", "the text in lower case")
+_define_case("upper", "upper", upper, "upper({0})", "the text in upper case")
+_define_case("initcap", "title", _initcap, "", "the text with each word capitalized")
 
 
 # -------------------------------------------------------------------- lengths

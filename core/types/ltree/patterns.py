@@ -81,6 +81,20 @@ def matches(path: str, pattern: str) -> bool:
     return bool(reached >> len(labels))
 
 
+def needed_labels(pattern: str) -> tuple[list[str], list[str]]:
+    """Returns the labels that every matching path begins with, and other labels that it has."""
+    start: list[str] = []
+    others: list[str] = []
+    is_at_start = True
+    for step in _steps(pattern):
+        least, most = step.counts or (1, 1)
+        is_plain = len(step.words) == 1 and not step.words[0].modifiers and not step.is_negated and least > 0
+        if is_plain:
+            (start if is_at_start else others).append(step.words[0].text)
+        is_at_start = is_at_start and is_plain and most == 1
+    return start, others
+
+
 @register
 class Lquery(LtreeType):
     name, oid, array_oid = "lquery", 8022, 8023

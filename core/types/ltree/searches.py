@@ -85,6 +85,13 @@ def satisfies(path: str, search: str) -> bool:
     return _holds(_read(search), labels_of(path))
 
 
+def needed_labels(search: str) -> list[str]:
+    """Returns labels that every path has which satisfies the search."""
+    whole = _read(search)
+    parts = whole.operands if isinstance(whole, _Operation) and whole.symbol == "&" else (whole,)
+    return [part.text for part in parts if isinstance(part, Word) and not part.modifiers]
+
+
 @register
 class Ltxtquery(LtreeType):
     name, oid, array_oid = "ltxtquery", 8024, 8025

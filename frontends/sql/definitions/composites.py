@@ -36,14 +36,14 @@ def _existing(work: Work, relation: Node) -> Composite:
 
 
 def _type_of(work: Work, column: Node) -> Type:
-    only(work, column, "colname", "typeName", "is_local")
+    only(work, column, "colname", "typeName", "collClause", "is_local")
     domain = domain_of(column["typeName"], work.names)
     if domain is not None and (domain.checks or not domain.is_nullable):
         raise FeatureNotSupported(
             f"fields of domain {domain.name} are not supported: its conditions would not be tested",
             position=column.get("location"),
         )
-    return type_of(column["typeName"], work.names)
+    return work.names.collated(type_of(column["typeName"], work.names), column)
 
 
 def _new_name(name: str, fields: dict[str, Type] | tuple[str, ...]) -> str:

@@ -29,7 +29,7 @@ select lca('a.b.c', 'a.b.d'), lca('a.b', 'a.b'), lca('a', 'b'), lca('', 'a'), lc
 select 'a'::ltree || 'b.c'::ltree, ''::ltree || 'b'::text, 'x'::text || 'a'::ltree, ltree2text('a.b'), text2ltree('a');
 update topic set path = 'Top.Water' || subpath(path, 2) where path <@ 'Top.Sea' and nlevel(path) > 2 returning path;
 create index on topic using gist (path);
-create index on topic using gist (related);
+create index on topic using gist (related gist__ltree_ops);
 insert into topic select ('Many.n' || n)::ltree, array[('Many.n' || n + 1)::ltree] from generate_series(1, 400) as n;
 select path from topic where path <@ 'Top.Art' order by 1;
 select path from topic where path @> 'Many.n7.x' order by 1;

@@ -1,0 +1,38 @@
+-- in both executors
+create extension citext;
+create table member (name citext primary key, mail citext unique, team citext, note text);
+insert into member values ('Ada', 'ADA@example.com', 'Red', 'ada'), ('bob', 'bob@example.com', 'RED', 'Bob'),
+  ('Cy', null, 'blue', 'Cy'), ('Émile', 'e@example.com', 'Blue', null);
+insert into member (name) values ('ADA');
+insert into member (name, mail) values ('dan', 'Ada@Example.com');
+insert into member (name, note) values ('BOB', 'again') on conflict (name) do update set note = excluded.note returning name, note;
+select name from member order by name;
+select name from member where name = 'ada';
+select name from member where name = 'ÉMILE';
+select name from member where mail in ('ada@EXAMPLE.com', 'none');
+select name from member where name = any ('{CY,BOB}') order by 1;
+select name from member where name between 'B' and 'cz' order by 1;
+select name, name = note, name = note::citext from member order by 1;
+select lower(team), count(*) from member group by team order by 1;
+select count(distinct team), min(name), max(name) from member;
+select count(*) from (select team from member union select 'BLUE') as teams;
+select count(*) from member as a join member as b using (team);
+select name, rank() over (partition by team order by name desc) from member order by 1;
+select name from member where name like 'a%' or name ~ '^C' order by 1;
+select name from member where name not like '%B' and name !~ 'Y$' order by 1;
+select name from member where name similar to '(A|B)%' order by 1;
+select strpos(name, 'D'), replace(name, 'A', 'o'), split_part(name, 'D', 2), translate(name, 'a', 'x') from member where name = 'ada';
+select regexp_replace(name, 'a', 'o'), regexp_replace(name, 'a', 'o', 'g'), regexp_replace(name, 'a', 'o', 'c') from member where name = 'ada';
+select regexp_match('Hello'::citext, 'h(E)'), regexp_split_to_array('aXb'::citext, 'x');
+select regexp_matches('aA'::citext, 'a', 'g');
+select length(name), upper(name), name || '!', name::text = 'ada' from member where name = 'ada';
+select 4::citext, 'true'::citext::boolean, '2020-02-29'::citext::date, 'ab '::char(4)::citext, 'abc'::citext::varchar(2);
+select nullif('a'::citext, 'A'), greatest('a'::citext, 'B'), array['a']::citext[] @> '{A}', array_position('{b,A}'::citext[], 'a');
+create table post (author citext references member on delete cascade);
+insert into post values ('aDa');
+insert into post values ('nobody');
+delete from member where name = 'ADA';
+select count(*) from post;
+update member set name = 'BOB' where name = 'bob' returning name;
+create domain address as citext check (value ~ '^[a-z]+@');
+select 'ADA@x'::address = 'ada@X';
