@@ -105,17 +105,10 @@ class Exclusion:
             core.track_reads(tracks_reads)
         return None
 
-    def require_free(
-        self, core: TransactionCore, rows: RowTransaction | None, row: Sequence[Value], row_key: bytes | None = None
-    ) -> None:
-        """Raises ExclusionViolation if holder() finds a row."""
-        if (found := self.holder(core, rows, row, row_key)) is not None:
-            raise self.violation(row, found[1])
-
-    def violation(self, row: Sequence[Value], other: Row) -> Exception:
+    def violation(self, row: Sequence[Value], other: Row, *, is_new: bool = True) -> Exception:
         values = [evaluate(row) for evaluate in self._evaluators]
         types = [part.type for part in self._parts]
-        return violations.excluded(self._layout.table, self.index.index, types, values, other)
+        return violations.excluded(self._layout.table, self.index.index, types, values, other, is_new)
 
     def check(self, core: TransactionCore, rows: RowTransaction | None, row_key: bytes) -> None:
         """Verifies a written row now, or at the commit if the constraint is deferred."""
@@ -130,7 +123,8 @@ class Exclusion:
         """Raises ExclusionViolation if the row still exists and conflicts with another."""
         space = TransactionKeySpace(core, ROWS_PREFIX)
         if (row := self._stored(space, row_key)) is not None:
-            self.require_free(core, rows, row, row_key)
+            if (found := self.holder(core, rows, row, row_key)) is not None:
+                raise self.violation(row, found[1])
             # An update may change what an operator sees and keep the entries. Concurrent writers must still meet it.
             space.write(self.index.entries(row, row_key))
 

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from phantomdb.core._ext.values.document import encode, to_json_text
 from phantomdb.core.catalog.catalog import Catalog
-from phantomdb.core.catalog.objects import ForeignKey, Index, IndexState, Table
+from phantomdb.core.catalog.objects import ForeignKey, Index, Table
 from phantomdb.core.errors.statements import (
     CannotCoerce,
     CheckOptionViolation,
@@ -130,12 +130,13 @@ def duplicate_entry(table: Table, index: Index, types: Sequence[Type], values: S
 
 
 def excluded(
-    table: Table, index: Index, types: Sequence[Type], values: Sequence[Value], others: Sequence[Value]
+    table: Table, index: Index, types: Sequence[Type], values: Sequence[Value], others: Sequence[Value], is_new: bool
 ) -> ExclusionViolation:
-    """The values of a row conflict with those of another under an exclusion constraint."""
+    """The values of a row conflict with those of another under an exclusion constraint. `is_new`: the row is
+    being written, rather than older than the constraint."""
     names = _part_names(table, index)
     new, existing = _pairs(names, types, values), _pairs(names, types, others)
-    if index.state is IndexState.PUBLIC:
+    if is_new:
         message = f'conflicting key value violates exclusion constraint "{index.name}"'
         detail = f"Key {new} conflicts with existing key {existing}."
     else:

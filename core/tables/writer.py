@@ -87,7 +87,8 @@ class TableWriter(RowWriter):
         ExclusionViolation."""
         if index.index.is_exclusion:
             exclusion = self.rules.exclusion(self.rules.catalog, index.index.id)
-            exclusion.require_free(self.core, self._transaction_rows, row, row_key)
+            if (found := exclusion.holder(self.core, self._transaction_rows, row, row_key)) is not None:
+                raise exclusion.violation(row, found[1], is_new=False)
         rule = next(rule for rule in self.rules.indexes if rule.layout is index)
         record = self.layout.record(row) if index.index.is_unique else b""
         for entry, value in index.entries(row, row_key).items():
