@@ -123,7 +123,7 @@ def _tagged(value: object, depth: int) -> object:
         return value
     if depth == 0:
         raise StatementTooComplex
-    if type(value) is Type and not (value.element or value.parts or value.enumeration or value.composite):
+    if type(value) is Type and not (value.element or value.parts or value.user_type):
         return _encoded_type(value, value.alias)
     if kind is tuple or kind is list:
         return _tagged_items("t" if kind is tuple else "l", cast("tuple[object, ...]", value), depth - 1)

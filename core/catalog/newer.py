@@ -65,7 +65,7 @@ _FIELDS = {
     }.items()
 }
 
-_CLASSES_5 = frozenset({"Collation", "Extension"})
+_CLASSES_5 = frozenset({"Collation", "Extension", "UserRange"})
 _FIELDS_5 = {
     "Type": frozenset({"collation"}),
     "Enumeration": frozenset({"positions"}),

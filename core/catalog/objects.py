@@ -20,7 +20,7 @@ from msgspec.structs import replace
 
 from phantomdb.core.plans.plan import Expression, Query
 from phantomdb.core.support.structs import PublicStruct
-from phantomdb.core.types import Collation
+from phantomdb.core.types import Collation, UserRange
 from phantomdb.core.values import Composite, Enumeration, Type
 
 # Names that exist in every database.
@@ -467,7 +467,7 @@ class Function(PublicStruct, frozen=True):
 
 
 Securable = Database | Schema | Table | View | Sequence | Function
-SchemaObject = Table | View | Sequence | Function | Enumeration | Composite | Domain | Collation
+SchemaObject = Table | View | Sequence | Function | Enumeration | Composite | UserRange | Domain | Collation
 CatalogObject = SchemaObject | Database | Schema | Extension | RoleDefinition
 
 

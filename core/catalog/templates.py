@@ -20,6 +20,7 @@ from phantomdb.core.catalog.system.oids import oid
 from phantomdb.core.catalog.work import Change, CopyCounter, CopyRows, RowWork
 from phantomdb.core.errors.statements import FeatureNotSupported, StatementTooComplex, UndefinedDatabase
 from phantomdb.core.plans import plan
+from phantomdb.core.types import UserRange
 from phantomdb.core.values import OID
 
 T = TypeVar("T")
@@ -41,6 +42,7 @@ ID_FIELDS: Mapping[type, tuple[str, ...]] = {
     objects.View: ("id", "schema", "depends_on"),
     objects.Function: ("id", "schema", "domains"),
     objects.FunctionParameter: ("domain",),
+    UserRange: ("id", "schema", "partner"),
     plan.Scan: ("table",),
     plan.ViewScan: ("view",),
     plan.RowsByKey: ("table",),

@@ -741,6 +741,7 @@ NAMES: dict[str, set[str]] = {
         "&<",
         "&>",
         "-|-",
+        "construct range",
         "datemultirange",
         "daterange",
         "elem_contained_by_multirange",

@@ -682,8 +682,13 @@ def calls_python(part: object) -> bool:
     return isinstance(part, AnyCall) and part.name.startswith(PYTHON_PREFIX)
 
 
+CONSTRUCT_RANGE = "construct range"  # the constructor of a user's range type; its first argument is a NULL of that type
+
+
 def shown_name(call: Call | AggregateCall | TableFunction) -> str:
     """The name of a call for people; that of a Python function is the first text of its declaration."""
+    if isinstance(call, Call) and call.name == CONSTRUCT_RANGE:
+        return str(call.type)
     return call.name.split('"')[1] if calls_python(call) else call.name
 
 

@@ -116,6 +116,19 @@ class Collation(IgnoresLastField, PublicStruct, frozen=True):
     comment: str = ""
 
 
+class UserRange(IgnoresLastField, PublicStruct, frozen=True):
+    """CREATE TYPE name AS RANGE makes two of these catalog objects, a range type and its multirange type. Both are
+    parameters of the types of their values (ranges/user_types.py)."""
+
+    id: int
+    schema: int
+    name: str
+    subtype: Type
+    partner: int  # the id of the other one
+    is_multirange: bool = False
+    comment: str = ""
+
+
 _hash_of_fields = Struct.__hash__
 
 
@@ -154,6 +167,7 @@ class Type(PublicStruct, frozen=True, cache_hash=True, dict=True):
     # without a length, ... Equality ignores it.
     alias: str = ""
     collation: Collation | None = None  # text: the order of its values; None: by code point
+    user_ranges: tuple[UserRange, ...] = ()  # of CREATE TYPE ... AS RANGE: the range and the multirange
 
     data_type = _DataTypeOf()  # its behaviour
 
@@ -175,6 +189,7 @@ class Type(PublicStruct, frozen=True, cache_hash=True, dict=True):
             and self.enumeration == other.enumeration
             and self.composite == other.composite
             and self.parts == other.parts
+            and self.user_ranges == other.user_ranges
         )
 
     __ne__ = object.__ne__
@@ -191,6 +206,13 @@ class Type(PublicStruct, frozen=True, cache_hash=True, dict=True):
     def innermost(self) -> Type:
         """The type of the elements of an array of any dimensions; the type itself if it is no array."""
         return self if self.element is None else self.element.innermost
+
+    @property
+    def user_type(self) -> Enumeration | Composite | UserRange | None:
+        """The object of the catalog that defines the type. That of a row without a named type has the id 0."""
+        if self.user_ranges:
+            return self.user_ranges[self.form == "multirange"]
+        return self.enumeration or self.composite
 
     @property
     def is_primitive(self) -> bool:

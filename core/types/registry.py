@@ -100,6 +100,10 @@ def all_types() -> list[Definition]:
 def data_type_of(type_: Type) -> DataType:
     """Returns the behaviour of a type. `Type.data_type` remembers the result."""
     definition = named(type_.form or type_.alias)
+    if type_.user_ranges:
+        _load("ranges.functions")
+        module = _load("ranges.user_types")
+        definition = module.UserRangeType if type_.form == "range" else module.UserMultirangeType
     if definition is None and type_.form:
         return _Unregistered(type_)
     if definition is None and type_.enumeration is not None:

@@ -147,7 +147,8 @@ def same_shape(a: Type, b: Type) -> bool:
         a.kind is not b.kind
         or a.bits != b.bits
         or a.is_padded != b.is_padded
-        or (a.enumeration != b.enumeration or a.form != b.form or a.composite != b.composite)
+        or a.form != b.form
+        or a.user_type != b.user_type
     ):
         return False
     if a.kind is Kind.ARRAY:

@@ -35,7 +35,17 @@ from phantomdb.plugin.errors import (
 from phantomdb.plugin.fast import Control, FastChange, FastRead, FastStatement, RangeQuery
 from phantomdb.plugin.postgres import ARRAY, TYPE, TYPES, VOID_OID, id_of
 from phantomdb.plugin.sessions import Result, context, warning
-from phantomdb.plugin.values import VOID, Composite, Enumeration, Type, array, composed, enumerated, zone_named
+from phantomdb.plugin.values import (
+    VOID,
+    Composite,
+    Enumeration,
+    Type,
+    UserRange,
+    array,
+    composed,
+    enumerated,
+    zone_named,
+)
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.frontend import SqlSession
@@ -158,6 +168,10 @@ class Statements:
                 return composed(composite)
             case Domain() as domain:
                 return domain.type
+            case UserRange() as item:
+                from phantomdb.plugin.ddl import type_of_range
+
+                return type_of_range(catalog, item)
         raise UndefinedObject(f"type with OID {oid} does not exist")
 
     def prepare(self, statement: Statement, declared: Sequence[Type | None] = ()) -> tuple[Statement, tuple[Type, ...]]:

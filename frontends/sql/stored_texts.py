@@ -43,7 +43,7 @@ from phantomdb.plugin.postgres import (
 )
 from phantomdb.plugin.sessions import context
 from phantomdb.plugin.text import parse_ident, quote_ident, string_text
-from phantomdb.plugin.values import Collation
+from phantomdb.plugin.values import Collation, UserRange
 
 _Edit = tuple[int, int, str]  # start, stop, new text
 _WITH_OWN_PRECEDENCE = ("+", "-", "*", "/", "^", "=", "<>", "<", "<=", ">", ">=")
@@ -137,6 +137,8 @@ class _Text:
             ]
             if called:
                 yield self.span(node["location"], len(path)), called[0]
+            elif item := catalog.find_object((UserRange,), self._schemas(path), path[-1]):  # its constructor
+                yield self.span(node["location"], len(path)), item
 
     def quoted(self) -> Iterator[tuple[tuple[int, int], SchemaObject]]:
         """Relations in constants: 'item'::regclass, nextval('item_id_seq')."""

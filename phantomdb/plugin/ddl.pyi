@@ -120,6 +120,7 @@ from phantomdb.core.catalog.partitions.definition import (
     require_same_types,
     with_table_for,
 )
+from phantomdb.core.catalog.ranges import create_range, type_of_range
 from phantomdb.core.catalog.templates import copy_database
 from phantomdb.core.catalog.spreading import set_spread
 
@@ -164,6 +165,7 @@ __all__ = [
     "create_domain",
     "create_enumeration",
     "create_index",
+    "create_range",
     "create_schema",
     "create_sequence",
     "create_table",
@@ -227,6 +229,7 @@ __all__ = [
     "set_spread",
     "set_validator",
     "set_validity",
+    "type_of_range",
     "validate_domain",
     "views_over",
     "with_conditions",

@@ -11,7 +11,7 @@ __all__, __getattr__ = publish(
         REGCLASS, SHORT_CLOCK, SMALLINT, TEXT, TIME, TIMESTAMP, TIMESTAMPTZ, TIMETZ, TYPES_BY_CLASS, UUID_TYPE, VARBIT,
         VECTORS, VOID, Composite, Enumeration, Interval, Kind, Type, Value, array, char, composed, decimal, enumerated,
         record, row, uuid_class, varchar""",
-        "phantomdb.core.types": "Cast, Collation, DataType",
+        "phantomdb.core.types": "Cast, Collation, DataType, UserRange",
         "phantomdb.core.functions.registry": "scalar as scalar_function",
         "phantomdb.core.types.index": "RESERVED as RESERVED_TYPES",
         "phantomdb.core.types.collators": "collation_key, is_known_locale, with_sort_keys",

@@ -54,7 +54,7 @@ from phantomdb.core.values import (
     uuid_class,
     varchar,
 )
-from phantomdb.core.types import Cast, Collation, DataType
+from phantomdb.core.types import Cast, Collation, DataType, UserRange
 from phantomdb.core.functions.registry import scalar as scalar_function
 from phantomdb.core.types.index import RESERVED as RESERVED_TYPES
 from phantomdb.core.types.collators import collation_key, is_known_locale, with_sort_keys
@@ -126,6 +126,7 @@ __all__ = [
     "Interval",
     "Kind",
     "Type",
+    "UserRange",
     "Value",
     "array",
     "bound_value",

@@ -5,13 +5,15 @@ from __future__ import annotations
 
 from typing import Any
 
+from phantomdb.core.types import UserRange
 from phantomdb.core.values import Kind, Type
 
 _DEFAULTS: list[Any] = [0, 0, None, None, None, False, None, ""]
 
 
 def type_to_wire(type_: Type) -> list[Any]:
-    element = None if type_.element is None else type_to_wire(type_.element)
+    inner = type_.user_ranges[0].subtype if type_.user_ranges else type_.element
+    element = None if inner is None else type_to_wire(inner)
     parts = [
         int(type_.kind),
         type_.bits,
@@ -29,6 +31,10 @@ def type_to_wire(type_: Type) -> list[Any]:
 
 def type_of_wire(parts: list[Any]) -> Type:
     kind, bits, precision, scale, length, is_padded, element, form = parts + _DEFAULTS[len(parts) :]
+    if element is not None and form in ("range", "multirange"):  # of CREATE TYPE: `element` is the type of its bounds
+        subtype = type_of_wire(element)
+        pair = UserRange(0, 0, "range", subtype, 0), UserRange(0, 0, "multirange", subtype, 0, True)
+        return Type(Kind(kind), form=form, user_ranges=pair)
     return Type(
         Kind(kind),
         bits,

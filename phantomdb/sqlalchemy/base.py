@@ -20,9 +20,11 @@ from urllib.parse import quote, urlencode, urlunsplit
 
 from sqlalchemy import event, exc, types, util
 from sqlalchemy.dialects.postgresql import ARRAY, INTERVAL, JSON, JSONB
+from sqlalchemy.dialects.postgresql import ranges as pg_ranges
 from sqlalchemy.dialects.postgresql.base import PGDDLCompiler, PGDialect, PGExecutionContext, PGTypeCompiler
 
 from phantomdb.core.instance import MEMORY
+from phantomdb.core.types.ranges.values import Range, multirange_text, range_text
 from phantomdb.core.values import JSON_NULL, Interval, Kind, Type
 from phantomdb.sqlalchemy.reflection import ReflectingDialect
 
@@ -109,6 +111,8 @@ def _array_text(value: Any) -> str:
             return "{" + ",".join(map(_array_text, value)) + "}"
         case bytes():
             value = "\\x" + value.hex()
+        case pg_ranges.Range():
+            value = range_text(value)
     return '"' + str(value).replace("\\", "\\\\").replace('"', '\\"') + '"'
 
 
@@ -119,6 +123,31 @@ class _Time(types.Time):
         if not self.timezone:
             return None
         return lambda value: datetime.time.fromisoformat(value) if isinstance(value, str) else value
+
+
+def _range(value: Range[Any] | None) -> pg_ranges.Range[Any] | None:
+    if value is None:
+        return None
+    return pg_ranges.Range(value.lower, value.upper, bounds=value.bounds, empty=value.isempty)
+
+
+# Before SQLAlchemy 2.0.26 these were the classes without "Single".
+_SINGLE_RANGE: Any = getattr(pg_ranges, "AbstractSingleRange", pg_ranges.AbstractRange)
+_SINGLE_RANGE_IMPL: Any = getattr(pg_ranges, "AbstractSingleRangeImpl", None) or vars(pg_ranges)["AbstractRangeImpl"]
+
+
+class _Range(_SINGLE_RANGE_IMPL):  # type: ignore[misc]
+    def result_processor(self, _dialect: Any, _coltype: object) -> Callable[[Any], Any]:
+        return _range
+
+
+class _Multirange(pg_ranges.AbstractMultiRangeImpl[Any]):
+    def bind_processor(self, _dialect: Any) -> Callable[[Any], Any]:
+        return lambda value: multirange_text(value) if isinstance(value, list) else value
+
+    def result_processor(self, _dialect: Any, _coltype: object) -> Callable[[Any], Any]:
+        as_list = getattr(pg_ranges, "MultiRange", list)
+        return lambda value: None if value is None else as_list(map(_range, value))
 
 
 class _Array(ARRAY[Any]):
@@ -227,6 +256,8 @@ class BaseDialect(ReflectingDialect):
             INTERVAL: _Interval,
             types.ARRAY: _Array,
             types.Time: _Time,
+            _SINGLE_RANGE: _Range,
+            pg_ranges.AbstractMultiRange: _Multirange,
         },
     )
 

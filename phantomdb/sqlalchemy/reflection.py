@@ -100,6 +100,9 @@ class _Reader:
             )
         if of.form in _ADDRESSES:
             return _ADDRESSES[of.form]()
+        if of.form.endswith("range"):
+            range_class: type[types.TypeEngine[Any]] = getattr(pg, of.form.upper(), types.NullType)
+            return range_class()
         if of.form in ("timetz", "bit", "varbit"):
             return pg.TIME(timezone=True) if of.form == "timetz" else pg.BIT(of.length, varying=of.form == "varbit")
         if of.element is not None:

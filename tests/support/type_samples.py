@@ -6,6 +6,7 @@ SETUP = """
 CREATE TYPE mood AS ENUM ('sad', 'happy');
 ALTER TYPE mood ADD VALUE 'ok' BEFORE 'happy';
 CREATE COLLATION blind (provider = icu, locale = 'und-u-ks-level2', deterministic = false);
+CREATE TYPE floatrange AS RANGE (subtype = float8);
 CREATE TYPE amount AS (value numeric, currency text);
 CREATE TYPE visit AS (mood mood, host inet)
 """
@@ -14,6 +15,7 @@ CREATE TYPE visit AS (mood mood, host inet)
 SAMPLES: dict[str, list[str | tuple[str, ...]]] = {
     "bool": [("f", "no"), "t"],
     "bytea": ["\\x", "\\x00", "\\x0000", "\\xff"],
+    "floatrange": ["empty", "(,-1.5]", ("[0,1)", "[-0,1)"), "[0,NaN]", "(9,10)", "[10,)"],
     "uuid": ["00000000-0000-0000-0000-00000000000a", "f0000000-0000-0000-0000-000000000000"],
     "int2": ["-10", "-9", "9", "10"],
     "int4": ["-2147483648", "0", "9", "10"],

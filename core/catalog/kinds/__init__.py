@@ -40,7 +40,7 @@ from phantomdb.core.errors.statements import (
     UndefinedSchema,
     UndefinedTable,
 )
-from phantomdb.core.types import Collation
+from phantomdb.core.types import Collation, UserRange
 from phantomdb.core.values import Composite, Enumeration
 
 
@@ -81,6 +81,7 @@ KINDS: Mapping[type[Any], ObjectKind] = {
     ),
     Enumeration: ObjectKind("type", ("TYPE",), "pg_type", is_embedded=True),
     Composite: ObjectKind("type", ("TYPE",), "pg_type", is_embedded=True),
+    UserRange: ObjectKind("type", ("TYPE",), "pg_type", is_embedded=True),
     Domain: ObjectKind("type", ("DOMAIN", "TYPE"), "pg_type"),
     Collation: ObjectKind("collation", ("COLLATION",), "pg_collation", name_space="collation", is_embedded=True),
 }

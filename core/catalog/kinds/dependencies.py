@@ -38,6 +38,7 @@ from phantomdb.core.catalog.objects import (
 from phantomdb.core.catalog.policies import describe_policy
 from phantomdb.core.catalog.sequence_users import relation_text
 from phantomdb.core.plans import plan
+from phantomdb.core.types import UserRange
 
 
 class Default(NamedTuple):
@@ -82,6 +83,8 @@ def dependencies(catalog: Catalog, item: CatalogObject, search_path: Sequence[st
     yield Dependency(item, None, {container_of(item)}, isinstance(item, Extension) and is_always_there(item.name))
     if isinstance(item, objects.Sequence) and item.owner is not None:
         yield Dependency(item, None, {item.owner[0]}, is_automatic=True)
+    if isinstance(item, UserRange):
+        yield Dependency(item, None, {item.partner}, is_automatic=item.is_multirange)
     if isinstance(item, View) and item.partition is not None:
         yield Dependency(item, None, set(item.depends_on), is_automatic=True)
         return

@@ -12,6 +12,7 @@ from phantomdb.core.catalog.catalog import Catalog, Relation
 from phantomdb.core.catalog.kinds import duplicate_error, kind_of
 from phantomdb.core.catalog.objects import CatalogObject, Schema
 from phantomdb.core.catalog.work import Change
+from phantomdb.core.types import UserRange
 
 
 def rename_object(catalog: Catalog, number: int, name: str) -> Change:
@@ -24,10 +25,12 @@ def rename_object(catalog: Catalog, number: int, name: str) -> Change:
 
 
 def move_object(catalog: Catalog, number: int, schema: int) -> Change:
-    """Moves an object into another schema, and a table's sequences with the table. Raises UndefinedSchema, or the
-    kind's error for duplicates."""
+    """Moves an object into another schema, and a table's sequences or a range's multirange type with it. Raises
+    UndefinedSchema, or the kind's error for duplicates."""
     catalog.schema_by_id(schema)
-    for item in (catalog.objects[number], *catalog.owned_sequences(number)):
+    moved = catalog.objects[number]
+    partners = [catalog.objects[moved.partner]] if isinstance(moved, UserRange) else []
+    for item in (moved, *partners, *catalog.owned_sequences(number)):
         catalog = replace_object(catalog, replace(item, schema=schema)).catalog
     return Change(catalog)
 

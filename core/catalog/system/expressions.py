@@ -286,6 +286,9 @@ class _Writer:
         name, arguments = call.name, call.arguments
         if isinstance(routine := self.catalog.get(plan.called_routine(call) or 0), Function):
             return self.routine(routine, arguments[3:])
+        if name == plan.CONSTRUCT_RANGE:
+            listed = ", ".join(self.argument(argument)[0] for argument in arguments[1:])
+            return f"{lookup.type_text(self.catalog, call.type, is_sized=False)}({listed})"
         if name == "array":
             typed = "" if arguments else f"::{lookup.type_text(self.catalog, call.type, is_sized=False)}"
             return f"ARRAY[{self.listed(arguments)}]{typed}"

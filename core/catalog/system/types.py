@@ -8,10 +8,10 @@ from typing import NamedTuple
 from phantomdb.core import values as v
 from phantomdb.core.catalog.objects import Domain, Table, View
 from phantomdb.core.catalog.system.oids import ARRAY, FIRST, TYPE, oid
-from phantomdb.core.types import registry
+from phantomdb.core.types import UserRange, registry
 from phantomdb.core.values import Composite, Enumeration, Kind, Type
 
-UserType = Enumeration | Composite | Domain | Table | View
+UserType = Enumeration | Composite | UserRange | Domain | Table | View
 
 
 class TypeRow(NamedTuple):
@@ -63,7 +63,7 @@ def type_oid(type_: Type) -> int:
 
 
 def type_row(type_: Type) -> TypeRow:
-    named = type_.innermost.enumeration or type_.innermost.composite
+    named = type_.innermost.user_type
     if named is not None and named.id:
         return user_type_row(named) if type_.element is None else array_row(user_type_row(named))
     return TYPES[type_.data_type.oids[0] or ANY_OID]
@@ -71,7 +71,7 @@ def type_row(type_: Type) -> TypeRow:
 
 def user_type_row(item: UserType) -> TypeRow:
     """A table or view stands for the type of its rows."""
-    length, category = (4, "E") if isinstance(item, Enumeration) else (-1, "C")
+    length, category = (4, "E") if isinstance(item, Enumeration) else (-1, "R" if isinstance(item, UserRange) else "C")
     if isinstance(item, Domain):
         base = type_row(item.type)
         length, category = base.length, base.category
@@ -121,7 +121,8 @@ def conversion_function(row: TypeRow, direction: str) -> str:
     """The name of the function that reads or writes values of a type in PostgreSQL; drivers tell kinds of types by
     it. `direction`: "in", "out", "recv" or "send"."""
     if row.element or row.oid not in TYPES:
-        return f"{'array' if row.element else 'enum' if row.category == 'E' else 'record'}_{direction}"
+        kind = {"A": "array", "E": "enum", "R": "range"}.get(row.category, "record")
+        return f"{'array' if row.element else kind}_{direction}"
     is_joined = row.oid < 100 or row.name.startswith(("reg", "float", "acl", "unknown", "bpchar", "varchar"))
     return f"{row.name}{'' if is_joined else '_'}{direction}"
 

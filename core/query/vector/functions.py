@@ -421,7 +421,7 @@ def _label(type_: Type) -> str:
     """A type in the name of a definition. Enumerations and rows get a digest, since their names are used again: in
     other schemas, and after ALTER TYPE."""
     element = type_.innermost
-    if element.enumeration is None and element.composite is None and not element.collation:
+    if element.user_type is None and not element.collation:
         return str(type_)
     return f"{type_} {hashlib.blake2b(repr(element).encode(), digest_size=8).hexdigest()}"
 

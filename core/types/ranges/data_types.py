@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterable
 from functools import cached_property, lru_cache
 from typing import TYPE_CHECKING, Any, ClassVar, cast
 
+from phantomdb.core.errors.statements import NullValueNotAllowed
 from phantomdb.core.types import Cast, DataType
 from phantomdb.core.types.ranges import algebra, syntax
 from phantomdb.core.types.ranges.algebra import AFTER, AT, BEFORE, HIGHEST, LOWEST, Span, Spans
@@ -232,7 +233,15 @@ class MultirangeType(SpanType):
         return "{}" if value == syntax.EMPTY else f"{{{value}}}"
 
     def cast_from(self, source: Type) -> Cast | None:
+        if source.element is not None and (source.element.is_text or source.element.kind is Kind.NULL):
+            return Cast(Context.EXPLICIT, self._of_list, is_immutable=not self.element_type.is_moment)
         return Cast(Context.EXPLICIT, self.of_range) if source == self.range_type else super().cast_from(source)
+
+    def _of_list(self, texts: list[str | None]) -> str:
+        """Programs pass a multirange as a list of ranges too, as asyncpg and SQLAlchemy take it."""
+        if None in texts:
+            raise NullValueNotAllowed("multirange values cannot contain null members")
+        return self.parse(syntax.write_multirange(map(str, texts)))
 
     def send(self, value: str, encoding: str) -> bytes:
         spans = self.spans(value)

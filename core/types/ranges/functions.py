@@ -12,6 +12,7 @@ from typing import Any
 
 from phantomdb.core.errors.statements import InvalidRange, NullValueNotAllowed, SyntaxFailure
 from phantomdb.core.functions.registry import Derived, FunctionKind, Overload, Pattern, register, scalar
+from phantomdb.core.types import unchanged
 from phantomdb.core.types.ranges import algebra
 from phantomdb.core.types.ranges.algebra import AT, FINITE, Span, Spans
 from phantomdb.core.types.ranges.data_types import BUILT_IN, SpanType, span_type
@@ -65,47 +66,52 @@ def _define(
 # -------------------------------------------------------------------- constructors
 
 
-def construct_range(types: Types, lower: Any, upper: Any, bounds: str | None = "[)") -> str:
-    """`types` begins with the range type."""
+def _range(type_: Type, lower: Any, upper: Any, bounds: str | None = "[)") -> str:
     if bounds is None:
         raise InvalidRange("range constructor flags argument must not be null")
     if bounds not in ("[)", "[]", "(]", "()"):
         raise SyntaxFailure("invalid range bound flags", detail='Valid values are "[]", "[)", "(]", and "()".')
-    of_range = span_type(types[0])
+    of_range = span_type(type_)
     return of_range.stored(of_range.subtype.spans(lower, upper, bounds))
 
 
-def construct_multirange(types: Types, *ranges: str | None) -> str | None:
-    """`types` begins with the range type."""
+def _multirange(type_: Type, *ranges: str | None) -> str | None:
     if ranges == (None,):
         return None
-    of_range, spans = span_type(types[0]), list[Span]()
+    of_multirange, spans = span_type(type_), list[Span]()
     for value in ranges:
         if value is None:
             raise NullValueNotAllowed("multirange values cannot contain null members")
-        spans += of_range.spans(value)
-    return span_type(of_range.multirange_type).stored(algebra.merged(spans))
+        spans += span_type(of_multirange.range_type).spans(value)
+    return of_multirange.stored(algebra.merged(spans))
 
 
+_RANGE_CALL: dict[str, Any] = {
+    "summary": "the range between two bounds, of which NULL is infinite; by default `[)`",
+    "optional": 1,
+    "is_strict": False,
+}
+_MULTIRANGE_CALL: dict[str, Any] = {"summary": "the union of the ranges", "is_variadic": True, "is_strict": False}
 for _type in BUILT_IN:
-    _element, _multirange = span_type(_type).element_type, span_type(_type).multirange_type
+    _element, _multi = span_type(_type).element_type, span_type(_type).multirange_type
+    scalar(_type.form, (_element, _element, TEXT), _type, partial(_range, _type), **_RANGE_CALL)
+    scalar(_multi.form, (_type,), _multi, partial(_multirange, _multi), **_MULTIRANGE_CALL)
+    for _same in (_type, _multi):
+        scalar(_same.form, (_same,), _same, unchanged, summary="a literal as this type")
+
+# Those of users' types, which get a NULL of their type first: plan.CONSTRUCT_RANGE.
+for _patterns, _construct, _call in (
+    ((RANGE, ELEMENT, ELEMENT, TEXT), _range, _RANGE_CALL),
+    ((MULTIRANGE, RANGE), _multirange, _MULTIRANGE_CALL),
+):
     scalar(
-        _type.form,
-        (_element, _element, TEXT),
-        _type,
-        partial(construct_range, [_type]),
-        summary="the range between two bounds, of which NULL is infinite; by default `[)`",
-        optional=1,
-        is_strict=False,
-    )
-    scalar(
-        _multirange.form,
-        (_type,),
-        _multirange,
-        partial(construct_multirange, [_type]),
-        summary="the union of the ranges",
-        is_variadic=True,
-        is_strict=False,
+        "construct range",
+        _patterns,
+        _patterns[0],
+        lambda types, _null, *values, construct=_construct: construct(types[0], *values),
+        takes_types=True,
+        is_internal=True,
+        **_call,
     )
 _define("multirange", (RANGE,), MULTIRANGE, list, "the multirange of one range")
 

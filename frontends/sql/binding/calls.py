@@ -70,8 +70,14 @@ def bind_call(binder: BaseExpressionBinder, body: Node) -> plan.Expression:
         return _python(binder, python, body)
     if (value := bind_function(binder, body)) is not None:
         return value
-    require_function(binder.queries.names, path, position)
-    kind = binder.builder.kind_of(name, len(arguments))
+    kind, names = binder.builder.kind_of(name, len(arguments)), binder.queries.names
+    may_construct = (kind is None or len(path) > 1) and names.has_schema(path)
+    if may_construct and (type_ := names.range_type(path, position)) is not None:
+        from phantomdb.frontends.sql.binding.ranges import bind_constructor
+
+        require_plain(body)
+        return bind_constructor(binder, type_, arguments, position)
+    require_function(names, path, position)
     is_known = kind is not None or name in _OF_ROWS | record_sets.POPULATING
     if kind not in (FunctionKind.AGGREGATE, FunctionKind.WINDOW) and not (name in HYPOTHETICAL and "agg_order" in body):
         if not is_known and any(option in body for option in OF_AGGREGATES):

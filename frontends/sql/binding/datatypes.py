@@ -44,8 +44,8 @@ _SPELLINGS: dict[str, Type] = {
 _SERIALS = {"smallserial", "serial2", "serial", "serial4", "bigserial", "serial8"}
 _KNOWN_TO_POSTGRESQL = frozenset(
     """
-    aclitem box char circle cstring float int4range int8range line lseg macaddr8 numrange path
-    pg_lsn point polygon tsquery tsrange tstzrange daterange tsvector xid xml regconfig regdictionary vector halfvec
+    aclitem box char circle cstring float line lseg macaddr8 path
+    pg_lsn point polygon tsquery tsvector xid xml regconfig regdictionary vector halfvec
     sparsevec""".split()
 )
 
@@ -112,6 +112,8 @@ def _element(type_name: Node, names: Names | None) -> Type:
         return domain.type
     if names is not None and (composite := names.composite(names_of(type_name["names"]), position)) is not None:
         return v.composed(composite)
+    if names is not None and (of_range := names.range_type(names_of(type_name["names"]), position)) is not None:
+        return of_range
     *schema, last = names_of(type_name["names"])
     definition = data_type_named(last)  # after the catalog's types, which may have had the name first
     if definition is not None and definition.extension:

@@ -20,7 +20,7 @@ from phantomdb.plugin.errors import (
     WrongObjectType,
 )
 from phantomdb.plugin.postgres import ALWAYS_THERE, schemas_of_extensions
-from phantomdb.plugin.values import Collation, Composite, Enumeration, Type
+from phantomdb.plugin.values import Collation, Composite, Enumeration, Type, UserRange
 
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.syntax.parse import Node
@@ -141,6 +141,16 @@ class Names:
         if composite is not None:
             self.used.add(composite.id)
         return composite
+
+    def range_type(self, path: list[str], position: int | None = None) -> Type | None:
+        """As enumeration(), for the range and multirange types of CREATE TYPE."""
+        item = self.catalog.find_object((UserRange,), self.path(".".join(path[:-1]), position), path[-1])
+        if item is None:
+            return None
+        from phantomdb.plugin.ddl import type_of_range
+
+        self.used.add(item.id)
+        return type_of_range(self.catalog, item)
 
     def domain(self, path: list[str], position: int | None = None) -> Domain | None:
         """As enumeration()."""

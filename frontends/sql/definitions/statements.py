@@ -41,6 +41,7 @@ from phantomdb.frontends.sql.definitions.indexes import bind_create_index
 from phantomdb.frontends.sql.definitions.materialized import bind_create_materialized, bind_refresh
 from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only, option_text, options
 from phantomdb.frontends.sql.definitions.objects import bind_alter_owner, bind_drop, bind_rename, bind_set_schema
+from phantomdb.frontends.sql.definitions.ranges import bind_create_range
 from phantomdb.frontends.sql.definitions.reindexing import bind_reindex
 from phantomdb.frontends.sql.definitions.sequences import sequence_options, with_calls_renamed
 from phantomdb.frontends.sql.definitions.steps import ChangeCatalog, Clear, Definition, Fill, Fire, Restart, Work
@@ -401,6 +402,7 @@ _BINDERS: Mapping[str, Callable[[Work, Node], None]] = {
     "AlterDomainStmt": bind_alter_domain,
     "DefineStmt": bind_define,
     "AlterCollationStmt": bind_refresh_collation,
+    "CreateRangeStmt": bind_create_range,
     "CreateEnumStmt": bind_create_type,
     "AlterEnumStmt": bind_add_value,
     "AlterOwnerStmt": bind_alter_owner,

@@ -138,7 +138,7 @@ def test_an_expired_row_gives_way_for_good(db: phantomdb.Database) -> None:
         ("a numrange", "a WITH =", "('[1,2)'), ('[1,2]')", "('[1.0,2.0)')"),
         ("a int4multirange", "a WITH &&", "('{[1,2),[5,6)}'), ('{[2,5)}'), ('{}'), ('{}')", "('{[0,1),[5,9)}')"),
         ("a cidr", "a inet_ops WITH &&", "('10.1.0.0/16'), ('10.2.0.0/16'), ('::/0')", "('10.0.0.0/8')"),
-        ("a int4range, b int4range", "a WITH &&, b WITH &&", "('[1,5)', '[1,5)'), ('[1,5)', '[5,9)')", "('[4,)', '(,)')"),
+        ("a int4range, b int4range", "a WITH &&, b WITH &&", "('(,)', '(,5)'), ('(,)', '[5,)')", "('[4,)', '(,)')"),
         ("a date, b date", "daterange(a, b, '[]') WITH &&", "('2030-01-01', '2030-01-02')", "('2030-01-02', NULL)"),
         ("a text", "a WITH =", "(repeat('x', 9000)), (repeat('x', 9001))", "(repeat('x', 9000))"),
     ],

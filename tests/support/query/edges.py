@@ -129,7 +129,7 @@ def _argument_types(overload: Overload) -> Iterator[tuple[str, ...]]:
         if any(isinstance(pattern, Derived) for pattern in patterns):
             for prefix, (bound, _) in _RANGES.items():
                 types = {"anyrange": f"{prefix}range", "anymultirange": f"{prefix}multirange", "anyelement": bound}
-                yield tuple(types[str(pattern)] for pattern in patterns)
+                yield tuple(types.get(str(pattern), str(pattern)) for pattern in patterns)
             continue
         is_generic = any(isinstance(pattern, Like) for pattern in patterns)
         elements = _ELEMENTS if Like.ARRAY in patterns or Like.SINGLE in patterns else EDGES

@@ -28,6 +28,7 @@ from phantomdb.core.catalog.system.pg.database import installed, stored_extensio
 from phantomdb.core.catalog.system.table import Row, VirtualContext, table
 from phantomdb.core.catalog.system.types import TYPES, UserType
 from phantomdb.core.plans import plan
+from phantomdb.core.types import UserRange
 from phantomdb.core.values import Composite
 
 Address = tuple[int, int, int]  # system table, oid, column
@@ -80,6 +81,10 @@ def _of_objects(directory: Directory) -> Iterator[Dependency]:
                 column.sequence == item.id and column.identity for column in catalog.table(item.owner[0]).columns
             )
             yield own, _relation(*item.owner), "i" if is_identity else "a"
+        elif isinstance(item, UserRange):
+            if item.is_multirange:
+                yield own, address("type", oid(item.partner, TYPE)), "i"
+            yield from ((own, used, "n") for used in used_by(directory, item.subtype))
         else:
             yield from ((own, used, "n") for used in _needed_by(directory, item))
         if isinstance(item, Composite):

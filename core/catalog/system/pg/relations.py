@@ -28,6 +28,7 @@ from phantomdb.core.catalog.system.expressions import expression_text
 from phantomdb.core.catalog.system.objects import IndexEntry, has_default
 from phantomdb.core.catalog.system.oids import TYPE, oid
 from phantomdb.core.catalog.system.ownership import acl_of, owned
+from phantomdb.core.catalog.system.pg.ranges import subtype_classes
 from phantomdb.core.catalog.system.pg.types import alignment_of, collation_of, collation_of_type, storage_of
 from phantomdb.core.catalog.system.table import Row, VirtualContext, table
 from phantomdb.core.catalog.system.types import ANY_OID, TYPES, TypeRow, type_modifier, type_row
@@ -271,8 +272,8 @@ def _operator_class(of: Table, index: Index, part: IndexColumn) -> tuple[int, st
     opcfamily oid=0, opcintype oid, opcdefault bool, opckeytype oid=0""",
 )
 def _operator_classes(context: VirtualContext) -> Iterator[Row]:
-    """Those that indexes name or imply."""
-    rows = {}
+    """Those that indexes name or imply, and those of ranges."""
+    rows = {row["oid"]: row for row in subtype_classes(context)}
     for entry in context.directory.indexes.values():
         for part in entry.index.columns:
             number, name = _operator_class(entry.table, entry.index, part)

@@ -24,7 +24,7 @@ from phantomdb.core.catalog.system.types import (
     type_row,
     user_type_row,
 )
-from phantomdb.core.types import Type, registry
+from phantomdb.core.types import Type, UserRange, registry
 from phantomdb.core.values import Enumeration
 
 
@@ -99,6 +99,8 @@ def _types(context: VirtualContext) -> Iterator[Row]:
                 if isinstance(item, Enumeration)
                 else _domain(context, item)
                 if isinstance(item, Domain)
+                else {"typtype": "m" if item.is_multirange else "r"}
+                if isinstance(item, UserRange)
                 else {"typtype": "c", "typrelid": oid(item.id)}
             )
             yield _type(row) | shared | own

@@ -39,6 +39,11 @@ SAMPLES = {
     "Collation": Sample(
         "COLLATION", 'CREATE COLLATION s.it FROM "de-x-icu"', "CREATE TABLE other (id int, user_ text COLLATE s.it)"
     ),
+    "UserRange": Sample(
+        "TYPE",
+        "CREATE TYPE s.it AS RANGE (subtype = time)",
+        "CREATE VIEW user_ AS SELECT isempty(s.it('10:00', '11:00'))",
+    ),
     "Domain": Sample(
         "DOMAIN", "CREATE DOMAIN s.it AS int", "CREATE FUNCTION user_(s.it) RETURNS int LANGUAGE sql AS 'SELECT 1'"
     ),

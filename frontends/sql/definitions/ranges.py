@@ -1,0 +1,51 @@
+"""CREATE TYPE name AS RANGE (subtype = type, ...) with multirange_type_name, collation and subtype_diff."""
+
+from __future__ import annotations
+
+from phantomdb.frontends.sql.binding.datatypes import domain_of, type_of
+from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only, option_text, options
+from phantomdb.frontends.sql.definitions.steps import Work
+from phantomdb.frontends.sql.syntax.parse import Node, names_of
+from phantomdb.plugin.ddl import create_range
+from phantomdb.plugin.errors import FeatureNotSupported, SyntaxFailure, WrongObjectType
+from phantomdb.plugin.values import Type, without_parameters
+
+_BY_CODE_POINT = ("C", "POSIX", "default", "ucs_basic")
+
+
+def bind_create_range(work: Work, node: Node) -> None:
+    """CreateRangeStmt."""
+    only(work, node, "typeName", "params")
+    name = QualifiedName.joined(names_of(node["typeName"]))
+    schema, settings = work.names.creation_schema(name.schema).id, options(node.get("params", ()))
+    if "subtype" not in settings:
+        raise SyntaxFailure('type attribute "subtype" is required')
+    subtype, multirange = _subtype(work, _name_in(settings.pop("subtype"))), None
+    for word, option in settings.items():
+        position = option.get("location")
+        if word == "multirange_type_name":
+            other = QualifiedName.joined(names_of(_name_in(option)["names"]))
+            multirange = work.names.creation_schema(other.schema).id, other.name
+        elif word == "subtype_diff":
+            work.notice("subtype_diff has no effect here: indexes do not need it")
+        elif word == "collation" and not subtype.innermost.is_text:
+            raise WrongObjectType("range collation specified but subtype does not support collation", position=position)
+        elif word in ("canonical", "subtype_opclass", "collation"):
+            if word != "collation" or option_text(option) not in _BY_CODE_POINT:
+                raise FeatureNotSupported(f"range types with their own {word} are not supported", position=position)
+        else:
+            raise SyntaxFailure(f'type attribute "{word}" not recognized', position=position)
+    work.add(lambda catalog: create_range(catalog, schema, name.name, subtype, multirange))
+
+
+def _name_in(option: Node) -> Node:
+    name: Node | None = option.get("arg", {}).get("TypeName")
+    if name is None:
+        raise SyntaxFailure(f"argument of {option['defname']} must be a type name", position=option.get("location"))
+    return name
+
+
+def _subtype(work: Work, type_name: Node) -> Type:
+    if domain_of(type_name, work.names) is not None:
+        raise FeatureNotSupported("ranges of a domain are not supported", position=type_name.get("location"))
+    return without_parameters(type_of(type_name, work.names))
