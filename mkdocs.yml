@@ -49,6 +49,7 @@ nav:
       - Overview: index.md
       - guide.md
       - sql.md
+      - ranges.md
       - collations.md
       - documents.md
       - graphql.md

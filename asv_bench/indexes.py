@@ -9,6 +9,7 @@ with different values. The servers take turns, so that other work on the machine
 from __future__ import annotations
 
 import argparse
+import datetime
 import hashlib
 import ipaddress
 import itertools
@@ -44,6 +45,10 @@ def address(n: int) -> str:
     return str(ipaddress.IPv4Address("10.0.0.0") + n)
 
 
+def moment(seconds: int) -> datetime.datetime:
+    return datetime.datetime.fromtimestamp(seconds, datetime.UTC)
+
+
 LINES = [
     Line(
         "one row by `@>` of jsonb",
@@ -68,6 +73,22 @@ LINES = [
         "gin (v gin_trgm_ops)",
         "v LIKE %s",
         lambda n: [f"%{hashlib.md5(str(n).encode()).hexdigest()[8:20]}%"],
+    ),
+    Line(
+        "one row by an overlapping `int4range`",
+        "int4range",
+        "int4range(10 * n, 10 * n + 3 + n % 8)",
+        "gist (v)",
+        "v && %s::int4range",
+        lambda n: [f"[{10 * n + 1},{10 * n + 5})"],
+    ),
+    Line(
+        "one row by an overlapping `tstzrange`",
+        "tstzrange",
+        "tstzrange(to_timestamp(3600 * n), to_timestamp(3600 * n + 900 * (1 + n % 4)))",
+        "gist (v)",
+        "v && %s::tstzrange",
+        lambda n: [f"[{moment(3600 * n + 300)},{moment(3600 * n + 1800)})"],
     ),
     Line(
         "five rows by a range of `inet`",

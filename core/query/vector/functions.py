@@ -50,6 +50,7 @@ from phantomdb.core.functions.numbers import arithmetic as numbers
 from phantomdb.core.functions.numbers import scales
 from phantomdb.core.functions.properties import Digits, Operation
 from phantomdb.core.functions.registry import FunctionKind, Resolved, Volatility
+from phantomdb.core.plans.evaluate import is_immutable_cast
 from phantomdb.core.query.vector import zones as vector_zones
 from phantomdb.core.query.vector.arrow.values import arrow_type, decoder, encoder, exact_decimal, have_infinite
 from phantomdb.core.query.vector.documents import on_bytes
@@ -427,20 +428,15 @@ def _label(type_: Type) -> str:
 
 
 def _asks(resolved: Resolved) -> bool:
-    return resolved.overload.volatility is not Volatility.IMMUTABLE or resolved.overload.is_long
+    if resolved.overload.volatility is not Volatility.IMMUTABLE or resolved.overload.is_long:
+        return True
+    may_write_texts = resolved.result.innermost.kind in (Kind.TEXT, Kind.JSON)  # which may be in the session's zone
+    return may_write_texts and any(asks_context(type_, TEXT) for type_ in resolved.arguments)
 
 
 def asks_context(source: Type, target: Type) -> bool:
     """Whether a cast depends on the statement: on its time zone, or on what "now" and "today" are."""
-    while source.element is not None:
-        source = source.element
-    while target.element is not None:
-        target = target.element
-    if source.kind is target.kind:
-        return False
-    return Kind.TIMESTAMPTZ in (source.kind, target.kind) or (
-        source.kind is Kind.TEXT and target.kind in (Kind.DATE, Kind.TIME, Kind.TIMESTAMP)
-    )
+    return not is_immutable_cast(source, target)
 
 
 def _joins_numerics(resolved: Resolved) -> bool:

@@ -48,7 +48,9 @@ def db(db: phantomdb.Database) -> phantomdb.Database:
 def test_a_program_gets_the_ranges_that_it_has_passed(db: phantomdb.Database) -> None:
     result = db.sql("TABLE t")
     assert result.fetchall() == [ROW]
-    assert db.sql("SELECT count(*) FROM t WHERE during @> ? AND prices = ?", [NOON, list(ROW[1])]).fetchall() == [(1,)]
+    assert db.sql(
+        "SELECT count(*) FROM t WHERE during @> ? AND prices = ?::nummultirange", [NOON, list(ROW[1])]
+    ).fetchall() == [(1,)]
     assert db.sql("SELECT ?::int4range", [psycopg_range.Range(1, 2, "[]")]).fetchall() == [(Range(1, 3),)]
     at_client = type_of_wire(type_to_wire(result.types[3]))
     assert at_client.data_type.to_python("[09:00:00,17:00:00]") == ROW[3]

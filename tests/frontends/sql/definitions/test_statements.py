@@ -184,7 +184,6 @@ def test_generated_identity_and_serial_columns_are_defined() -> None:
         ("a int deferrable", "42601"),
         ("a int unique not deferrable initially deferred", "42601"),
         ("a int, unique (a) include (nix)", "42703"),
-        ("a int, exclude using gin (a with =)", "0A000"),
         ("a int, primary key (nix)", "42703"),
         ("a int, primary key (a) deferrable", "42P16"),
         ("a int, unique (a, a)", "42701"),
