@@ -525,6 +525,8 @@ def _row_by_row(
             if of_lists is not None and values and values[0]:
                 with context.use(functions.contexts[columns[0][0].as_py()]):
                     return _as_array(of_lists(values), encode, arrow_result)
+            if values and not asks and not any(None in column for column in values):
+                return _as_array(list(map(python, *values)), encode, arrow_result)
             rows = list(zip(*values, strict=True)) if values else [()] * len(columns[0])
             statement = functions.contexts.get(columns[0][0].as_py()) if asks and rows else None
             if statement is None:

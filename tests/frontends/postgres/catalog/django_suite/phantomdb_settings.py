@@ -2,8 +2,6 @@
 
 import os
 
-from django.db.backends.postgresql.features import DatabaseFeatures
-
 DATABASES = {
     alias: {
         "ENGINE": "django.db.backends.postgresql",
@@ -18,6 +16,3 @@ SECRET_KEY = "tests"
 PASSWORD_HASHERS = ["django.contrib.auth.hashers.MD5PasswordHasher"]
 DEFAULT_AUTO_FIELD = "django.db.models.AutoField"
 USE_TZ = False
-
-# Each backend tells the suite which collations its database has. With one that is missing no test could begin.
-DatabaseFeatures.test_collations = {"deterministic": "C", "non_default": "POSIX", "virtual": "POSIX"}
