@@ -479,6 +479,10 @@ class DataType:
     def has_python_class(self) -> bool:
         return type(self).to_python is not DataType.to_python
 
+    def to_json(self, value: Any) -> object:
+        """Returns what to_jsonb() makes of a value that is stored as text: a string, unless the type knows better."""
+        return self.format(value)
+
     def to_arrow(self, column: pa.Array) -> pa.Array:
         """Returns what a program gets in an Arrow table for a column of stored values."""
         return column

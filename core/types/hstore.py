@@ -16,6 +16,7 @@ from typing import Any
 from phantomdb.core.errors.statements import (
     ArraySubscriptError,
     DatatypeMismatch,
+    InvalidParameterValue,
     NullValueNotAllowed,
     SyntaxFailure,
 )
@@ -84,13 +85,15 @@ class Hstore(DataType):
     def cast_from(self, source: Type) -> Cast | None:
         if source.element is not None and source.innermost.is_text:
             return Cast(Context.EXPLICIT, _of_array)
-        return None
+        return Cast(Context.ASSIGNMENT, _of_object) if source.kind is Kind.JSON else None
 
     def cast_to(self, target: Type) -> Cast | None:
         return Cast(Context.EXPLICIT, pairs_of) if target.kind is Kind.JSON else None
 
     def to_python(self, value: str) -> Pairs:
         return pairs_of(value)
+
+    to_json = to_python
 
 
 HSTORE = Hstore.declare()
@@ -148,6 +151,15 @@ def _of_array(items: list[Any]) -> str:
     if len(items) % 2:
         raise ArraySubscriptError("array must have even number of elements")
     return _of_pairs(zip(items[::2], items[1::2], strict=True))
+
+
+def _of_object(document: object) -> str:
+    """A dict that a program passes is JSON. Raises InvalidParameterValue if it has other values than texts and None."""
+    if not isinstance(document, dict) or not all(
+        value is None or isinstance(value, str) for value in document.values()
+    ):
+        raise InvalidParameterValue("an hstore takes an object whose values are strings or null")
+    return _stored(document)
 
 
 def _of_arrays(keys: Texts | None, values: Texts | None) -> str | None:

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any
 from urllib.parse import quote, urlencode, urlunsplit
 
 from sqlalchemy import event, exc, types, util
-from sqlalchemy.dialects.postgresql import ARRAY, INTERVAL, JSON, JSONB
+from sqlalchemy.dialects.postgresql import ARRAY, HSTORE, INTERVAL, JSON, JSONB
 from sqlalchemy.dialects.postgresql import ranges as pg_ranges
 from sqlalchemy.dialects.postgresql.base import PGDDLCompiler, PGDialect, PGExecutionContext, PGTypeCompiler
 
@@ -74,6 +74,13 @@ class _Json(JSON[Any]):
 class _Jsonb(JSONB[Any]):
     def result_processor(self, dialect: Any, _coltype: object) -> Callable[[Any], Any]:
         return _json_processor(dialect)
+
+
+class _Hstore(HSTORE):
+    """It arrives as a dict."""
+
+    def result_processor(self, _dialect: Any, _coltype: object) -> None:
+        return None
 
 
 def _timedelta(value: Interval | None) -> datetime.timedelta | None:
@@ -252,6 +259,7 @@ class BaseDialect(ReflectingDialect):
         {
             types.JSON: _Json,
             JSONB: _Jsonb,
+            HSTORE: _Hstore,
             types.Interval: _Interval,
             INTERVAL: _Interval,
             types.ARRAY: _Array,

@@ -39,14 +39,18 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 Described = Iterable[tuple[tuple[str | None, str], T]]
 
+
+def _text(of: Type) -> types.String:
+    kind = types.TEXT if of.length is None else types.CHAR if of.is_padded else types.VARCHAR
+    return kind(of.length, collation=None if of.collation is None else of.collation.name)
+
+
 _TYPES: dict[Kind, Callable[[Type], types.TypeEngine[Any]]] = {
     Kind.BOOL: lambda _: types.BOOLEAN(),
     Kind.INT: lambda of: {16: types.SMALLINT, 32: types.INTEGER, 64: types.BIGINT}[of.bits](),
     Kind.FLOAT: lambda of: types.REAL() if of.bits == 32 else types.DOUBLE_PRECISION(53),
     Kind.DECIMAL: lambda of: types.NUMERIC(of.precision, of.scale),
-    Kind.TEXT: lambda of: (
-        types.TEXT() if of.length is None else types.CHAR(of.length) if of.is_padded else types.VARCHAR(of.length)
-    ),
+    Kind.TEXT: _text,
     Kind.BYTES: lambda _: pg.BYTEA(),
     Kind.DATE: lambda _: types.DATE(),
     Kind.TIME: lambda _: pg.TIME(timezone=False),
@@ -56,7 +60,6 @@ _TYPES: dict[Kind, Callable[[Type], types.TypeEngine[Any]]] = {
     Kind.UUID: lambda _: types.UUID(),
     Kind.JSON: lambda _: pg.JSONB(),
 }
-_ADDRESSES: dict[str, type[types.TypeEngine[str]]] = {"inet": pg.INET, "cidr": pg.CIDR, "macaddr": pg.MACADDR}
 
 
 class _Reader:
@@ -98,13 +101,11 @@ class _Reader:
             return pg.ENUM(
                 *of.enumeration.labels, name=of.enumeration.name, schema=self.schema_to_name(of.enumeration.schema)
             )
-        if of.form in _ADDRESSES:
-            return _ADDRESSES[of.form]()
-        if of.form.endswith("range"):
-            range_class: type[types.TypeEngine[Any]] = getattr(pg, of.form.upper(), types.NullType)
-            return range_class()
         if of.form in ("timetz", "bit", "varbit"):
             return pg.TIME(timezone=True) if of.form == "timetz" else pg.BIT(of.length, varying=of.form == "varbit")
+        if of.form in PGDialect.ischema_names:
+            named: types.TypeEngine[Any] = PGDialect.ischema_names[of.form]()
+            return named
         if of.element is not None:
             return pg.ARRAY(self.type(of.element))
         return _TYPES[of.kind](of) if of.kind in _TYPES else types.NULLTYPE

@@ -21,6 +21,7 @@ from phantomdb.core.catalog.system import lookup
 from phantomdb.core.catalog.system.types import type_oid
 from phantomdb.core.functions.text.quoting import quote_ident
 from phantomdb.core.plans import plan
+from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.values import DOUBLE, INT, OBJECT_NAMES, TEXT, Kind, Type, array
 from phantomdb.core.values.casts import to_text
 
@@ -69,11 +70,21 @@ def expression_text(
 ) -> str:
     bound = stored.with_calls or stored.bound
     try:
+        if _names_collation(stored):
+            raise _UnspeakableError
         return _Writer(catalog, owner, is_pretty, is_of_trigger).whole(bound)
     except _UnspeakableError:
         configuration = context.current().configuration
         text = stored.text if configuration is None else configuration.resolved(owner, stored.text)
         return text if is_pretty else f"({text})"
+
+
+def _names_collation(stored: StoredExpression) -> bool:
+    """Whether the text has a COLLATE that matters. A plan has only the types that follow from it."""
+    return "collate" in stored.text.lower() and any(
+        isinstance(part, plan.Column | plan.Literal | plan.Cast) and part.type.innermost.collation is not None
+        for part in walk(stored.bound)
+    )
 
 
 def string_text(text: str) -> str:

@@ -86,6 +86,8 @@ def document_of(value: Any, type_: Type) -> Any:
             return written if ":" in written[-3:] or written.endswith("infinity") else written + ":00"
         case Kind.TEXT if (row := type_.composite) is not None:
             return dict(zip(row.names, map(document_of, fields_of(value, row), row.types), strict=True))
+        case Kind.TEXT if type_.form:
+            return type_.data_type.to_json(value)
         case Kind.JSON | Kind.BOOL | Kind.INT | Kind.TEXT if not type_.needs_format:
             return value
     return writer(type_)(value)

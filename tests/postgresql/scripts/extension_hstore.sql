@@ -23,6 +23,7 @@ select hstore(item) from item where id = 2;
 select (populate_record(null::item, 'id=>7, other=>1')).id, (item #= 'id=>8').id from item where id = 3;
 select populate_record(null::item, 'id=>x');
 select 'a=>1, b=>NULL'::hstore::jsonb, hstore_to_jsonb_loose('a=>1, b=>t, c=>01, d=>1.50, e=>x');
+select to_jsonb(item), jsonb_build_array(tags) from item where id = 2;
 create index on item using gin (tags);
 insert into item select n, hstore('n', n::text) from generate_series(10, 400) as n;
 select id from item where tags @> 'n=>77';
