@@ -27,6 +27,7 @@ from pgbench import phantomdb, postgres, processor_s
 
 QUERIES = 4000
 WARMING = 500
+TURN = 200  # queries of one server, before the other's
 
 
 class Line(NamedTuple):
@@ -140,9 +141,12 @@ def main() -> None:
             for n, connection in itertools.product(numbers[:WARMING], connections):
                 query(connection, line, n)
             before = [processor_s(server.process) for server in servers]
-            times = [[query(connection, line, n) for connection in connections] for n in numbers[WARMING:]]
+            times: list[list[float]] = [[] for _ in connections]
+            for start in range(WARMING, len(numbers), TURN):
+                for own, connection in zip(times, connections, strict=True):
+                    own += [query(connection, line, n) for n in numbers[start : start + TURN]]
             used = [processor_s(server.process) - earlier for server, earlier in zip(servers, before, strict=True)]
-            medians = [f"{statistics.median(own) * 1e6:.0f}" for own in zip(*times, strict=True)]
+            medians = [f"{statistics.median(own) * 1e6:.0f}" for own in times]
             cells = medians, [f"{seconds / QUERIES * 1e6:.0f}" for seconds in used], builds
             print(f"| {line.name} | {' | '.join(map(' / '.join, cells))} |")
 

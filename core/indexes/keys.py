@@ -157,16 +157,18 @@ class OrderedKeys:
             prefix = self.prefix_of(equal)
             return prefix, after(prefix)
         at = len(equal)
-        prefix, null = self.prefix_of(equal), self.prefix_of((*equal, None))
-        start, stop = (after(null), prefix + b"\xff") if self.nulls_first[at] else (prefix + b"\x01", null)
         if self.reversed[at]:
             low, high, low_inclusive, high_inclusive = high, low, high_inclusive, low_inclusive
+        edge = self.prefix_of((*equal, low))
         if low is not None:
-            edge = self.prefix_of((*equal, low))
             start = edge if low_inclusive else after(edge)
+        else:
+            start = after(edge) if self.nulls_first[at] else self.prefix_of(equal) + b"\x01"
+        edge = self.prefix_of((*equal, high))
         if high is not None:
-            edge = self.prefix_of((*equal, high))
             stop = after(edge) if high_inclusive else edge
+        else:
+            stop = self.prefix_of(equal) + b"\xff" if self.nulls_first[at] else edge
         return start, max(start, stop)
 
 

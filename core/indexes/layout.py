@@ -84,6 +84,8 @@ class IndexLayout:
 
     def _all_entries(self, row: Sequence[Value], row_key: bytes) -> dict[bytes, bytes]:
         encode, prefix = self.keys.encode, self.keys.prefix
+        if not self.index.is_unique:
+            return {prefix + encode(values) + row_key: b"" for values in self.values(row)}
         entries: dict[bytes, bytes] = {}
         for values in self.values(row):
             key = prefix + encode(values)

@@ -14,12 +14,16 @@ from typing import Any
 
 from phantomdb.core.errors.statements import InvalidParameterValue, InvalidTextRepresentation, NumericValueOutOfRange
 from phantomdb.core.functions.registry import scalar
+from phantomdb.core.support.pattern import pattern
 from phantomdb.core.types import Cast, Context, DataType
 from phantomdb.core.types.registry import register
 from phantomdb.core.values import BIGINT, BOOL, CIDR, INET, INT, TEXT, Type
 from phantomdb.core.values.numbers import int_in_range
 
 Interface = IPv4Interface | IPv6Interface
+
+# An address without a mask as it is stored. Most are given so, and the module ipaddress takes 20 µs to read one.
+_PLAIN_IPV4 = pattern(r"\.".join([r"(?:25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])"] * 4))
 
 
 class _Address(DataType):
@@ -30,7 +34,9 @@ class _Address(DataType):
         address, _, mask = value.partition("/")
         packed = ip_address(address).packed if ":" in address else bytes(map(int, address.split(".")))
         size = len(packed)
-        host_bits = 8 * size - int(mask) if mask else 0
+        if not mask:
+            return b"%c%b%c%b" % (size, packed, 8 * size, packed)
+        host_bits = 8 * size - int(mask)
         network = (int.from_bytes(packed) >> host_bits << host_bits).to_bytes(size)
         return b"%c%b%c%b" % (size, network, 8 * size - host_bits, packed)
 
@@ -52,7 +58,7 @@ class Inet(_Address):
     python_classes = ("ipaddress._IPAddressBase",)
 
     def parse(self, text: str) -> str:
-        return write_inet(_read(text, "inet"))
+        return text if _PLAIN_IPV4.fullmatch(text) else write_inet(_read(text, "inet"))
 
     def cast_from(self, source: Type) -> Cast | None:
         return Cast(Context.IMPLICIT, self.parse) if source == CIDR else None

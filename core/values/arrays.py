@@ -61,7 +61,7 @@ def _read(
                 raise bad()
             position = match.end()
             if match["quoted"] is not None:
-                items.append(read(re.sub(r"\\(.)", r"\1", match["quoted"], flags=re.DOTALL)))
+                items.append(read(_unescaped(match["quoted"])))
             else:
                 items.append(_read_plain(match["plain"], read, bad))
         position = _skip(text, position)
@@ -78,7 +78,11 @@ def _read_plain(raw: str, read: Callable[[str], Any], bad: Callable[[], Exceptio
         raise bad()
     if plain.endswith("\\"):  # the backslash escapes the blank that was stripped
         plain = raw[: len(plain) + 1]
-    return None if plain.lower() == "null" else read(re.sub(r"\\(.)", r"\1", plain, flags=re.DOTALL))
+    return None if plain.lower() == "null" else read(_unescaped(plain))
+
+
+def _unescaped(text: str) -> str:
+    return re.sub(r"\\(.)", r"\1", text, flags=re.DOTALL) if "\\" in text else text
 
 
 def write_array(value: list[Any], source: Type, writer: Callable[[Type], Callable[[Any], str]]) -> str:

@@ -32,7 +32,7 @@ from phantomdb.plugin.errors import (
     SyntaxFailure,
     UndefinedObject,
 )
-from phantomdb.plugin.fast import Control, FastChange, FastRead, FastStatement, RangeQuery
+from phantomdb.plugin.fast import Control, FastChange, FastRead, FastSearch, FastStatement, RangeQuery
 from phantomdb.plugin.postgres import ARRAY, TYPE, TYPES, VOID_OID, id_of
 from phantomdb.plugin.sessions import Result, context, warning
 from phantomdb.plugin.values import (
@@ -357,6 +357,8 @@ class Statements:
         if isinstance(fast, FastRead) and isinstance(read := fast.read, RangeQuery):
             at_once = few = copy.copy(fast)
             few.read = read.few
+        elif isinstance(fast, FastSearch):
+            at_once = fast.brief()
         return Shortcut(
             fast.counted,
             None if at_once is None else at_once.counted,

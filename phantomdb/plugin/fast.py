@@ -7,7 +7,7 @@ __all__, __getattr__ = publish(
     {
         "phantomdb.core.query.fast.plans": "prepare as prepare_fast",
         "phantomdb.core.query.fast.statements": "FastChange, FastRead, FastStatement",
-        "phantomdb.core.query.fast.queries": "FastQuery",
+        "phantomdb.core.query.fast.queries": "FastQuery, FastSearch",
         "phantomdb.core.query.fast.changes": "SessionChange",
         "phantomdb.core.query.fast.control": "TAGS as CONTROL_TAGS, Control",
         "phantomdb.core.query.fast.attempts": "Attempt, NeedsSession, needs_session",

@@ -3,7 +3,7 @@
 
 from phantomdb.core.query.fast.plans import prepare as prepare_fast
 from phantomdb.core.query.fast.statements import FastChange, FastRead, FastStatement
-from phantomdb.core.query.fast.queries import FastQuery
+from phantomdb.core.query.fast.queries import FastQuery, FastSearch
 from phantomdb.core.query.fast.changes import SessionChange
 from phantomdb.core.query.fast.control import TAGS as CONTROL_TAGS, Control
 from phantomdb.core.query.fast.attempts import Attempt, NeedsSession, needs_session
@@ -26,6 +26,7 @@ __all__ = [
     "FastChange",
     "FastQuery",
     "FastRead",
+    "FastSearch",
     "FastStatement",
     "GuardedRun",
     "KnownTexts",

@@ -21,7 +21,7 @@ cdef enum:
     STEPS_BEFORE_SEEK = 48           # a new scan costs about as much as stepping over this many entries
     ROUTED_STEPS_BEFORE_SEEK = 4096  # ... where it asks other nodes
     ROUTED_ROWS = 256                # that are fetched from other nodes at once
-    CHECKED_ENTRIES = 16384          # between two calls of the check that cancels a statement
+    CHECKED_ENTRIES = 8192           # between two calls of the check that cancels a statement
 
 
 cdef inline int compare(const char *one, size_t one_size, const char *other, size_t other_size) noexcept nogil:

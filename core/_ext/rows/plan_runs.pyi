@@ -60,3 +60,17 @@ class PreparedRun:
         consume: Callable[[Iterable[Any]], Any] | None = None,
     ) -> Any:
         """rows(), but None if the plan costs more than that."""
+
+class BriefRun:
+    """The runs of a prepared query that end soon, or give up."""
+
+    def __init__(self, prepared: PreparedRun) -> None: ...
+    def rows(
+        self,
+        core: TransactionCore | None,
+        parameters: Sequence[Any],
+        rows: RowTransaction | None = None,
+        version: bytes | None = None,
+    ) -> Any:
+        """As of PreparedRun, but None if the query must be planned first. Raises TooManyRows after 100 rows, or when a
+        search has read so many entries that it checks whether to go on."""

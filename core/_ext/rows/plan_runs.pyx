@@ -3,6 +3,13 @@ from libc.math cimport INFINITY
 
 from .row_operators import TooManyRows as _TooManyRows
 
+cdef enum:
+    BRIEF_ROWS = 100                 # that may be read while others wait
+
+
+def _give_up():
+    raise _TooManyRows
+
 
 cdef class PlanRun:
     """The runs of a RowPlan (core/query/rows/executor.py)."""
@@ -14,6 +21,10 @@ cdef class PlanRun:
 
     def run(self, core, parameters, rows=None, version=None, check=None, is_profiled=False, bint may_give_up=True,
             consume=None):
+        return self.run_within(self.read_limit if may_give_up else None, core, parameters, rows, version, check,
+                               is_profiled, consume)
+
+    cdef object run_within(self, read_limit, core, parameters, rows, version, check, bint is_profiled, consume):
         try:
             idle = self._idle.pop()
         except IndexError:
@@ -21,8 +32,7 @@ cdef class PlanRun:
         program, context = idle
         context.rows = rows
         try:
-            return program.run(core, parameters, version, self.read_limit if may_give_up else None, check, is_profiled,
-                               consume)
+            return program.run(core, parameters, version, read_limit, check, is_profiled, consume)
         finally:
             context.rows = None
             if <double> program.read_count > self._expected:
@@ -67,3 +77,18 @@ cdef class PreparedRun:
             return None
         self._passed = 0
         return result
+
+
+cdef class BriefRun:
+    """The runs of a prepared query that end soon, or give up."""
+
+    cdef PreparedRun prepared
+
+    def __init__(self, PreparedRun prepared not None):
+        self.prepared = prepared
+
+    def rows(self, core, parameters, rows=None, version=None):
+        cdef PlanRun plan = self.prepared._plan
+        if plan is None or plan.needs_rows or self.prepared._is_stale():
+            return None
+        return plan.run_within(BRIEF_ROWS, core, parameters, rows, version, _give_up, False, None)

@@ -199,6 +199,7 @@ cdef class ReadRun(StatementRun):
         return self.result(self.names, self.types, found, len(found))
 
 
+@cython.auto_pickle(True)            # for copy.copy()
 cdef class QueryRun(StatementRun):
     """Runs `prepared`."""
 

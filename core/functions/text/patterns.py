@@ -24,6 +24,9 @@ if TYPE_CHECKING:
 
 
 def _like(text: str, pattern: str, escape: str = "\\") -> bool:
+    inner = pattern[1:-1]
+    if pattern[:1] == "%" == pattern[-1] and escape == "\\" and not ("%" in inner or "_" in inner or escape in inner):
+        return inner in text  # compiling a new pattern takes longer than a search by an index
     return like_pattern(pattern, escape).fullmatch(text) is not None
 
 

@@ -79,7 +79,7 @@ class Inverted(IndexMethod):
 
     def entries(self, parts: Sequence[Part], values: Sequence[Any]) -> list[tuple[int, bytes]]:
         return [
-            (number, shortened(term))
+            (number, term if len(term) <= TERM_BYTES else shortened(term))
             for number, (part, value) in enumerate(zip(parts, values, strict=True))
             if value is not None
             for term in part.operator_class.terms(value, part.type)
@@ -108,7 +108,7 @@ class Inverted(IndexMethod):
             query = part.operator_class.query(condition.operator, values, part.type)
             if query is None:
                 continue
-            prefixes = [keys.prefix_of((condition.part, shortened(term))) for term in query.terms]
+            prefixes = [keys.prefix + keys.encode((condition.part, shortened(term))) for term in query.terms]
             if query.at_least == len(prefixes):
                 needed += prefixes[:: -(-len(prefixes) // INTERSECTED_TERMS)]
             else:

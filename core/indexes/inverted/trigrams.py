@@ -10,7 +10,7 @@ of its case-folded form, and patterns search for those.
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from typing import Any
 
 from phantomdb.core.functions.text import trigrams as pg_trgm
@@ -49,8 +49,8 @@ class Trigrams(TermClass):
     def query(self, operator: str, values: Sequence[Any], type_: Type) -> Query | None:
         if operator not in _THRESHOLDS:
             pieces = [_folded(values[0])] if operator == "=" else _pieces(*values)
-            found = sorted({trigram for piece in pieces for trigram in pg_trgm.trigrams(piece)})
-            return all_of([trigram.encode() for trigram in found if _MORE not in trigram])
+            found = pg_trgm.trigrams(" ".join(pieces))
+            return all_of([trigram.encode() for trigram in sorted(found) if _MORE not in trigram])
         # Every measure divides the number of shared trigrams by at least the number of those that are searched for.
         threshold = pg_trgm.threshold(_THRESHOLDS[operator]) - _ROUNDING
         terms = [trigram.encode() for trigram in pg_trgm.trigrams(values[0])]
@@ -61,19 +61,19 @@ def _folded(text: str) -> str:
     return text.translate(_DOTTED_AND_DOTLESS).casefold()
 
 
-def _pieces(pattern: str, escape: str = "\\") -> Iterator[str]:
+def _pieces(pattern: str, escape: str = "\\") -> list[str]:
     """The folded texts between the wildcards of a LIKE pattern, with _MORE in place of a wildcard."""
-    piece, before = [], ""
-    letters = iter(pattern)
-    for letter in letters:
-        if letter == escape:
-            piece.append(next(letters, ""))
-        elif letter in "%_":
-            yield before + _folded("".join(piece)) + _MORE
-            piece, before = [], _MORE
-        else:
-            piece.append(letter)
-    yield before + _folded("".join(piece))
+    if escape and escape in pattern:
+        texts, letters = [""], iter(pattern)
+        for letter in letters:
+            if letter != escape and letter in "%_":
+                texts.append("")
+            else:
+                texts[-1] += next(letters, "") if letter == escape else letter
+    else:
+        texts = pattern.replace("_", "%").split("%")
+    last = len(texts) - 1
+    return [_MORE * (at > 0) + _folded(text) + _MORE * (at < last) for at, text in enumerate(texts) if text]
 
 
 register_operator_class(Trigrams("gin_trgm_ops"))

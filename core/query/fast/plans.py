@@ -72,7 +72,8 @@ def _of_tables(
     from phantomdb.core.query.fast.reads import ReadPreparer
 
     query = prepared.of(statement, catalog)
+    reads = ReadPreparer(prepared.engine, catalog, tag)
     try:
-        return ReadPreparer(prepared.engine, catalog, tag).query(query.query)
+        return reads.query(query.query)
     except NotFast:
-        return queries.prepare(query, tag)
+        return queries.prepare(query, tag, is_search=reads.is_search(query.query))

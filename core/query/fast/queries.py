@@ -7,9 +7,11 @@ vector executor, the query takes the general path.
 
 from __future__ import annotations
 
+import copy
 from typing import TYPE_CHECKING, cast
 
 from phantomdb.core import context
+from phantomdb.core._ext.rows.plan_runs import BriefRun
 from phantomdb.core._ext.rows.row_expressions import ParameterTypes
 from phantomdb.core._ext.rows.statement_runs import QueryRun
 from phantomdb.core.plans import plan
@@ -25,15 +27,15 @@ if TYPE_CHECKING:
     from phantomdb.core.query.sessions.state import SessionState
 
 
-def prepare(prepared: PreparedQuery, tag: str) -> FastStatement | None:
-    """The query as a fast statement, or None if it cannot be one."""
+def prepare(prepared: PreparedQuery, tag: str, *, is_search: bool = False) -> FastStatement | None:
+    """The query as a fast statement, or None if it cannot be one. `is_search`: it only reads what an index finds."""
     root = prepared.query.plan
     traits = facts(root).traits
     if needs_session(root, tries_functions=True) or (fits := fitting(root)) is None:
         return None
     if traits & (ROUTINE | VOLATILE) and any(isinstance(part, plan.Scan | plan.With) for part in walk(root)):
         return None  # it would not give up, however many rows it reads
-    return (ContextQuery if traits & CONTEXT else FastQuery)(prepared, tag, fits)
+    return (ContextQuery if traits & CONTEXT else FastSearch if is_search else FastQuery)(prepared, tag, fits)
 
 
 class FastQuery(QueryRun, FastStatement):
@@ -46,6 +48,18 @@ class FastQuery(QueryRun, FastStatement):
         self.prepared, self.fits = prepared, fits
         query = prepared.query
         self.names, self.types = tuple(query.names), tuple([column.type for column in query.columns])
+
+
+class FastSearch(FastQuery):
+    """A query of the rows that the method of an index finds, with no other work on them."""
+
+    __slots__ = ()
+
+    def brief(self) -> FastSearch:
+        """The same query for a caller that must not be held up: it gives up if the search is not a narrow one."""
+        brief = copy.copy(self)
+        brief.prepared = BriefRun(self.prepared)
+        return brief
 
 
 class ContextQuery(FastQuery):

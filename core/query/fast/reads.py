@@ -22,6 +22,7 @@ from phantomdb.core.plans.rewrite import walk
 from phantomdb.core.query.fast.parts import NotFast, Preparer, SimpleScan, column_of, operand_of, simple_scan_of
 from phantomdb.core.query.fast.statements import FastRead, FastStatement, are_exact, read_by_key, values_of
 from phantomdb.core.query.planning.access import choose
+from phantomdb.core.query.planning.barriers import is_leakproof
 from phantomdb.core.values import BIGINT, INT, TEXT, Kind, Type
 
 _CLASSES: dict[Type, type] = {TEXT: str, INT: int, BIGINT: int, Type(Kind.UUID): UUID}  # where == is SQL's =
@@ -56,6 +57,22 @@ class ReadPreparer(Preparer):
         )
         used = [operand for operand in (*equal, low, high, simple.limit) if operand is not None]
         return FastRead(self.catalog, self.tag, are_exact(used), query, read)
+
+    def is_search(self, query: plan.Query) -> bool:
+        """Whether the query gives columns of the rows that the method of an index finds, and computes nothing else."""
+        try:
+            simple = simple_scan_of(query.plan)
+            table = self.catalog.table(simple.scan.table)
+            if all(index.is_ordered for index in table.indexes):
+                return False
+            searched = choose(table, simple.scan, simple.conditions).searched
+            for condition in searched:
+                for argument in condition.arguments:
+                    operand_of(argument)
+        except NotFast:
+            return False
+        served = [condition.whole for condition in searched]
+        return bool(served) and all(condition in served or is_leakproof(condition) for condition in simple.conditions)
 
     def compared(self, query: plan.Query, simple: SimpleScan) -> FastStatement | None:
         """A read by key under a policy such as `owner = claim`."""

@@ -10,7 +10,9 @@ from typing import Any
 import pytest
 
 import phantomdb
+from phantomdb.core.query.fast.queries import FastSearch
 from phantomdb.errors import RetryableConflict
+from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.indexes import by_index, column, plan_of
 
 DOCUMENTS = [
@@ -171,3 +173,17 @@ def test_similarity_goes_by_the_session_s_threshold(texts: phantomdb.Database) -
         for condition in ("kind % ?", "? % kind", "? <% kind", "kind %>> ?"):
             for text in ("tower of", "row 123", "οδος", "?"):
                 assert_same(texts, condition, [text])
+
+
+def test_a_server_s_loop_may_run_a_narrow_search_but_no_wide_one(db: phantomdb.Database) -> None:
+    db.sql("CREATE TABLE t (id int PRIMARY KEY, tags text[]); CREATE INDEX ON t USING gin (tags)")
+    db.sql("INSERT INTO t SELECT n, ARRAY[n::text, 'all', 'rest' || n % 2] FROM generate_series(1, 9000) n")
+    sql, query = SqlSession(db.session()), "SELECT id FROM t WHERE tags @> ?"
+    for _ in range(2):
+        assert sql.execute(query, [["7"]]).fetchall() == [(7,)]
+    fast = sql.known(query, [["7"]])
+    assert isinstance(fast, FastSearch)
+    assert fast.brief().run(sql.session, [["8", "all"]]).fetchall() == [(8,)]
+    assert fast.brief().run(sql.session, [["all"]]) is None, "too many rows"
+    assert fast.brief().run(sql.session, [["rest0", "rest1"]]) is None, "too many entries"
+    assert fast.run(sql.session, [["rest0", "rest1"]]).fetchall() == []
