@@ -113,6 +113,12 @@ def _answered(terms: list[Term], type_: Type, recorded: str) -> list[Term]:
     return [term for term in terms if term.operator == "="] if finds_equal(type_, recorded) else []
 
 
+def _is_in_order(type_: Type, recorded: str) -> bool:
+    """Whether keys of the recorded format have the order of the values. A key orders documents and arrays as MongoDB
+    does, unless they have a sort key."""
+    return recorded == key_format(type_) and (bool(recorded) or type_.kind not in (Kind.JSON, Kind.ARRAY))
+
+
 def _order(table: Table, index: Index | None, access: Access) -> tuple[KeyOrder, ...]:
     """The order of the rows in a range: by the key's parts after the equal ones, then by the primary key. An index with
     several entries for a row has an order only if each row has one entry in the range."""
@@ -128,7 +134,7 @@ def _order(table: Table, index: Index | None, access: Access) -> tuple[KeyOrder,
         if part.column is None or table.column_by_id(part.column).type.kind in (Kind.JSON, Kind.ANY, Kind.ARRAY):
             return tuple(order)
         column = table.column_by_id(part.column)
-        if index is not None and format_at(index.key_formats, position) != key_format(column.type):
+        if index is not None and not _is_in_order(column.type, format_at(index.key_formats, position)):
             return tuple(order)
         has_nulls = column.is_nullable and part.column not in table.primary_key
         if not order and (access.low or access.high or access.is_not_null):
@@ -138,7 +144,7 @@ def _order(table: Table, index: Index | None, access: Access) -> tuple[KeyOrder,
             return tuple(order)
     skipped = len(access.equal) if index is None else 0
     for position, number in list(enumerate(table.primary_key))[skipped:]:
-        if number and format_at(table.key_formats, position) != key_format(table.column_by_id(number).type):
+        if number and not _is_in_order(table.column_by_id(number).type, format_at(table.key_formats, position)):
             break
         order.append((number or plan.ROW_KEY, False, None))
         if number and table.column_by_id(number).type.kind is Kind.INTERVAL:
