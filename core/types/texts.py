@@ -61,7 +61,7 @@ class Text(Primitive):
         return f"1 ICU {VERSION} {collation.locale}" + " deterministic" * collation.is_deterministic
 
     @cached_property
-    def key(self) -> Callable[[str], bytes]:  # type: ignore[override]
+    def key(self) -> Callable[[str], bytes]:
         from phantomdb.core.types.collators import collation_key
 
         collation = self.type.collation

@@ -44,7 +44,7 @@ def _latin_to_ascii() -> icu.Transliterator:
 
 
 def _plain(character: str) -> str:
-    base, *marks = unicodedata.normalize("NFD", character)
+    base, *marks = list(unicodedata.normalize("NFD", character))
     is_greek_letter = base.isalpha() and unicodedata.name(base, "").startswith("GREEK")
     if marks and (is_greek_letter or character in _BEYOND_LATIN):
         return base
