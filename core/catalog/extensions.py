@@ -9,14 +9,11 @@ extension is only noted in Database.extensions, which those releases can read.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from contextlib import suppress
 from typing import NamedTuple
 
 from phantomdb.core.catalog.catalog import Catalog
 from phantomdb.core.catalog.objects import DEFAULT_SCHEMA, SYSTEM_SCHEMA_ID, IndexColumn
-from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.functions.index import ONLY_IN_EXTENSIONS
-from phantomdb.core.functions.registry import resolve
 from phantomdb.core.plans import plan
 from phantomdb.core.values import Type
 
@@ -90,8 +87,7 @@ def extension_used_by(part: object) -> str:
     if isinstance(part, IndexColumn):
         return EXTENSION_OF_CLASS.get(part.operator_class.rpartition(".")[2], "")
     if isinstance(part, plan.AnyCall):
-        with suppress(QueryError):  # grouping() has no overload
-            return resolve(part.name, [argument.type for argument in part.arguments]).overload.extension
+        return part.overload.extension
     return ""
 
 

@@ -160,7 +160,7 @@ _OVERLOADS: dict[str, list[Overload]] = {}
 _REGISTERING = threading.Lock()
 _UNSORTED: set[str] = set()  # names with overloads that are not yet in the order of _precedence()
 SOLE_OVERLOADS: dict[str, Overload] = {}  # of the names that have been called and have one overload
-# Stands in for a call that only a binder knows, such as grouping(): it declares nothing, and cannot be run.
+# Stands in for a call that fits no overload, such as a binder's grouping(): it declares nothing, and cannot be run.
 _UNKNOWN = Overload("", FunctionKind.SCALAR, (), Like.ANY, lambda: None, is_strict=False, takes_types=True)
 CACHED_RESOLUTIONS = 4096
 _Key = tuple[str, tuple[Type, ...], tuple[bool, ...], tuple[str, ...], frozenset[str] | None]
@@ -231,7 +231,10 @@ def overload_of(name: str, arguments: Sequence[Typed]) -> Overload:
     if not candidates:
         return _UNKNOWN
     if len(candidates) > 1 or name in _shared_with_types():
-        return resolve(name, [argument.type for argument in arguments]).declared
+        try:
+            return resolve(name, [argument.type for argument in arguments]).declared
+        except (UndefinedFunction, DatatypeMismatch):  # the plan fails when it runs; it can still be shown or dropped
+            return _UNKNOWN
     with _REGISTERING:
         if _OVERLOADS.get(name) is candidates:
             SOLE_OVERLOADS[name] = candidates[0]

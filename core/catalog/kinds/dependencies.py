@@ -11,6 +11,7 @@ A DROP with CASCADE removes the part that uses the dropped object, and the whole
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from functools import lru_cache
 from typing import NamedTuple
 
 from msgspec import Struct
@@ -38,7 +39,11 @@ from phantomdb.core.catalog.objects import (
 from phantomdb.core.catalog.policies import describe_policy
 from phantomdb.core.catalog.sequence_users import relation_text
 from phantomdb.core.plans import plan
+<<<<<<< HEAD
 from phantomdb.core.types import UserRange
+=======
+from phantomdb.core.values import Composite, Type
+>>>>>>> 75b4212e (Compare DROP and dumps of extensions with PostgreSQL, and mend what differed)
 
 
 class Default(NamedTuple):
@@ -89,20 +94,24 @@ def dependencies(catalog: Catalog, item: CatalogObject, search_path: Sequence[st
         yield Dependency(item, None, set(item.depends_on), is_automatic=True)
         return
     for part, definition, ids in _parts(item):
-        used = used_by(catalog, database, definition, search_path) | {number for number in ids if number}
-        if used := used - {item.id}:
+        used = set() if definition is None else used_by(catalog, database, definition, search_path)
+        used.update(filter(None, ids))
+        used.discard(item.id)
+        if used:
             yield Dependency(item, part, used)
 
 
 def _parts(item: CatalogObject) -> Iterator[tuple[Part | None, object, Sequence[int | None]]]:
     """Each part of an object, with what defines the part and the ids that it holds as plain numbers."""
     if isinstance(item, Table):
-        yield None, (item.materialized, item.partitioning), ()
+        yield None, item.materialized or item.partitioning, ()
         yield from ((trigger, trigger.condition, (trigger.function,)) for trigger in item.triggers)
         yield from ((policy, policy, policy.depends_on) for policy in item.policies)
         for column in item.columns:
-            yield column, (column.type, column.generated), (column.domain,)
-            yield Default(column), column.default, (column.sequence,)
+            if column.domain or column.generated or not _uses_nothing(column.type):
+                yield column, (column.type, column.generated), (column.domain,)
+            if column.default or column.sequence:
+                yield Default(column), column.default, (column.sequence,)
         yield from ((check, check, ()) for check in item.own_checks)
         yield from ((key, None, (key.target,)) for key in item.foreign_keys)
         yield from ((index, index, ()) for index in item.indexes)
@@ -127,23 +136,35 @@ def used_by(catalog: Catalog, database: int, definition: object, search_path: Se
             used.add(part.table)
         elif isinstance(part, FunctionParameter):
             used.add(part.domain)
-        elif (number := plan.called_object(part)) is not None:
-            used.add(number)
-        elif (text := relation_text(part)) is not None:
-            relation = relation_named(catalog, database, search_path, text)
-            used.add(None if relation is None else relation.id)
+        elif isinstance(part, plan.AnyCall):
+            used.add(plan.called_object(part))
+            if (text := relation_text(part)) is not None:
+                relation = relation_named(catalog, database, search_path, text)
+                used.add(None if relation is None else relation.id)
         if extensions and (name := extension_used_by(part)) in extensions and not is_always_there(name):
             used.add(extensions[name].id)
     return {number for number in used if number and catalog.get(number) is not None}
 
 
+@lru_cache(maxsize=256)
+def _uses_nothing(type_: Type) -> bool:
+    """Whether it is built in and contains no other type or object, as most types are."""
+    return not extension_used_by(type_) and not any(
+        field and isinstance(field, Struct | tuple) for field in astuple(type_)
+    )
+
+
 def _nodes(definition: object) -> Iterator[Struct]:
-    """All structs in a definition. The columns of a scan are left out: it lists those that nothing reads, too."""
+    """All structs in a definition. The columns of a scan are left out: it lists those that nothing reads, too. So are
+    the fields of a named composite type that the definition uses, since the type or its table depends on them."""
     waiting = [definition]
     while waiting:
         item = waiting.pop()
         if isinstance(item, tuple):
             waiting += item
+        elif isinstance(item, Type) and _uses_nothing(item):
+            continue
         elif isinstance(item, Struct) and not isinstance(item, plan.ScanColumn):
             yield item
-            waiting += astuple(item)
+            if item is definition or not (isinstance(item, Composite) and item.id):
+                waiting += astuple(item)

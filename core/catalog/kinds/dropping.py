@@ -40,9 +40,12 @@ from phantomdb.core.catalog.work import Change, DropRange, RowWork
 from phantomdb.core.errors.statements import DependentObjects
 
 
-def drop_objects(catalog: Catalog, ids: Iterable[int], cascade: bool, search_path: Sequence[str] = ()) -> Change:
+def drop_objects(
+    catalog: Catalog, ids: Iterable[int], cascade: bool, search_path: Sequence[str] | None = None
+) -> Change:
     """Drops objects together, since they may depend on each other. An id that no object has is passed over.
-    `search_path` finds the sequences that calls name. Raises DependentObjects if others need one, and not `cascade`."""
+    With a `search_path`, a call that names a sequence under that path depends on the sequence. Raises DependentObjects
+    if other objects need one of them and `cascade` is false."""
     named = {number: item for number in ids if (item := catalog.get(number)) is not None}
     doomed, reasons = _with_dependents(_Users(catalog, search_path), named)
     lost_parts = [reason for reason in reasons if reason.part is not None and reason.owner.id not in doomed]
@@ -69,7 +72,7 @@ class _Users:
     """Finds what depends on an object. For a table or view it does not read all other relations: a schema may have
     thousands, and the catalog knows which of them use it."""
 
-    def __init__(self, catalog: Catalog, search_path: Sequence[str]) -> None:
+    def __init__(self, catalog: Catalog, search_path: Sequence[str] | None) -> None:
         self._catalog, self._search_path = catalog, search_path
         self._by_owner: dict[int, dict[int, list[Dependency]]] = {}
 
@@ -79,7 +82,8 @@ class _Users:
             owners = [other for other in self._catalog.objects.values() if container_of(other) == item.id]
             owners.sort(key=lambda owner: owner.id)
             return (next(dependencies(self._catalog, owner)) for owner in owners)
-        if isinstance(item, Relation) and (is_owned or not isinstance(item, objects.Sequence)):
+        may_be_named = isinstance(item, objects.Sequence) and not is_owned and self._search_path is not None
+        if isinstance(item, Relation) and not may_be_named:
             owners = [*self._catalog.users(item.id), *self._other_users[item.id]]
         else:
             owners = [*self._relation_users[item.id], *self._other_users[item.id]]
@@ -104,7 +108,7 @@ class _Users:
         """Those of one object, by the id of what they need."""
         if owner.id not in self._by_owner:
             found = self._by_owner[owner.id] = {}
-            for dependency in dependencies(self._catalog, owner, self._search_path):
+            for dependency in dependencies(self._catalog, owner, self._search_path or ()):
                 for number in dependency.on:
                     found.setdefault(number, []).append(dependency)
         return self._by_owner[owner.id]

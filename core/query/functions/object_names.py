@@ -85,7 +85,8 @@ def _function_name(number: int, *, has_types: bool) -> str:
     if (function := lookup.function(number)) is not None:
         name, types = lookup.name_of(catalog, function), routines.argument_oids(function)
     elif (item := routines.built_in().get(number)) is not None:
-        name, types = quote_ident(item.overload.name), item.arguments
+        schema = lookup.schema_prefix(catalog, item.overload.extension)
+        name, types = schema + quote_ident(item.overload.name), item.arguments
     else:
         return str(number)
     return name + f"({','.join(lookup.type_name(catalog, type_) for type_ in types)})" * has_types

@@ -75,7 +75,9 @@ class Names:
         raise UndefinedSchema("no schema has been selected to create in", position=position)
 
     def path(self, schema: str = "", position: int | None = None) -> list[int]:
-        """Ids of the schemas to look in."""
+        """Ids of the schemas to look in. pg_catalog has no objects of the catalog."""
+        if schema == "pg_catalog":
+            return []
         if schema:
             return [self.schema(schema, position).id]
         schemas = (self.catalog.schema(self.database.id, name) for name in self.search_path)

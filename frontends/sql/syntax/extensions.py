@@ -142,7 +142,7 @@ class _Editor:
         word = self.words[index]
         if kind == sql_text.PARAMETER:
             self._parameter(start, stop, int(self.data[start + 1 : stop] or b"0") - 1)
-        elif kind == sql_text.OPERATOR and b"?" in word:
+        elif kind == sql_text.OPERATOR and b"?" in word and not self._is_named_operator(index):
             self._question_marks(index)
         elif word == b":" and index + 1 < len(self.tokens) and self.tokens[index + 1][1] == stop:
             return self._colon(index, in_subscript)
@@ -210,8 +210,12 @@ class _Editor:
         self._parameter(start - 1, stop, int(text) - 1 if is_number else text)
         return index + 1
 
+    def _is_named_operator(self, index: int) -> bool:
+        """Whether the token is the operator in OPERATOR(schema.?). No value stands there, and one follows."""
+        return index > 3 and self.words[index - 1] == b"." and self.words[index - 4] == b"OPERATOR"
+
     def _is_behind_operand(self, index: int) -> bool:
-        if index == 0:
+        if index == 0 or self._is_named_operator(index - 2):
             return False
         kind, _, _ = self.tokens[index - 1]
         if kind == sql_text.WORD:

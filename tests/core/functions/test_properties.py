@@ -91,6 +91,7 @@ def test_the_operation_of_a_call_is_that_of_its_overload() -> None:
 
     assert operation("*", INT, INT) is Operation.MULTIPLY
     assert operation("*", INTERVAL, INT) is Operation.OTHER
+    assert plan.Call(TEXT, "*", (builder.column(TEXT), builder.column(TEXT))).operation is Operation.OTHER
     assert operation("~~", TEXT, TEXT) is operation("like", TEXT, TEXT) is Operation.LIKE
 
 

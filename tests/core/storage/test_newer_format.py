@@ -63,3 +63,13 @@ def test_what_only_describes_is_left_out_until_the_upgrade_is_finalized(tmp_path
     assert format_of(tmp_path) == "1"
     with phantomdb.open(tmp_path, durability="none") as db:
         assert db.sql("SELECT count(*), obj_description('d'::regclass) FROM v").fetchone() == (0, "kept")
+
+
+def test_an_extension_in_a_schema_waits_until_the_upgrade_is_finalized(tmp_path: Path) -> None:
+    with phantomdb.open(tmp_path, durability="none") as db:
+        db.store.allowed_format = lambda: 3
+        db.sql("CREATE SCHEMA tools; CREATE EXTENSION pgcrypto; COMMENT ON EXTENSION pgcrypto IS 'as a dump does'")
+        for text in ("CREATE EXTENSION unaccent", "ALTER EXTENSION pgcrypto SET SCHEMA tools"):
+            with pytest.raises(FeatureNotSupported, match="finalize"):
+                db.sql(text)
+        db.sql("DROP EXTENSION pgcrypto")

@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 import phantomdb
+from phantomdb.core.catalog.extensions import EXTENSION_OF_TYPE, EXTENSIONS
 from phantomdb.core.errors import PhantomError
+from phantomdb.core.functions.registry import all_overloads
+from phantomdb.core.types.registry import all_types
 
 INSTALLED = "SELECT extname, extnamespace::regnamespace::text FROM pg_extension WHERE extname <> 'plpgsql' ORDER BY 1"
 
@@ -95,3 +99,106 @@ def test_an_extension_is_stored_and_copied_with_its_database(tmp_path: Path) -> 
 def test_statements_about_extensions_have_postgresqls_errors(db: phantomdb.Database, text: str, state: str) -> None:
     db.sql("CREATE EXTENSION ltree SCHEMA extensions")
     assert state_of(db, text) == state
+
+
+USES = [
+    ("pg_trgm", "SELECT {}similarity('a', 'b')", "42883"),
+    ("unaccent", "SELECT {}unaccent('é')", "42883"),
+    ("hstore", "SELECT * FROM {}each('a=>b')", "42883"),
+    ("hstore", "SELECT {}hstore('a', 'b')", "42883"),
+    ("hstore", "SELECT 'a=>b'::{}hstore", "42704"),
+    ("citext", "SELECT '{{a}}'::{}citext[]", "42704"),
+    ("citext", "SELECT '{}citext'::regtype", "42704"),
+    ("ltree", "SELECT '{}nlevel'::regproc", "42883"),
+]
+
+
+@pytest.mark.parametrize(("extension", "text", "missing"), USES)
+def test_a_name_is_found_only_in_the_schema_of_its_extension(
+    db: phantomdb.Database, extension: str, text: str, missing: str
+) -> None:
+    def states() -> list[str]:
+        return [state_of(session, text.format(schema)) for schema in ("", "extensions.", "public.", "pg_catalog.")]
+
+    with db.session() as session:
+        assert states() == [missing] * 4
+        session.sql(f"CREATE EXTENSION {extension} SCHEMA extensions")
+        assert states() == [missing, "", missing, missing]
+        session.sql("SET search_path = public, extensions")
+        assert states() == ["", "", missing, missing]
+        session.sql(f"ALTER EXTENSION {extension} SET SCHEMA public")
+        assert states() == ["", missing, "", missing]
+        session.sql(f"DROP EXTENSION {extension}")
+        assert states() == [missing] * 4
+
+
+def test_an_operator_comes_with_its_extension_and_takes_no_call_from_another(db: phantomdb.Database) -> None:
+    others = """SELECT '7' % 4, '{"a": 1}' ? 'a', '{"a": 1}' -> 'a', '[1]' @> '1', 'a' || 'b', 'a' ~ 'b'"""
+    before = list(db.sql(others))
+    with pytest.raises(PhantomError, match="CREATE EXTENSION pg_trgm"):
+        db.sql("SELECT 'apples'::text % 'aples'")
+    db.sql(
+        """CREATE EXTENSION pg_trgm SCHEMA extensions; CREATE EXTENSION hstore; CREATE EXTENSION ltree;
+        CREATE EXTENSION citext"""
+    )
+    assert list(db.sql("SELECT 'apples' % 'aples', 'a' OPERATOR(extensions.%) 'b'")) == [(True, False)]
+    assert db.sql("SELECT 'a=>b'::hstore OPERATOR(public.?) ?", ["a"]).scalar() is True
+    assert list(db.sql(others)) == before
+
+
+def test_a_users_own_function_or_type_of_such_a_name_goes_on_working(db: phantomdb.Database) -> None:
+    db.sql("""CREATE DOMAIN citext AS text; CREATE TYPE ltree AS ENUM ('a');
+        CREATE FUNCTION similarity(text, text) RETURNS int LANGUAGE plpgsql IMMUTABLE AS 'BEGIN RETURN 7; END';
+        CREATE FUNCTION each(text) RETURNS SETOF int LANGUAGE sql AS 'SELECT 8';
+        CREATE TABLE item (name citext, path ltree, near int DEFAULT similarity('a', 'b'));
+        INSERT INTO item VALUES ('Ann', 'a')""")
+    query = """SELECT name = 'ann', near, similarity(name, 'b'), public.similarity('a', 'b'), each,
+        (SELECT typtype FROM pg_type WHERE oid = 'citext'::regtype), format_type('citext'::regtype, NULL)
+        FROM item, each('a')"""
+    assert list(db.sql(query)) == [(False, 7, 7, 7, 8, "d", "citext")]
+    db.sql("; ".join(f"CREATE EXTENSION {name} SCHEMA extensions" for name in ("citext", "ltree", "pg_trgm", "hstore")))
+    with db.session() as session:
+        session.sql("SET search_path = public, extensions")
+        assert list(session.sql(query)) == [(False, 7, 7, 7, 8, "d", "citext")]
+        assert session.sql("SELECT extensions.similarity('a', 'a')").scalar() == 1
+    db.sql("DROP EXTENSION citext, ltree, pg_trgm, hstore")
+
+
+def test_drop_names_the_users_of_an_extension_and_cascade_drops_them(db: phantomdb.Database) -> None:
+    db.sql("""CREATE EXTENSION pg_trgm; CREATE EXTENSION hstore;
+        CREATE TABLE item (name text CONSTRAINT unlike CHECK (NOT name % 'nobody'), tags hstore[],
+            n int CHECK (n % 2 = 0));
+        CREATE INDEX searched ON item USING gin (name gin_trgm_ops); INSERT INTO item VALUES ('a', '{a=>b}', 2);
+        CREATE VIEW near AS SELECT similarity(name, 'a') FROM item; CREATE VIEW names AS SELECT name, n % 2 FROM item;
+        CREATE FUNCTION size(hstore) RETURNS int LANGUAGE sql AS 'SELECT 1'""")
+    users = {
+        "pg_trgm": "view near, constraint unlike on table item, index searched;",
+        "hstore": "function size(hstore), column tags of table item;",
+    }
+    for extension, named in users.items():
+        with pytest.raises(PhantomError, match=re.escape(f"depend on it: {named}")):
+            db.sql(f"DROP EXTENSION {extension}")
+        db.sql(f"DROP EXTENSION {extension} CASCADE")
+    assert list(db.sql("SELECT * FROM item, names")) == [("a", 2, "a", 0)]
+    assert list(db.sql("SELECT conname FROM pg_constraint UNION ALL SELECT indexname FROM pg_indexes")) == [
+        ("item_n_check",)
+    ]
+
+
+def test_the_system_tables_list_what_an_extension_brings_in_its_schema(db: phantomdb.Database) -> None:
+    query = """SELECT typname, typnamespace::regnamespace::text, format_type(oid, NULL)
+        FROM pg_type WHERE typname ~ 'hstore'
+        UNION ALL SELECT proname, pronamespace::regnamespace::text, oid::regproc::text
+        FROM pg_proc WHERE proname = 'akeys'"""
+    assert list(db.sql(query)) == []
+    db.sql("CREATE EXTENSION hstore SCHEMA extensions")
+    assert sorted(db.sql(query)) == [
+        ("_hstore", "extensions", "extensions.hstore[]"),
+        ("akeys", "extensions", "extensions.akeys"),
+        ("hstore", "extensions", "extensions.hstore"),
+    ]
+
+
+def test_the_table_of_extensions_agrees_with_what_types_and_functions_declare() -> None:
+    assert {type_.name: type_.extension for type_ in all_types() if type_.extension} == EXTENSION_OF_TYPE
+    assert {overload.extension for overload in all_overloads()} <= {"", *EXTENSIONS}
