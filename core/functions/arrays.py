@@ -138,6 +138,7 @@ scalar(
     None,
     "an array that was collected of arrays, which must have equal dimensions",
     takes_types=True,
+    is_internal=True,
 )
 
 
@@ -211,6 +212,8 @@ scalar(
     takes_types=True,
     is_variadic=True,
     operation=Operation.ARRAY,
+    is_internal=True,
+    shown_as="ARRAY[{all}]",
 )
 for _name in ("array_cat", "||"):
     scalar(
@@ -302,7 +305,16 @@ def _slices(items: list[Any] | None, bounds: list[int | None]) -> list[Any] | No
     return inner if not rest or any(inner) else []
 
 
-scalar("slices", (Like.ARRAY, array(INT)), Like.ARRAY, _slices, None, "array[m:n][m:n]")
+scalar(
+    "slices",
+    (Like.ARRAY, array(INT)),
+    Like.ARRAY,
+    _slices,
+    None,
+    "array[m:n][m:n]",
+    is_internal=True,
+    shown_as="{0}[{1}]",
+)
 scalar(
     "all elements",
     (Like.ARRAY,),
@@ -313,7 +325,16 @@ scalar(
     takes_types=True,
     is_internal=True,
 )
-scalar("subscript", (Like.ARRAY, INT), _element_type, _subscript, _subscript_form, "array[n]")
+scalar(
+    "subscript",
+    (Like.ARRAY, INT),
+    _element_type,
+    _subscript,
+    _subscript_form,
+    "array[n]",
+    is_internal=True,
+    shown_as="{0}[{1}]",
+)
 scalar(
     "slice",
     (Like.ARRAY, INT, INT),
@@ -322,6 +343,8 @@ scalar(
     None,
     "array[m:n]",
     digits=Digits.OF_FIRST,
+    is_internal=True,
+    shown_as="{0}[{1}:{2}]",
 )
 scalar(
     "slice from",

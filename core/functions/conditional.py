@@ -138,6 +138,8 @@ register(
         operation=Operation.CHOICE,
         needs_rows_if_volatile=True,
         is_not_longer=True,
+        is_internal=True,
+        shown_as="CASE {0} THEN {rest}",
     )
 )
 register(

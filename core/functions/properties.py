@@ -48,13 +48,14 @@ class Operation(StrEnum):
     SCALE = auto()
     TO_CHAR = auto()
 
-    # of texts, arrays, rows and documents
+    # of texts, arrays, ranges, rows and documents
     LIKE = auto()
     CONCATENATE = auto()
     ARRAY = auto()
     CONTAINS = auto()
     CONTAINED = auto()
     OVERLAPS = auto()
+    CONSTRUCT_RANGE = auto()  # of a user's range type
     ROW_FIELD = auto()
     FIELD = auto()
     FIELD_AS_TEXT = auto()

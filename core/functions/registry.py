@@ -104,8 +104,8 @@ class Overload(PublicStruct, frozen=True):
     columns: tuple[tuple[str, Type], ...] = ()
     # ... that depend on the argument types; resolve() puts them into `columns`; None: the types do not fit
     columns_of: Callable[[Sequence[Type]], tuple[tuple[str, Type], ...] | None] | None = None
-    is_internal: bool = False  # only plans call it; SQL does not know its name
-    shown_as: str = "{0}"  # an internal one in EXPLAIN; {rest} stands for all arguments after the first
+    is_internal: bool = False  # it is for plans, not for users; SQL cannot call it if its name has a blank
+    shown_as: str = "{0}"  # an internal one in EXPLAIN; {all} stands for all arguments, {rest} for all but {0}
     extension: str = ""  # SQL knows it only in a database that has this extension
     # What planning and the executors may rely on: see properties.py.
     operation: Operation = Operation.OTHER

@@ -687,7 +687,7 @@ CONSTRUCT_RANGE = "construct range"  # the constructor of a user's range type; i
 
 def shown_name(call: Call | AggregateCall | TableFunction) -> str:
     """The name of a call for people; that of a Python function is the first text of its declaration."""
-    if isinstance(call, Call) and call.name == CONSTRUCT_RANGE:
+    if isinstance(call, Call) and call.operation is Operation.CONSTRUCT_RANGE:
         return str(call.type)
     return call.name.split('"')[1] if calls_python(call) else call.name
 

@@ -195,6 +195,10 @@ def _populated(types: Sequence[Type], row: str | None, stored: str | None) -> st
 # -------------------------------------------------------------------- operations
 
 
+def _value_at(stored: str, key: str) -> str | None:
+    return pairs_of(stored).get(key)
+
+
 def _values_at(stored: str, keys: Texts) -> Texts:
     pairs = pairs_of(stored)
     return [None if key is None else pairs.get(key) for key in keys]
@@ -263,7 +267,8 @@ _define(
     is_strict=False,
     takes_types=True,
 )
-_define("-> fetchval subscript", (HSTORE, TEXT), TEXT, lambda stored, key: pairs_of(stored).get(key), "a key's value")
+_define("-> fetchval", (HSTORE, TEXT), TEXT, _value_at, "a key's value")
+_define("subscript", (HSTORE, TEXT), TEXT, _value_at, "hstore[key]", is_internal=True, shown_as="{0}[{1}]")
 _define("-> slice_array", (HSTORE, _TEXTS), _TEXTS, _values_at, "the values of these keys")
 _define("slice", (HSTORE, _TEXTS), HSTORE, _slice, "the pairs of these keys")
 _define("? exist isexists", (HSTORE, TEXT), BOOL, lambda stored, key: key in pairs_of(stored), "whether it has the key")

@@ -24,10 +24,10 @@ def test_the_page_names_every_function_but_the_internal_ones() -> None:
     page = (DOCS / "functions.md").read_text("utf-8").replace("\\|", "|")
     left_out = {overload.name for overload in registry.all_overloads() if f"| `{overload.name}` |" not in page}
     assert "must be there" in left_out and "is not null" not in left_out
-    assert left_out == {overload.name for overload in registry.all_overloads() if overload.is_internal}
+    assert left_out.isdisjoint(overload.name for overload in registry.all_overloads() if not overload.is_internal)
     in_words = re.compile(r"(is|not) .+|.+ (all|any)|at time zone|between symmetric|similar to")
     blank = {overload.name for overload in registry.all_overloads() if " " in overload.name}
-    assert {name for name in blank if not in_words.fullmatch(name)} == left_out, "such a name needs is_internal=True"
+    assert {name for name in blank if not in_words.fullmatch(name)} <= left_out, "such a name needs is_internal=True"
 
 
 def test_index_names_what_each_module_defines() -> None:

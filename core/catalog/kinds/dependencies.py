@@ -39,11 +39,8 @@ from phantomdb.core.catalog.objects import (
 from phantomdb.core.catalog.policies import describe_policy
 from phantomdb.core.catalog.sequence_users import relation_text
 from phantomdb.core.plans import plan
-<<<<<<< HEAD
 from phantomdb.core.types import UserRange
-=======
 from phantomdb.core.values import Composite, Type
->>>>>>> 75b4212e (Compare DROP and dumps of extensions with PostgreSQL, and mend what differed)
 
 
 class Default(NamedTuple):

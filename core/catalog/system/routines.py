@@ -148,7 +148,7 @@ def built_in() -> dict[int, BuiltIn]:
     found = [
         BuiltIn(overload, list(map(oid_of, overload.arguments)), oid_of(overload.result))
         for overload in all_overloads()
-        if overload.name.isidentifier()
+        if overload.name.isidentifier() and not overload.is_internal
     ]
     return {hashed(item.overload.name, *item.arguments): item for item in found}
 

@@ -45,5 +45,7 @@ register(
         _matches,
         summary="whether a document, given as _id and fields, matches a compiled filter",
         operation=Operation.MATCHES_FILTER,
+        is_internal=True,
+        shown_as="matches({0}, {1})",
     )
 )

@@ -170,7 +170,16 @@ _scalar(
     forms.spans("-"),
     summary="the difference of two intervals, part by part",
 )
-_scalar("negate", (INTERVAL,), INTERVAL, arithmetic.negate, forms.negated_span, summary="the opposite interval")
+_scalar(
+    "negate",
+    (INTERVAL,),
+    INTERVAL,
+    arithmetic.negate,
+    forms.negated_span,
+    summary="the opposite interval",
+    is_internal=True,
+    shown_as="(-{0})",
+)
 _scalar(
     "*",
     (INTERVAL, DOUBLE),

@@ -368,10 +368,19 @@ def _same_type(types: Sequence[Type]) -> Type:
 for _type in INTEGERS:
     _bits = _type.bits
     _least = f"{{0}} <> CAST({-(2 ** (_bits - 1))} AS {('SMALLINT', 'INTEGER', 'BIGINT')[INTEGERS.index(_type)]})"
-    scalar("negate", (_type,), _type, lambda a, _bits=_bits: int_in_range(-a, _bits), fast(_least, "(-{0})"), "minus")
+    scalar(
+        "negate",
+        (_type,),
+        _type,
+        lambda a, _bits=_bits: int_in_range(-a, _bits),
+        fast(_least, "(-{0})"),
+        "minus",
+        is_internal=True,
+        shown_as="(-{0})",
+    )
     for _name in ("abs", "@"):
         scalar(_name, (_type,), _type, lambda a, _bits=_bits: int_in_range(abs(a), _bits), "abs({0})", "absolute value")
-    scalar("plus", (_type,), _type, lambda a: a, "{0}", "the number itself")
+    scalar("plus", (_type,), _type, lambda a: a, "{0}", "the number itself", is_internal=True, shown_as="(+{0})")
 scalar(
     "negate",
     (NUMERIC,),
@@ -380,13 +389,25 @@ scalar(
     "(-{0})",
     "minus",
     digits=Digits.OF_FIRST,
+    is_internal=True,
+    shown_as="(-{0})",
 )
-scalar("plus", (NUMERIC,), _same_type, lambda a: a, "{0}", "the number itself", digits=Digits.OF_FIRST)
+scalar(
+    "plus",
+    (NUMERIC,),
+    _same_type,
+    lambda a: a,
+    "{0}",
+    "the number itself",
+    digits=Digits.OF_FIRST,
+    is_internal=True,
+    shown_as="(+{0})",
+)
 for _name in ("abs", "@"):
     scalar(_name, (NUMERIC,), _same_type, lambda a: a.copy_abs(), "abs({0})", "absolute value", digits=Digits.OF_FIRST)
 for _type in (REAL, DOUBLE):
-    scalar("negate", (_type,), _type, lambda a: -a, "(-{0})", "minus")
-    scalar("plus", (_type,), _type, lambda a: a, "{0}", "the number itself")
+    scalar("negate", (_type,), _type, lambda a: -a, "(-{0})", "minus", is_internal=True, shown_as="(-{0})")
+    scalar("plus", (_type,), _type, lambda a: a, "{0}", "the number itself", is_internal=True, shown_as="(+{0})")
     for _name in ("abs", "@"):
         scalar(_name, (_type,), _type, abs, "abs({0})", "absolute value")
 

@@ -175,7 +175,7 @@ def _record_field(text: str, position: int) -> str | None:
     return fields[position] if position < len(fields) else None
 
 
-scalar("record", (array(TEXT),), TEXT, write_record, None, "a row as text")
+scalar("record", (array(TEXT),), TEXT, write_record, None, "a row as text", is_internal=True, shown_as="ROW({0})")
 scalar(
     "record field",
     (Like.ANY, INT),

@@ -91,7 +91,7 @@ def _call(expression: plan.Call) -> str:
 
 def _internal(overload: Overload, arguments: list[str]) -> str:
     """Most internal functions only convert or check a value, which then stands for the call."""
-    return overload.shown_as.format(*arguments, rest=", ".join(arguments[1:]))
+    return overload.shown_as.format(*arguments, all=", ".join(arguments), rest=", ".join(arguments[1:]))
 
 
 def function_name(call: plan.Call | plan.TableFunction) -> str:

@@ -11,6 +11,7 @@ from itertools import product
 from typing import Any
 
 from phantomdb.core.errors.statements import InvalidRange, NullValueNotAllowed, SyntaxFailure
+from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import Derived, FunctionKind, Overload, Pattern, register, scalar
 from phantomdb.core.types import unchanged
 from phantomdb.core.types.ranges import algebra
@@ -112,6 +113,7 @@ for _patterns, _construct, _call in (
         takes_types=True,
         is_internal=True,
         **_call,
+        operation=Operation.CONSTRUCT_RANGE,
     )
 _define("multirange", (RANGE,), MULTIRANGE, list, "the multirange of one range")
 

@@ -133,9 +133,11 @@ def test_explain_names_no_internal_function(executor: str) -> None:
         queries = [
             "SELECT max(mood), min(address) FROM item WHERE mood > 'sad' AND (pair).a = 1 AND list[2:] = '{1}'",
             "SELECT name FROM item WHERE name LIKE $1 ORDER BY address, mood, pair",
+            "SELECT name FROM item WHERE ARRAY[-list[1]] = list[1:2]",
         ]
         queries += ["SELECT * FROM numbers(2), ticket"] * (executor == "row")
         text = "\n".join(
             str(row[0]) for query in queries for row in db.sql(f"EXPLAIN {query}", ["a%"] * ("$1" in query))
         )
-    assert "address" in text and not [name for name in internal if name in text]
+    assert "ARRAY[(-list[1])] = list[1:2]" in text
+    assert not [name for name in internal if re.search(rf"\b{name}[( ]", text)]
