@@ -146,12 +146,18 @@ class Overload(PublicStruct, frozen=True):
 
 class Resolved(PublicStruct, frozen=True):
     """An overload, the types to which its arguments are converted, and the type of its value. `python` of the overload
-    is bound to these types already; `declared` is the overload as it was registered."""
+    is bound to these types already."""
 
     overload: Overload
     arguments: tuple[Type, ...]
     result: Type
-    declared: Overload
+    unbound: Overload | None = None
+
+    @property
+    def declared(self) -> Overload:
+        """The overload as it was registered."""
+        return self.unbound or self.overload
+
     is_collated: bool = False  # an argument has a collation
 
 
@@ -239,6 +245,11 @@ def overload_of(name: str, arguments: Sequence[Typed]) -> Overload:
         if _OVERLOADS.get(name) is candidates:
             SOLE_OVERLOADS[name] = candidates[0]
     return candidates[0]
+
+
+def volatility_of(name: str, arguments: Sequence[Typed]) -> Volatility:
+    """The volatility of a call. Released plug-ins ask for it; a plan has `call.overload`."""
+    return overload_of(name, arguments).volatility
 
 
 def all_overloads() -> list[Overload]:

@@ -652,7 +652,6 @@ def _list_of(resolved: Resolved, position: int, column: Column) -> Resolved:
         ),
         resolved.arguments,
         result,
-        resolved.declared,
     )
 
 
