@@ -27,6 +27,7 @@ from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import FunctionKind, Like, Overload, Volatility, register, scalar
 from phantomdb.core.functions.text.quoting import KEYWORDS
 from phantomdb.core.query.functions.object_names import define as _define
+from phantomdb.core.query.functions.object_names import function_name
 from phantomdb.core.values import BIGINT, BOOL, INT, NAME, TEXT, Composite, Type, array
 from phantomdb.core.values import OID as _OID
 
@@ -222,6 +223,8 @@ def _description(system_table: int, number: int, column: int) -> str | None:
         return describe(whole)
     if kind == "pg_class" and isinstance(item, Composite):
         return f"composite type {item.name}"
+    if kind == "pg_proc" and number in routines.built_in():
+        return f"function {function_name(number, has_types=True)}"
     if kind == "pg_extension":
         return next((f"extension {name}" for name, other in installed(directory).items() if other.oid == number), None)
     if kind == "pg_constraint" and (constraint := directory.constraints.get(number)):

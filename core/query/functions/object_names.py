@@ -78,7 +78,7 @@ def function_oid(text: str) -> int:
     raise UndefinedFunction(f'function "{text}" does not exist')
 
 
-def _function_name(number: int, *, has_types: bool) -> str:
+def function_name(number: int, *, has_types: bool) -> str:
     if number == 0 or number in _names_alone():
         return _names_alone().get(number, "-")
     catalog = lookup.catalog()
@@ -128,8 +128,8 @@ for _form, _what, _to_oid, _to_name, _find in (
     ("regtype", "type", lookup.oid_of_type, _format_type, lookup.find_type),
     ("regnamespace", "schema", lookup.schema_oid, lookup.schema_name, lookup.find_schema),
     ("regrole", "role", _role_oid, _role_name, _find_role),
-    ("regproc", "function", function_oid, partial(_function_name, has_types=False), _find_function),
-    ("regprocedure", "function with its types", function_oid, partial(_function_name, has_types=True), _find_function),
+    ("regproc", "function", function_oid, partial(function_name, has_types=False), _find_function),
+    ("regprocedure", "function with its types", function_oid, partial(function_name, has_types=True), _find_function),
 ):
     define(_form, (TEXT,), OID, _to_oid, f"the oid of a {_what}", names_relation=_form == "regclass")
     define(_form, (OID,), Type(Kind.TEXT, form=_form), _to_name, f"the name of a {_what}")

@@ -197,8 +197,27 @@ def test_the_system_tables_list_what_an_extension_brings_in_its_schema(db: phant
         ("akeys", "extensions", "extensions.akeys"),
         ("hstore", "extensions", "extensions.hstore"),
     ]
+    members = db.sql("SELECT pg_describe_object(classid, objid, 0) FROM pg_depend WHERE deptype = 'e'")
+    assert {("function extensions.akeys(extensions.hstore)",), ("type extensions.hstore",)} <= set(members)
 
 
 def test_the_table_of_extensions_agrees_with_what_types_and_functions_declare() -> None:
     assert {type_.name: type_.extension for type_ in all_types() if type_.extension} == EXTENSION_OF_TYPE
     assert {overload.extension for overload in all_overloads()} <= {"", *EXTENSIONS}
+
+
+def test_a_python_function_keeps_its_name_beside_an_extension(db: phantomdb.Database) -> None:
+    def similarity(left: str, right: str) -> int:
+        return len(left + right)
+
+    db.create_function("similarity", similarity)
+    assert db.sql("SELECT similarity('a', 'b')").scalar() == 2
+    db.sql("CREATE EXTENSION pg_trgm")
+    assert list(db.sql("SELECT similarity('a', 'b'), public.similarity('a', 'a')")) == [(2, 1)]
+
+
+def test_only_the_admin_changes_extensions(db: phantomdb.Database) -> None:
+    db.sql("CREATE EXTENSION ltree")
+    with db.session(role="writer") as writer:
+        for text in ("CREATE EXTENSION hstore", "ALTER EXTENSION ltree SET SCHEMA extensions", "DROP EXTENSION ltree"):
+            assert state_of(writer, text) == "42501"
