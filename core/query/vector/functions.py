@@ -282,6 +282,8 @@ class StatementFunctions:
             raise FeatureNotSupported(f"{resolved.overload.name}() of these types")
         if text is None and is_distinct and order_by:  # DuckDB would have to sort by the whole of each packed row
             raise FeatureNotSupported(f"{resolved.overload.name}(DISTINCT ... ORDER BY ...) of these types")
+        if text is None and resolved.result.kind is Kind.JSON and _writes_in_zone(resolved):
+            raise FeatureNotSupported(f"{resolved.overload.name}() of these types")  # a group has no context
         if text is None:
             packed = (
                 ", ".join(
@@ -428,10 +430,15 @@ def _label(type_: Type) -> str:
 
 
 def _asks(resolved: Resolved) -> bool:
-    if resolved.overload.volatility is not Volatility.IMMUTABLE or resolved.overload.is_long:
-        return True
-    may_write_texts = resolved.result.innermost.kind in (Kind.TEXT, Kind.JSON)  # which may be in the session's zone
-    return may_write_texts and any(asks_context(type_, TEXT) for type_ in resolved.arguments)
+    overload = resolved.overload
+    return overload.volatility is not Volatility.IMMUTABLE or overload.is_long or _writes_in_zone(resolved)
+
+
+def _writes_in_zone(resolved: Resolved) -> bool:
+    """Whether the result may hold the text of an argument whose data type writes it in the session's time zone."""
+    return resolved.result.innermost.kind in (Kind.TEXT, Kind.JSON) and any(
+        type_.needs_format and asks_context(type_, TEXT) for type_ in resolved.arguments
+    )
 
 
 def asks_context(source: Type, target: Type) -> bool:
