@@ -36,7 +36,7 @@ class _Recent(dict[str, Spans]):
     """The spans of the latest values of one type: a constant meets every row, and each index reads a written row."""
 
     characters = 0
-    parsed = ("", "")  # a text that always means the same, and its stored value: a search and its recheck read it both
+    parsed: tuple[str, str] | None = None  # the last usual text and its value: a search and its recheck read it both
 
     def keep(self, value: str, spans: Spans) -> Spans:
         if self.characters > RECENT_CHARACTERS and len(self) > RECENT_MIN:
@@ -66,13 +66,18 @@ class SpanType(DataType):
     def __init__(self, type_: Type) -> None:
         super().__init__(type_)
         self._recent = _recent_of(type_)
-        self.is_canonical = self.element_type.kind not in (Kind.DECIMAL, Kind.FLOAT, Kind.INTERVAL) and (
-            self.element_type.data_type.is_canonical
-        )
+        has_spellings = self.element_type.kind in (Kind.DECIMAL, Kind.FLOAT, Kind.INTERVAL, Kind.ARRAY)
+        self.is_canonical = self.element_type.is_canonical and not (has_spellings or self.element_type.is_padded)
 
     @cached_property
     def subtype(self) -> Subtype:
         return subtype_of(self.element_type, self.is_discrete)
+
+    @property
+    def _reads_moments(self) -> bool:
+        """Whether the text of a bound may depend on the time zone, or be "now"."""
+        inner = self.element_type.innermost
+        return inner.is_moment or inner.kind is Kind.TIME or inner.needs_format
 
     # ---------------------------------------------------------------- stored values and spans
 
@@ -109,24 +114,21 @@ class SpanType(DataType):
     # ---------------------------------------------------------------- DataType
 
     def parse(self, text: str) -> str:
-        last_text, last_value = self._recent.parsed
-        if text == last_text and last_value:
-            return last_value
-        subtype, spans, is_fixed = self.subtype, [], True
-        for lower, upper, bounds in type(self).read(text):
-            first, is_first_fixed = subtype.parse(lower)
-            last, is_last_fixed = subtype.parse(upper)
-            spans += subtype.spans(first, last, bounds)
-            is_fixed = is_fixed and is_first_fixed and is_last_fixed
-        value = self.stored(spans if len(spans) < 2 else algebra.merged(spans))
-        if is_fixed:
-            self._recent.parsed = text, value
-        return value
+        parse, spans = self.subtype.data_type.parse, []
+        for written in type(self).read(text):
+            lower, upper = (None if bound is None else parse(bound) for bound in (written.lower, written.upper))
+            spans += self.subtype.spans(lower, upper, written.bounds)
+        return self.stored(algebra.merged(spans))
 
     def format(self, value: str) -> str:
-        if self.element_type.kind in (Kind.TIMESTAMPTZ, Kind.TEXT):
-            return type(self).write([self.subtype.shown_bounds(*span) for span in self.spans(value)])
-        return value
+        if self.stores_text:
+            return value
+        return type(self).write([self.subtype.shown_bounds(*span) for span in self.spans(value)])
+
+    @cached_property
+    def stores_text(self) -> bool:
+        """False if the text of a bound may depend on the session."""
+        return self.element_type.innermost.kind is not Kind.TIMESTAMPTZ and not self.element_type.needs_format
 
     def key(self, value: str) -> bytes:
         """Ranges are ordered by their lower bounds, then their upper ones; the empty one comes first."""
@@ -134,12 +136,12 @@ class SpanType(DataType):
 
     def cast_from(self, source: Type) -> Cast | None:
         if source.is_text:
-            return Cast(Context.EXPLICIT, self.parse, is_immutable=not self.element_type.is_moment)
+            return Cast(Context.EXPLICIT, self.parse, is_immutable=not self._reads_moments)
         return None
 
     def cast_to(self, target: Type) -> Cast | None:
         if target.is_text:
-            return Cast(Context.ASSIGNMENT, self.format, is_immutable=self.element_type.kind is not Kind.TIMESTAMPTZ)
+            return Cast(Context.ASSIGNMENT, self.format, is_immutable=self.stores_text)
         return None
 
     # ---------------------------------------------------------------- one range, for both kinds
@@ -148,9 +150,9 @@ class SpanType(DataType):
         if not spans:
             return bytes((_IS_EMPTY,))
         lower, upper = values = list(map(self.subtype.value, spans[0]))
-        opening, closing = bounds_of(*spans[0])
-        flags = _LOWER_INFINITE if lower is None else _LOWER_INCLUDED * (opening == "[")
-        flags |= _UPPER_INFINITE if upper is None else _UPPER_INCLUDED * (closing == "]")
+        bounds = bounds_of(*spans[0])
+        flags = _LOWER_INFINITE if lower is None else _LOWER_INCLUDED * (bounds[0] == "[")
+        flags |= _UPPER_INFINITE if upper is None else _UPPER_INCLUDED * (bounds[1] == "]")
         send = self.subtype.data_type.send
         return bytes((flags,)) + _joined(send(value, encoding) for value in values if value is not None)
 
@@ -202,6 +204,17 @@ class RangeType(SpanType):
     )
     read, write = syntax.read_range, syntax.write_range
 
+    def parse(self, text: str) -> str:
+        last = self._recent.parsed
+        if last is not None and last[0] == text:
+            return last[1]
+        spans = self.subtype.parse_usual(text)
+        if spans is None:
+            return super().parse(text)
+        value = self.stored(spans)
+        self._recent.parsed = text, value
+        return value
+
     def send(self, value: str, encoding: str) -> bytes:
         return self._send_range(self.spans(value), encoding)
 
@@ -234,7 +247,7 @@ class MultirangeType(SpanType):
 
     def cast_from(self, source: Type) -> Cast | None:
         if source.element is not None and (source.element.is_text or source.element.kind is Kind.NULL):
-            return Cast(Context.EXPLICIT, self._of_list, is_immutable=not self.element_type.is_moment)
+            return Cast(Context.EXPLICIT, self._of_list, is_immutable=not self._reads_moments)
         return Cast(Context.EXPLICIT, self.of_range) if source == self.range_type else super().cast_from(source)
 
     def _of_list(self, texts: list[str | None]) -> str:

@@ -40,30 +40,32 @@ class Subtype:
         self._key = part_key(type_)
         self._is_plain = key_of(type_) is None and ordering.is_plain(type_)
         self.element: Callable[[Any], Any] = unchanged if self._is_plain else self._keyed
-        # The text in a stored range, which no setting of a session may change.
-        self._stored_text: Callable[[Any], str] = _WRITERS.get(type_.kind, self.data_type.format)
-        self._of_stored_text = _READERS.get(type_.kind, self.data_type.parse)
-        # A stored bound has no comma, bracket or backslash, and quotes only around it.
-        self.has_simple_texts = type_.kind in _SIMPLE and not type_.form
-        self._canonical = _CANONICAL.get(type_.kind) if self.has_simple_texts else None
+        # A stored bound is a text that no setting of a session changes. Other data types have their own.
+        kind = type_.kind if type_.is_primitive or type_.kind is Kind.TEXT else None
+        self._stored_text: Callable[[Any], str] = _WRITERS.get(kind, self.data_type.format)
+        self._of_stored_text = _READERS.get(kind, self.data_type.parse)
+        self.has_simple_texts = kind in _SIMPLE  # without a comma, bracket or backslash, and quoted only as a whole
+        self._usual_range = _usual_range(kind, type_.bits)
 
     def _keyed(self, value: Any) -> Keyed:
         element = Keyed(self._key(value))
         element.value = value
         return element
 
-    def parse(self, text: str | None) -> tuple[Any, bool]:
-        """Returns the value of a bound that a user has written, and whether the text surely means the same in every
-        session and on every day."""
-        if text is None:
-            return None, True
-        if self._canonical is not None and self._canonical(text):
-            try:
-                value = self._of_stored_text(text)
-                return (value.astimezone(datetime.UTC) if self.type.kind is Kind.TIMESTAMPTZ else value), True
-            except (ValueError, OverflowError):  # the type's own reader has the message
-                pass
-        return self.data_type.parse(text), self.type.is_number and not self.type.form
+    def parse_usual(self, text: str) -> list[Span] | None:
+        """Returns the spans of a range as programs write it, which means the same in every session; None for any other
+        text. It is many times faster than the readers that know all spellings."""
+        found = self._usual_range and self._usual_range.fullmatch(text)
+        if not found:
+            return None
+        opening, _, lower, _, upper, closing = found.groups()
+        try:
+            first, last = lower and self._of_stored_text(lower), upper and self._of_stored_text(upper)
+            if self.type.kind is Kind.TIMESTAMPTZ:
+                first, last = first and first.astimezone(datetime.UTC), last and last.astimezone(datetime.UTC)
+        except (ValueError, OverflowError):  # the type's own reader has the message
+            return None
+        return self.spans(first, last, opening + closing)
 
     def stored_bounds(self, lower: Bound, upper: Bound) -> str:
         """Returns the text of a span in a stored value."""
@@ -137,8 +139,8 @@ def _in_utc(value: datetime.datetime) -> str:
     return (text.rstrip("0") if value.microsecond else text) + "+00"
 
 
-_WRITERS: dict[Kind, Callable[[Any], str]] = {Kind.TEXT: unchanged, Kind.TIMESTAMPTZ: _in_utc}
-_READERS: dict[Kind, Callable[[str], Any]] = {
+_WRITERS: dict[Kind | None, Callable[[Any], str]] = {Kind.TEXT: unchanged, Kind.INT: str, Kind.TIMESTAMPTZ: _in_utc}
+_READERS: dict[Kind | None, Callable[[str], Any]] = {
     Kind.TEXT: unchanged,
     Kind.INT: int,
     Kind.DECIMAL: Decimal,
@@ -147,13 +149,21 @@ _READERS: dict[Kind, Callable[[str], Any]] = {
     Kind.TIMESTAMPTZ: datetime.datetime.fromisoformat,
 }
 _SIMPLE = (Kind.INT, Kind.FLOAT, Kind.DECIMAL, Kind.DATE, Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ)
-# The spellings of programs, which Python's readers understand as PostgreSQL does, and many times faster than ours.
-_DAY, _CLOCK = r"\d{4}-\d\d-\d\d", r"[ T]\d\d:\d\d:\d\d(?:\.\d{1,6})?"
-_CANONICAL = {
-    Kind.DATE: re.compile(_DAY, re.ASCII).fullmatch,
-    Kind.TIMESTAMP: re.compile(_DAY + _CLOCK, re.ASCII).fullmatch,
-    Kind.TIMESTAMPTZ: re.compile(_DAY + _CLOCK + r"[-+](?:0\d|1[0-4])(?::[0-5]\d)?", re.ASCII).fullmatch,
-}
+
+
+def _usual_range(kind: Kind | None, bits: int) -> re.Pattern[str] | None:
+    """Matches the ranges whose bounds _READERS understand as PostgreSQL does."""
+    day, clock = r"\d{4}-\d\d-\d\d", r"[ T]\d\d:\d\d:\d\d(?:\.\d{1,6})?"
+    bounds: dict[Kind | None, str] = {
+        Kind.INT: rf"-?\d{{1,{len(str(1 << bits >> 1)) - 1}}}",
+        Kind.DECIMAL: r"\d{1,30}(?:\.\d{1,30})?",
+        Kind.DATE: day,
+        Kind.TIMESTAMP: day + clock,
+        Kind.TIMESTAMPTZ: day + clock + r"[-+](?:0\d|1[0-4])(?::[0-5]\d)?",
+    }
+    if (bound := bounds.get(kind)) is None:
+        return None
+    return re.compile(rf'([\[(])(?:("?)({bound})\2)?,(?:("?)({bound})\4)?([\])])', re.ASCII)
 
 
 @cache

@@ -56,6 +56,15 @@ def test_a_program_gets_the_ranges_that_it_has_passed(db: phantomdb.Database) ->
     assert at_client.data_type.to_python("[09:00:00,17:00:00]") == ROW[3]
 
 
+def test_a_repeated_statement_reads_its_literal_anew(db: phantomdb.Database) -> None:
+    session, bound = db.session(), "SELECT lower('[{},)'::tstzrange)"
+    assert len({session.sql(bound.format("now")).fetchone() for _ in range(4)}) == 4
+    for zone, hour in [("UTC", 12), ("Asia/Tokyo", 3)] * 2:
+        session.sql(f"SET TIME ZONE '{zone}'")
+        assert session.sql(bound.format("2030-01-01 12:00:00")).fetchall()[0][0].hour == hour
+        assert session.sql("SELECT lower(?::tstzrange)", ["[2030-01-01 12:00:00,)"]).fetchall()[0][0].hour == hour
+
+
 def test_the_python_class_tells_its_bounds_and_values() -> None:
     assert [value in Range(1, 3, "(]") for value in range(5)] == [False, False, True, True, False]
     assert Range(None, 1, "[]") == Range(None, 1, "(]") and Range(None, 1).lower_inf and 1 not in Range(isempty=True)
