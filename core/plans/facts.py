@@ -9,7 +9,7 @@ Planning needs the facts of the same conditions many times. Plans never change, 
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import Any
 
 from phantomdb.core.functions.properties import Operation
@@ -17,6 +17,7 @@ from phantomdb.core.functions.registry import PYTHON_PREFIX, Volatility
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.evaluate import is_immutable_cast
 from phantomdb.core.plans.rewrite import created_columns, reading_names, walk
+from phantomdb.core.values import TEXT, Kind, Type
 
 NULL = 1  # it has a constant that is NULL
 SUBQUERY = 2
@@ -111,6 +112,17 @@ def _of_column(column: Any) -> Facts:
     return Facts(frozenset((column.id,)), 0)
 
 
+_MAY_HOLD_TEXTS = (Kind.TEXT, Kind.JSON)
+
+
+def writes_in_zone(result: Type, arguments: Iterable[Type]) -> bool:
+    """Whether the result of a function, such as concat(), may hold the text of an argument that is written in the
+    session's time zone."""
+    if not (result.is_text or result.kind is Kind.JSON or result.composite is not None):
+        return False
+    return any(not type_.is_text and not is_immutable_cast(type_, TEXT) for type_ in arguments)
+
+
 def _of_call(call: Any) -> Facts:
     overload = call.overload
     volatility = overload.volatility
@@ -123,6 +135,8 @@ def _of_call(call: Any) -> Facts:
         if call.operation is Operation.ROUTINE
         else CONTEXT | VOLATILE | (0 if overload.is_traceless else EFFECTS)
     )
+    if call.type.kind in _MAY_HOLD_TEXTS and writes_in_zone(call.type, [item.type for item in call.arguments]):
+        traits |= CONTEXT
     if call.name == "or":
         traits |= OR
     elif call.name.startswith(PYTHON_PREFIX):
@@ -257,6 +271,8 @@ def _of_parts(part: Any) -> Facts:
     traits = _TRAITS.get(part.__class__, 0) | (_of_routine(part) if getattr(part, "name", "") == "routine rows" else 0)
     if plan.calls_python(part):
         traits |= _of_python(part)
+    elif part.__class__ is plan.AggregateCall and writes_in_zone(part.type, [item.type for item in part.arguments]):
+        traits |= CONTEXT
     waiting = [getattr(part, name) for name in reading_names(part.__class__)]
     while waiting:
         item = waiting.pop()

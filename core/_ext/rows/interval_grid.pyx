@@ -113,31 +113,55 @@ cdef class Grid:
         return windows
 
     def row_keys(self, read, keys, tuple front not None, extents):
-        # A group is one level under the same values in front. The first key that is read of a group leads to its
-        # window, so only the groups that exist cost a seek.
-        cdef Point first, last
-        cdef bytes prefix = keys.prefix_of(front), stop = after(prefix), start, group_end, low, high, key
-        cdef Py_ssize_t skipped = len(keys.prefix), front_count = len(keys.types) - 2
+        cdef Py_ssize_t skipped = len(keys.prefix)
         cdef set seen = set()
+        cdef bytes key
+        skip = keys.codec.skip
+        walk = self._in_levels if len(front) == len(keys.types) - 2 else self._in_groups
+        for extent in extents:
+            for key in walk(read, keys, front, extent):
+                if (row_key := key[skip(key, skipped):]) not in seen:
+                    seen.add(row_key)
+                    yield row_key
+
+    def _in_levels(self, read, keys, tuple front, tuple extent):
+        """The entries in the windows of all levels. The first key after a window tells the next level that has any."""
+        cdef bytes stop = after(keys.prefix_of(front)), low, high, key
+        cdef int level = 0
+        cdef Point first, last
+        self.read_extent(extent, &first, &last)
+        while level < self.level_count:
+            low, high = self.window(keys, front, level, first, last)
+            for key in read(low, stop):
+                if key >= high:
+                    level = max(level + 1, keys.codec.decode(key, len(keys.prefix))[len(front)])
+                    break
+                yield key
+            else:
+                return
+
+    def _in_groups(self, read, keys, tuple front, tuple extent):
+        """The same if `front` lacks its last values. A group is one level under the same values in front. Groups may be
+        small and many, so a few keys are stepped over before a seek."""
+        cdef bytes start = keys.prefix_of(front), stop = after(start), group_end = start, low, high, key
+        cdef Py_ssize_t skipped = len(keys.prefix), front_count = len(keys.types) - 2
+        cdef Point first, last
         cdef tuple values
         cdef int steps
-        codec = keys.codec
-        for extent in extents:
-            self.read_extent(extent, &first, &last)
-            start = group_end = low = high = prefix
-            while start is not None:
-                found, start, steps = read(start, stop), None, 0
-                for key in found:
-                    if key >= group_end:
-                        values, steps = codec.decode(key, skipped), 0
-                        low, high = self.window(keys, values[:front_count], values[front_count], first, last)
-                        group_end = after(key[:codec.skip(key, skipped, front_count + 1)])
-                    if low <= key < high:
-                        if (row_key := key[codec.skip(key, skipped):]) not in seen:
-                            seen.add(row_key)
-                            yield row_key
-                        continue
+        self.read_extent(extent, &first, &last)
+        while True:
+            steps = 0
+            for key in read(start, stop):
+                if key >= group_end:
+                    values, steps = keys.codec.decode(key, skipped), 0
+                    low, high = self.window(keys, values[:front_count], values[front_count], first, last)
+                    group_end = after(key[:keys.codec.skip(key, skipped, front_count + 1)])
+                if low <= key < high:
+                    yield key
+                elif steps < STEPS_BEFORE_SEEK:
                     steps += 1
-                    if steps > STEPS_BEFORE_SEEK or len(front) == front_count:
-                        start = low if key < low else group_end
-                        break
+                else:
+                    start = low if key < low else group_end
+                    break
+            else:
+                return

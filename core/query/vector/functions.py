@@ -51,6 +51,7 @@ from phantomdb.core.functions.numbers import scales
 from phantomdb.core.functions.properties import Digits, Operation
 from phantomdb.core.functions.registry import FunctionKind, Resolved, Volatility
 from phantomdb.core.plans.evaluate import is_immutable_cast
+from phantomdb.core.plans.facts import writes_in_zone
 from phantomdb.core.query.vector import zones as vector_zones
 from phantomdb.core.query.vector.arrow.values import arrow_type, decoder, encoder, exact_decimal, have_infinite
 from phantomdb.core.query.vector.documents import on_bytes
@@ -282,8 +283,10 @@ class StatementFunctions:
             raise FeatureNotSupported(f"{resolved.overload.name}() of these types")
         if text is None and is_distinct and order_by:  # DuckDB would have to sort by the whole of each packed row
             raise FeatureNotSupported(f"{resolved.overload.name}(DISTINCT ... ORDER BY ...) of these types")
-        if text is None and resolved.result.kind is Kind.JSON and _writes_in_zone(resolved):
-            raise FeatureNotSupported(f"{resolved.overload.name}() of these types")  # a group has no context
+        if text is None and writes_in_zone(resolved.result, resolved.arguments):  # groups get no context
+            self.asks_context = True
+            if self._functions.contexts[self._number].timezone != "UTC":
+                raise FeatureNotSupported(f"{resolved.overload.name}() of these types in a time zone other than UTC")
         if text is None:
             packed = (
                 ", ".join(
@@ -431,14 +434,10 @@ def _label(type_: Type) -> str:
 
 def _asks(resolved: Resolved) -> bool:
     overload = resolved.overload
-    return overload.volatility is not Volatility.IMMUTABLE or overload.is_long or _writes_in_zone(resolved)
-
-
-def _writes_in_zone(resolved: Resolved) -> bool:
-    """Whether the result may hold the text of an argument whose data type writes it in the session's time zone."""
-    return resolved.result.innermost.kind in (Kind.TEXT, Kind.JSON) and any(
-        type_.needs_format and asks_context(type_, TEXT) for type_ in resolved.arguments
+    is_immutable = overload.volatility is Volatility.IMMUTABLE and not writes_in_zone(
+        resolved.result, resolved.arguments
     )
+    return not is_immutable or overload.is_long
 
 
 def asks_context(source: Type, target: Type) -> bool:

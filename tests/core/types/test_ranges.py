@@ -65,6 +65,15 @@ def test_a_repeated_statement_reads_its_literal_anew(db: phantomdb.Database) -> 
         assert session.sql("SELECT lower(?::tstzrange)", ["[2030-01-01 12:00:00,)"]).fetchall()[0][0].hour == hour
 
 
+@pytest.mark.parametrize("value", ["during", "lower(during)"])
+@pytest.mark.parametrize("call", ["concat({})", "'' || {}", "quote_literal({})", "jsonb_agg({})"])
+def test_a_function_writes_a_moment_in_the_sessions_zone(db: phantomdb.Database, call: str, value: str) -> None:
+    session = db.session()
+    session.sql("SET TIME ZONE 'Asia/Tokyo'")
+    for _ in range(2):  # the second time it is a fast statement
+        assert "21:00:00.0005+09" in str(session.sql(f"SELECT {call.format(value)} FROM t").fetchall())
+
+
 def test_the_python_class_tells_its_bounds_and_values() -> None:
     assert [value in Range(1, 3, "(]") for value in range(5)] == [False, False, True, True, False]
     assert Range(None, 1, "[]") == Range(None, 1, "(]") and Range(None, 1).lower_inf and 1 not in Range(isempty=True)

@@ -43,7 +43,7 @@ insert into stay values ('[2024-03-31 00:00+00,2024-03-31 12:00+02)', '{[2024-01
 set time zone 'Europe/Berlin';
 insert into stay values ('[2024-03-31 01:00,2024-03-31 12:00)', '{}');
 select all_of::text, during::text, lower(during)::text, array[during]::text, to_jsonb(during), row(during)::text, concat(during) from stay;
-select count(distinct during), jsonb_agg(during)::text from stay;
+select count(distinct during) from stay;
 select count(*) from stay where during @> timestamptz '2024-03-31 01:00' and during = tstzrange('2024-03-31 01:00', '2024-03-31 12:00');
 set time zone 'UTC';
 select during, all_of from stay;
