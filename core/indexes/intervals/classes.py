@@ -10,7 +10,7 @@ import datetime
 import struct
 from collections.abc import Callable
 from decimal import Decimal
-from functools import cache
+from functools import cache, partial
 from hashlib import blake2b
 from typing import Any
 
@@ -19,6 +19,7 @@ from phantomdb.core.types.keys import part_key
 from phantomdb.core.types.ranges.algebra import FINITE, Bound, Spans, hull, point
 from phantomdb.core.types.ranges.data_types import SpanType, span_type
 from phantomdb.core.values import CIDR, INET, Kind, Type
+from phantomdb.core.values.infinite import Infinite
 from phantomdb.core.values.moments import clock_of
 from phantomdb.core.values.ordering import interval_key
 
@@ -163,8 +164,9 @@ class _RangeLine(Line):
         return self._of_spans(self._data_type.spans(value)) or [EMPTY_EXTENT]
 
     def probes(self, operator: str, type_: Type, value: Any) -> list[Extent]:
-        if type_ != self._data_type.element_type and isinstance(type_.data_type, SpanType):
-            extents = self._of_spans(span_type(type_).spans(value))
+        of_value = type_.data_type
+        if isinstance(of_value, SpanType) and of_value.subtype is self._subtype:
+            extents = self._of_spans(of_value.spans(value))
         else:
             extents = self._of_spans(point(self._subtype.element(value)))
         if operator == "&&":
@@ -206,7 +208,7 @@ def _places(type_: Type) -> tuple[Callable[[Any], int], int]:
             return lambda value: 2 * clock_of(value), 39
         case Kind.TIMESTAMP | Kind.TIMESTAMPTZ:
             epoch = _EPOCH.replace(tzinfo=datetime.UTC if type_.kind is Kind.TIMESTAMPTZ else None)
-            return lambda value: 2 * _microseconds(value, epoch), 61
+            return partial(_moment_place, epoch), 61
         case Kind.FLOAT:
             return lambda value: 2 * _float_number(value), 66
         case Kind.DECIMAL:
@@ -217,8 +219,8 @@ def _places(type_: Type) -> tuple[Callable[[Any], int], int]:
     return lambda value: 2 * int.from_bytes(key(value)[:15].ljust(15, b"\0")) + 1, 123
 
 
-def _microseconds(moment: datetime.datetime, epoch: datetime.datetime) -> int:
-    return _FOR_EVER_US * getattr(moment, "infinity", 0) or (moment - epoch) // _MICROSECOND
+def _moment_place(epoch: datetime.datetime, moment: datetime.datetime) -> int:
+    return 2 * (_FOR_EVER_US * moment.infinity if isinstance(moment, Infinite) else (moment - epoch) // _MICROSECOND)
 
 
 def _float_number(value: float) -> int:

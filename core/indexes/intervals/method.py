@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from hashlib import blake2b
+from itertools import takewhile
 from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
 from phantomdb.core._ext.rows.interval_grid import Grid
@@ -28,7 +29,7 @@ if TYPE_CHECKING:
     from phantomdb.core.indexes.conditions import Condition
 
 MAX_FRONT_BYTES = 64  # a longer value in front is replaced by its hash
-ONE_SIDED = ("&<", "&>", "<<", ">>")  # for ranges
+ONE_SIDED = frozenset({"&<", "&>", "<<", ">>"})  # for ranges
 ONE_SIDED_SHARE = 0.3
 SKIPPING_COST = 2000.0  # of a search that passes every value of a part in front
 
@@ -104,40 +105,28 @@ class Intervals(IndexMethod):
 
     def estimate(self, parts: Sequence[Part], conditions: Sequence[Condition]) -> tuple[float, float] | None:
         roles = cast("Parts", parts)
-        front, overlap = _chosen(roles, conditions)
-        if overlap is None:
-            return (SEARCHED_SHARE ** min(len(front), 2), SEARCH_COST) if front else None
-        is_wide = (
-            conditions[overlap].operator in ONE_SIDED and parts[conditions[overlap].part].operator_class is _RANGES
-        )
-        share = (ONE_SIDED_SHARE if is_wide else SEARCHED_SHARE) * (SEARCHED_SHARE if front else 1.0)
-        return share, SEARCH_COST if len(front) == len(roles.front) else SKIPPING_COST
+        front_count = len(list(takewhile({condition.part for condition in conditions}.__contains__, roles.front)))
+        operators = {condition.operator for condition in conditions if condition.part == roles.interval}
+        if roles.interval is None or not operators:
+            return (SEARCHED_SHARE ** min(front_count, 2), SEARCH_COST) if front_count else None
+        is_wide = parts[roles.interval].operator_class is _RANGES and operators <= ONE_SIDED
+        share = (ONE_SIDED_SHARE if is_wide else SEARCHED_SHARE) * (SEARCHED_SHARE if front_count else 1.0)
+        return share, SEARCH_COST if front_count == len(roles.front) else SKIPPING_COST
 
     def scan(
         self, reader: EntryReader, keys: OrderedKeys, parts: Sequence[Part], searches: Sequence[Search]
     ) -> Iterable[bytes]:
         roles = cast("Parts", parts)
-        front, overlap = _chosen(roles, [search.condition for search in searches])
-        values = tuple([roles.front_key(searches[at].condition.part, searches[at].values[0]) for at in front])
-        extents = [(0, roles.line.last_point)]
-        if overlap is not None:
-            condition, [value] = searches[overlap]
-            extents = roles.line.probes(condition.operator, condition.arguments[0].type, value)
-        return roles.grid.row_keys(reader.suffixes, keys, values, extents)
-
-
-def _chosen(parts: Parts, conditions: Sequence[Condition]) -> tuple[list[int], int | None]:
-    """Which of the conditions a search uses: one for each of the first parts in front, and one for the interval."""
-    by_part: dict[int | None, int] = {}
-    for at, condition in enumerate(conditions):
-        if condition.part not in by_part or condition.operator not in ONE_SIDED:
-            by_part[condition.part] = at
-    front = []
-    for part in parts.front:
-        if part not in by_part:
-            break
-        front.append(by_part[part])
-    return front, by_part.get(parts.interval)
+        known, extents = {}, None
+        for condition, values in searches:
+            if condition.part in roles.front:
+                known[condition.part] = roles.front_key(condition.part, values[0])
+            elif condition.part == roles.interval and (extents is None or condition.operator not in ONE_SIDED):
+                extents = roles.line.probes(condition.operator, condition.arguments[0].type, values[0])
+        front = tuple(map(known.get, takewhile(known.__contains__, roles.front)))
+        if extents is None:
+            extents = [(0, roles.line.last_point)]
+        return roles.grid.row_keys(reader.suffixes, keys, front, extents)
 
 
 register_index_method(Intervals())

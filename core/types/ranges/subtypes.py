@@ -14,7 +14,8 @@ from phantomdb.core.types import unchanged
 from phantomdb.core.types.keys import key_of, part_key
 from phantomdb.core.types.ranges.algebra import AFTER, AT, BEFORE, FINITE, HIGHEST, LOWEST, Bound, Span
 from phantomdb.core.types.ranges.syntax import Written
-from phantomdb.core.values import Kind, Type, moments, ordering
+from phantomdb.core.values import Kind, Type, ordering
+from phantomdb.core.values.infinite import Infinite
 from phantomdb.core.values.numbers import int_in_range
 
 _ONE_DAY = datetime.timedelta(1)
@@ -127,13 +128,13 @@ class Subtype:
         """The value after this one; None after an infinite bound, an infinite date, and the last date that there is."""
         if isinstance(value, int):
             return int_in_range(value + 1, self.type.bits)
-        if value is None or moments.is_infinite(value) or value == datetime.date.max:
+        if value is None or isinstance(value, Infinite) or value == datetime.date.max:
             return None
         return value + _ONE_DAY
 
 
 def _in_utc(value: datetime.datetime) -> str:
-    if moments.is_infinite(value):
+    if isinstance(value, Infinite):
         return str(value)
     text = value.astimezone(datetime.UTC).isoformat(" ")[:-6]
     return (text.rstrip("0") if value.microsecond else text) + "+00"
@@ -168,4 +169,5 @@ def _usual_range(kind: Kind | None, bits: int) -> re.Pattern[str] | None:
 
 @cache
 def subtype_of(type_: Type, is_discrete: bool) -> Subtype:
+    """Returns the one instance that a range type and its multirange type share."""
     return Subtype(type_, is_discrete)
