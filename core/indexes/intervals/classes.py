@@ -165,7 +165,7 @@ class _RangeLine(Line):
 
     def probes(self, operator: str, type_: Type, value: Any) -> list[Extent]:
         of_value = type_.data_type
-        if isinstance(of_value, SpanType) and of_value.subtype is self._subtype:
+        if isinstance(of_value, SpanType) and of_value.element_type == self._subtype.type:
             extents = self._of_spans(of_value.spans(value))
         else:
             extents = self._of_spans(point(self._subtype.element(value)))
