@@ -505,5 +505,7 @@ def _element(overload: Overload, types: Sequence[Type], free: Sequence[bool]) ->
         return coercion.TEXT if {Like.ELEMENT, Like.ARRAY}.intersection(overload.arguments) else None
     is_comparison = overload.result == BOOL or overload.name == "nullif"
     common = coercion.compared_type(elements) if is_comparison else coercion.common_type(elements)
+    if overload.result != BOOL and common is not None and common.kind is Kind.DECIMAL:
+        common = coercion.common_type(elements)  # the result keeps its scale
     # an untyped text beside a numeric(5,2) may be any numeric
     return coercion.without_parameters(common) if common is not None and any(free) else common

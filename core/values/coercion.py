@@ -194,9 +194,10 @@ def _rank(type_: Type) -> int:
     return {Kind.TIMESTAMP: 1, Kind.TIMESTAMPTZ: 2}.get(type_.kind, 0)
 
 
-def common_type(types: Iterable[Type]) -> Type | None:
+def common_type(types: Iterable[Type], *, is_compared: bool = False) -> Type | None:
     """The type to which UNION, CASE, VALUES, coalesce() and comparisons convert values of all `types`; None when there
-    is none, or no types. A bare NULL fits any type; NULLs alone are text."""
+    is none, or no types. A bare NULL fits any type; NULLs alone are text. Numerics of different scales each keep
+    their own, unless they are only compared."""
     common: Type | None = None
     is_empty = True
     for type_ in types:
@@ -205,7 +206,7 @@ def common_type(types: Iterable[Type]) -> Type | None:
             continue
         if common is None or common == type_:
             common = type_ if common is None or common.alias else common  # an alias stays if all have one
-        elif (common := _meet(common, type_)) is None:
+        elif (common := _meet(common, type_, is_compared)) is None:
             return None
     return TEXT if common is None and not is_empty else common
 
@@ -213,24 +214,25 @@ def common_type(types: Iterable[Type]) -> Type | None:
 def compared_type(types: Sequence[Type]) -> Type | None:
     """The type in which values of `types` are compared. A real beside other numbers is compared in double precision,
     without rounding the other side: 0.1::real does not equal 0.1."""
-    common = common_type(types)
+    common = common_type(types, is_compared=True)
     return DOUBLE if common == REAL and any(type_.is_number and type_ != REAL for type_ in types) else common
 
 
-def _meet(a: Type, b: Type) -> Type | None:
+def _meet(a: Type, b: Type, is_compared: bool) -> Type | None:
     if _EMPTY in (a, b) and Kind.JSON in (a.kind, b.kind):
         return a if a.kind is Kind.JSON else b
     if Kind.ANY in (a.kind, b.kind):
         return a if a.kind is Kind.ANY else b
     if a.kind in _EXACT and b.kind in _EXACT and Kind.DECIMAL in (a.kind, b.kind):
-        return union_of_digits(exact_decimal(a), exact_decimal(b))
+        is_of_one_scale = (a.scale or 0) == (b.scale or 0)
+        return union_of_digits(exact_decimal(a), exact_decimal(b)) if is_compared or is_of_one_scale else NUMERIC
     if same_shape(a, b):
         return without_parameters(a)
     if a.kind is Kind.ARRAY and b.kind is Kind.ARRAY:
         assert a.element is not None and b.element is not None
         if Kind.NULL in (a.element.kind, b.element.kind):
             return a if b.element.kind is Kind.NULL else b
-        element = _meet(a.element, b.element)
+        element = _meet(a.element, b.element, is_compared)
         return None if element is None else array(element)
     if category(a) != category(b):
         return TEXT if a.kind is b.kind and {a.form, b.form} <= {"", *OBJECT_NAMES} else None

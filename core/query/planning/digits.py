@@ -127,6 +127,10 @@ class _Origins:
             flags |= self._of(part)
         if not is_free(value.type) or rounded_digits(value, self._definitions) is not None:
             return flags & OF_ROWS
+        if flags and (
+            isinstance(value, plan.Case) or (isinstance(value, plan.Call) and value.overload.unites_arguments)
+        ):
+            return flags | STORED  # each row has the digits of the one that it takes
         return (
             OF_ROWS | ROUNDED
             if flags and isinstance(value, plan.Call) and value.overload.digits is Digits.ROUNDED

@@ -197,7 +197,7 @@ class ExpressionPrinter(Struct):
             case Call():
                 return self.call(expression)
             case Cast():
-                digits = rounded_digits(expression.argument, self.definitions)
+                digits = self.known_digits(expression.argument)
                 source = expression.argument.type if digits is None else decimal(DECIMAL_DIGITS_MAX, digits)
                 return self.environment.functions.cast(
                     self.print(expression.argument), source, expression.type, expression.is_explicit
@@ -284,9 +284,17 @@ class ExpressionPrinter(Struct):
             else (f"CAST({text} AS DECIMAL({DECIMAL_DIGITS_MAX - FREE_SCALE + digits},{digits}))")
         )
 
+    def known_digits(self, value: Expression) -> int | None:
+        """The digits after the point of a numeric whose type has none, such as round(x, 2) or sum(coalesce(price, 0));
+        None for any other value."""
+        if (digits := rounded_digits(value, self.definitions)) is not None or value.type != NUMERIC:
+            return digits
+        scale = None if isinstance(value, Parameter) else scale_of(value, self.definitions, self.environment.parameters)
+        return scale if scale is not None and scale < FREE_SCALE else None
+
     def declared(self, value: Expression) -> Expression:
-        """round(x, 2) as a numeric of that scale, whose text keeps the zeros at its end; any other value as it is."""
-        digits = rounded_digits(value, self.definitions)
+        """A numeric with known digits as one of that scale, whose text keeps the zeros at its end."""
+        digits = self.known_digits(value)
         return value if digits is None else Cast(decimal(DECIMAL_DIGITS_MAX, digits), value)
 
     def long_lists(self, call: Call) -> dict[int, Items]:
