@@ -393,6 +393,8 @@ def set_expiry(catalog: Catalog, table: int, index: str, ttl_s: float | None) ->
     definition = of.index(index)
     if definition is None:  # also for the primary key, whose index has no expiry
         raise InvalidDefinition(f'rows do not expire by the primary key "{index}"; make an index for it', table=of.name)
+    if ttl_s is not None and not definition.is_ordered:
+        raise InvalidDefinition(f'rows expire only by an ordered index, which "{index}" is not', table=of.name)
     _check_expiry(of, definition.columns, ttl_s)
     return catalog.with_object(of.with_index(replace(definition, ttl_s=ttl_s)))
 

@@ -195,6 +195,8 @@ def _comparison(
         yield from _span(condition, side, operator, value, sources)
         return
     column = _column(side)
+    if column is not None and not have_same_keys(column.type, side.type):  # such as under another collation
+        column = None
     if column is not None and field is None and column.type.kind is not Kind.ANY:
         if keeps_order(column.type, side.type):
             yield Term(condition, stored_form(column, sources), operator, value)

@@ -19,7 +19,8 @@ class EntryReader:
         """The row keys of the entries with one tuple of values, in their order. `prefix`: keys.prefix_of(values)."""
 
     def common_row_keys(self, prefixes: Iterable[bytes]) -> Iterator[bytes]:
-        """The row keys that row_keys() gives for every one of the prefixes. The time depends on the rarest."""
+        """The row keys that row_keys() gives for every one of the prefixes, and perhaps a few that only some have. The
+        time depends on the rarest."""
 
 @final
 class SearchRead(Operator):

@@ -20,6 +20,10 @@ from .row_reader cimport RowReader, _Rows
 cdef enum:
     STEPS_BEFORE_SEEK = 48           # a new scan costs about as much as stepping over this many entries
     ROUTED_STEPS_BEFORE_SEEK = 4096  # ... where it asks other nodes
+    COMPARED_ENTRIES = 24            # the first fetch of a scan
+    FIRST_LISTS = 3                  # that an intersection begins with
+    FIRST_ROWS = 4                   # that they may give, and
+    FIRST_ENTRIES = 4096             # ... that they may read, before the other lists are opened
     ROUTED_ROWS = 256                # that are fetched from other nodes at once
     CHECKED_ENTRIES = 8192           # between two calls of the check that cancels a statement
 
@@ -47,25 +51,23 @@ cdef class EntryReader:
         return keys
 
     def row_keys(self, bytes prefix not None):
+        return self.list_from(prefix, b"")
+
+    cdef _Suffixes list_from(self, bytes prefix, bytes row_key):
         cdef bytes head = prefix.rstrip(b"\xff") or b"\xfe"
         cdef Py_ssize_t last = len(head) - 1                 # a prefix begins with an id, which is not all FF
-        cdef _Suffixes keys = self.suffixes(prefix, head[:last] + bytes((head[last] + 1,)), len(prefix))
+        cdef _Suffixes keys = self.suffixes(prefix + row_key, head[:last] + bytes((head[last] + 1,)), len(prefix))
         keys.prefix = prefix
         return keys
 
     def common_row_keys(self, prefixes):
         cdef _Common common = _Common.__new__(_Common)
-        cdef _Suffixes keys
-        common.lists = []
-        for prefix in prefixes:
-            keys = self.row_keys(prefix)
-            if not keys.step():
-                return iter(())
-            common.lists.append(keys)
-        if not common.lists:
+        cdef list given = list(prefixes)
+        if not given:
             raise ValueError("common_row_keys() needs a prefix")
-        common.lists.sort(key=_rarity, reverse=True)
-        return common
+        common.reader, common.lists, common.waiting = self, [], given[FIRST_LISTS:]
+        common.most_entries = self.count + FIRST_ENTRIES
+        return common if common.add(given[:FIRST_LISTS], b"") else iter(())
 
     cdef int close(self) except -1:
         cdef _Suffixes keys
@@ -144,21 +146,28 @@ cdef class _Suffixes:
 
 
 def _rarity(_Suffixes keys):
-    """Sorts the lists of a search by their first fetch: a short list, or one that gets far, has few rows."""
+    """Sorts the lists of a search by their next few keys: a list that ends there, or gets far, has few rows."""
     cdef Scan scan = keys.rows.scan
-    cdef Row *last = &scan.rows[scan.row_count - 1]
-    return -<int> scan.row_count, scan.buffer[last.key_offset + keys.skipped:last.key_offset + last.key_size]
+    cdef uint32_t count = min(scan.row_count - scan.row_next + 1, <uint32_t> COMPARED_ENTRIES)
+    cdef Row *last = &scan.rows[scan.row_next + count - 2]
+    cdef bint ends = scan.is_at_end and scan.row_next + count > scan.row_count
+    row_key = scan.buffer[last.key_offset + keys.skipped:last.key_offset + last.key_size]
+    return -<int> count if ends else -<int> COMPARED_ENTRIES - 1, row_key
 
 
 @cython.final
 cdef class _Common:
     """The row keys that all lists have. The rarest list leads, and a later one moves only when all before it agree.
+    Opening a list costs more than testing a row, so most lists wait until the first ones prove not to be enough.
 
     The lists are not read in full, and still no new match can escape a serializable transaction: at every row key, some
     list has been read and lacks it."""
 
+    cdef EntryReader reader
     cdef list lists
-    cdef bint has_begun
+    cdef list waiting                # the prefixes of the lists that are not open yet
+    cdef uint64_t most_entries       # the reader's count at which they are opened
+    cdef uint64_t row_count          # of the row keys given
 
     def __iter__(self):
         return self
@@ -166,10 +175,15 @@ cdef class _Common:
     def __next__(self):
         cdef _Suffixes first = self.lists[0], other
         cdef Py_ssize_t at = 1
-        if first.rows is None or (self.has_begun and not first.step()):
+        if first.rows is None or (self.row_count and not first.step()):
             raise StopIteration
-        self.has_begun = True
         while at < len(self.lists):
+            if self.waiting and (self.row_count >= FIRST_ROWS or self.reader.count > self.most_entries):
+                prefixes, self.waiting = self.waiting, None
+                if not self.add(prefixes, PyBytes_FromStringAndSize(first.key, first.size)):
+                    first.close()
+                    raise StopIteration
+                first, at = self.lists[0], 1
             other = self.lists[at]
             if other.rows is None or not other.reach(first.key, first.size):
                 raise StopIteration
@@ -179,7 +193,22 @@ cdef class _Common:
                 at = 1
             else:
                 raise StopIteration
+        self.row_count += 1
         return PyBytes_FromStringAndSize(first.key, first.size)
+
+    cdef bint add(self, list prefixes, bytes row_key) except -1:
+        """Opens more lists, and brings all to `row_key` or beyond. False: one has no more rows."""
+        cdef _Suffixes keys
+        for keys in self.lists:
+            if keys.rows is None or not keys.reach(PyBytes_AS_STRING(row_key), PyBytes_GET_SIZE(row_key)):
+                return False
+        for prefix in prefixes:
+            keys = self.reader.list_from(prefix, row_key)
+            if not keys.step():
+                return False
+            self.lists.append(keys)
+        self.lists.sort(key=_rarity, reverse=True)
+        return True
 
 
 @cython.final

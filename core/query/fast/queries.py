@@ -58,7 +58,7 @@ class FastSearch(FastQuery):
     def brief(self) -> FastSearch:
         """The same query for a caller that must not be held up: it gives up if the search is not a narrow one."""
         brief = copy.copy(self)
-        brief.prepared = BriefRun(self.prepared)
+        brief.prepared = cast("PreparedQuery", BriefRun(self.prepared))  # run() calls only rows()
         return brief
 
 

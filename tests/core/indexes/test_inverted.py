@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import itertools
 import json
+import random
 import re
 from typing import Any
 
@@ -11,7 +12,7 @@ import pytest
 
 import phantomdb
 from phantomdb.core.query.fast.queries import FastSearch
-from phantomdb.errors import RetryableConflict
+from phantomdb.errors import InvalidDefinition, RetryableConflict
 from phantomdb.frontends.sql.frontend import SqlSession
 from tests.support.indexes import by_index, column, plan_of
 
@@ -187,3 +188,20 @@ def test_a_server_s_loop_may_run_a_narrow_search_but_no_wide_one(db: phantomdb.D
     assert fast.brief().run(sql.session, [["all"]]) is None, "too many rows"
     assert fast.brief().run(sql.session, [["rest0", "rest1"]]) is None, "too many entries"
     assert fast.run(sql.session, [["rest0", "rest1"]]).fetchall() == []
+
+
+def test_many_terms_of_any_frequency_are_intersected(db: phantomdb.Database) -> None:
+    divisors = [1, 2, 3, 5, 7, 11, 997, 2999]
+    db.sql("CREATE TABLE t (id int PRIMARY KEY, numbers int[]); CREATE INDEX i ON t USING gin (numbers)")
+    rows = [{"id": n, "numbers": [d for d in divisors if n % d == 0] + [-1 - n % 2]} for n in range(1, 9001)]
+    db.load("t", rows)
+    chance = random.Random(1)
+    for wanted in [[-1, -2, 1, 997], *(chance.sample([*divisors, -1], chance.randint(1, 6)) for _ in range(60))]:
+        expected = [row["id"] for row in rows if set(wanted) <= set(row["numbers"])]
+        assert sorted(column(db, "SELECT id FROM t WHERE numbers @> ?", [wanted])) == expected, wanted
+
+
+def test_rows_do_not_expire_by_an_inverted_index(db: phantomdb.Database) -> None:
+    db.sql("CREATE TABLE t (at timestamptz); CREATE INDEX i ON t USING gin (at)")
+    with pytest.raises(InvalidDefinition, match="ordered index"):
+        db.sql("ALTER INDEX i SET (expire_after = '1 hour')")

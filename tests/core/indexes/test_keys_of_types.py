@@ -94,3 +94,14 @@ def test_documents_and_subscribers_see_the_values_of_a_key(db: phantomdb.Databas
     with db.changes("t", timeout_s=30) as changes:
         db.sql("DELETE FROM t WHERE n = 2")
         assert "9.0.0.1" in repr(next(iter(changes)))
+
+
+def test_citext_is_a_key_and_an_index_has_the_collation_of_its_part(db: phantomdb.Database) -> None:
+    db.sql("CREATE EXTENSION citext; CREATE TABLE t (name citext PRIMARY KEY, word text)")
+    db.sql("""CREATE INDEX by_word ON t (word COLLATE "de-x-icu")""")
+    db.sql("INSERT INTO t SELECT 'Name' || n, 'Z' || n FROM generate_series(1, 300) n UNION VALUES ('Ada', 'ä')")
+    with pytest.raises(UniqueViolation):
+        db.sql("INSERT INTO t VALUES ('ADA')")
+    assert by_index(db, "t_pkey", "SELECT name FROM t WHERE name = ?", ["ada"]) == ["Ada"]
+    assert by_index(db, "by_word", """SELECT name FROM t WHERE word COLLATE "de-x-icu" < 'b'""") == ["Ada"]
+    assert column(db, "SELECT count(*) FROM t WHERE word < 'b'") == [300]
