@@ -33,6 +33,7 @@ ONE_SIDED = frozenset({"&<", "&>", "<<", ">>"})  # for ranges
 ONE_SIDED_SHARE = 0.3
 SKIPPING_COST = 2000.0  # of a search that passes every value of a part in front
 
+_DECIDING_KEYS = ("kind", "form", "is_padded", "collation")  # the fields of a Type; sizes and lengths do not
 _UNKEYED, _EQUALITY, _INEQUALITY = IntervalClass(), classes.EqualityClass(), classes.InequalityClass()
 _RANGES = classes.RangeClass()
 
@@ -100,7 +101,7 @@ class Intervals(IndexMethod):
         if not super().serves(part, condition):
             return False
         own, other = part.type, condition.arguments[0].type
-        has_same_keys = (own.kind, own.form, own.is_padded) == (other.kind, other.form, other.is_padded)
+        has_same_keys = all(getattr(own, name) == getattr(other, name) for name in _DECIDING_KEYS)
         return has_same_keys or not part.operator_class.is_in_front
 
     def estimate(self, parts: Sequence[Part], conditions: Sequence[Condition]) -> tuple[float, float] | None:

@@ -97,6 +97,13 @@ def test_networks_are_found_by_the_index(db: phantomdb.Database) -> None:
     assert "index found" in plan_of(db, "'10.1.2.3' <<= v")
 
 
+def test_a_column_in_front_is_not_searched_under_another_collation(db: phantomdb.Database) -> None:
+    db.sql("""CREATE COLLATION blind (provider = icu, locale = 'und-u-ks-level2', deterministic = false);
+        CREATE TABLE t (id int, name text, v int4range); CREATE INDEX ON t USING gist (name, v);
+        INSERT INTO t SELECT n, 'Name ' || n, int4range(n, n + 1) FROM generate_series(1, 300) n""")
+    assert db.sql("SELECT id FROM t WHERE name = 'NAME 7' COLLATE blind AND v @> 7").fetchall() == [(7,)]
+
+
 def test_an_expression_is_found_and_a_join_searches_for_each_row(db: phantomdb.Database) -> None:
     db.sql("CREATE TABLE t (id int PRIMARY KEY, first int, last int)")
     db.sql("CREATE INDEX found ON t USING spgist (int4range(first, last))")
