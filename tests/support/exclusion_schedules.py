@@ -19,7 +19,7 @@ from tests.support.waiting import PATIENCE_S
 
 TABLE = """CREATE TABLE booking (
     id integer PRIMARY KEY, room integer, during tstzrange, guest text,
-    CONSTRAINT once EXCLUDE USING gist (room WITH =, during WITH &&) DEFERRABLE)"""
+    CONSTRAINT once EXCLUDE USING gist (room WITH =, during WITH &&))"""
 DOUBLE_BOOKINGS = """SELECT a.id, b.id FROM booking a JOIN booking b ON a.room = b.room AND a.id < b.id
     WHERE lower(a.during) < upper(b.during) AND lower(b.during) < upper(a.during)"""
 
@@ -104,6 +104,8 @@ def test_do_nothing_waits_and_then_skips_the_row(one: Client, two: Client) -> No
 
 @pytest.mark.parametrize("level", LEVELS)
 def test_of_two_deferred_bookings_one_commits(one: Client, two: Client, level: str) -> None:
+    one("ALTER TABLE booking DROP CONSTRAINT once")
+    one("ALTER TABLE booking ADD CONSTRAINT once EXCLUDE USING gist (room WITH =, during WITH &&) DEFERRABLE")
     for number, client in enumerate((one, two)):
         client.passes(f"BEGIN ISOLATION LEVEL {level}", "SET CONSTRAINTS once DEFERRED", book(number, 10, 11 + number))
     commits = [one.start("COMMIT"), two.start("COMMIT")]

@@ -15,6 +15,19 @@ class Mutation(NamedTuple):
 _SWEEP = "tests/crash/test_crash_sweep.py::test_sampled_crashes_lose_nothing"
 
 MUTATIONS = {
+    # exclusion constraints
+    "a booking does not rely on the absence of others": Mutation(
+        "core/tables/exclusions.py",
+        "            cover_validated(space, start, stop)",
+        "            pass",
+        "tests/concurrency/test_exclusions.py::test_a_booking_that_the_snapshot_lacks_is_not_overbooked",
+    ),
+    "an update that keeps its entries is not seen by other writers": Mutation(
+        "core/tables/exclusions.py",
+        "space.write(self.index.entries(row, row_key))",
+        "pass",
+        "tests/concurrency/test_exclusions.py::test_a_change_that_keeps_the_entries_still_meets_a_new_row",
+    ),
     # backups
     "a copied folder passes for its original": Mutation(
         "core/storage/history.py",
