@@ -130,8 +130,6 @@ def values_of(column: Any, target: Type, locate: Callable[[int], str]) -> list[A
     convert = caster(source, target, False)
     if source == target or fits(column, source, target):
         convert = _same
-    if source == TEXT and target.alias == MINUTE_TO_SECOND.alias:
-        convert = _minutes_and_seconds
     if _has_few_values(column, source):
         return _by_dictionary(column, source, convert, locate)
     values = _python(column, source)
@@ -478,7 +476,3 @@ def _read_by_arrow(column: pa.Array, target: Type) -> pa.Array | None:
     if target.kind is Kind.TIMESTAMPTZ:  # it accepts offsets that no place has
         return None if pc.any(pc.match_substring_regex(column, r"[-+](1[6-9]|2\d)(:?\d\d)?$")).as_py() else read
     return read
-
-
-def _minutes_and_seconds(text: str | None) -> Any:
-    return caster(TEXT, INTERVAL)(text and re.sub(SHORT_CLOCK, r"0:\1", text, count=1))

@@ -92,7 +92,7 @@ def native_cast(sql: str, source: Type, target: Type, is_explicit: bool) -> str 
         return sql
     if target.precision is not None and target.kind is not Kind.DECIMAL:
         return None  # fractional seconds must be rounded
-    if source.kind in (Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ) and source.kind is target.kind:
+    if source.kind in (Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.INTERVAL) and source.kind is target.kind:
         return sql
     if source.kind is Kind.TEXT and target.kind is Kind.TEXT:
         return _text_cast(sql, source, target, is_explicit)

@@ -4,8 +4,11 @@ MODULES = {
     "basics": "bool bytea uuid unknown any void trigger aclitem xid",
     "numbers": "int2 int4 int8 oid float4 float8 numeric",
     "texts": "text varchar bpchar name char",
-    "moments": "date time timestamp timestamptz interval",
+    "moments": "date time timestamp timestamptz",
+    "intervals": "interval",
     "json": "json jsonb",
+    "jsonpath": "jsonpath",
+    "money": "money",
     "containers": "record int2vector oidvector",
     "object_names": "regproc regprocedure regclass regtype regnamespace regrole",
     "bits": "bit varbit",
@@ -23,5 +26,5 @@ MODULES = {
 RESERVED = frozenset(
     """bool bytea uuid int2 int4 int8 oid float4 float8 numeric text varchar bpchar name char date time timestamp
     timestamptz interval json jsonb regproc regprocedure regclass regtype regnamespace regrole bit varbit timetz inet
-    cidr macaddr""".split()
+    cidr macaddr money jsonpath""".split()
 )

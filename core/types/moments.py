@@ -1,4 +1,4 @@
-"""Dates, times, timestamps and intervals. core/values/moments.py and intervals.py read and write their texts.
+"""Dates, times and timestamps. core/values/moments.py reads and writes their texts.
 
 In the binary format moments count from 2000-01-01, and the largest and the smallest number stand for infinity.
 """
@@ -27,11 +27,10 @@ from phantomdb.core.values import (
 from phantomdb.core.values.digits import DIGITS_OF_SECONDS, rounded
 from phantomdb.core.values.infinite import Infinite, infinite
 
-_INT32, _INT64, _INTERVAL = struct.Struct(">i"), struct.Struct(">q"), struct.Struct(">qii")
+_INT32, _INT64 = struct.Struct(">i"), struct.Struct(">q")
 _DAY = datetime.date(2000, 1, 1).toordinal()
 _EPOCH, _EPOCH_UTC = datetime.datetime(2000, 1, 1), datetime.datetime(2000, 1, 1, tzinfo=datetime.UTC)
 _MICROSECOND = datetime.timedelta(microseconds=1)
-_MINUTE_TO_SECOND_TYPMOD = 0x1800FFFF  # the bits of these two fields, and any precision
 
 
 def _edge(form: struct.Struct, sign: int) -> int:
@@ -150,30 +149,3 @@ class Timestamptz(Timestamp):
         return moments.write_timestamptz(value)
 
 
-@register
-class Span(Primitive):
-    name, oid, array_oid = "interval", 1186, 1187
-    category, is_preferred, size = "T", True, 16
-    plain = INTERVAL
-    graphql_scalar = "Duration"
-
-    @property
-    def typmod(self) -> int:
-        return _MINUTE_TO_SECOND_TYPMOD if self.type.alias == MINUTE_TO_SECOND.alias else -1
-
-    @classmethod
-    def spell(cls, typmod: int | None = None) -> str:
-        return MINUTE_TO_SECOND.alias if typmod == _MINUTE_TO_SECOND_TYPMOD else cls.name
-
-    def parse(self, text: str) -> Interval:
-        return intervals.read_interval(text)
-
-    def format(self, value: Interval) -> str:
-        return str(value)
-
-    def send(self, value: Interval, encoding: str) -> bytes:
-        return _INTERVAL.pack(value.microseconds, value.days, value.months)
-
-    def receive(self, data: bytes, encoding: str) -> Interval:
-        microseconds, days, months = _INTERVAL.unpack(data)
-        return Interval(months, days, microseconds)

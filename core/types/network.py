@@ -65,7 +65,7 @@ class Inet(_Address):
 
     def cast_to(self, target: Type) -> Cast | None:
         if target.is_text:  # a cast to text always has the mask
-            return Cast(Context.ASSIGNMENT, lambda value: str(ip_interface(value)))
+            return Cast(Context.ASSIGNMENT, _with_mask)
         return None
 
 
@@ -125,6 +125,10 @@ def write_inet(value: Interface) -> str:
 
 
 # -------------------------------------------------------------------- functions
+
+
+def _with_mask(text: str) -> str:
+    return text if "/" in text else f"{text}/{128 if ':' in text else 32}"
 
 
 def _network(text: str) -> str:

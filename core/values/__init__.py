@@ -167,9 +167,6 @@ REGTYPE = Type(Kind.TEXT, form="regtype")
 REGPROC = Type(Kind.TEXT, form="regproc")
 # The forms that name objects of the catalog. The function of the same name converts: functions/object_names.py.
 OBJECT_NAMES = ("regclass", "regtype", "regproc", "regprocedure", "regnamespace", "regrole")
-# Reads '2:03' as minutes and seconds: it puts "0:" before the first match of SHORT_CLOCK.
-MINUTE_TO_SECOND = Type(Kind.INTERVAL, alias="interval minute to second")
-SHORT_CLOCK = r"(?<![\d:])(\d+:\d+)(?![\d:])"
 VECTORS = ("int2vector", "oidvector")  # aliases of arrays whose text is "1 2 3"
 OID = Type(Kind.INT, 64, alias="oid")
 NAME = Type(Kind.TEXT, alias="name")

@@ -37,7 +37,7 @@ from phantomdb.core.values import (
 from phantomdb.core.values.dynamic_types import type_of
 from phantomdb.core.values.records import malformed, read_record, write_record
 
-_MOMENTS = (Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ)
+_MOMENTS = (Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.INTERVAL)
 Caster = Callable[[Any], Any]  # None stays None
 _Factory = Callable[[Type, Type, bool], Caster]
 
@@ -56,7 +56,8 @@ def caster(source: Type, target: Type, is_explicit: bool = False) -> Caster:
     if source.kind is not Kind.ANY and not (source.is_primitive and target.is_primitive):
         return _optional(_declared_caster(source, target, is_explicit))
     if target.precision is not None and target.kind is not Kind.DECIMAL and target.is_primitive:
-        convert, limit = caster(source, Type(target.kind), is_explicit), target.data_type.fit
+        convert = target.data_type.parse if source.is_text else caster(source, Type(target.kind), is_explicit)
+        limit = target.data_type.fit
         return _optional(lambda value: limit(convert(value), is_explicit))
     if source.kind is target.kind and source.kind in _MOMENTS:  # timestamp(3) is a timestamp
         return unchanged

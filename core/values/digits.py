@@ -18,7 +18,7 @@ def rounded(value: Any, digits: int) -> Any:
     """DatetimeOutOfRange: the rounded value would be 24:00:00 or after the last day."""
     step = 10 ** (DIGITS_OF_SECONDS - digits)
     if isinstance(value, datetime.time):
-        clock = _to_step(clock_of(value), step)
+        clock = to_step(clock_of(value), step)
         if clock == MICROSECONDS_PER_DAY:
             raise DatetimeOutOfRange(f"{value} would be 24:00:00, and a time is before that")
         return time_of(clock)
@@ -26,12 +26,12 @@ def rounded(value: Any, digits: int) -> Any:
         return value
     passed = (value.replace(tzinfo=None) - _FROM) // _MICROSECOND
     try:
-        return value + (_to_step(passed, step) - passed) * _MICROSECOND
+        return value + (to_step(passed, step) - passed) * _MICROSECOND
     except OverflowError:
         raise DatetimeOutOfRange("timestamp out of range") from None
 
 
-def _to_step(number: int, step: int) -> int:
+def to_step(number: int, step: int) -> int:
     """The nearest multiple of `step`; a half rounds away from 0."""
     whole = (abs(number) + step // 2) // step * step
     return whole if number >= 0 else -whole

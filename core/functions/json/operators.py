@@ -38,7 +38,7 @@ from phantomdb.core.values.casts import fields_of, writer
 from phantomdb.core.values.dynamic_types import type_of
 from phantomdb.core.values.json import read_json
 from phantomdb.core.values.moments import write_timestamptz
-from phantomdb.core.values.numbers import write_float
+from phantomdb.core.values.numbers import write_float, write_numeric
 
 TEXTS = array(TEXT)
 
@@ -77,7 +77,7 @@ def document_of(value: Any, type_: Type) -> Any:
             text = write_float(value, type_.bits)
             return _number_of(Decimal(text)) if math.isfinite(value) else text
         case Kind.DECIMAL:
-            text = writer(type_)(value)
+            text = write_numeric(value, type_)
             return _number_of(Decimal(text)) if value.is_finite() else text
         case Kind.TIMESTAMP:
             return writer(type_)(value).replace(" ", "T")

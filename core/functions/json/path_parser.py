@@ -24,6 +24,7 @@ from phantomdb.core.values.numbers import read_numeric
 
 Node = tuple[Any, ...]
 MAX_LENGTH, MAX_DEPTH = 10_000, 100
+LAST_LEVEL = 1 << 31  # of .**
 METHODS = {"type", "size", "double", "ceiling", "floor", "abs", "keyvalue"}
 _TOKEN = pattern(
     r"""(?P<blank>(?:\s|/\*.*?\*/)+)|(?P<text>"(?:[^"\\]|\\.)*")
@@ -203,7 +204,7 @@ class _Parser:
         if self.accept("*"):
             return "members", base
         if self.accept("**"):
-            least, most = 0, 1 << 31
+            least, most = 0, LAST_LEVEL
             if self.accept("{"):
                 least = most = self.level()
                 if self.accept("to"):
@@ -218,7 +219,7 @@ class _Parser:
         return "member", base, name
 
     def level(self) -> int:
-        return 1 << 31 if self.accept("last") else int(self.take("number"))
+        return LAST_LEVEL if self.accept("last") else int(self.take("number"))
 
     def subscript(self, base: Node) -> Node:
         if self.accept("*", "]"):

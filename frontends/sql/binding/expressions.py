@@ -11,7 +11,6 @@ from collections.abc import Callable, Sequence
 from phantomdb.frontends.sql.binding import catalog_types
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
 from phantomdb.frontends.sql.binding.datatypes import domain_of, modifiers_of, name_of_type, type_of
-from phantomdb.frontends.sql.binding.intervals import with_fields
 from phantomdb.frontends.sql.binding.rows import RowBinder, parts_of, subquery_of
 from phantomdb.frontends.sql.binding.scope import Relation
 from phantomdb.frontends.sql.binding.subscripts import rectangular
@@ -312,8 +311,6 @@ class ExpressionBinder(BaseExpressionBinder):
         type_name, argument = body["typeName"], body["arg"]
         position = location_of(argument) if "A_Const" in argument else location_of(body)
         name = name_of_type(type_name)
-        if name == "interval" and "typmods" in type_name and "arrayBounds" not in type_name:
-            return with_fields(self, argument, modifiers_of(type_name), position)
         target = type_of(type_name, self.queries.names)
         if "A_ArrayExpr" not in argument:
             value = self.bind(argument)

@@ -61,7 +61,10 @@ def type_names(context: VirtualContext, number: int, prefix: str = "udt") -> dic
 def _sizes(type_: Type) -> dict[str, object]:
     if type_.kind is Kind.DATE:
         return {"datetime_precision": 0}
-    if type_.form == "timetz" or type_.kind in (Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.INTERVAL):
+    if type_.kind is Kind.INTERVAL:
+        fields = str(type_).partition(" ")[2].upper() or None
+        return {"datetime_precision": 6 if type_.precision is None else type_.precision, "interval_type": fields}
+    if type_.form == "timetz" or type_.kind in (Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ):
         return {"datetime_precision": 6 if type_.precision is None else type_.precision}
     if type_.form:
         return {"character_maximum_length": type_.length}
