@@ -78,6 +78,7 @@ nav:
       - shell.md
       - console.md
       - frontends.md
+      - types.md
   - Reference:
       - api.md
       - plugin.md
