@@ -12,6 +12,7 @@ from msgspec import Struct, msgpack
 from msgspec.structs import fields, replace
 
 from phantomdb.core.storage.limits import FORMAT_OF_ROLES, FORMAT_OF_TYPES
+from phantomdb.core.types import Kind
 from phantomdb.core.types.index import RESERVED
 
 T = TypeVar("T")
@@ -73,7 +74,7 @@ _FIELDS_5 = {
     "Index": frozenset({"structure", "key_formats", "collation"}),
     "Table": frozenset({"key_formats"}),
 }
-_RELEASED_FORMS = RESERVED | {"", "record", "void"}  # any other would be taken for a bit string
+_RELEASED_FORMS = RESERVED - {"money", "jsonpath"} | {"", "record", "void"}  # any other would be taken for a bit string
 
 # Those that only tell clients what was declared. Statements of that release set them, so these must not be refused.
 _DESCRIBING = {
@@ -116,14 +117,21 @@ def newer_part(encoded: bytes) -> tuple[int, str] | None:
         if type(item) is dict:
             waiting += item.values()
         elif type(item) is list:
-            if item[0] == "Type" and item[1].get("form", "") not in _RELEASED_FORMS:
-                return FORMAT_OF_TYPES, f"type {item[1]['form']}"
+            if item[0] == "Type" and (part := _newer_type(item[1])) is not None:
+                return FORMAT_OF_TYPES, part
             if (part := _part_among(item, _CLASSES_5, _FIELDS_5)) is not None:
                 return FORMAT_OF_TYPES, part
             if found is None and (part := _part_among(item, _CLASSES, _FIELDS)) is not None:
                 found = FORMAT_OF_ROLES, part
             waiting += item[1:]
     return found
+
+
+def _newer_type(stored: dict[str, Any]) -> str | None:
+    if stored.get("form", "") not in _RELEASED_FORMS:
+        return f"type {stored['form']}"
+    has_fields = "precision" in stored and stored["kind"][1] == Kind.INTERVAL
+    return "interval with fields" if has_fields else None
 
 
 def _part_among(item: list[Any], classes: frozenset[str], names: dict[str, frozenset[str]]) -> str | None:

@@ -459,7 +459,11 @@ class Function(PublicStruct, frozen=True):
     @property
     def signature(self) -> str:
         """Identifies the function: several may share a name and differ in the types of their arguments."""
-        return f"{self.name}({', '.join(str(parameter.type) for parameter in self.parameters)})"
+        types = [parameter.type for parameter in self.parameters]
+        names = [
+            str(type_).replace("jsonb", "json") if type_.innermost.alias == "json" else str(type_) for type_ in types
+        ]
+        return f"{self.name}({', '.join(names)})"
 
     @property
     def is_variadic(self) -> bool:

@@ -48,10 +48,10 @@ from phantomdb.core.catalog.keys import (
     upkeep_key,
 )
 from phantomdb.core.catalog.newer import newer_part, without_descriptions
-from phantomdb.core.catalog.objects import CatalogObject, ForeignKey, Sequence, Table, TableStatistics
+from phantomdb.core.catalog.objects import CatalogObject, ForeignKey, Function, Sequence, Table, TableStatistics
 from phantomdb.core.errors import CorruptionError, SnapshotTooOld
 from phantomdb.core.errors.statements import FeatureNotSupported, QueryError
-from phantomdb.core.storage.limits import FORMAT_OF_ROLES, FORMAT_VERSION
+from phantomdb.core.storage.limits import FORMAT_OF_ROLES, FORMAT_OF_TYPES, FORMAT_VERSION
 from phantomdb.core.support.bounded import Bounded
 
 if TYPE_CHECKING:
@@ -326,7 +326,16 @@ class CatalogCache:
         if allowed == store.format == FORMAT_VERSION:
             return
         for item in filter(None, map(catalog.objects.get, catalog.objects.differences(before.objects))):
-            if (newer := newer_part(encoded(item))) is None:
+            newer = newer_part(data := encoded(item))
+            if b"plan." in data and (b"form" in data or b"Enumeration" in data):  # few objects, so it is loaded late
+                from phantomdb.core.catalog.dependencies import parts
+                from phantomdb.core.plans.compared_keys import comparison_by_keys
+
+                if (comparison := comparison_by_keys(parts(item))) is not None:
+                    newer = FORMAT_OF_TYPES, comparison
+            if isinstance(item, Function) and _has_twin(item, catalog):
+                newer = FORMAT_OF_TYPES, "a function for both json and jsonb"
+            if newer is None:
                 continue
             needed, part = newer
             if needed > allowed:
@@ -354,3 +363,12 @@ class CatalogCache:
         newest = self._newest.catalog
         catalog = newest if newest.version == version else self._recent.get(version)
         return self._recent.put(version, load(reader, self._new_id)) if catalog is None else catalog
+
+
+def _has_twin(function: Function, catalog: Catalog) -> bool:
+    """Whether another function has its name and equal types, which earlier releases take for the same function."""
+    types = [parameter.type for parameter in function.parameters]
+    return any(
+        other.id != function.id and [parameter.type for parameter in other.parameters] == types
+        for other in catalog.functions(function.schema, function.name)
+    )

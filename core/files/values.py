@@ -11,7 +11,6 @@ from __future__ import annotations
 
 import datetime
 import math
-import re
 from collections.abc import Callable, Sequence
 from decimal import Decimal
 from typing import TYPE_CHECKING, Any
@@ -30,11 +29,9 @@ from phantomdb.core.values import (
     INT,
     INTERVAL,
     JSON,
-    MINUTE_TO_SECOND,
     NULL,
     NUMERIC,
     REAL,
-    SHORT_CLOCK,
     SMALLINT,
     TEXT,
     TIME,

@@ -89,7 +89,7 @@ for _name, _python, _form, _summary, _takes_types in (
             is_strict=False,
             takes_types=_takes_types,
             summary=_summary,
-            operation=Operation.COALESCE if _name == "coalesce" else Operation.OTHER,
+            operation=Operation.COALESCE if _name == "coalesce" else Operation.EXTREME,
             is_not_longer=True,
         )
     )

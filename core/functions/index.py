@@ -889,6 +889,12 @@ FOR_OWN_TYPES: dict[str, set[str]] = {
         "||",
         "~",
     },
+    "types.money": {
+        "*",
+        "+",
+        "-",
+        "sum",
+    },
     "types.ranges.functions": {
         "&&",
         "*",

@@ -26,6 +26,7 @@ class Operation(StrEnum):
     NOT_DISTINCT = "is not distinct from"
     IN = auto()
     BETWEEN = auto()
+    EXTREME = auto()  # greatest() and least()
     EQUAL_ANY = auto()
     NOT_EQUAL_ALL = auto()
     IS_NULL = auto()

@@ -218,10 +218,13 @@ def overloads(name: str) -> Sequence[Overload]:
     elif name.startswith(PYTHON_PREFIX):
         declared: Sequence[Overload] = import_module("phantomdb.core.python_functions.calls").overloads(name)
         return declared
-    if name in _UNSORTED:
+    while name in _UNSORTED:
+        unsorted = _OVERLOADS[name]
+        in_order = sorted(unsorted, key=_precedence)  # without the lock: it may load a type, which registers overloads
         with _REGISTERING:
-            _OVERLOADS[name] = sorted(_OVERLOADS[name], key=_precedence)
-            _UNSORTED.discard(name)
+            if _OVERLOADS[name] is unsorted:
+                _OVERLOADS[name] = in_order
+                _UNSORTED.discard(name)
     return _OVERLOADS.get(name, ())
 
 
@@ -447,7 +450,9 @@ def _fit(overload: Overload, types: Sequence[Type], free: Sequence[bool]) -> tup
         elif coercion.same_shape(type_, target):
             exact += isinstance(pattern, Type)
         elif coercion.can_cast(type_, target, coercion.Context.IMPLICIT):
-            preferred += coercion.is_preferred(target)
+            is_own_storage = not type_.is_primitive and target.is_primitive and type_.kind is target.kind
+            # money becomes numeric, even if all other arguments would prefer double precision
+            preferred += len(types) + 1 if is_own_storage and type_.is_number else coercion.is_preferred(target)
             distance += coercion.distance(type_, target)  # int4 -> int8 before int4 -> numeric before int4 -> float8
         else:
             return None

@@ -146,6 +146,8 @@ def _order(table: Table, index: Index | None, access: Access) -> tuple[KeyOrder,
     for position, number in list(enumerate(table.primary_key))[skipped:]:
         if number and not _is_in_order(table.column_by_id(number).type, format_at(table.key_formats, position)):
             break
+        if number and table.column_by_id(number).type.innermost.kind is Kind.JSON:  # keys have the order of documents
+            break
         order.append((number or plan.ROW_KEY, False, None))
         if number and table.column_by_id(number).type.kind is Kind.INTERVAL:
             break

@@ -36,12 +36,10 @@ from phantomdb.core.values import (
     DOUBLE,
     INT,
     MAX_DECIMAL_PRECISION,
-    MINUTE_TO_SECOND,
     NULL,
     NUMERIC,
     OBJECT_NAMES,
     OID,
-    SHORT_CLOCK,
     TEXT,
     Kind,
     Type,
@@ -257,11 +255,7 @@ class Builder:
                 column=name,
             )
         is_cut = bool(target.alias) and target.data_type.is_cut_silently
-        value = self.cast(expression, target, is_explicit=is_cut, position=position)
-        if target.alias == MINUTE_TO_SECOND.alias and is_untyped(expression) and expression.type.kind is Kind.TEXT:
-            arguments = [expression, plan.Literal(TEXT, SHORT_CLOCK), plan.Literal(TEXT, r"0:\1")]
-            return plan.Cast(target, self.call("regexp_replace", arguments), False)
-        return value
+        return self.cast(expression, target, is_explicit=is_cut, position=position)
 
     def condition(self, expression: plan.Expression, where: str, position: int | None = None) -> plan.Expression:
         """`expression` as a condition of WHERE, ON, HAVING, ..."""

@@ -227,7 +227,9 @@ class Type(PublicStruct, frozen=True, cache_hash=True, dict=True):
     def needs_format(self) -> bool:
         """Whether JSON and other texts must not show a value as its kind of storage, but as its data type writes it."""
         inner = self.innermost
-        return bool(inner.form) and not inner.data_type.stores_text
+        if not inner.form:
+            return False
+        return not inner.data_type.stores_text or type(inner.data_type).to_json is not DataType.to_json
 
     @property
     def has_key(self) -> bool:
@@ -263,7 +265,7 @@ class Type(PublicStruct, frozen=True, cache_hash=True, dict=True):
 
     def __str__(self) -> str:
         """As PostgreSQL spells it."""
-        if not self.is_primitive:
+        if not self.is_primitive or (self.kind is Kind.INTERVAL and self.has_modifiers):
             return str(self.data_type)
         match self.kind:
             case Kind.ARRAY:
@@ -480,7 +482,7 @@ class DataType:
         return type(self).to_python is not DataType.to_python
 
     def to_json(self, value: Any) -> object:
-        """Returns what to_jsonb() makes of a value that is stored as text: a string, unless the type knows better."""
+        """Returns what to_jsonb() makes of a value: a string, unless the type knows better."""
         return self.format(value)
 
     def to_arrow(self, column: pa.Array) -> pa.Array:

@@ -15,13 +15,9 @@ from phantomdb.core.types import Primitive, Type
 from phantomdb.core.types.registry import register
 from phantomdb.core.values import (
     DATE,
-    INTERVAL,
-    MINUTE_TO_SECOND,
     TIME,
     TIMESTAMP,
     TIMESTAMPTZ,
-    Interval,
-    intervals,
     moments,
 )
 from phantomdb.core.values.digits import DIGITS_OF_SECONDS, rounded
@@ -147,5 +143,3 @@ class Timestamptz(Timestamp):
 
     def format(self, value: datetime.datetime) -> str:
         return moments.write_timestamptz(value)
-
-

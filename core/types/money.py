@@ -70,6 +70,9 @@ class Money(DataType):
     def receive(self, data: bytes, encoding: str) -> Decimal:
         return Decimal(*_CENTS.unpack(data)).scaleb(-2, EXACT)
 
+    def to_json(self, value: Decimal) -> Decimal:
+        return value
+
     def cast_from(self, source: Type) -> Cast | None:
         if not (source.is_number and source.is_primitive):
             return None

@@ -38,7 +38,7 @@ from phantomdb.core.values.casts import fields_of, writer
 from phantomdb.core.values.dynamic_types import type_of
 from phantomdb.core.values.json import read_json
 from phantomdb.core.values.moments import write_timestamptz
-from phantomdb.core.values.numbers import write_float, write_numeric
+from phantomdb.core.values.numbers import write_float
 
 TEXTS = array(TEXT)
 
@@ -67,6 +67,8 @@ def document_of(value: Any, type_: Type) -> Any:
     """A value of any type as part of a document; a value without a JSON form becomes its text."""
     if value is None or isinstance(value, JsonNull):
         return None
+    if type_.form and type_.composite is None:
+        return type_.data_type.to_json(value)
     match type_.kind:
         case Kind.ANY:
             return document_of(value, type_of(value))
@@ -77,7 +79,7 @@ def document_of(value: Any, type_: Type) -> Any:
             text = write_float(value, type_.bits)
             return _number_of(Decimal(text)) if math.isfinite(value) else text
         case Kind.DECIMAL:
-            text = write_numeric(value, type_)
+            text = writer(type_)(value)
             return _number_of(Decimal(text)) if value.is_finite() else text
         case Kind.TIMESTAMP:
             return writer(type_)(value).replace(" ", "T")
@@ -86,9 +88,7 @@ def document_of(value: Any, type_: Type) -> Any:
             return written if ":" in written[-3:] or written.endswith("infinity") else written + ":00"
         case Kind.TEXT if (row := type_.composite) is not None:
             return dict(zip(row.names, map(document_of, fields_of(value, row), row.types), strict=True))
-        case Kind.TEXT if type_.form:
-            return type_.data_type.to_json(value)
-        case Kind.JSON | Kind.BOOL | Kind.INT | Kind.TEXT if not type_.needs_format:
+        case Kind.JSON | Kind.BOOL | Kind.INT | Kind.TEXT:
             return value
     return writer(type_)(value)
 

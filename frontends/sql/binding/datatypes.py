@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from phantomdb.frontends.sql.binding.intervals import interval_type
 from phantomdb.frontends.sql.syntax import hints
 from phantomdb.frontends.sql.syntax.parse import Node, names_of
 from phantomdb.plugin import values as v
@@ -23,14 +22,12 @@ if TYPE_CHECKING:
 
 # Other words for types: PostgreSQL's serials, then names from other databases. Their modifiers have no effect.
 _SPELLINGS: dict[str, Type] = {
-    "money": v.decimal(19, 2),
     "smallserial": v.SMALLINT,
     "serial2": v.SMALLINT,
     "serial": v.INT,
     "serial4": v.INT,
     "bigserial": v.BIGINT,
     "serial8": v.BIGINT,
-    "jsonpath": v.TEXT,
     "string": v.TEXT,
     "nvarchar": v.TEXT,
     "double": v.DOUBLE,
@@ -94,8 +91,6 @@ def _element(type_name: Node, names: Names | None) -> Type:
     if _names_array(type_name):
         return v.array(type_named(name[1:]) or v.TEXT)
     modifiers = modifiers_of(type_name)
-    if name == "interval":
-        return interval_type(modifiers, position)
     if name == "nvarchar" and modifiers:
         name = "varchar"
     if name in _SPELLINGS:

@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 
 from phantomdb.frontends.sql.binding import catalog_types
 from phantomdb.frontends.sql.binding.binders import BaseExpressionBinder
-from phantomdb.frontends.sql.binding.datatypes import domain_of, modifiers_of, name_of_type, type_of
+from phantomdb.frontends.sql.binding.datatypes import domain_of, type_of
 from phantomdb.frontends.sql.binding.rows import RowBinder, parts_of, subquery_of
 from phantomdb.frontends.sql.binding.scope import Relation
 from phantomdb.frontends.sql.binding.subscripts import rectangular
@@ -310,7 +310,6 @@ class ExpressionBinder(BaseExpressionBinder):
     def _cast(self, body: Node) -> plan.Expression:
         type_name, argument = body["typeName"], body["arg"]
         position = location_of(argument) if "A_Const" in argument else location_of(body)
-        name = name_of_type(type_name)
         target = type_of(type_name, self.queries.names)
         if "A_ArrayExpr" not in argument:
             value = self.bind(argument)

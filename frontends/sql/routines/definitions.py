@@ -17,7 +17,7 @@ from phantomdb.frontends.sql.definitions.steps import Work
 from phantomdb.frontends.sql.definitions.tables import is_in_temporary_schema, temporary_schema
 from phantomdb.frontends.sql.routines.embedded import unplaced
 from phantomdb.frontends.sql.routines.inlining import inside, result_types
-from phantomdb.frontends.sql.routines.overloads import functions_named
+from phantomdb.frontends.sql.routines.overloads import functions_named, json_names
 from phantomdb.frontends.sql.routines.replacing import with_replaced
 from phantomdb.frontends.sql.routines.run import compiled
 from phantomdb.frontends.sql.settings import stored_setting
@@ -45,7 +45,7 @@ from phantomdb.plugin.errors import (
     WrongObjectType,
 )
 from phantomdb.plugin.plans import Builder, plan
-from phantomdb.plugin.values import BIGINT, REGCLASS, TEXT, VOID, Type
+from phantomdb.plugin.values import BIGINT, REGCLASS, TEXT, VOID, Kind, Type
 
 KINDS = {"OBJECT_FUNCTION": "function", "OBJECT_PROCEDURE": "procedure", "OBJECT_ROUTINE": ""}
 _NO_EFFECT = {"parallel", "cost", "rows", "leakproof", "support"}
@@ -238,7 +238,10 @@ def _create(catalog: Catalog, work: Work, function: Function, may_replace: bool)
 
 
 def _with_types(catalog: Catalog, functions: Sequence[Function], types: Sequence[Type]) -> Function | None:
+    """The function with these types of parameters. One for json is not the one for jsonb."""
     for function in functions:
+        if function.language and json_names([item.type for item in function.parameters]) != json_names(types):
+            continue
         # release 799e944 stored a regclass as a bigint
         wanted = [BIGINT if type_ == REGCLASS and not function.language else type_ for type_ in types]
         with suppress(UndefinedObject):  # it takes the rows of a table that is gone
@@ -329,7 +332,11 @@ def existing_function(work: Work, body: Node, kind: str) -> Function:
         function = next(iter(functions), None)
     else:
         types = [current_type(_type(work.names, item["TypeName"])[0], catalog) for item in body.get("objargs", ())]
-        function, shown = _with_types(catalog, functions, types), f"{shown}({', '.join(map(str, types))})"
+        swapped = [
+            replace(type_, alias="" if type_.alias else "json") if type_.kind is Kind.JSON else type_ for type_ in types
+        ]
+        function = _with_types(catalog, functions, types) or _with_types(catalog, functions, swapped)
+        shown = f"{shown}({', '.join(map(str, types))})"
     if function is None:
         raise UndefinedFunction(f"{word or 'function'} {shown} does not exist")
     if word and function.is_procedure is not (word == "procedure"):

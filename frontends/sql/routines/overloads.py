@@ -149,6 +149,11 @@ def _visible(candidates: list[_Candidate]) -> list[_Candidate]:
     return visible
 
 
+def json_names(types: Sequence[Type]) -> list[str]:
+    """Which of the types are json and which jsonb. The two are equal as types, but a function may exist for each."""
+    return [type_.innermost.data_type.name for type_ in types if type_.innermost.kind is Kind.JSON]
+
+
 def _exact(values: Sequence[plan.Expression], types: Sequence[Type]) -> int:
     return sum(
         not is_untyped(value) and same_shape(value.type, type_) for value, type_ in zip(values, types, strict=True)
@@ -168,6 +173,7 @@ def _best(candidates: list[_Candidate], values: list[plan.Expression]) -> list[_
             for value, type_ in zip(values, candidate.types, strict=True)
         )
     )
+    candidates = most(lambda candidate: json_names(candidate.types) == json_names([value.type for value in values]))
     unknown = [index for index, value in enumerate(values) if is_untyped(value)]
     for index in unknown:
         texts = [item for item in candidates if item.types[index].is_text]

@@ -36,3 +36,8 @@ select 'open'::state < 'open'::door;
 create table login (who name);
 insert into login values (repeat('x', 70)) returning length(who);
 select '"pg_catalog"."int4"'::regtype::text, '"pg_catalog"."_text"'::regtype::text;
+create function kind(json) returns text language sql as 'select ''json''';
+create or replace function kind(jsonb) returns text language sql as 'select ''jsonb''';
+select kind('1'::json), kind('1'::jsonb);
+drop function kind(json);
+select kind('1'::jsonb);

@@ -89,6 +89,8 @@ def _name(type_: Type) -> str:
         return "own" if type_.composite.id else "record"
     if type_.kind is Kind.TEXT and type_.length is None and not type_.form:
         return "text"
+    if type_.kind is Kind.INTERVAL:
+        return "interval"
     name = str(type_).split("(")[0]
     if type_.kind is Kind.ARRAY:
         return _name(type_.element) + "[]" if type_.element is not None else name
