@@ -44,7 +44,8 @@ def register(definition: D) -> D:
     is_built_in = definition.__module__.startswith(f"{__package__}.")
     if not is_built_in:
         all_types()
-    taken = [name for name in names if name in _BY_NAME] + [f"oid {oid}" for oid in oids if oid in _BY_OID]
+    holders = {name: _BY_NAME.get(name) for name in names} | {f"oid {oid}": _BY_OID.get(oid) for oid in oids}
+    taken = [what for what, holder in holders.items() if holder is not None and _origin(holder) != _origin(definition)]
     if taken:
         raise InvalidArgument(f"cannot register the type {definition.name}: another type has {taken[0]}")
     _BY_NAME.update(dict.fromkeys(names, definition))
@@ -52,6 +53,11 @@ def register(definition: D) -> D:
     for name in definition.python_classes:
         _BY_CLASS.setdefault(name, definition)
     return definition
+
+
+def _origin(definition: Definition) -> tuple[str, str, str]:
+    """What stays the same when a class is defined again, as in a notebook."""
+    return definition.__module__, definition.__qualname__, definition.name
 
 
 def _load(module: str) -> ModuleType:

@@ -14,6 +14,7 @@ import pytest
 import phantomdb
 from tests.support.pages import PYTHON_BLOCK
 from tests.support.paths import ROOT, environment
+from tests.support.registries import without_traces
 
 PAGES = [*sorted(ROOT.glob("*.md")), ROOT / "clients/javascript/README.md", *sorted((ROOT / "docs").rglob("*.md"))]
 MODULE = re.compile(r"`((?:[\w.]+/)*\w+\.(?:pyx|pxd|py))\b")
@@ -43,8 +44,9 @@ def test_the_python_of_each_page_runs(page: Path, tmp_path: Path, monkeypatch: p
     monkeypatch.chdir(tmp_path)
     program = tmp_path / f"{page.stem}.py"
     program.write_text(python_of(page), "utf-8")
-    for _ in range(2):  # as often as one likes
-        runpy.run_path(str(program))
+    with without_traces():
+        for _ in range(2):  # as often as one likes
+            runpy.run_path(str(program))
 
 
 def test_each_page_has_folders_of_its_own() -> None:

@@ -16,6 +16,7 @@ import phantomdb
 from phantomdb import dbapi
 from phantomdb.plugin.errors import InvalidArgument, InvalidTextRepresentation, UndefinedFunction
 from phantomdb.plugin.values import INT, Cast, CastContext, DataType, Kind, Type, register_type, scalar_function
+from tests.support.registries import without_traces
 
 
 @dataclass(frozen=True)
@@ -26,7 +27,6 @@ class Version:
         return ".".join(map(str, self.parts))
 
 
-@register_type
 class VersionType(DataType):
     """1.9 comes before 1.10, and 1.2 equals 1.2.0. It is stored as bytes, one for each part."""
 
@@ -57,16 +57,21 @@ class VersionType(DataType):
         return pa.array([None if value is None else list(value) for value in column.to_pylist()], pa.list_(pa.uint8()))
 
 
-scalar_function("major_of", (VersionType.declare(),), INT, lambda value: value[0], summary="the first part")
-
-
-@register_type
 class Opaque(DataType):
     name, oid = "opaque", 9002
     is_comparable = False
 
     def parse(self, text: str) -> str:
         return text
+
+
+@pytest.fixture(scope="module", autouse=True)
+def registered() -> Iterator[None]:
+    with without_traces():
+        register_type(VersionType)
+        register_type(Opaque)
+        scalar_function("major_of", (VersionType.declare(),), INT, lambda value: value[0], summary="the first part")
+        yield
 
 
 @pytest.fixture
