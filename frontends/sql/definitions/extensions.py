@@ -25,7 +25,7 @@ from phantomdb.plugin.postgres import EXTENSIONS
 
 
 def bind_create_extension(work: Work, node: Node) -> None:
-    """CreateExtensionStmt. CASCADE has nothing to do, since none of the extensions requires another."""
+    """CreateExtensionStmt."""
     only(work, node, "extname", "if_not_exists", "options")
     name, database = node["extname"], work.names.database
     if name not in EXTENSIONS:
@@ -37,6 +37,8 @@ def bind_create_extension(work: Work, node: Node) -> None:
         _complain(work, name, DuplicateObject(f'extension "{name}" already exists'), "if_not_exists" in node)
         return
     _check_version(work, name, chosen)
+    if "cascade" in chosen:
+        work.notice("CASCADE has no effect here: no extension requires another")
     try:
         schema = _schema(work, schema_name)
     except (UndefinedSchema, FeatureNotSupported) as error:

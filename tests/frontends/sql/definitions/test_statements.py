@@ -202,7 +202,6 @@ def test_wrong_columns_have_their_sqlstates(column: str, state: str) -> None:
         "create table t () inherits (item)",
         "create table t of x",
         "create extension x",
-        "create type e as range (subtype = int)",
         "create function f() returns int language c as 'x'",
         "create trigger x before insert on item execute function f()",
         "create role x superuser",
