@@ -11,11 +11,12 @@ from pathlib import Path
 import pytest
 
 import phantomdb
-from tests.support.lock_schedules import SCHEDULES
+from tests.support import exclusion_schedules, lock_schedules
 from tests.support.mutations import MUTATIONS
 from tests.support.paths import ROOT, environment
 
 PACKAGE = Path(phantomdb.__file__).absolute().parent
+SCHEDULES = lock_schedules.SCHEDULES | exclusion_schedules.SCHEDULES
 
 
 def test_each_mutation_names_code_and_a_test_that_exist() -> None:

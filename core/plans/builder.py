@@ -107,8 +107,17 @@ def _as_deep(target: Type, text: str) -> Type:
 
 
 def _is_list(expression: plan.Expression, target: Type) -> bool:
-    """Whether it is a list parameter where JSON is expected: a Python list can be an array or JSON."""
-    return isinstance(expression, plan.Parameter) and expression.type.kind is Kind.ARRAY and target.kind is Kind.JSON
+    """Whether it is a list parameter that stands for the target. A Python list can be an array or JSON, and one of
+    texts can be an array or a multirange of the types whose Python classes are passed as texts."""
+    element = expression.type.element
+    if not isinstance(expression, plan.Parameter) or element is None:
+        return False
+    has_texts = element.is_text or element.kind is Kind.NULL
+    return target.kind is Kind.JSON or (
+        has_texts
+        and target.innermost.data_type.typtype in ("r", "m")
+        and (coercion.can_cast(expression.type, target, Context.EXPLICIT))
+    )
 
 
 class RowParts(NamedTuple):

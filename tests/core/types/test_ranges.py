@@ -41,7 +41,7 @@ ROW = (
 @pytest.fixture
 def db(db: phantomdb.Database) -> phantomdb.Database:
     db.sql(TABLE)
-    db.sql("INSERT INTO t VALUES (?, ?, ?::daterange[], ?)", ROW)
+    db.sql("INSERT INTO t VALUES (?, ?, ?, ?)", ROW)
     return db
 
 

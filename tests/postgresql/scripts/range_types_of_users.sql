@@ -9,6 +9,8 @@ select '["a b","x""y\\"]'::words::text, '(""," ")'::words::text, '[\(,a\,)'::wor
 select floatrange(1.5, 'NaN') @> 'Infinity'::float8, (floatrange(1, 5) * '[2.5,9]')::text, floatrange('[1,2]')::text, pg_typeof(multirange(floatrange(1, 2)))::text;
 select spans('1 day', '2 days') = spans('24 hours', '48 hours'), spans('1 day', '2 days') -|- spans('48 hours', '3 days'), spans_multirange(spans('1 day', '1 mon'))::text;
 select lists('{1,2}', '{2}')::text, lists('{1,2}', '{2}') @> '{1,9}'::int[], upper(lists('{1,2}', '{2,NULL}'));
+create type cashrange as range (subtype = money);
+select '(2,1500]'::cashrange::text, cashrange('1', '2') @> '1.5'::money, lower('[$3.50,)'::cashrange)::text, ('[1,3)'::cashrange * '[2,)')::text;
 select timerange('11:00', '10:00');
 select timerange(1, 2);
 select timerange('10:00', '11:00') && floatrange(1, 2);
