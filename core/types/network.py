@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
-from ipaddress import IPv4Interface, IPv6Interface, ip_address, ip_interface
+from ipaddress import IPv4Address, IPv4Interface, IPv6Interface, ip_address, ip_interface
 from typing import Any
 
 from phantomdb.core.errors.statements import InvalidParameterValue, InvalidTextRepresentation, NumericValueOutOfRange
@@ -28,6 +28,9 @@ _PLAIN_IPV4 = pattern(r"\.".join([r"(?:25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-
 
 class _Address(DataType):
     category = "I"
+
+    def format(self, value: str) -> str:
+        return _shown(value)
 
     def key(self, value: str) -> bytes:
         """Addresses are ordered by version, network, length of the mask, and address."""
@@ -116,6 +119,17 @@ def _read(text: str, kind: str) -> Interface:
         raise InvalidTextRepresentation(f'invalid input syntax for type {kind}: "{text}"') from None
 
 
+def _shown(text: str) -> str:
+    """A stored address as PostgreSQL writes it, which has an IPv4 address inside an IPv6 one with dots."""
+    if not text.startswith("::"):
+        return text
+    address, slash, length = text.partition("/")
+    head, tail = divmod(int(ip_address(address)), 1 << 32)
+    if head == 0xFFFF or (head == 0 and tail > 0xFFFF):
+        return f"::{'ffff:' * bool(head)}{IPv4Address(tail)}{slash}{length}"
+    return text
+
+
 def write_inet(value: Interface) -> str:
     """The mask is left out where it covers the whole address."""
     mapped = getattr(value.ip, "ipv4_mapped", None)
@@ -128,7 +142,7 @@ def write_inet(value: Interface) -> str:
 
 
 def _with_mask(text: str) -> str:
-    return text if "/" in text else f"{text}/{128 if ':' in text else 32}"
+    return _shown(text if "/" in text else f"{text}/{128 if ':' in text else 32}")
 
 
 def _network(text: str) -> str:
@@ -175,7 +189,7 @@ def _abbreviated(text: str) -> str:
     address, slash, length = text.partition("/")
     if slash and ":" not in address:
         address = ".".join(address.split(".")[: max(1, -(-int(length) // 8))])
-    return address + slash + length
+    return _shown(address + slash + length)
 
 
 def _of_network(part: str) -> Callable[[str], str]:
@@ -200,8 +214,8 @@ for _symbol, _python, _summary in (
 scalar("+", (INET, BIGINT), INET, _moved, None, "the address n after this one")
 scalar("-", (INET, BIGINT), INET, lambda text, count: _moved(text, -count), None, "the address n before this one")
 scalar("-", (INET, INET), BIGINT, _distance, None, "the number of addresses between the two")
-scalar("host", (INET,), TEXT, lambda text: text.partition("/")[0], None, "the address without its mask")
-scalar("abbrev", (INET,), TEXT, lambda text: text, None, "the shortest form")
+scalar("host", (INET,), TEXT, lambda text: _shown(text).partition("/")[0], None, "the address without its mask")
+scalar("abbrev", (INET,), TEXT, _shown, None, "the shortest form")
 scalar("abbrev", (CIDR,), TEXT, _abbreviated, None, "the shortest form")
 scalar("family", (INET,), INT, lambda text: ip_interface(text).version, None, "4 or 6")
 scalar("masklen", (INET,), INT, lambda text: ip_interface(text).network.prefixlen, None, "the length of the mask")

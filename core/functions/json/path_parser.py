@@ -13,12 +13,17 @@ A node is a tuple that begins with its kind:
 
 from __future__ import annotations
 
-import json
 import re
+import sys
 from functools import lru_cache
 from typing import Any, NamedTuple
 
-from phantomdb.core.errors.statements import StatementTooComplex, SyntaxFailure
+from phantomdb.core.errors.statements import (
+    InvalidTextRepresentation,
+    StatementTooComplex,
+    SyntaxFailure,
+    UntranslatableCharacter,
+)
 from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values.numbers import read_numeric
 
@@ -32,6 +37,8 @@ _TOKEN = pattern(
     |(?P<sign>\*\*|&&|\|\||==|!=|<>|<=|>=|[?%$.\[\]{}()|&!=<>@\#,*:+/-])|(?P<word>[^\s?%$.\[\]{}()|&!=<>@\#,*:+/"\\-]+)""",
     re.VERBOSE | re.DOTALL,
 )
+_ESCAPE = pattern(r"(?s)\\(?:x([0-9a-fA-F]{2})|u([0-9a-fA-F]{4})|u\{([0-9a-fA-F]{1,6})\}|(.))")
+_CONTROLS = {"b": "\b", "f": "\f", "n": "\n", "r": "\r", "t": "\t", "v": "\v"}
 _COMPARISONS = {"==": "=", "!=": "<>", "<>": "<>", "<": "<", "<=": "<=", ">": ">", ">=": ">="}
 _CONSTANTS = {"true": True, "false": False, "null": None}
 
@@ -47,6 +54,14 @@ def parse(text: str) -> Path:
     if len(text) > MAX_LENGTH:
         raise StatementTooComplex(f"a path may have at most {MAX_LENGTH} characters")
     return _Parser(text).path()
+
+
+def _unescaped(escape: re.Match[str]) -> str:
+    *numbers, letter = escape.groups("")
+    code = int("".join(numbers) or "0", 16)
+    if letter in ("u", "x") or code > sys.maxunicode:
+        raise SyntaxFailure(f"invalid escape in a path: {escape[0]}")
+    return _CONTROLS.get(letter, letter) or chr(code)
 
 
 class _Parser:
@@ -98,11 +113,13 @@ class _Parser:
         return self.tokens[self.at - 1][1]
 
     def string(self) -> str:
-        text = self.take("text")
+        text = _ESCAPE.sub(_unescaped, self.take("text")[1:-1])
+        if "\0" in text:
+            raise UntranslatableCharacter("unsupported Unicode escape sequence: \\u0000 cannot be converted to text")
         try:
-            return str(json.loads(re.sub(r"\\x([0-9a-fA-F]{2})", r"\\u00\1", text), strict=False))
-        except ValueError:
-            raise SyntaxFailure(f"not a text of JSON: {text}") from None
+            return text.encode("utf-16", "surrogatepass").decode("utf-16")  # joins the pairs of surrogates
+        except UnicodeDecodeError:
+            raise InvalidTextRepresentation("invalid input syntax for type jsonpath: unpaired surrogate") from None
 
     # ---------------------------------------------------------------- operators, the loosest first
 

@@ -41,3 +41,8 @@ create or replace function kind(jsonb) returns text language sql as 'select ''js
 select kind('1'::json), kind('1'::jsonb);
 drop function kind(json);
 select kind('1'::jsonb);
+select concat('::4.3.2.1/24'::inet), host('::4.3.2.1'::inet), concat('::ffff:1.2.3.4'::cidr), '::2'::inet, '{::4.3.2.1}'::inet[], '::4.3.2.1'::inet::text;
+select '"\x50\u0067\u{53}\v\z\ud83d\ude04"'::jsonpath::text;
+select '"\ud83d"'::jsonpath;
+select '"\u0000"'::jsonpath;
+select '"\u00"'::jsonpath;
