@@ -630,6 +630,7 @@ for _operator in ("like", "not like", "ilike", "not ilike", "~", "!~", "~*", "!~
             "true for at least one element" if _is_any else "true for all elements",
             is_strict=False,
             takes_types=True,
+            searches_text=True,
         )
 
 

@@ -19,7 +19,7 @@ from phantomdb.core.functions.registry import Overload, resolve
 from phantomdb.core.functions.text.strings import lower, upper
 from phantomdb.core.types import Cast, Context, DataType, unchanged
 from phantomdb.core.types.registry import register
-from phantomdb.core.values import INT, TEXT, Type
+from phantomdb.core.values import INT, TEXT, Type, array
 from phantomdb.core.values.casts import caster
 
 
@@ -107,6 +107,10 @@ for _blind, _names in {
     for _name in _names:
         for _second in (CITEXT, TEXT):
             _define(_name, _of_text(_blind, TEXT, TEXT), second=_second)
+
+for _name, _blind in {"like": "ilike", "not like": "not ilike", "~": "~*", "!~": "!~*"}.items():
+    for _word in ("any", "all"):
+        _define(f"{_name} {_word}", _of_text(f"{_blind} {_word}", TEXT, array(TEXT)), second=array(TEXT))
 
 for _name in ("similar to", "not similar to"):
     _like = _of_text(_name, TEXT, TEXT)

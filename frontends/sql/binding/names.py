@@ -10,7 +10,6 @@ from phantomdb.frontends.sql.syntax import hints
 from phantomdb.frontends.sql.syntax.parse import Node, names_of
 from phantomdb.plugin.catalog import TEMPORARY_SCHEMA, Catalog, Domain, Schema, Table, View
 from phantomdb.plugin.catalog import Sequence as SequenceObject
-from phantomdb.plugin.ddl import built_in_collation, declared_with
 from phantomdb.plugin.errors import (
     FeatureNotSupported,
     NotInThatState,
@@ -108,6 +107,8 @@ class Names:
 
     def collation(self, name: list[Node], position: int | None = None) -> Collation:
         """The collation behind COLLATE. Raises UndefinedObject or UndefinedSchema if there is none."""
+        from phantomdb.plugin.ddl import built_in_collation  # few statements need it
+
         *schema, last = names_of(name)
         found = built_in_collation(last) if schema in ([], ["pg_catalog"]) else None
         if found is None and schema != ["pg_catalog"]:
@@ -123,6 +124,8 @@ class Names:
         """The type of a definition that may have COLLATE. Raises UndefinedObject or DatatypeMismatch."""
         if (clause := node.get("collClause")) is None:
             return type_
+        from phantomdb.plugin.ddl import declared_with
+
         position = clause.get("location")
         return declared_with(type_, self.collation(clause["collname"], position), position)
 
