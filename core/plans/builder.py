@@ -420,6 +420,8 @@ class Builder:
                 position=position,
                 extensions=self.extensions,
             )
+        if Like.ARRAY in resolved.overload.arguments and (typed := self._with_typed_lists(arguments)) is not None:
+            return self._resolved(name, typed, position)
         operands = [
             self.cast(argument, type_, is_explicit=False, position=position)
             if is_untyped(argument) or argument.type != type_
@@ -429,6 +431,15 @@ class Builder:
         if resolved.is_collated or self._collations.explicit:
             return self._collated(arguments, operands, resolved, position)
         return operands, resolved
+
+    def _with_typed_lists(self, arguments: Sequence[plan.Expression]) -> list[plan.Expression] | None:
+        """A parameter that is a list of str takes the type of another argument, as one str does, where it would
+        otherwise turn that argument into text: `mail = ANY (?)` of a citext. None: there is no such list."""
+        is_list = [isinstance(item, plan.Parameter) and item.type.element == TEXT for item in arguments]
+        own = next((item.type.innermost for item in arguments if item.type.innermost.form), None)
+        if own is None or not any(is_list):
+            return None
+        return [self.cast(item, array(own)) if is_it else item for item, is_it in zip(arguments, is_list, strict=True)]
 
     def _collated(
         self,

@@ -345,7 +345,8 @@ class DataType:
     name: ClassVar[str]  # as in pg_type. Catalogs store it, so it never changes.
     sql_name: ClassVar[str] = ""  # as format_type() writes it, if that is not `name`
     other_names: ClassVar[tuple[str, ...]] = ()  # that SQL accepts too
-    oid: ClassVar[int]  # PostgreSQL's. It has none for the types of extensions: ours take 8000 to 8999.
+    # PostgreSQL's. The types of extensions take 14000 to 14999, since drivers look up only oids from 10000 on.
+    oid: ClassVar[int]
     array_oid: ClassVar[int] = 0
     category: ClassVar[str] = "U"  # pg_type.typcategory. Only types of one category other than U have a common type.
     is_preferred: ClassVar[bool] = False  # within the category, when overloads fit equally well

@@ -16,7 +16,7 @@ from msgspec.structs import replace
 from phantomdb.core.functions import registry
 from phantomdb.core.functions.properties import Operation
 from phantomdb.core.functions.registry import Overload, resolve
-from phantomdb.core.functions.text.strings import lower, upper
+from phantomdb.core.functions.text.strings import folded, lower, upper
 from phantomdb.core.types import Cast, Context, DataType, unchanged
 from phantomdb.core.types.registry import register
 from phantomdb.core.values import INT, TEXT, Type, array
@@ -25,7 +25,7 @@ from phantomdb.core.values.casts import caster
 
 @register
 class Citext(DataType):
-    name, oid, array_oid = "citext", 8000, 8001
+    name, oid, array_oid = "citext", 14000, 14001
     category, extension = "S", "citext"
     is_canonical = False
     key_version = f"1, Unicode {unicodedata.unidata_version}"  # a later version gives more letters a lower case
@@ -34,7 +34,7 @@ class Citext(DataType):
         return text
 
     def key(self, value: str) -> bytes:
-        return lower(value).encode()
+        return folded(value).encode()
 
     def cast_from(self, source: Type) -> Cast | None:
         return Cast(Context.ASSIGNMENT, caster(source, TEXT), is_immutable=source.is_text)
@@ -75,7 +75,7 @@ def _with_flag(function: Callable[..., Any], place: int) -> Callable[..., Any]:
 
 
 def _in_lower_case(test: Callable[..., bool]) -> Callable[..., bool]:
-    return lambda *texts: test(*map(lower, texts))
+    return lambda *texts: test(*map(folded, texts))
 
 
 def _replace(text: str, old: str, new: str) -> str:
@@ -93,7 +93,7 @@ def _translate(text: str, old: str, new: str) -> str:
 
 
 def _strpos(text: str, part: str) -> int:
-    return lower(text).find(lower(part)) + 1
+    return folded(text).find(folded(part)) + 1
 
 
 for _blind, _names in {

@@ -26,6 +26,7 @@ _INT32, _UINT32, _ARRAY = struct.Struct(">i"), struct.Struct(">I"), struct.Struc
 _SPELLED = frozenset({Kind.DECIMAL, Kind.FLOAT, Kind.INTERVAL, Kind.TIMESTAMPTZ, Kind.JSON, Kind.ANY})
 # The types that a client may name for each other in binary data: texts, JSON, and integers as the ids of objects.
 _TEXTS, _JSONS = (19, 25, 1042, 1043), (114, 3802)
+_FIRST_UNFIXED_OID = 10_000  # from here on oids differ between servers, so data from another may have any
 _IDS = frozenset({24, 26, 28, 29, 2202, 2203, 2204, 2205, 2206, 4089, 4096})
 _OID = 26
 
@@ -279,6 +280,7 @@ def _named_by_client(type_: Type, named: int) -> DataType:
     """as_named() for a part of a value. Raises DatatypeMismatch if the id is that of another type."""
     is_alike = (
         named == shown_oid(type_)
+        or min(named, shown_oid(type_)) >= _FIRST_UNFIXED_OID
         or (type_.kind is Kind.JSON and named in _JSONS)
         or (shown_type(type_).kind is Kind.TEXT and named in _TEXTS)
         or (type_.kind is Kind.INT and named in _IDS)

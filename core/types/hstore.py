@@ -46,7 +46,7 @@ _NULL_SIZE = b"\xff\xff\xff\xff"
 
 @register
 class Hstore(DataType):
-    name, oid, array_oid = "hstore", 8010, 8011
+    name, oid, array_oid = "hstore", 14010, 14011
     extension = "hstore"
 
     def parse(self, text: str) -> str:

@@ -125,6 +125,11 @@ def _by_letter(change: Callable[[str], str]) -> Callable[[str], str]:
 lower, upper = _by_letter(str.lower), _by_letter(str.upper)
 
 
+def folded(text: str) -> str:
+    """lower(), for comparing without case. It also takes the dot from İ, which lower() leaves as it always has."""
+    return lower(text.replace("\N{LATIN CAPITAL LETTER I WITH DOT ABOVE}", "i"))
+
+
 def _initcap(text: str) -> str:
     letters, is_inside = [], False
     for letter in text:

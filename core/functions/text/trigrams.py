@@ -16,7 +16,7 @@ from operator import itemgetter
 from phantomdb.core import context
 from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.functions.registry import Volatility, scalar
-from phantomdb.core.functions.text.strings import lower
+from phantomdb.core.functions.text.strings import folded
 from phantomdb.core.support.pattern import pattern
 from phantomdb.core.values import BOOL, REAL, TEXT, array
 from phantomdb.core.values.numbers import to_real
@@ -30,7 +30,7 @@ _CACHED_CHARACTERS = 1000
 
 
 def _trigrams_by_word(text: str) -> list[list[str]]:
-    padded = [f"  {lower(word)} " for word in _WORD.findall(text)]
+    padded = [f"  {folded(word)} " for word in _WORD.findall(text)]
     return [[word[at : at + 3] for at in range(len(word) - 2)] for word in padded]
 
 

@@ -25,7 +25,7 @@ _PATH = re.compile(r"(\w++(\.\w++)*+)?")
 
 @register
 class Ltree(LtreeType):
-    name, oid, array_oid = "ltree", 8020, 8021
+    name, oid, array_oid = "ltree", 14020, 14021
 
     def parse(self, text: str) -> str:
         return _read(text)

@@ -97,7 +97,7 @@ def needed_labels(pattern: str) -> tuple[list[str], list[str]]:
 
 @register
 class Lquery(LtreeType):
-    name, oid, array_oid = "lquery", 8022, 8023
+    name, oid, array_oid = "lquery", 14022, 14023
     is_comparable = False
 
     def parse(self, text: str) -> str:

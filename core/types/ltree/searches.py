@@ -94,7 +94,7 @@ def needed_labels(search: str) -> list[str]:
 
 @register
 class Ltxtquery(LtreeType):
-    name, oid, array_oid = "ltxtquery", 8024, 8025
+    name, oid, array_oid = "ltxtquery", 14024, 14025
     is_comparable = False
 
     def parse(self, text: str) -> str:

@@ -3,10 +3,12 @@ tests/postgresql/scripts/ compares their SQL with PostgreSQL's."""
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Iterator
 from pathlib import Path
 from random import Random
 
+import asyncpg
 import pytest
 import sqlalchemy as sa
 from sqlalchemy.dialects import postgresql as pg
@@ -14,6 +16,7 @@ from sqlalchemy.dialects import postgresql as pg
 import phantomdb
 from phantomdb.core.errors.statements import ProgramLimitExceeded, SyntaxFailure, UniqueViolation
 from phantomdb.core.types import collators
+from tests.support.postgresql.wire import served
 
 SETUP = """
     CREATE EXTENSION citext; CREATE EXTENSION hstore; CREATE EXTENSION ltree;
@@ -43,6 +46,25 @@ def test_python_passes_and_gets_a_dict_for_an_hstore(db: phantomdb.Database) -> 
     tags = {"a": 'x"\\', "": None, "NULL": "NULL"}
     db.sql("UPDATE person SET tags = ? WHERE login = 'ADAM'", [tags])
     assert db.sql("SELECT tags FROM person WHERE tags @> ?::hstore", [tags]).fetchall() == [(tags,)]
+
+
+def test_a_list_of_texts_beside_a_citext_is_compared_without_case(db: phantomdb.Database) -> None:
+    assert db.sql("SELECT login FROM person WHERE mail = ANY (?)", [["ADAM@X"]]).scalar() == "adam"
+    assert db.sql("SELECT login FROM person WHERE ARRAY[mail] && ?", [["ADAM@X"]]).scalar() == "adam"
+    assert db.sql("SELECT 'İst'::citext = 'IST'").scalar()
+
+
+def test_asyncpg_looks_the_types_up_and_passes_them_as_texts(db: phantomdb.Database) -> None:
+    async def ask(port: int) -> list[object]:
+        connection = await asyncpg.connect(host="127.0.0.1", port=port, user="app", database="main")
+        await connection.set_builtin_type_codec("hstore", codec_name="pg_contrib.hstore")
+        query = "SELECT mail, ARRAY[mail], tags, $2::ltree FROM person WHERE mail = $1"
+        row = await connection.fetchrow(query, "ZOE@X", "a.b")
+        await connection.close()
+        return list(row)
+
+    with served(db) as port:
+        assert asyncio.run(ask(port)) == ["Zoe@x", ["Zoe@x"], {"a": "1"}, "a.b"]
 
 
 def test_patterns_of_paths_take_no_exponential_time_and_no_stack(db: phantomdb.Database) -> None:

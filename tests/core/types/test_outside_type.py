@@ -30,7 +30,7 @@ class Version:
 class VersionType(DataType):
     """1.9 comes before 1.10, and 1.2 equals 1.2.0. It is stored as bytes, one for each part."""
 
-    name, oid, array_oid = "version", 9000, 9001
+    name, oid, array_oid = "version", 15000, 15001
     storage = Kind.BYTES
     is_canonical = False
     python_classes = (f"{__name__}.Version",)
@@ -58,7 +58,7 @@ class VersionType(DataType):
 
 
 class Opaque(DataType):
-    name, oid = "opaque", 9002
+    name, oid = "opaque", 15002
     is_comparable = False
 
     def parse(self, text: str) -> str:
@@ -120,7 +120,7 @@ def test_it_has_its_forms_in_arrow_json_and_graphql(db: phantomdb.Database) -> N
 def test_the_catalog_shows_it(db: phantomdb.Database) -> None:
     types = "SELECT format_type(atttypid, atttypmod) FROM pg_attribute WHERE attrelid = 'release'::regclass"
     assert first(db, f"{types} AND attnum > 1 ORDER BY attnum") == ["version", "version[]"]
-    assert first(db, "SELECT typarray FROM pg_type WHERE oid = 'version'::regtype") == [9001]
+    assert first(db, "SELECT typarray FROM pg_type WHERE oid = 'version'::regtype") == [15001]
 
 
 def test_a_process_without_the_type_is_told_so(db: phantomdb.Database, tmp_path: Path) -> None:

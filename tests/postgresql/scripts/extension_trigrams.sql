@@ -1,7 +1,7 @@
 -- in both executors
 create extension pg_trgm;
 create extension unaccent;
-select show_trgm('Cat''s a-1'), show_trgm(''), show_trgm('_');
+select similarity('İst', 'ist'), show_trgm('Cat''s a-1'), show_trgm(''), show_trgm('_');
 create table place (name text);
 insert into place values ('Saint-Étienne'), ('Sankt Pölten'), ('St Etienne du Mont'), ('Stettin'), ('Mont Saint Michel'), (''), (null);
 select name, similarity(name, 'saint etienne'), name <-> 'saint etienne' from place order by 1;

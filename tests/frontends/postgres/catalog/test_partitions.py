@@ -185,7 +185,6 @@ def test_copy_and_graphql_refuse_rows_that_fit_no_partition(tmp_path: Path) -> N
         "CREATE TABLE x (a vector(3))",
         "CREATE TABLE x (a public.vector(3))",
         "SELECT to_tsvector('a')",
-        "SELECT similarity('a', 'b')",
         "CREATE EXTENSION vector",
         "CREATE INDEX ON city USING hnsw (name)",
         "CREATE TEXT SEARCH CONFIGURATION c (COPY = english)",
