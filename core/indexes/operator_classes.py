@@ -37,9 +37,15 @@ _classes: dict[str, dict[str, OperatorClass]] = {}  # by the name of the method,
 
 def register_operator_class(operator_class: OperatorClass) -> None:
     """Adds a class to its method. Raises DuplicateObject if the method has another one of that name."""
-    known = _classes.setdefault(operator_class.structure, {}).setdefault(operator_class.name, operator_class)
-    if type(known) is not type(operator_class):
+    classes = _classes.setdefault(operator_class.structure, {})
+    if not is_same_class(classes.get(operator_class.name, operator_class), operator_class):
         raise DuplicateObject(f'operator class "{operator_class.name}" already exists')
+    classes[operator_class.name] = operator_class
+
+
+def is_same_class(one: object, other: object) -> bool:
+    """By module and name, so that a script or a notebook may define and register its class again."""
+    return (type(one).__module__, type(one).__qualname__) == (type(other).__module__, type(other).__qualname__)
 
 
 def operator_class_for(structure: str, declared: str, type_: Type) -> OperatorClass | None:

@@ -10,7 +10,7 @@ from phantomdb.core.catalog.objects import Index, IndexColumn, Table
 from phantomdb.core.errors.statements import DuplicateObject, UndefinedObject
 from phantomdb.core.indexes.loading import BUILT_IN, load_built_in, load_installed
 from phantomdb.core.indexes.method import IndexMethod, expression_of
-from phantomdb.core.indexes.operator_classes import classes_of, is_known
+from phantomdb.core.indexes.operator_classes import classes_of, is_known, is_same_class
 from phantomdb.core.indexes.ordered import MultiKey, Ordered
 from phantomdb.core.indexes.unusable import Unusable
 
@@ -29,8 +29,9 @@ _methods: dict[str, IndexMethod] = {}
 
 def register_index_method(method: IndexMethod) -> None:
     """Lets CREATE INDEX name the method after USING. Raises DuplicateObject if another class has its name."""
-    if method.name in _USING or type(_methods.setdefault(method.name, method)) is not type(method):
+    if method.name in _USING or not is_same_class(_methods.get(method.name, method), method):
         raise DuplicateObject(f'access method "{method.name}" already exists')
+    _methods[method.name] = method
 
 
 def is_built_in(using: str) -> bool:
