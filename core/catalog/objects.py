@@ -348,7 +348,7 @@ class Table(PublicStruct, frozen=True):
 
     def is_read_from_key(self, column: int) -> bool:
         """Whether a row has the column's value in its key, and not in its record."""
-        return column in self.primary_key and (not self.key_formats or column not in self.record_columns)
+        return column in self.primary_key and column not in self.record_columns
 
     @property
     def has_hidden_key(self) -> bool:

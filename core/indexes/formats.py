@@ -136,10 +136,17 @@ def _key_formats(table: Table) -> tuple[str, ...]:
 
 
 def _with_key(table: Table, formats: tuple[str, ...]) -> Table:
-    """The table with these formats for its primary key. A record also holds the columns that have a sort key there."""
-    key = [number for number, _ in _key_types(table)]
+    """The table with these formats for its primary key. A record also holds the columns that cannot be read back from
+    the key: those with a sort key, and numbers, since equal ones such as 10.5 and 10.50 or 0 and -0 have one key."""
+    key = dict(_key_types(table))
     others = [number for number in table.record_columns if number not in key]
-    repeated = [number for position, number in enumerate(key) if format_at(formats, position)]
+    repeated = [
+        number
+        for position, (number, type_) in enumerate(key.items())
+        if format_at(formats, position)
+        or type_.kind is Kind.FLOAT
+        or (type_.kind is Kind.DECIMAL and not type_.precision)
+    ]
     return replace(table, key_formats=formats, record_columns=(*others, *repeated))
 
 

@@ -232,8 +232,8 @@ class TableLayout:
         return tuple(values)
 
     def key_values(self, key: bytes, row: Sequence[Value] | None) -> Row:
-        """The values of the primary key in a whole key. A sort key gives way to the value in `row`, if there is one."""
-        return self._pick_key(row) if row is not None and self.table.key_formats else self.keys.decode(key)
+        """The values of the primary key in a whole key. Those in `row`, if there is one, are as they were written."""
+        return self.keys.decode(key) if row is None or self.has_hidden_key else self._pick_key(row)
 
     def key_of(self, row_key: bytes) -> bytes:
         """The whole key of the row."""

@@ -3,6 +3,7 @@
 python make.py db && tar cJf format-N.tar.xz db          with that release, whose commit docs/formats.md names
 python make.py db replicated                             as the only node of a cluster: format 2
 python make.py db rights                                 with roles, policies and partitions: format 3
+python make.py db types                                  with new types, an extension and inverted indexes: format 5
 """
 
 import datetime
@@ -61,6 +62,12 @@ ALTER DEFAULT PRIVILEGES IN SCHEMA shop GRANT SELECT ON TABLES TO member;
 ALTER TABLE shop.customer ENABLE ROW LEVEL SECURITY;
 CREATE POLICY own ON shop.customer TO member USING (name = current_setting('request.jwt.claims')::jsonb ->> 'sub');
 CREATE TABLE day (n integer) PARTITION BY RANGE (n); CREATE TABLE early PARTITION OF day FOR VALUES FROM (0) TO (9)""")
+if sys.argv[2:] == ["types"]:
+    db.sql("""
+CREATE EXTENSION citext; CREATE INDEX typed_more ON shop.sale USING gin (more, tags);
+CREATE UNIQUE INDEX typed_name ON shop.customer ((name::citext));
+CREATE INDEX typed_order ON shop.customer (name COLLATE "de-x-icu");
+CREATE TABLE booking (guest citext PRIMARY KEY, during daterange, EXCLUDE USING gist (during WITH &&))""")
 for number, name in enumerate(["Ada", "Grace", "Zoë"], 1):
     db.sql(
         "INSERT INTO shop.customer (id, name, born) VALUES (?, ?, ?)",

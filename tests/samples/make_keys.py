@@ -2,7 +2,7 @@
 
 python make_keys.py db && tar cJf keys-799e944.tar.xz db               with that release
 python make_keys.py db rows && tar cJf keys-f251e1f.tar.xz db          with that release: also duplicate rows
-python make_keys.py db newest && tar cJf format-5.tar.xz db            the same tables in format 5, without duplicates
+python make_keys.py db newest && tar cJf keys-format-5.tar.xz db       the same tables in format 5, without duplicates
 """
 
 import sys

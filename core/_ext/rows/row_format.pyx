@@ -22,7 +22,7 @@ from ..storage.transactions.transaction cimport TransactionCore
 from ..values.key_tuple cimport KeyCodec, key_append, key_append_null, key_read
 from ..values.record cimport (FIELD_MISSING, FIELD_NULL, Record, RecordCodec, ValueBytes, record_get, record_open,
                               record_put, row_values, value_to_python)
-from ..values.scalars cimport VALUE_BYTES, Buffer, buffer_append, buffer_free, buffer_init
+from ..values.scalars cimport VALUE_BYTES, VALUE_DECIMAL, VALUE_FLOAT, Buffer, buffer_append, buffer_free, buffer_init
 from .row_reader cimport ROWS_PREFIX, _Rows, read_own
 from .writes cimport WrittenKeys, add, is_taken
 
@@ -74,10 +74,11 @@ cdef uint32_t *position_array(object positions, size_t expected, size_t row_size
 
 
 cdef inline bint is_in_record(RowFormat row_format, uint32_t position) noexcept nogil:
-    """Whether a column of the key has its value in the record. The kind of a sort key is bytes."""
+    """Whether a column of the key has its value in the record. Only sort keys, which are bytes, and numbers may."""
     cdef uint32_t i
     for i in range(row_format.keys.count):
-        if row_format.key_positions[i] == position and row_format.keys.column_array[i].kind != VALUE_BYTES:
+        if row_format.key_positions[i] == position and row_format.keys.column_array[i].kind not in (
+                VALUE_BYTES, VALUE_DECIMAL, VALUE_FLOAT):
             return False
     for i in range(row_format.records.count):
         if row_format.record_positions[i] == position:
@@ -159,7 +160,7 @@ cdef class RowFormat:
             state = key_read(&self.keys.column_array[i], &row_key, end, &out.bytes, &ends)
             if state < 0:
                 break
-            if is_in_record(self, self.key_positions[i]):     # the key has only its sort key
+            if is_in_record(self, self.key_positions[i]):     # the key does not keep the value
                 out.bytes.size = start
                 continue
             value = &out.items[self.key_positions[i]]

@@ -105,3 +105,15 @@ def test_citext_is_a_key_and_an_index_has_the_collation_of_its_part(db: phantomd
     assert by_index(db, "t_pkey", "SELECT name FROM t WHERE name = ?", ["ada"]) == ["Ada"]
     assert by_index(db, "by_word", """SELECT name FROM t WHERE word COLLATE "de-x-icu" < 'b'""") == ["Ada"]
     assert column(db, "SELECT count(*) FROM t WHERE word < 'b'") == [300]
+
+
+@pytest.mark.parametrize(("type_", "written", "equal"), [("numeric", "10.50", "10.500"), ("float8", "-0", "0")])
+def test_a_number_in_a_primary_key_stays_as_written(
+    db: phantomdb.Database, type_: str, written: str, equal: str
+) -> None:
+    db.sql(f"CREATE TABLE t (k {type_} PRIMARY KEY, n int); INSERT INTO t VALUES ('{written}', 1); UPDATE t SET n = 2")
+    with pytest.raises(UniqueViolation):
+        db.sql(f"INSERT INTO t VALUES ('{equal}')")
+    assert column(db, f"SELECT k::text FROM t WHERE k = '{equal}'") == [written]
+    assert column(db, f"UPDATE t SET k = '{equal}' RETURNING k::text") == [equal]
+    assert column(db, "SELECT k::text FROM t") == [equal]

@@ -15,7 +15,7 @@ from tests.support.indexes import by_index, column, plan_of
 from tests.support.paths import TESTS
 from tests.support.waiting import until
 
-SAMPLES = ("keys-799e944", "keys-f251e1f", "format-5")
+SAMPLES = ("keys-799e944", "keys-f251e1f", "keys-format-5")
 MOODS = "SELECT mood FROM feeling ORDER BY mood"
 SEARCHES = {
     "by_mood": ("SELECT id FROM post WHERE mood > 'ok' ORDER BY mood, id LIMIT 2", [2, 5]),

@@ -93,7 +93,8 @@ def check_rows(db: phantomdb.Database) -> None:
         ("Grace", Decimal("433.50")),
         ("Zoë", Decimal("450.50")),
     ]
-    assert db.sql("SELECT indexname FROM pg_indexes WHERE schemaname = 'shop' ORDER BY 1").fetchall() == [
+    in_all_formats = "schemaname = 'shop' AND indexname NOT LIKE 'typed%'"
+    assert db.sql(f"SELECT indexname FROM pg_indexes WHERE {in_all_formats} ORDER BY 1").fetchall() == [
         ("by_code",),
         ("by_day",),
         ("customer_name_key",),
