@@ -68,7 +68,7 @@ _FIELDS = {
 
 _CLASSES_5 = frozenset({"Collation", "Extension", "UserRange"})
 _FIELDS_5 = {
-    "Type": frozenset({"collation"}),
+    "Type": frozenset({"collation", "user_ranges"}),
     "Enumeration": frozenset({"positions"}),
     "IndexColumn": frozenset({"exclusion"}),
     "Index": frozenset({"structure", "key_formats", "collation"}),
