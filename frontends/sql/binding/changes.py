@@ -36,7 +36,7 @@ from phantomdb.plugin.errors import (
     WrongObjectType,
 )
 from phantomdb.plugin.plans import conjuncts, plan
-from phantomdb.plugin.values import BIGINT, BYTES, JSON
+from phantomdb.plugin.values import BIGINT, BYTES, JSON, Type
 
 _SYSTEM, _USER = "OVERRIDING_SYSTEM_VALUE", "OVERRIDING_USER_VALUE"
 _VALUES_ONLY = {"valuesLists", "limitOption", "op"}  # of a SelectStmt that is nothing but rows
@@ -329,6 +329,7 @@ class ChangeBinder:
         if wanted == set(table.primary_key):
             return table.id
         candidates = [index for index in table.indexes if index.is_unique and _parts(index) == wanted]
+        candidates += [index for index in table.indexes if index.is_unique and _uncollated_parts(index) == wanted]
         stated: list[plan.Expression] = []
         if "whereClause" in body:
             binder = ExpressionBinder(self.queries, Columns.of(table).scope, INDEX)
@@ -522,6 +523,22 @@ class ChangeBinder:
         if any("indirection" in target["ResTarget"] for target in body.get("targetList", ())):
             return tuple(self._with_parts(table, body["targetList"], assignments, binder))
         return tuple(assignments)
+
+
+def _uncollated_parts(index: Index) -> set[int | plan.Expression | None]:
+    """_parts(), with the column in place of `column COLLATE name`: a target without a collation matches any."""
+    parts: set[int | plan.Expression | None] = set()
+    for indexed in _parts(index):
+        match indexed:
+            case plan.Cast(type=type_, argument=plan.Column() as column) if _is_collated(type_, column.type):
+                parts.add(column.id)
+            case _:
+                parts.add(indexed)
+    return parts
+
+
+def _is_collated(type_: Type, original: Type) -> bool:
+    return type_.is_text and original.is_text and type_.collation != original.collation
 
 
 def _parts(index: Index) -> set[int | plan.Expression | None]:

@@ -117,3 +117,10 @@ def test_a_number_in_a_primary_key_stays_as_written(
     assert column(db, f"SELECT k::text FROM t WHERE k = '{equal}'") == [written]
     assert column(db, f"UPDATE t SET k = '{equal}' RETURNING k::text") == [equal]
     assert column(db, "SELECT k::text FROM t") == [equal]
+
+
+def test_on_conflict_finds_an_index_under_a_collation_by_its_column(db: phantomdb.Database) -> None:
+    db.sql("CREATE COLLATION blind (provider = icu, locale = 'und-u-ks-level2', deterministic = false)")
+    db.sql("CREATE TABLE t (k text, n int); CREATE UNIQUE INDEX ON t (k COLLATE blind); INSERT INTO t VALUES ('a', 1)")
+    db.sql("INSERT INTO t VALUES ('A', 2) ON CONFLICT (k) DO UPDATE SET n = excluded.n")
+    assert db.sql("TABLE t").fetchall() == [("a", 2)]
