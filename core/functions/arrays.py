@@ -18,7 +18,7 @@ from phantomdb.core.errors.statements import ArraySubscriptError, FeatureNotSupp
 from phantomdb.core.functions import long_arrays
 from phantomdb.core.functions.forms import once
 from phantomdb.core.functions.properties import Digits, Operation
-from phantomdb.core.functions.registry import DuckForm, Like, resolve, scalar
+from phantomdb.core.functions.registry import DuckForm, Like, Volatility, resolve, scalar
 from phantomdb.core.values import BOOL, INT, TEXT, Kind, Type, array
 from phantomdb.core.values.casts import writer
 from phantomdb.core.values.lengths import joined
@@ -632,6 +632,25 @@ for _operator in ("like", "not like", "ilike", "not ilike", "~", "!~", "~*", "!~
             takes_types=True,
             searches_text=True,
         )
+
+
+def _of_any_operator(types: Sequence[Type], value: Any, items: list[Any] | None, operator: str, is_any: bool) -> Any:
+    return _quantified(operator, is_any=is_any)(types, value, items)
+
+
+scalar(
+    "under quantifier",
+    (Like.ANY, Like.ANY, TEXT, BOOL),
+    BOOL,
+    _of_any_operator,
+    None,
+    "value OPERATOR ANY (array), or ALL, for an operator that has no function of its own for that",
+    is_strict=False,
+    takes_types=True,
+    volatility=Volatility.STABLE,
+    is_internal=True,
+    shown_as="quantified({0}, {rest})",
+)
 
 
 # ---- and text

@@ -82,6 +82,7 @@ NAMES: dict[str, set[str]] = {
         "string_to_array",
         "subscript",
         "trim_array",
+        "under quantifier",
         "||",
         "~ all",
         "~ any",

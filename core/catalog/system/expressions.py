@@ -19,6 +19,7 @@ from phantomdb.core.catalog.objects import OLD, VALUE_ID, Domain, Function, Stor
 from phantomdb.core.catalog.objects import Sequence as SequenceObject
 from phantomdb.core.catalog.system import lookup
 from phantomdb.core.catalog.system.types import type_oid
+from phantomdb.core.functions.registry import Like
 from phantomdb.core.functions.text.quoting import quote_ident
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.rewrite import walk
@@ -235,11 +236,11 @@ class _Writer:
         if name == "is not distinct from":
             return self.negation(plan.Call(call.type, "is distinct from", arguments))
         if name == "in":
-            return self.membership("=", "ANY", arguments)
+            return self.membership(self.qualified("=", call), "ANY", arguments)
         if name.endswith((" any", " all")):
             operator, _, word = name.rpartition(" ")
             return self.quantified(
-                _OPERATORS.get(operator, operator),
+                self.qualified(_OPERATORS.get(operator, operator), call),
                 word.upper(),
                 self.argument(arguments[0]),
                 self.elements(arguments[1]),
@@ -248,15 +249,22 @@ class _Writer:
             return f"({' AT TIME ZONE '.join(self.inside(self.text(part)) for part in arguments)})", _ATOM
         if name in ("is distinct from", "similar to", *_OPERATORS) or not name.replace(" ", "_").isidentifier():
             operator = _OPERATORS.get(name, name.upper())
-            schema = lookup.schema_prefix(self.catalog, extension_used_by(call))
-            return self.operation(f"OPERATOR({schema}{operator})" if schema else operator, arguments)
+            return self.operation(self.qualified(operator, call), arguments)
         return self.function(call), _ATOM
+
+    def qualified(self, operator: str, call: plan.Call) -> str:
+        """The operator with the schema of its extension. Here all types share the comparisons, but in PostgreSQL an
+        extension has its own, and without the schema those of text would silently stand in for those of citext."""
+        is_shared = Like.ELEMENT in call.overload.arguments[:1] and not operator[0].isalpha()
+        extension = extension_used_by(call) or (extension_used_by(call.arguments[0].type) if is_shared else "")
+        schema = lookup.schema_prefix(self.catalog, extension)
+        return f"OPERATOR({schema}{operator})" if schema and not operator[0].isalpha() else operator
 
     def negation(self, condition: plan.Expression) -> _Text:
         if isinstance(condition, plan.Call) and condition.name == "in":
-            return self.membership("<>", "ALL", condition.arguments)
+            return self.membership(self.qualified("<>", condition), "ALL", condition.arguments)
         if isinstance(condition, plan.Call) and condition.name in ("like", "ilike"):
-            return self.operation(_OPERATORS[f"not {condition.name}"], condition.arguments)
+            return self.operation(self.qualified(_OPERATORS[f"not {condition.name}"], condition), condition.arguments)
         return self.enclosed(f"NOT {self.inside(self.text(condition), _OPERATOR)}", "not")
 
     def operation(self, operator: str, arguments: Sequence[plan.Expression]) -> _Text:

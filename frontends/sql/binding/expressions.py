@@ -177,6 +177,10 @@ class ExpressionBinder(BaseExpressionBinder):
         operator = names_of(body["name"])[-1]
         word = "any" if body["kind"] == "AEXPR_OP_ANY" else "all"
         value, items = self.bind(body["lexpr"]), self.bind(body["rexpr"])
+        name = f"{_LIKES.get(operator, operator)} {word}"
+        is_pattern_of_type = "~" in operator and bool(value.type.form) and value.type.data_type.category != "S"
+        if is_pattern_of_type or self.builder.kind_of(name, 2) is None:
+            return self._under_quantifier(operator, value, items, word == "any", body.get("location"))
         if is_untyped(items):
             items = self.builder.cast(items, array(self.builder.resolve_type(value).type))
         if (
@@ -187,7 +191,23 @@ class ExpressionBinder(BaseExpressionBinder):
             items = self.builder.call("all elements", [items])
         if is_untyped(value) and items.type.element is not None:
             value = self.builder.cast(value, items.type.element)
-        return self.builder.call(f"{_LIKES.get(operator, operator)} {word}", [value, items], body.get("location"))
+        return self.builder.call(name, [value, items], body.get("location"))
+
+    def _under_quantifier(
+        self, operator: str, value: plan.Expression, items: plan.Expression, is_any: bool, position: int | None
+    ) -> plan.Expression:
+        """ANY or ALL with any operator that gives a boolean. The operator decides the type of the elements."""
+        builder = self.builder
+        is_free = is_untyped(items) or (isinstance(items, plan.Parameter) and items.type.element == TEXT)
+        if not is_free and items.type.element is None:
+            raise WrongObjectType("op ANY/ALL (array) requires array on right side", position=position)
+        item = builder.literal(None) if is_free else builder.column(items.type.innermost)
+        test = builder.call(operator, [value, item], position)
+        if test.type != BOOL:
+            raise WrongObjectType("op ANY/ALL (array) requires operator to yield boolean", position=position)
+        value, item = test.arguments
+        arguments = [value, builder.cast(items, array(item.type)), builder.literal(operator), builder.literal(is_any)]
+        return builder.call("under quantifier", arguments)
 
     def _logic(self, body: Node) -> plan.Expression:
         """a AND b AND c as one call: a condition of a thousand parts must not be a thousand levels deep."""

@@ -17,6 +17,9 @@ select path from topic where path ? array['*.Cod', 'Misc.*']::lquery[] order by 
 select path from topic where path @ 'Top & !(Sea | art@*)' order by 1;
 select path from topic where related <@ 'Top.Sea'::ltree order by 1;
 select path, related ?@> 'Top.Art.X', related ?~ 'M*', related @ 'Fish'::ltxtquery from topic order by 1;
+select path, path <@ any ('{Top.Art,Misc}'), path ~ any ('{*.Cod,Top}'), path @> all (related) from topic order by 1;
+select int4range(1, 5) && any (array[int4range(4, 6), null]), 3 <@ all (array['[1,4)']::int4range[]), '{"a": 1}'::jsonb ? any ('{b,a}');
+select 1 + any (array[1]);
 select 'a|b@*%{0,}.*{0,65535}.*{2,2}.!c{,3}'::lquery, 'a&(b|!c)|!(d&e)'::ltxtquery;
 select 'a.*{2,1}'::lquery;
 select '*{70000}'::lquery;

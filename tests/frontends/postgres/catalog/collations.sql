@@ -10,6 +10,8 @@ CREATE DOMAIN title AS text COLLATE counting;
 CREATE TYPE pair AS (a text COLLATE "sv-x-icu", b integer);
 CREATE TABLE person (name text COLLATE "de-x-icu", login varchar(9) COLLATE kept.blind PRIMARY KEY, plain text,
   mail kept.citext UNIQUE, tags hstore DEFAULT 'a=>1', path ltree, called title, CHECK (plain COLLATE counting > ''));
+CREATE TABLE account (mail kept.citext CHECK (mail OPERATOR(kept.<>) 'root'), path ltree CHECK (path <> 'a'),
+  is_ada boolean GENERATED ALWAYS AS (mail OPERATOR(kept.=) ANY ('{ADA}'::kept.citext[])) STORED);
 CREATE INDEX by_number ON person (plain COLLATE counting DESC);
 CREATE INDEX by_code ON person (name COLLATE "C");
 CREATE INDEX by_tags ON person USING gin (tags);
