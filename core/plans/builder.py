@@ -198,7 +198,8 @@ class Builder:
         if is_explicit and target.element is not None:  # ARRAY[ARRAY[1]]::int[] keeps its dimensions
             target = _as_deep(target, "{" * _dimensions(source))
         if source == target or (coercion.same_shape(source, target) and coercion.without_parameters(target) == target):
-            return expression
+            collation = target.innermost.collation if is_explicit else None  # of a domain, or of a row's field
+            return expression if collation is None else under(expression, collation)
         context = Context.EXPLICIT if is_explicit else Context.ASSIGNMENT
         if not coercion.can_cast(source, target, context):
             raise CannotCoerce(f"cannot cast type {source} to {target}", position=position)

@@ -322,9 +322,9 @@ class RowBinder:
             return self.binder.bind(node) if row is None else row
         if name == "count":
             if (parts := parts_of(node)) is not None:  # a row is never NULL, and equal if its parts are
-                return self.builder.call(
-                    "jsonb_build_array", [self.builder.resolve_type(value) for value in self._parts(parts)]
-                )
+                values = [self.builder.resolve_type(value) for value in self._parts(parts)]
+                if all(value.type.is_canonical for value in values):
+                    return self.builder.call("jsonb_build_array", values)
             relation = self.whole(node)
             if relation is not None and not is_distinct:
                 missing = self._is_missing(relation)

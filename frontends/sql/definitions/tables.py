@@ -232,7 +232,7 @@ def _numbered(names: Names, elements: list[tuple[str, Node]]) -> list[plan.Colum
         if kind == "TableLikeClause":
             columns += [(column.type, column.name) for column in _source(names, element).columns]
         elif kind == "ColumnDef":
-            columns.append((type_of(element["typeName"], names), element["colname"]))
+            columns.append((names.collated(type_of(element["typeName"], names), element), element["colname"]))
     return [plan.Column(type_, number, name) for number, (type_, name) in enumerate(columns, 1)]
 
 

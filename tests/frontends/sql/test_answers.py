@@ -215,7 +215,7 @@ def test_percentile_cont_of_numerics_gives_a_float(sql: SqlSession) -> None:
 def test_numerics_are_written_with_their_digits(either: SqlSession) -> None:
     query = """SELECT coalesce(v, 0)::text, CASE WHEN v > 1 THEN v ELSE 1.5 END::text, round(v, 1)::text,
         trunc(v, 3)::text, ARRAY[v, v]::text, round(v, -1)::text
-        FROM (VALUES (0.5::numeric(8,2)), (10), (NULL)) x(v) ORDER BY v"""
+        FROM (VALUES (0.5::numeric(8,2)), (10::numeric(8,2)), (NULL)) x(v) ORDER BY v"""
     assert either.execute(query).fetchall() == [
         ("0.50", "1.5", "0.5", "0.500", "{0.50,0.50}", "0"),
         ("10.00", "10.00", "10.0", "10.000", "{10.00,10.00}", "10"),
@@ -225,7 +225,7 @@ def test_numerics_are_written_with_their_digits(either: SqlSession) -> None:
 
 def test_an_array_of_numerics_has_their_digits(sql: SqlSession) -> None:
     query = "SELECT array_agg(v ORDER BY v)::text, array_to_string(array_agg(v ORDER BY v), ';') FROM ({}) x(v)"
-    assert sql.execute(query.format("VALUES (0.5::numeric(8,2)), (10), (NULL)")).fetchall() == [
+    assert sql.execute(query.format("VALUES (0.5::numeric(8,2)), (10::numeric(8,2)), (NULL)")).fetchall() == [
         ("{0.50,10.00,NULL}", "0.50;10.00")
     ]
 

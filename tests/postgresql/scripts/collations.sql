@@ -68,6 +68,13 @@ insert into tag values ('Red'), ('blue');
 insert into tag values ('RED');
 update tag set name = 'BLUE' where name = 'Blue' returning name;
 select name from tag order by name;
+select count(distinct (name collate blind, 1)), count(distinct (name, 1)) from person;
+select (whole).login = 'ADAM' from (select person as whole from person where id = 2) as inside;
+create table checked (login text collate blind check (login <> 'root'), name text collate german, check (name < 'm'),
+  is_ada boolean generated always as (login = 'ada') stored);
+insert into checked values ('ROOT', 'a');
+insert into checked values ('eve', 'Zoe');
+insert into checked values ('ADA', 'é') returning is_ada;
 -- indexes
 create index on person (name);
 create index on person (plain collate phonebook);
@@ -83,6 +90,7 @@ select plain from person where plain < 'Af' collate phonebook order by id;
 select name from person where name collate "C" < 'B' order by id;
 -- definitions
 create domain title as text collate german;
+select plain::title from person where id < 8 order by 1;
 create type pair as (a text collate german, b integer);
 select a from (values ('Z'::title), ('a')) as given (a) order by a;
 select ('Z', 1)::pair > ('a', 1)::pair;

@@ -21,6 +21,8 @@ select name, rank() over (partition by team order by name desc) from member orde
 select name from member where name like 'a%' or name ~ '^C' order by 1;
 select name from member where name not like '%B' and name !~ 'Y$' order by 1;
 select name, name like any ('{a%,Z}'), name not like all (array['B%']), name ~ any (array['Y$']), name ilike any ('{A%}') from member order by 1;
+select name from member where name like any (select 'AD%'::citext) or name ~ any (select '^c') order by 1;
+select count(distinct (team, 1)), count(distinct (team, note)) from member;
 select name from member where name similar to '(A|B)%' order by 1;
 select strpos(name, 'D'), replace(name, 'A', 'o'), split_part(name, 'D', 2), translate(name, 'a', 'x') from member where name = 'ada';
 select regexp_replace(name, 'a', 'o'), regexp_replace(name, 'a', 'o', 'g'), regexp_replace(name, 'a', 'o', 'c') from member where name = 'ada';

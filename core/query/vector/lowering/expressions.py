@@ -480,7 +480,7 @@ class ExpressionPrinter(Struct):
         return test.strip("()") == f"l {name} r"
 
     def compare(self, name: str, left: Expression, right: Expression) -> str:
-        if _is_compared_by_key(name, left.type):
+        if name in _COMPARING and _is_compared_by_key(name, left.type):
             return self.compare_keys(name, left, right)
         return self.environment.functions.call(
             _resolved(name, (left.type, right.type)), [self.print(left), self.print(right)]
