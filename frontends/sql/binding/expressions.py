@@ -201,8 +201,8 @@ class ExpressionBinder(BaseExpressionBinder):
         is_free = is_untyped(items) or (isinstance(items, plan.Parameter) and items.type.element == TEXT)
         if not is_free and items.type.element is None:
             raise WrongObjectType("op ANY/ALL (array) requires array on right side", position=position)
-        item = builder.literal(None) if is_free else builder.column(items.type.innermost)
-        test = builder.call(operator, [value, item], position)
+        stand_in = builder.literal(None) if is_free else builder.column(items.type.innermost)
+        test = builder.call(operator, [value, stand_in], position)
         if test.type != BOOL:
             raise WrongObjectType("op ANY/ALL (array) requires operator to yield boolean", position=position)
         value, item = test.arguments
