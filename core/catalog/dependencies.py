@@ -48,6 +48,18 @@ def index_columns_of(index: Index) -> set[int]:
     return columns
 
 
+def exclusions_computed_from(table: Table, column: int) -> list[Index]:
+    """The exclusion constraints that use the column only in an expression or in their WHERE. Unlike those that list
+    the column, they do not belong to it, so dropping it needs CASCADE."""
+    return [
+        index
+        for index in table.indexes
+        if index.is_exclusion
+        and column in index_columns_of(index)
+        and column not in (*index.included, *(part.column for part in index.columns))
+    ]
+
+
 def tables_of(query: plan.Query) -> set[int]:
     """Ids of the tables that the query reads."""
     return {part.table for part in parts(query.plan) if isinstance(part, plan.Scan)}

@@ -15,7 +15,13 @@ from msgspec.structs import replace
 from phantomdb.core.catalog import constraints, domains, objects
 from phantomdb.core.catalog.catalog import Catalog, Relation, container_of
 from phantomdb.core.catalog.columns import column_named, without_column
-from phantomdb.core.catalog.dependencies import columns_of, require_cascade, uses_column, without_keys_to
+from phantomdb.core.catalog.dependencies import (
+    columns_of,
+    exclusions_computed_from,
+    require_cascade,
+    uses_column,
+    without_keys_to,
+)
 from phantomdb.core.catalog.kinds import describe
 from phantomdb.core.catalog.kinds.dependencies import Default, Dependency, dependencies
 from phantomdb.core.catalog.objects import (
@@ -174,7 +180,8 @@ def _drop_part(catalog: Catalog, reason: Dependency) -> Change:
 
 def drop_column(catalog: Catalog, table: int, name: str, cascade: bool = False) -> Change:
     """Drops also the table's indexes, checks, keys and foreign keys that contain the column. UndefinedColumn;
-    DependentObjects: a view, a generated column or another table's foreign key needs it."""
+    DependentObjects: a view, a generated column, an exclusion constraint's expression or another table's foreign key
+    needs it."""
     of = catalog.table(table)
     constraints.require_strict(of)
     column = column_named(of, name)
@@ -190,6 +197,7 @@ def drop_column(catalog: Catalog, table: int, name: str, cascade: bool = False) 
         what,
         [f"column {other.name} of table {of.name}" for other in generated]
         + [describe(view) for view in views]
+        + [f"constraint {index.name} on table {of.name}" for index in exclusions_computed_from(of, column.id)]
         + [f"trigger {trigger.name}" for trigger in triggers]
         + [describe_policy(*policy) for policy in policies],
     )

@@ -10,7 +10,12 @@ import pyarrow as pa
 import pytest
 
 import phantomdb
-from phantomdb.core.errors.statements import ExclusionViolation, FeatureNotSupported, UndefinedFunction
+from phantomdb.core.errors.statements import (
+    DependentObjects,
+    ExclusionViolation,
+    FeatureNotSupported,
+    UndefinedFunction,
+)
 
 ROWS = [(1, 1, "[10,20)"), (2, 2, "[10,20)")]
 ALL = "SELECT id, room, during::text FROM booking ORDER BY id"
@@ -156,3 +161,19 @@ def test_what_could_not_be_enforced_is_refused(db: phantomdb.Database) -> None:
         db.sql("DROP VIEW bookings; ALTER TABLE booking ALTER during TYPE text")
     with pytest.raises(FeatureNotSupported, match="documents"):
         db.sql("CREATE COLLECTION notes; ALTER TABLE notes ADD EXCLUDE (title WITH =)")
+
+
+@pytest.mark.parametrize("parts", ["(a WITH &&) WHERE (n > 0)", "(int4range(lower(a), n) WITH &&)"])
+def test_a_column_that_it_computes_from_is_dropped_only_by_cascade(db: phantomdb.Database, parts: str) -> None:
+    db.sql(f"CREATE TABLE t (a int4range, n int, CONSTRAINT apart EXCLUDE USING gist {parts})")
+    with pytest.raises(DependentObjects, match="constraint apart on table t"):
+        db.sql("ALTER TABLE t DROP n")
+    db.sql("ALTER TABLE t DROP n CASCADE; INSERT INTO t VALUES ('[1,2)'), ('[1,2)')")
+    assert db.sql("SELECT count(*) FROM t").scalar() == 2
+
+
+@pytest.mark.parametrize("parts", ["(a WITH &&, n WITH =) WHERE (n > 0)", "(a WITH &&) INCLUDE (n)"])
+def test_it_goes_with_a_column_that_it_lists(db: phantomdb.Database, parts: str) -> None:
+    db.sql(f"CREATE TABLE t (a int4range, n int, EXCLUDE USING gist {parts})")
+    db.sql("ALTER TABLE t DROP n; INSERT INTO t VALUES ('[1,2)'), ('[1,2)')")
+    assert db.sql("SELECT count(*) FROM t").scalar() == 2
