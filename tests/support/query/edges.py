@@ -9,6 +9,8 @@ from phantomdb.core.functions import registry
 from phantomdb.core.functions.registry import Derived, FunctionKind, Like, Overload, Volatility
 
 DEFINITIONS = """
+    CREATE EXTENSION citext; CREATE EXTENSION hstore; CREATE EXTENSION ltree; CREATE EXTENSION pg_trgm;
+    CREATE EXTENSION unaccent;
     CREATE TYPE urgency AS ENUM ('low', 'normal', 'high');
     CREATE TYPE pair AS (amount numeric, urgency urgency)"""
 
@@ -51,6 +53,11 @@ EDGES = {
     "macaddr": _values("00:00:00:00:00:00|08:00:2b:01:02:03"),
     "bit(4)": _values("0000|0101|1111"),
     "bit varying": _values("|0|1|0101"),
+    "money": _values("0|1|-1|0.01|-2.50|92233720368547758.07|-92233720368547758.08"),
+    "citext": _values("|a|A|ab|aB |%|é|É|ß"),
+    "hstore": _values('|a=>1|a=>NULL|a=>1, b=>2|""=>""|é=>"a b"'),
+    "ltree": _values("|a|a.b|a.b.c|a_b|A.b"),
+    "lquery": _values("a|*|a.*{1,2}|!a.b|a@.b*"),
     "urgency": _values("low|normal|high"),
     "pair": _values("(1.0,low)|(1.00,low)|(1,high)|(10,normal)|(9,)|(,)"),
 }
@@ -74,6 +81,8 @@ for _prefix, (_, _bounds) in _RANGES.items():
     _ranges = _values("empty|(,)|[{0},{1})|[{1},{2}]|({1},)|[{1},{1}]".format(*_values(_bounds)))
     EDGES[f"{_prefix}range"] = _ranges
     EDGES[f"{_prefix}multirange"] = ["{}", "{(,)}", f"{{{_ranges[3]}}}", f"{{{_ranges[2]},{_ranges[4]}}}"]
+EDGES["ltxtquery"] = ["a", "a & !b", "a@ | b*"]
+EDGES["regdictionary"] = ["unaccent"]
 EDGES["text[][]"] = ["{}", "{{a,b},{c,NULL}}"]
 
 # What a declared type stands for, besides itself.
