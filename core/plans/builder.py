@@ -233,6 +233,8 @@ class Builder:
             target = _as_deep(target, literal.value)
         try:
             value = casts.cast(literal.value, TEXT, target, is_explicit)
+            if target.alias and target.data_type.is_cut_silently:
+                value = target.data_type.parse(value)
             if self.is_kept and is_relative(str(literal.value), target):
                 return plan.Cast(target, plan.Literal(TEXT, literal.value), is_explicit)
             return plan.Literal(target, value)

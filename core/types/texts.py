@@ -119,6 +119,9 @@ class Name(_Cut):
     size = 64
     plain = Type(Kind.TEXT, length=63, alias="name")
 
+    def parse(self, text: str) -> str:
+        return text[: self.plain.length]  # also a literal that is compared with a name, whose type has no length
+
 
 @register
 class OneByte(_Cut):
