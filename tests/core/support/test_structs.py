@@ -20,7 +20,7 @@ from phantomdb.core.tables.constraints import Departure
 from phantomdb.core.values import BOOL, TEXT, Composite, Enumeration, Type
 
 OFFERED = [
-    "core.values",
+    "core.types",
     "core.plans.plan",
     "core.functions.registry",
     "core.catalog.objects",
