@@ -220,6 +220,22 @@ def support_by_name(path: Path, text: str) -> Iterator[Problem]:
             yield number, "an import of a test: move what both need to tests/support"
 
 
+# A type as the code calls it, with one of the attributes that are only there for released programs and stored data.
+LABEL = re.compile(
+    r"(?:type_?|innermost|element|inner|source|target)\.(?:form|alias)\b|\bType\(.*\b(?:form|alias|is_padded)="
+)
+TRANSLATORS = {ROOT / "core/types/__init__.py", ROOT / "phantomdb/protocol/types.py"}
+
+
+def no_labels(path: Path, text: str) -> Iterator[Problem]:
+    """A Type names its data type by `name` alone."""
+    if path.suffix == ".md" or path in TRANSLATORS or path.is_relative_to(ROOT / "tests"):
+        return
+    for number, code in statements(text):
+        if LABEL.search(code):
+            yield number, "a label of a type: give a Type its `name`, and ask its data type for behaviour"
+
+
 RULES: list[Rule] = [
     layout,
     header,
@@ -232,6 +248,7 @@ RULES: list[Rule] = [
     links,
     named_paths,
     support_by_name,
+    no_labels,
 ]
 
 
@@ -274,6 +291,8 @@ def test_every_project_file_passes_each_tidy_rule(rule: Rule) -> None:
         (links, "a.md", "see [this](no-such-page.md)\n"),
         (named_paths, "a.md", "see `tests/no_such_folder/`\n"),
         (named_paths, "a.md", "see `storage/no_such_module.pyx`\n"),
+        (no_labels, "a.py", "if column.type.form:\n    pass\n"),
+        (no_labels, "a.py", "x = Type(\n    Kind.TEXT, alias='name')\n"),
         (support_by_name, "tests/a.py", "sys.path.insert(0, here)\n"),
         (support_by_name, "tests/a.py", "from tests.core.test_database import run\n"),
     ],

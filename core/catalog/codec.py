@@ -51,6 +51,25 @@ _INT_MIN, _INT_MAX = -(1 << 63), (1 << 64) - 1  # the range of MessagePack's int
 _MODULES = ((objects, ""), (data_types, ""), (plan, "plan."))
 
 
+class _StoredType(Struct):
+    """The attributes of a Type that are stored. They tell its name in the way that every release reads."""
+
+    kind: data_types.Kind
+    bits: int = 0
+    precision: int | None = None
+    scale: int | None = None
+    length: int | None = None
+    is_padded: bool = False
+    element: Type | None = None
+    parts: tuple[Type, ...] = ()
+    enumeration: data_types.Enumeration | None = None
+    form: str = ""
+    composite: data_types.Composite | None = None
+    alias: str = ""
+    collation: data_types.Collation | None = None
+    user_ranges: tuple[data_types.UserRange, ...] = ()
+
+
 class _Shape(Struct, frozen=True):
     """How instances of a struct are written and read."""
 
@@ -124,7 +143,7 @@ def _tagged(value: object, depth: int) -> object:
     if depth == 0:
         raise StatementTooComplex
     if type(value) is Type and not (value.element or value.parts or value.user_type):
-        return _encoded_type(value, value.alias)
+        return _encoded_type(value, value.name)
     if kind is tuple or kind is list:
         return _tagged_items("t" if kind is tuple else "l", cast("tuple[object, ...]", value), depth - 1)
     if kind is dict:
@@ -150,7 +169,7 @@ def _tagged(value: object, depth: int) -> object:
 
 
 @lru_cache(256)
-def _encoded_type(value: Type, _alias: str) -> Raw:
+def _encoded_type(value: Type, _name: str) -> Raw:
     """Cached, because most columns have one of a few types."""
     return Raw(msgpack.encode(_tagged_fields(value, _shape("Type"), MAX_DEPTH)))
 
@@ -280,7 +299,7 @@ def _tags() -> dict[type, str]:
 @cache
 def _shape(tag: str) -> _Shape:
     kind = _classes()[tag]
-    declared = fields(kind)
+    declared = fields(_StoredType if kind is Type else kind)
     checks = {field.name: _check_of(field.type) for field in declared}
     defaults = {field.name: _default_of(field) for field in declared}
     return _Shape(

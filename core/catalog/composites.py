@@ -15,7 +15,7 @@ from phantomdb.core.catalog.objects import Column, Function, StoredExpression, T
 from phantomdb.core.catalog.work import Change
 from phantomdb.core.errors.statements import FeatureNotSupported
 from phantomdb.core.plans import plan
-from phantomdb.core.values import OBJECT_NAMES, TEXT, Composite, Kind, Type, array, composed
+from phantomdb.core.values import TEXT, Composite, Kind, Type, array, composed
 
 
 def obstacle_to_storing(catalog: Catalog, composite: Composite) -> str | None:
@@ -23,7 +23,7 @@ def obstacle_to_storing(catalog: Catalog, composite: Composite) -> str | None:
     for part in parts(composite):
         if isinstance(part, Composite) and part is not composite and not isinstance(catalog.get(part.id), Composite):
             return f"it has a field of the row type {part.name}"
-        if isinstance(part, Type) and (part.kind is Kind.TIMESTAMPTZ or part.form in OBJECT_NAMES):
+        if isinstance(part, Type) and (part.kind is Kind.TIMESTAMPTZ or part.names_object):
             return f"it has a field of the type {part}"
     return None if isinstance(catalog.get(composite.id), Composite) else "it is the type of a table's rows"
 

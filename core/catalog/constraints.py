@@ -549,7 +549,9 @@ def are_comparable(a: Type, b: Type) -> bool:
         return True
     if a.kind is Kind.ARRAY and b.kind is Kind.ARRAY and a.element and b.element:
         return are_comparable(a.element, b.element)
-    return (a.kind is b.kind and a.form == b.form) or (a.is_number and b.is_number) or (a.is_moment and b.is_moment)
+    are_plain = all(type_.is_primitive or type_.enumeration is not None for type_ in (a, b))
+    is_one_type = a.kind is b.kind and (are_plain or a.name == b.name)
+    return is_one_type or (a.is_number and b.is_number) or (a.is_moment and b.is_moment)
 
 
 def require_strict(table: Table) -> None:

@@ -83,7 +83,7 @@ def extensions_with_function(name: str) -> Sequence[str]:
 def extension_used_by(part: object) -> str:
     """The extension that a type, a call or the operator class of an index belongs to; empty if there is none."""
     if isinstance(part, Type):
-        return EXTENSION_OF_TYPE.get(part.form, "")
+        return EXTENSION_OF_TYPE.get(part.name, "")
     if isinstance(part, IndexColumn):
         return EXTENSION_OF_CLASS.get(part.operator_class.rpartition(".")[2], "")
     if isinstance(part, plan.AnyCall):

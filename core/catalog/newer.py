@@ -12,7 +12,7 @@ from msgspec import Struct, msgpack
 from msgspec.structs import fields, replace
 
 from phantomdb.core.storage.limits import FORMAT_OF_ROLES, FORMAT_OF_TYPES
-from phantomdb.core.types import Kind
+from phantomdb.core.types import Kind, Type
 from phantomdb.core.types.index import RESERVED
 
 T = TypeVar("T")
@@ -78,7 +78,6 @@ _RELEASED_FORMS = RESERVED - {"money", "jsonpath"} | {"", "record", "void"}  # a
 
 # Those that only tell clients what was declared. Statements of that release set them, so these must not be refused.
 _DESCRIBING = {
-    "alias",
     "collation",
     "method",
     "operator_class",
@@ -104,6 +103,8 @@ def without_descriptions(value: T) -> T:
     if not isinstance(value, Struct):
         return value
     changes = {name: without_descriptions(getattr(value, name)) for name in value.__struct_fields__}
+    if isinstance(value, Type) and value.name != value.family:
+        changes["name"] = "varchar" if value.is_text and value.length is not None else value.family
     return cast("T", replace(value, **changes | _without_effect(type(value))))
 
 

@@ -461,7 +461,7 @@ class Function(PublicStruct, frozen=True):
         """Identifies the function: several may share a name and differ in the types of their arguments."""
         types = [parameter.type for parameter in self.parameters]
         names = [
-            str(type_).replace("jsonb", "json") if type_.innermost.alias == "json" else str(type_) for type_ in types
+            str(type_).replace("jsonb", "json") if type_.innermost.name == "json" else str(type_) for type_ in types
         ]
         return f"{self.name}({', '.join(names)})"
 

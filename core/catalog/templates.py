@@ -107,7 +107,7 @@ class _Renumbering:
             fields[name] = self._ids(value) if name in id_fields else self.applied(value)
         if (name := PAIR_FIELDS.get(type(part), "")) and fields[name]:
             fields[name] = self._pairs(fields[name])
-        if isinstance(part, plan.Literal) and part.type.alias == OID.alias and isinstance(part.value, int):  # tableoid
+        if isinstance(part, plan.Literal) and part.type.name == OID.name and isinstance(part.value, int):  # tableoid
             fields["value"] = self._oids.get(part.value, part.value)
         if plan.called_object(part) is not None:
             first, *others = fields["arguments"]

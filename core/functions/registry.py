@@ -300,10 +300,10 @@ def resolve(
     for all. Raises UndefinedFunction if no overload fits."""
     free = tuple(untyped) if untyped is not None else tuple(type_.kind is Kind.NULL for type_ in types)
     for type_ in types:
-        if type_.innermost.form:
+        if not type_.innermost.is_primitive:
             _ = type_.innermost.data_type  # its module registers the type's overloads
     candidates = overloads(name)
-    key = (name, tuple(types), free, tuple([type_.aliases for type_ in types]), extensions)
+    key = (name, tuple(types), free, tuple([type_.full_name for type_ in types]), extensions)
     # the cached result holds as long as no overload has been added since
     cached_candidates, resolved = _RESOLUTIONS.get(key, (None, None))
     if cached_candidates is candidates and resolved is not None:
@@ -484,13 +484,10 @@ def _fit(overload: Overload, types: Sequence[Type], free: Sequence[bool]) -> tup
     return cost, Resolved(overload, tuple(wanted), result, declared, any(type_.innermost.collation for type_ in types))
 
 
-_GUESSED_LIKE_TEXT = ("", "inet", "cidr", "bit", "varbit", "timetz")
-
-
 def _cost_of_guess(target: Type) -> int:
     """How unlikely it is that an untyped literal stands for the type. A type that is added later comes last, so that it
     takes no call from the overload that the call has meant so far."""
-    if target.form not in _GUESSED_LIKE_TEXT:
+    if not (target.is_primitive or target.data_type.is_guessed_like_text):
         return 3
     return 0 if target.kind is Kind.TEXT else 1 if coercion.is_preferred(target) else 2
 

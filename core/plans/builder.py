@@ -38,7 +38,6 @@ from phantomdb.core.values import (
     MAX_DECIMAL_PRECISION,
     NULL,
     NUMERIC,
-    OBJECT_NAMES,
     OID,
     TEXT,
     Kind,
@@ -89,6 +88,10 @@ def _require_one_enumeration(operator: str, left: Type, right: Type, position: i
     """Raises UndefinedFunction for labels of two enumerations, which have no common order."""
     if left.enumeration is not None and right.enumeration is not None and left.enumeration.id != right.enumeration.id:
         raise UndefinedFunction(f"operator does not exist: {left} {operator} {right}", position=position)
+
+
+def _is_cut_silently(type_: Type) -> bool:
+    return type_.name != type_.family and type_.data_type.is_cut_silently
 
 
 def _dimensions(type_: Type) -> int:
@@ -184,7 +187,7 @@ class Builder:
     ) -> plan.Expression:
         """`expression` as `target`. CannotCoerce: there is no such conversion."""
         source = expression.type
-        if (source.form or target.form) and (converted := _by_oid(expression, target)) is not None:
+        if (source.names_object or target.names_object) and (converted := _by_oid(expression, target)) is not None:
             return converted if converted.type == target else self.cast(converted, target, is_explicit=is_explicit)
         if isinstance(expression, plan.Literal) and is_untyped(expression):
             return self._typed(expression, target, is_explicit, position)
@@ -233,7 +236,7 @@ class Builder:
             target = _as_deep(target, literal.value)
         try:
             value = casts.cast(literal.value, TEXT, target, is_explicit)
-            if target.alias and target.data_type.is_cut_silently:
+            if _is_cut_silently(target):
                 value = target.data_type.parse(value)
             if self.is_kept and is_relative(str(literal.value), target):
                 return plan.Cast(target, plan.Literal(TEXT, literal.value), is_explicit)
@@ -266,8 +269,7 @@ class Builder:
                 position=position,
                 column=name,
             )
-        is_cut = bool(target.alias) and target.data_type.is_cut_silently
-        return self.cast(expression, target, is_explicit=is_cut, position=position)
+        return self.cast(expression, target, is_explicit=_is_cut_silently(target), position=position)
 
     def condition(self, expression: plan.Expression, where: str, position: int | None = None) -> plan.Expression:
         """`expression` as a condition of WHERE, ON, HAVING, ..."""
@@ -411,10 +413,7 @@ class Builder:
         except UndefinedFunction:
             arguments = self._with_typed_fields(
                 name,
-                [
-                    self.cast(argument, TEXT) if argument.type.form in OBJECT_NAMES else argument
-                    for argument in arguments
-                ],
+                [self.cast(argument, TEXT) if argument.type.names_object else argument for argument in arguments],
             )
             resolved = resolve(
                 name,
@@ -439,7 +438,8 @@ class Builder:
         """A parameter that is a list of str takes the type of another argument, as one str does, where it would
         otherwise turn that argument into text: `mail = ANY (?)` of a citext. None: there is no such list."""
         is_list = [isinstance(item, plan.Parameter) and item.type.element == TEXT for item in arguments]
-        own = next((item.type.innermost for item in arguments if item.type.innermost.form), None)
+        inner = [item.type.innermost for item in arguments]
+        own = next((type_ for type_ in inner if not type_.is_primitive and type_.enumeration is None), None)
         if own is None or not any(is_list):
             return None
         return [self.cast(item, array(own)) if is_it else item for item, is_it in zip(arguments, is_list, strict=True)]
@@ -563,17 +563,17 @@ def _by_oid(expression: plan.Expression, target: Type) -> plan.Expression | None
     """A conversion to regclass and its like, or from them to a number, as calls: the name is looked up when the plan
     runs, and only if it is needed. None: it is another conversion."""
     source = expression.type
-    if source.form in OBJECT_NAMES and target.kind is Kind.INT:
-        if isinstance(expression, plan.Call) and expression.name == source.form:
+    if source.names_object and target.kind is Kind.INT:
+        if isinstance(expression, plan.Call) and expression.name == source.name:
             return expression.arguments[0]
-        return plan.Call(OID, source.form, (plan.Cast(TEXT, expression),))
-    if target.form not in OBJECT_NAMES or source.form or source.kind not in (Kind.INT, Kind.TEXT):
+        return plan.Call(OID, source.name, (plan.Cast(TEXT, expression),))
+    if not (target.names_object and source.is_primitive) or source.kind not in (Kind.INT, Kind.TEXT):
         return None
     if is_untyped(expression):
         expression = replace(expression, is_untyped=False)
     if source.kind is Kind.TEXT:
-        expression = plan.Call(OID, target.form, (expression,))
-    return plan.Call(target, target.form, (expression if expression.type == OID else plan.Cast(OID, expression),))
+        expression = plan.Call(OID, target.name, (expression,))
+    return plan.Call(target, target.name, (expression if expression.type == OID else plan.Cast(OID, expression),))
 
 
 def _numeric_as_text(expression: plan.Expression, target: Type, is_explicit: bool) -> plan.Expression:

@@ -1,6 +1,6 @@
 """Data types. Each is one module of this package, with its identity, forms, order, casts, functions and operators.
 
-    Type(Kind.TEXT, form="bit", length=4)      a value that plans and the catalog hold: a name and its parameters
+    Type(Kind.TEXT, name="bit", length=4)      a value that plans and the catalog hold: a name and its parameters
         .data_type                             Bit(that Type), an instance of the class that the registry has for "bit"
             .parse("0101"), .key(value), ...   all behaviour
 
@@ -14,17 +14,18 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from decimal import Decimal
 from enum import IntEnum
-from functools import cache
+from functools import cache, cached_property
 from importlib import import_module
 from types import ModuleType
 from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
 
-from msgspec import Struct
-from msgspec.structs import replace
+from msgspec import StructMeta
+from msgspec.structs import astuple
 
 from phantomdb.core.errors.statements import InvalidParameterValue, UndefinedFunction
 from phantomdb.core.support.encodings import decoded, encoded
 from phantomdb.core.support.structs import IgnoresLastField, PublicStruct
+from phantomdb.core.types.index import FAMILIES, OF_ALIAS
 
 if TYPE_CHECKING:
     import pyarrow as pa
@@ -129,9 +130,6 @@ class UserRange(IgnoresLastField, PublicStruct, frozen=True):
     comment: str = ""
 
 
-_hash_of_fields = Struct.__hash__
-
-
 @cache
 def type_registry() -> ModuleType:
     """The module core/types/registry.py. It is imported by name, because the data types stand on this module."""
@@ -149,29 +147,89 @@ class _DataTypeOf:
         return found
 
 
-class Type(PublicStruct, frozen=True, cache_hash=True, dict=True):
-    """A kind and its parameters. Use the constants and functions below."""
+_OF_KIND = {
+    Kind.NULL: "unknown",
+    Kind.BOOL: "bool",
+    Kind.DECIMAL: "numeric",
+    Kind.TEXT: "text",
+    Kind.BYTES: "bytea",
+    Kind.DATE: "date",
+    Kind.TIME: "time",
+    Kind.TIMESTAMP: "timestamp",
+    Kind.TIMESTAMPTZ: "timestamptz",
+    Kind.INTERVAL: "interval",
+    Kind.UUID: "uuid",
+    Kind.JSON: "jsonb",
+    Kind.ARRAY: "array",
+    Kind.ROW: "row",
+}
+_OF_BITS = {Kind.INT: {16: "int2", 32: "int4", 64: "int8"}, Kind.FLOAT: {32: "float4", 64: "float8"}}
+_PRIMITIVES = frozenset({*_OF_KIND.values(), "int2", "int4", "int8", "float4", "float8", "bpchar", "any"})
+_ALIASES = {name: alias for alias, name in OF_ALIAS.items()}
+
+
+class _Released(StructMeta):
+    """The constructor of Type. It also takes the arguments with which earlier releases told the data type, and in
+    which catalogs and the clients' protocol still tell it: `form` for one that is not primitive, `alias` for a member
+    of a family, `is_padded` for bpchar, and the other fields for the rest. Type has attributes for the way back."""
+
+    __signature__ = None  # type: ignore[assignment]  # so that it is read from __call__, not from the fields
+
+    def __call__(
+        self,
+        kind: Kind,
+        bits: int = 0,
+        precision: int | None = None,
+        scale: int | None = None,
+        length: int | None = None,
+        is_padded: bool = False,
+        element: Type | None = None,
+        parts: tuple[Type, ...] = (),
+        enumeration: Enumeration | None = None,
+        form: str = "",
+        composite: Composite | None = None,
+        alias: str = "",
+        collation: Collation | None = None,
+        user_ranges: tuple[UserRange, ...] = (),
+        name: str = "",
+    ) -> Any:
+        if form or alias or is_padded:
+            name = form or ("bpchar" if is_padded else OF_ALIAS.get(alias, alias))
+        elif enumeration is not None:
+            name = "enum"
+        elif not name or (name in _PRIMITIVES and name != "bpchar"):
+            name = _OF_BITS[kind].get(bits, "any") if kind in _OF_BITS else _OF_KIND.get(kind, "any")
+            name = "varchar" if name == "text" and length is not None else name
+        fields = kind, bits, precision, scale, length, element, parts, enumeration, composite, collation, user_ranges
+        return super().__call__(*fields, name)
+
+
+class Type(PublicStruct, metaclass=_Released, frozen=True, dict=True):
+    """The name of a data type, its kind of storage and its parameters. core/values has constants and functions that
+    make them."""
 
     kind: Kind
     bits: int = 0  # int: 16, 32, 64; float: 32, 64
     precision: int | None = None  # decimal: total digits; time, timestamps: fractional digits; None: any
     scale: int | None = None  # decimal: digits after the point
     length: int | None = None  # text: characters at most
-    is_padded: bool = False  # text: character(n), blanks at the end do not count
     element: Type | None = None  # array
     parts: tuple[Type, ...] = ()  # row
     enumeration: Enumeration | None = None  # the labels of an enumerated type
-    form: str = ""  # the name of the data type, unless the other fields tell it
     composite: Composite | None = None  # the fields of a record
-    # The name of a data type that has the values and operations of the one that the other fields tell: "oid", "varchar"
-    # without a length, ... Equality ignores it.
-    alias: str = ""
     collation: Collation | None = None  # text: the order of its values; None: by code point
     user_ranges: tuple[UserRange, ...] = ()  # of CREATE TYPE ... AS RANGE: the range and the multirange
+    name: str = ""  # of the data type: "int4", "varchar", "array", "inet". If not given, the other fields decide it.
 
     data_type = _DataTypeOf()  # its behaviour
 
+    @cached_property
+    def family(self) -> str:
+        """The name of the data type whose values and operations this one has: its own, but "text" for varchar."""
+        return FAMILIES.get(self.name, self.name)
+
     def __eq__(self, other: object) -> bool:
+        """Types of one family with the same parameters are equal, since one can stand for the other in a plan."""
         if self is other:
             return True
         if not isinstance(other, Type):
@@ -179,11 +237,10 @@ class Type(PublicStruct, frozen=True, cache_hash=True, dict=True):
         return (
             self.kind == other.kind
             and self.bits == other.bits
-            and self.form == other.form
+            and (self.name == other.name or self.family == other.family)
             and self.length == other.length
             and self.precision == other.precision
             and self.scale == other.scale
-            and self.is_padded == other.is_padded
             and self.element == other.element
             and self.collation == other.collation
             and self.enumeration == other.enumeration
@@ -194,13 +251,17 @@ class Type(PublicStruct, frozen=True, cache_hash=True, dict=True):
 
     __ne__ = object.__ne__
 
-    def __hash__(self) -> int:
-        return _hash_of_fields(replace(self, alias="") if self.alias else self)
+    @cached_property
+    def _hash(self) -> int:
+        return hash((*astuple(self)[:-1], self.family))
 
-    @property
-    def aliases(self) -> str:
-        """What tells equal types apart, for the keys of caches."""
-        return self.alias if self.element is None else f"{self.alias}[{self.element.aliases}]"
+    def __hash__(self) -> int:
+        return self._hash
+
+    @cached_property
+    def full_name(self) -> str:
+        """The name with that of the elements, which tells equal types apart in the keys of caches."""
+        return self.name if self.element is None else f"{self.name} of {self.element.full_name}"
 
     @property
     def innermost(self) -> Type:
@@ -211,13 +272,23 @@ class Type(PublicStruct, frozen=True, cache_hash=True, dict=True):
     def user_type(self) -> Enumeration | Composite | UserRange | None:
         """The object of the catalog that defines the type. That of a row without a named type has the id 0."""
         if self.user_ranges:
-            return self.user_ranges[self.form == "multirange"]
+            return self.user_ranges[self.name == "multirange"]
         return self.enumeration or self.composite
 
-    @property
+    @cached_property
     def is_primitive(self) -> bool:
         """Whether the kind of storage tells how the values convert, so that no data type needs to be asked."""
-        return not self.form and self.enumeration is None
+        return self.family in _PRIMITIVES
+
+    @property
+    def is_padded(self) -> bool:
+        """Whether it is character(n), whose blanks at the end do not count."""
+        return self.name == "bpchar"
+
+    @property
+    def names_object(self) -> bool:
+        """Whether it is regclass or its like."""
+        return not self.is_primitive and self.data_type.names_object
 
     @property
     def has_modifiers(self) -> bool:
@@ -227,7 +298,7 @@ class Type(PublicStruct, frozen=True, cache_hash=True, dict=True):
     def needs_format(self) -> bool:
         """Whether JSON and other texts must not show a value as its kind of storage, but as its data type writes it."""
         inner = self.innermost
-        if not inner.form:
+        if inner.is_primitive:
             return False
         return not inner.data_type.stores_text or type(inner.data_type).to_json is not DataType.to_json
 
@@ -235,7 +306,7 @@ class Type(PublicStruct, frozen=True, cache_hash=True, dict=True):
     def has_key(self) -> bool:
         """Whether stored values do not compare rightly as they are, so that the data type's `key` orders them."""
         inner = self.innermost
-        return bool(inner.form or inner.enumeration or inner.collation) and inner.data_type.has_key
+        return (not inner.is_primitive or inner.collation is not None) and inner.data_type.has_key
 
     @property
     def is_canonical(self) -> bool:
@@ -253,7 +324,7 @@ class Type(PublicStruct, frozen=True, cache_hash=True, dict=True):
     @property
     def is_text(self) -> bool:
         """Whether it is text, varchar or char, rather than another type that is stored as text."""
-        return self.kind is Kind.TEXT and not self.form and self.enumeration is None
+        return self.kind is Kind.TEXT and self.is_primitive
 
     @property
     def is_number(self) -> bool:
@@ -277,13 +348,32 @@ class Type(PublicStruct, frozen=True, cache_hash=True, dict=True):
             case Kind.DECIMAL:
                 return "numeric" if self.precision is None else f"numeric({self.precision},{self.scale})"
             case Kind.TEXT if self.is_padded:
-                return f"character({self.length})"
+                return str(self.data_type)
             case Kind.TEXT if self.length is not None:
                 return f"character varying({self.length})"
         if self.precision is None:
             return _NAMES[self.kind]
         word, *rest = _NAMES[self.kind].split(" ", 1)  # timestamp(3) with time zone
         return " ".join([f"{word}({self.precision})", *rest])
+
+    # ---------------------------------------------------------------- as released and as stored: see _Released
+
+    @property
+    def form(self) -> str:
+        return "" if self.is_primitive or self.enumeration is not None else self.name
+
+    @property
+    def alias(self) -> str:
+        is_told = self.name not in FAMILIES or (self.name == "varchar" and self.length is not None)
+        return "" if is_told else _ALIASES.get(self.name, self.name)
+
+    def __reduce__(self) -> tuple[object, ...]:
+        return _of_fields, astuple(self)
+
+
+def _of_fields(*fields: object) -> Type:
+    made: Type = StructMeta.__call__(Type, *fields)
+    return made
 
 
 _NAMES = {
@@ -350,11 +440,14 @@ class DataType:
     array_oid: ClassVar[int] = 0
     category: ClassVar[str] = "U"  # pg_type.typcategory. Only types of one category other than U have a common type.
     is_preferred: ClassVar[bool] = False  # within the category, when overloads fit equally well
+    is_guessed_like_text: ClassVar[bool] = False  # False: a quoted literal is taken for it only if nothing else fits
     typtype: ClassVar[str] = "b"  # pg_type.typtype: base, range, multirange or pseudo
     size: ClassVar[int] = -1  # pg_type.typlen
     extension: ClassVar[str] = ""  # that brings the type in PostgreSQL
     is_declarable: ClassVar[bool] = True  # False: SQL cannot name it as the type of a column or in a cast
     storage: ClassVar[Kind] = Kind.TEXT
+    names_object: ClassVar[bool] = False  # a value names an object of the catalog, and converts to and from its oid
+    first_subscript: ClassVar[int] = 1  # if its values take subscripts
 
     def __init__(self, type_: Type) -> None:
         self.type = type_
@@ -371,7 +464,7 @@ class DataType:
         """Returns the type that `name(modifiers)` means. Raises InvalidParameterValue if it takes no such modifiers."""
         if modifiers:
             raise InvalidParameterValue(f'type modifier is not allowed for type "{cls.name}"')
-        return Type(cls.storage, bits=64 if cls.storage in (Kind.INT, Kind.FLOAT) else 0, form=cls.name)
+        return Type(cls.storage, bits=64 if cls.storage in (Kind.INT, Kind.FLOAT) else 0, name=cls.name)
 
     @property
     def typmod(self) -> int:
@@ -451,7 +544,7 @@ class DataType:
 
     def find_cast(self, source: Type) -> Cast | None:
         """Returns the cast to this type that either type declares, else the one through the text form, else None."""
-        if source.form and source.form == self.type.form:
+        if source.name == self.type.name and not source.is_primitive:
             return Cast(Context.IMPLICIT, unchanged)
         declared = None if self.type.is_primitive else self.cast_from(source)
         if declared is None and not source.is_primitive:

@@ -26,13 +26,13 @@ _COUNT = struct.Struct(">i")
 
 
 class _Bits(DataType):
-    category = "V"
+    category, is_guessed_like_text = "V", True
 
     @classmethod
     def declare(cls, modifiers: Sequence[int] = ()) -> Type:
         if modifiers and not 1 <= modifiers[0] <= MAX_TEXT_LENGTH:
             raise InvalidParameterValue(f"length of a bit string must be from 1 to {MAX_TEXT_LENGTH}")
-        return Type(Kind.TEXT, length=modifiers[0] if modifiers else None, form=cls.name)
+        return Type(Kind.TEXT, length=modifiers[0] if modifiers else None, name=cls.name)
 
     def parse(self, text: str) -> str:
         """Reads b101, x1f or 101."""

@@ -122,7 +122,14 @@ class Array(DataType):
         return [None if item is None else convert(item) for item in value]
 
 
-class _Vector(Array):
+class ArrayFromZero(Array):
+    """What a cast makes of a vector: it is written like any array, but still counts from 0."""
+
+    name = "from zero"
+    first_subscript = 0
+
+
+class _Vector(ArrayFromZero):
     """An array of the system catalog that counts from 0, and whose text is "1 2 3"."""
 
     is_declarable = False

@@ -57,8 +57,8 @@ class Enumerated(DataType):
     def find_cast(self, source: Type) -> Cast | None:
         if source.enumeration == self.enumeration:
             return Cast(Context.IMPLICIT, unchanged)
-        as_text = unchanged if source.kind is Kind.TEXT and not source.form else caster(source, TEXT)
-        context = Context.EXPLICIT if as_text is unchanged and not source.form else Context.ASSIGNMENT
+        as_text = unchanged if source.is_text or source.enumeration is not None else caster(source, TEXT)
+        context = Context.EXPLICIT if source.is_text or source.enumeration is not None else Context.ASSIGNMENT
         return Cast(context, lambda value: self.parse(as_text(value)))
 
     def cast_to(self, target: Type) -> Cast | None:

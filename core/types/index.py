@@ -22,6 +22,32 @@ MODULES = {
         nummultirange datemultirange tsmultirange tstzmultirange""",
 }
 
+# The data types that pg_type has no row of its own for, and that SQL cannot name: their modules and classes.
+UNLISTED = {
+    "array": ("containers", "Array"),
+    "from zero": ("containers", "ArrayFromZero"),
+    "row": ("containers", "Record"),
+    "enum": ("enumerations", "Enumerated"),
+    "range": ("ranges.user_types", "UserRangeType"),
+    "multirange": ("ranges.user_types", "UserMultirangeType"),
+    "typeof": ("object_names", "TypeName"),
+}
+
+# The data types that have the values and operations of a primitive one, and differ in what clients are told, in their
+# modifiers and in their subscripts. Planning needs to know this without loading them.
+FAMILIES = {
+    "varchar": "text",
+    "name": "text",
+    "char": "text",
+    "typeof": "text",
+    "oid": "int8",
+    "json": "jsonb",
+    "int2vector": "array",
+    "oidvector": "array",
+    "from zero": "array",
+}
+OF_ALIAS = {"regtype": "typeof"}  # where catalogs store a member of a family under another word than its name
+
 # The types of the first releases. A type of the catalog may hide any other, since it may have had the name first.
 RESERVED = frozenset(
     """bool bytea uuid int2 int4 int8 oid float4 float8 numeric text varchar bpchar name char date time timestamp

@@ -14,7 +14,7 @@ from phantomdb.core.values.json import read_json, write_json
 @register
 class Json(Primitive):
     name, oid, array_oid = "json", 114, 199
-    plain = Type(Kind.JSON, alias="json")
+    plain = Type(Kind.JSON, name="json")
     graphql_scalar = "JSON"
 
     def parse(self, text: str) -> Any:

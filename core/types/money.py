@@ -22,7 +22,7 @@ from phantomdb.core.values import BIGINT, INT, NUMERIC, SMALLINT, decimal
 from phantomdb.core.values.casts import caster
 from phantomdb.core.values.numbers import EXACT
 
-MONEY = Type(Kind.DECIMAL, precision=19, scale=2, form="money")
+MONEY = Type(Kind.DECIMAL, precision=19, scale=2, name="money")
 _DIGITS = decimal(19, 2)
 _CENT = Decimal("0.01")
 _LIMIT = Decimal(1 << 63).scaleb(-2)  # the cents have 64 bits

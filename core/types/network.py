@@ -27,7 +27,7 @@ _PLAIN_IPV4 = pattern(r"\.".join([r"(?:25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-
 
 
 class _Address(DataType):
-    category = "I"
+    category, is_guessed_like_text = "I", True
 
     def format(self, value: str) -> str:
         return _shown(value)

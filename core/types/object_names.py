@@ -19,6 +19,7 @@ _BINARY = struct.Struct(">I")
 
 class _ObjectName(DataType):
     category, size = "N", 4
+    names_object = True
 
     def _function(self, argument: Type) -> Callable[[Any], Any]:
         return resolve(self.name, [argument]).overload.python
@@ -79,6 +80,16 @@ class Regclass(_ObjectName):
 @register
 class Regtype(_ObjectName):
     name, oid, array_oid = "regtype", 2206, 2211
+
+
+class TypeName(Regtype):
+    """The result of pg_typeof(). Clients get a regtype, and statements a text, since not every type has an oid."""
+
+    name = "typeof"
+    names_object = False
+
+    def _function(self, argument: Type) -> Callable[[Any], Any]:
+        return resolve(Regtype.name, [argument]).overload.python
 
 
 @register

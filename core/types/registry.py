@@ -10,28 +10,14 @@ from typing import NoReturn, TypeVar
 
 from phantomdb.core.errors import InvalidArgument
 from phantomdb.core.errors.statements import UndefinedObject
-from phantomdb.core.types import DataType, Kind
-from phantomdb.core.types.index import MODULES
+from phantomdb.core.types import DataType
+from phantomdb.core.types.index import MODULES, UNLISTED
 from phantomdb.core.values import Type
 
 Definition = type[DataType]
 D = TypeVar("D", bound=Definition)
 
 _MODULE_OF = {name: module for module, names in MODULES.items() for name in names.split()}
-_KINDS = {
-    Kind.NULL: "unknown",
-    Kind.BOOL: "bool",
-    Kind.DECIMAL: "numeric",
-    Kind.BYTES: "bytea",
-    Kind.DATE: "date",
-    Kind.TIME: "time",
-    Kind.TIMESTAMP: "timestamp",
-    Kind.TIMESTAMPTZ: "timestamptz",
-    Kind.INTERVAL: "interval",
-    Kind.UUID: "uuid",
-    Kind.JSON: "jsonb",
-    Kind.ROW: "record",
-}
 _BY_NAME: dict[str, Definition] = {}
 _BY_OID: dict[int, Definition] = {}  # also by the oid of the array
 _BY_CLASS: dict[str, Definition] = {}
@@ -46,6 +32,7 @@ def register(definition: D) -> D:
         all_types()
     holders = {name: _BY_NAME.get(name) for name in names} | {f"oid {oid}": _BY_OID.get(oid) for oid in oids}
     taken = [what for what, holder in holders.items() if holder is not None and _origin(holder) != _origin(definition)]
+    taken += [name for name in names if name in UNLISTED]
     if taken:
         raise InvalidArgument(f"cannot register the type {definition.name}: another type has {taken[0]}")
     _BY_NAME.update(dict.fromkeys(names, definition))
@@ -105,28 +92,13 @@ def all_types() -> list[Definition]:
 
 def data_type_of(type_: Type) -> DataType:
     """Returns the behaviour of a type. `Type.data_type` remembers the result."""
-    definition = named(type_.form or type_.alias)
+    if type_.name not in UNLISTED:
+        return (named(type_.name) or _Unregistered)(type_)
     if type_.user_ranges:
         _load("ranges.functions")
-        module = _load("ranges.user_types")
-        definition = module.UserRangeType if type_.form == "range" else module.UserMultirangeType
-    if definition is None and type_.form:
-        return _Unregistered(type_)
-    if definition is None and type_.enumeration is not None:
-        definition = _load("enumerations").Enumerated
-    if definition is None and type_.element is not None:
-        definition = _load("containers").Array
-    definition = definition or named(_name_of_primitive(type_))
-    assert definition is not None
+    module, class_name = UNLISTED[type_.name]
+    definition: Definition = getattr(_load(module), class_name)
     return definition(type_)
-
-
-def _name_of_primitive(type_: Type) -> str:
-    if type_.kind is Kind.TEXT:
-        return "bpchar" if type_.is_padded else "text" if type_.length is None else "varchar"
-    if type_.kind in (Kind.INT, Kind.FLOAT):
-        return f"{type_.kind.name.lower()}{type_.bits // 8}"
-    return _KINDS.get(type_.kind, "any")
 
 
 class _Unregistered(DataType):
@@ -136,7 +108,7 @@ class _Unregistered(DataType):
     is_canonical = False
 
     def __str__(self) -> str:
-        return self.type.form
+        return self.type.name
 
     def parse(self, text: str) -> NoReturn:
         raise UndefinedObject(f'type "{self}" is not registered; import its module before the database is opened')

@@ -9,7 +9,7 @@ from typing import Any
 from phantomdb.core.errors.statements import InvalidParameterValue, StringTooLong
 from phantomdb.core.types import TYPMOD_HEADER, Kind, Primitive, Type
 from phantomdb.core.types.registry import register
-from phantomdb.core.values import MAX_TEXT_LENGTH, TEXT, varchar
+from phantomdb.core.values import MAX_TEXT_LENGTH, TEXT, VARCHAR
 
 
 @register
@@ -24,7 +24,7 @@ class Text(Primitive):
             return cls.plain
         if not 1 <= modifiers[0] <= MAX_TEXT_LENGTH:
             raise InvalidParameterValue(f"length of a text type must be from 1 to {MAX_TEXT_LENGTH}")
-        return Type(Kind.TEXT, length=modifiers[0], is_padded=True) if cls.plain.is_padded else varchar(modifiers[0])
+        return Type(Kind.TEXT, length=modifiers[0], name=cls.name)
 
     @property
     def typmod(self) -> int:
@@ -75,7 +75,7 @@ class Text(Primitive):
 class Varchar(Text):
     name, sql_name, oid, array_oid = "varchar", "character varying", 1043, 1015
     is_preferred = False
-    plain = Type(Kind.TEXT, alias="varchar")
+    plain = VARCHAR
 
     @classmethod
     def spell(cls, typmod: int | None = None) -> str:
@@ -87,7 +87,7 @@ class Character(Varchar):
     """Its values are filled with blanks, which do not count in comparisons."""
 
     name, sql_name, oid, array_oid = "bpchar", "character", 1042, 1014
-    plain = Type(Kind.TEXT, is_padded=True)
+    plain = Type(Kind.TEXT, name="bpchar")
 
     @classmethod
     def spell(cls, typmod: int | None = None) -> str:
@@ -116,8 +116,8 @@ class _Cut(Text):
 @register
 class Name(_Cut):
     name, oid, array_oid = "name", 19, 1003
-    size = 64
-    plain = Type(Kind.TEXT, length=63, alias="name")
+    size, first_subscript = 64, 0
+    plain = Type(Kind.TEXT, length=63, name="name")
 
     def parse(self, text: str) -> str:
         return text[: self.plain.length]  # also a literal that is compared with a name, whose type has no length
@@ -127,7 +127,7 @@ class Name(_Cut):
 class OneByte(_Cut):
     name, sql_name, oid, array_oid = "char", '"char"', 18, 1002
     category, size = "Z", 1
-    plain = Type(Kind.TEXT, length=1, alias="char")
+    plain = Type(Kind.TEXT, length=1, name="char")
 
     def send(self, value: str, encoding: str) -> bytes:
         return value.encode()[:1] or b"\0"

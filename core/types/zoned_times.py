@@ -43,12 +43,12 @@ _EASTMOST = 1 << _ZONE_BITS - 1  # seconds
 @register
 class Timetz(DataType):
     name, sql_name, oid, array_oid = "timetz", "time with time zone", 1266, 1270
-    category, size = "D", 12
+    category, size, is_guessed_like_text = "D", 12, True
 
     @classmethod
     def declare(cls, modifiers: Sequence[int] = ()) -> Type:
         if modifiers and modifiers[-1] < DIGITS_OF_SECONDS:
-            return Type(Kind.TEXT, precision=modifiers[-1], form=cls.name)
+            return Type(Kind.TEXT, precision=modifiers[-1], name=cls.name)
         return TIMETZ
 
     @classmethod

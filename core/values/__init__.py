@@ -148,6 +148,7 @@ REAL = Type(Kind.FLOAT, 32)
 DOUBLE = Type(Kind.FLOAT, 64)
 NUMERIC = Type(Kind.DECIMAL)
 TEXT = Type(Kind.TEXT)
+VARCHAR = Type(Kind.TEXT, name="varchar")  # of any length
 BYTES = Type(Kind.BYTES)
 DATE = Type(Kind.DATE)
 TIME = Type(Kind.TIME)
@@ -156,21 +157,21 @@ TIMESTAMPTZ = Type(Kind.TIMESTAMPTZ)
 INTERVAL = Type(Kind.INTERVAL)
 UUID_TYPE = Type(Kind.UUID)
 JSON = Type(Kind.JSON)
-BIT = Type(Kind.TEXT, form="bit")  # of any length; a column declares one
-VARBIT = Type(Kind.TEXT, form="varbit")
-TIMETZ = Type(Kind.TEXT, form="timetz")
-INET = Type(Kind.TEXT, form="inet")
-CIDR = Type(Kind.TEXT, form="cidr")
-MACADDR = Type(Kind.TEXT, form="macaddr")
-REGCLASS = Type(Kind.TEXT, form="regclass")  # the name of a relation, which converts to and from its oid
-REGTYPE = Type(Kind.TEXT, form="regtype")
-REGPROC = Type(Kind.TEXT, form="regproc")
-# The forms that name objects of the catalog. The function of the same name converts: functions/object_names.py.
+BIT = Type(Kind.TEXT, name="bit")  # of any length; a column declares one
+VARBIT = Type(Kind.TEXT, name="varbit")
+TIMETZ = Type(Kind.TEXT, name="timetz")
+INET = Type(Kind.TEXT, name="inet")
+CIDR = Type(Kind.TEXT, name="cidr")
+MACADDR = Type(Kind.TEXT, name="macaddr")
+REGCLASS = Type(Kind.TEXT, name="regclass")  # the name of a relation, which converts to and from its oid
+REGTYPE = Type(Kind.TEXT, name="regtype")
+REGPROC = Type(Kind.TEXT, name="regproc")
+# The types that name objects of the catalog. The function of the same name converts: functions/object_names.py.
 OBJECT_NAMES = ("regclass", "regtype", "regproc", "regprocedure", "regnamespace", "regrole")
-VECTORS = ("int2vector", "oidvector")  # aliases of arrays whose text is "1 2 3"
-OID = Type(Kind.INT, 64, alias="oid")
-NAME = Type(Kind.TEXT, alias="name")
-VOID = Type(Kind.TEXT, form="void")  # of a function that returns nothing: ""
+VECTORS = ("int2vector", "oidvector")  # arrays whose text is "1 2 3"
+OID = Type(Kind.INT, 64, name="oid")
+NAME = Type(Kind.TEXT, name="name")
+VOID = Type(Kind.TEXT, name="void")  # of a function that returns nothing: ""
 ANY = Type(Kind.ANY)
 
 # The type that a scalar has by its class alone. An int may need a wider one, and a datetime with a zone is TIMESTAMPTZ.
@@ -207,7 +208,7 @@ def varchar(length: int) -> Type:
 
 
 def char(length: int) -> Type:
-    return Type(Kind.TEXT, length=length, is_padded=True)
+    return Type(Kind.TEXT, length=length, name="bpchar")
 
 
 def enumerated(enumeration: Enumeration) -> Type:
@@ -215,7 +216,7 @@ def enumerated(enumeration: Enumeration) -> Type:
 
 
 def composed(composite: Composite) -> Type:
-    return Type(Kind.TEXT, form="record", composite=composite)
+    return Type(Kind.TEXT, name="record", composite=composite)
 
 
 def record(names: Sequence[str], types: Sequence[Type]) -> Type:

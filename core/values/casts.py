@@ -68,8 +68,8 @@ def caster(source: Type, target: Type, is_explicit: bool = False) -> Caster:
     if source.kind is Kind.TEXT and target.kind is Kind.TEXT:
         return _optional(_text_caster(source, target, is_explicit))
     if target.kind is Kind.TEXT:
-        # the cache does not tell aliases apart
-        write, fit = writer(replace(source, alias="")), _text_caster(TEXT, target, is_explicit)
+        # the cache does not tell the members of a family apart
+        write, fit = writer(replace(source, name=source.family)), _text_caster(TEXT, target, is_explicit)
         return lambda value: None if value is None else fit(write(value))
     if source.kind is Kind.TEXT:
         return _optional(reader(target))

@@ -21,7 +21,6 @@ from phantomdb.core.values import (
     MAX_DECIMAL_PRECISION,
     NULL,
     NUMERIC,
-    OBJECT_NAMES,
     OID,
     REAL,
     TEXT,
@@ -100,7 +99,7 @@ _CATEGORY_NAMES = {"S": "text", "E": "text", "N": "number", "D": "moment", "I": 
 def category(type_: Type) -> str:
     """Types of one category have a common type; PostgreSQL's typcategory."""
     if not type_.is_primitive:
-        return _CATEGORY_NAMES.get(type_.data_type.category, type_.form)
+        return _CATEGORY_NAMES.get(type_.data_type.category, type_.name)
     return _CATEGORIES.get(type_.kind, type_.kind.name.lower())
 
 
@@ -143,13 +142,7 @@ def _least_context(source: Type, target: Type) -> Context | None:
 
 def same_shape(a: Type, b: Type) -> bool:
     """Whether the types differ at most in declared precision or length, so that values need no conversion."""
-    if (
-        a.kind is not b.kind
-        or a.bits != b.bits
-        or a.is_padded != b.is_padded
-        or a.form != b.form
-        or a.user_type != b.user_type
-    ):
+    if a.kind is not b.kind or a.bits != b.bits or a.family != b.family or a.user_type != b.user_type:
         return False
     if a.kind is Kind.ARRAY:
         assert a.element is not None and b.element is not None
@@ -205,7 +198,7 @@ def common_type(types: Iterable[Type], *, is_compared: bool = False) -> Type | N
         if type_.kind is Kind.NULL:
             continue
         if common is None or common == type_:
-            common = type_ if common is None or common.alias else common  # an alias stays if all have one
+            common = type_ if common is None or common.name != common.family else common  # oid stays if all are oids
         elif (common := _meet(common, type_, is_compared)) is None:
             return None
     return TEXT if common is None and not is_empty else common
@@ -235,8 +228,8 @@ def _meet(a: Type, b: Type, is_compared: bool) -> Type | None:
         element = _meet(a.element, b.element, is_compared)
         return None if element is None else array(element)
     if category(a) != category(b):
-        return TEXT if a.kind is b.kind and {a.form, b.form} <= {"", *OBJECT_NAMES} else None
-    if Kind.INT in (a.kind, b.kind) and (a.form in OBJECT_NAMES or b.form in OBJECT_NAMES):
+        return TEXT if all(_is_taken_for_text(type_) or type_.names_object for type_ in (a, b)) else None
+    if Kind.INT in (a.kind, b.kind) and (a.names_object or b.names_object):
         return OID
     if a.composite is not None and b.composite is not None and not a.composite.id:
         if b.composite.id or len(a.composite.types) != len(b.composite.types):
@@ -245,11 +238,15 @@ def _meet(a: Type, b: Type, is_compared: bool) -> Type | None:
             a.composite.names,
             [common_type(pair) or TEXT for pair in zip(a.composite.types, b.composite.types, strict=True)],
         )
-    if a.kind is b.kind is Kind.TEXT and not (a.form or b.form):
+    if _is_taken_for_text(a) and _is_taken_for_text(b):
         return TEXT  # one is padded, the other is not
     if can_cast(b, a, I):
         return a
     return b if can_cast(a, b, I) else None
+
+
+def _is_taken_for_text(type_: Type) -> bool:
+    return type_.is_text or type_.enumeration is not None
 
 
 def union_of_digits(a: Type, b: Type, more: int = 0) -> Type:

@@ -316,7 +316,7 @@ def _prepare(text: str, kind: str) -> _Parts:
 def is_relative(text: str, type_: Type) -> bool:
     """Whether the text of a moment, or of an array or range of moments, has another value each day, as "today" has."""
     inner = type_.innermost
-    cast = inner.data_type.cast_from(Type(Kind.TEXT)) if inner.form else None
+    cast = None if inner.is_primitive else inner.data_type.cast_from(Type(Kind.TEXT))
     has_moments = inner.kind in _MOMENTS or (cast is not None and not cast.is_immutable)
     return has_moments and _RELATIVE.search(text) is not None
 

@@ -55,7 +55,7 @@ def binary_flags(formats: bytes, count: int, what: str) -> list[bool]:
 
 def depends_on_settings(types: Sequence[Type]) -> bool:
     """Whether the text form of one may depend on the time zone, the present moment or the catalog."""
-    return any(type_.kind in _BY_SETTINGS or type_.form for type_ in types)
+    return any(type_.kind in _BY_SETTINGS or not type_.is_primitive for type_ in types)
 
 
 class RowFormat:
@@ -127,7 +127,7 @@ def _of_type(type_: Type, read: Callable[[bytes], object], data: bytes) -> objec
 
 
 def _input(type_: Type, oid: int, is_binary: bool, encoding: str) -> Converter:
-    if type_.kind is Kind.TEXT and oid in _TEXTS and not type_.form and type_.length is None:
+    if type_.is_text and oid in _TEXTS and type_.length is None:
         return UTF8 if encoding == "utf-8" else CALL, 0, lambda data: decoded(data, encoding)
     if type_ == VOID:
         return CALL, 0, lambda _data: None

@@ -190,7 +190,7 @@ class BaseSqlSession(ABC):
         types, names = passed_types(parameters)
         key: tuple[Any, ...] = (statement.text, types, names, catalog.version, self.session.name, self.session.scope)
         if is_typed := isinstance(parameters, TypedValues):
-            key = (*key, TypedValues, *[type_.aliases for type_ in types])
+            key = (*key, TypedValues, *[type_.full_name for type_ in types])
         same: dict[int, int] = {}
         if self._plans.bound.get(key, self) is None:
             same = equal_parameters(statement.parameters, parameters)

@@ -78,10 +78,9 @@ def _unlimited(type_: Type | None) -> Type:
     """The type of a parameter: without a length or a precision, which the statement applies where it has to."""
     if type_ is None or type_.kind in (Kind.NULL, Kind.ANY):
         return TEXT
-    if type_.element is not None and not type_.alias:
+    if type_.element is not None and type_.name == type_.family:
         return array(_unlimited(type_.element))
-    is_varchar = type_.length is not None and not (type_.form or type_.is_padded or type_.alias)
-    return Type(Kind.TEXT, alias="varchar") if is_varchar else without_parameters(type_)
+    return without_parameters(type_)
 
 
 def _asked_types(sql: BaseSqlSession, statement: Statement, types: Sequence[Type]) -> dict[int, Type]:

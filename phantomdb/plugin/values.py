@@ -8,9 +8,9 @@ __all__, __getattr__ = publish(
         "phantomdb.core.values": """
         ANY, BIGINT, BIT, BOOL, BYTES, CIDR, DATE, DOUBLE, INET, INT, INTERVAL, JSON, JSON_NULL, MACADDR,
         MAX_DECIMAL_PRECISION, MAX_TEXT_LENGTH, NAME, NULL, NUMERIC, OBJECT_NAMES, OID, REAL,
-        REGCLASS, SMALLINT, TEXT, TIME, TIMESTAMP, TIMESTAMPTZ, TIMETZ, TYPES_BY_CLASS, UUID_TYPE, VARBIT,
-        VECTORS, VOID, Composite, Enumeration, Interval, Kind, Type, Value, array, char, composed, decimal, enumerated,
-        record, row, uuid_class, varchar""",
+        REGCLASS, REGTYPE, SMALLINT, TEXT, TIME, TIMESTAMP, TIMESTAMPTZ, TIMETZ, TYPES_BY_CLASS, UUID_TYPE, VARBIT,
+        VARCHAR, VECTORS, VOID, Composite, Enumeration, Interval, Kind, Type, Value, array, char, composed, decimal,
+        enumerated, record, row, uuid_class, varchar""",
         "phantomdb.core.types": "Cast, Collation, DataType, UserRange",
         "phantomdb.core.functions.registry": "scalar as scalar_function",
         "phantomdb.core.types.index": "RESERVED as RESERVED_TYPES",

@@ -34,14 +34,6 @@ def type_of_wire(parts: list[Any]) -> Type:
     if element is not None and form in ("range", "multirange"):  # of CREATE TYPE: `element` is the type of its bounds
         subtype = type_of_wire(element)
         pair = UserRange(0, 0, "range", subtype, 0), UserRange(0, 0, "multirange", subtype, 0, True)
-        return Type(Kind(kind), form=form, user_ranges=pair)
-    return Type(
-        Kind(kind),
-        bits,
-        precision,
-        scale,
-        length,
-        is_padded,
-        None if element is None else type_of_wire(element),
-        form=form,
-    )
+        return Type(Kind(kind), name=form, user_ranges=pair)
+    inner = None if element is None else type_of_wire(element)
+    return Type(Kind(kind), bits, precision, scale, length, element=inner, name="bpchar" if is_padded else form)

@@ -101,10 +101,10 @@ class _Reader:
             return pg.ENUM(
                 *of.enumeration.labels, name=of.enumeration.name, schema=self.schema_to_name(of.enumeration.schema)
             )
-        if of.form in ("timetz", "bit", "varbit"):
-            return pg.TIME(timezone=True) if of.form == "timetz" else pg.BIT(of.length, varying=of.form == "varbit")
-        if of.form in PGDialect.ischema_names:
-            named: types.TypeEngine[Any] = PGDialect.ischema_names[of.form]()
+        if of.name in ("timetz", "bit", "varbit"):
+            return pg.TIME(timezone=True) if of.name == "timetz" else pg.BIT(of.length, varying=of.name == "varbit")
+        if not of.is_primitive and of.name in PGDialect.ischema_names:
+            named: types.TypeEngine[Any] = PGDialect.ischema_names[of.name]()
             return named
         if of.element is not None:
             return pg.ARRAY(self.type(of.element))

@@ -25,7 +25,7 @@ cdef class ResultFields:
         for type_ in self.types:
             while type_.element is not None:
                 type_ = type_.element
-            if type_.form:
+            if not type_.is_primitive:
                 return import_module("phantomdb.core.query.result.converted").converted(self)
         _plain_types = self.types
         return self

@@ -23,7 +23,7 @@ from phantomdb.core.functions.registry import Like
 from phantomdb.core.functions.text.quoting import quote_ident
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.rewrite import walk
-from phantomdb.core.values import DOUBLE, INT, OBJECT_NAMES, TEXT, Kind, Type, array
+from phantomdb.core.values import DOUBLE, INT, OBJECT_NAMES, TEXT, VARCHAR, Kind, Type, array
 from phantomdb.core.values.casts import to_text
 
 _OPERATORS = {"like": "~~", "ilike": "~~*", "not like": "!~~", "not ilike": "!~~*", "negate": "-"}
@@ -51,7 +51,6 @@ _KEYWORDS = {
 }
 _PRIORITIES = {"+": 1, "-": 1, "*": 2, "/": 2, "%": 2}
 _VARCHAR_OID = 1043
-_VARCHAR = Type(Kind.TEXT, alias="varchar")
 # How tightly a text binds: a pretty text has parentheses only where these require them.
 _ATOM, _OPERATOR, _LOOSE = "atom", "operator", "loose"
 _Text = tuple[str, str]  # the text, and one of these, an arithmetic operator, "and", "or" or "not"
@@ -114,7 +113,7 @@ def _is_implicit(expression: plan.Expression) -> bool:
 
 def _as_varchar(expression: plan.Expression) -> plan.Expression:
     """A constant beside a varchar is one, too."""
-    return plan.Literal(_VARCHAR, expression.value) if isinstance(expression, plan.Literal) else expression
+    return plan.Literal(VARCHAR, expression.value) if isinstance(expression, plan.Literal) else expression
 
 
 def _only_wraps(call: plan.Call) -> bool:

@@ -132,7 +132,7 @@ COLUMN_TYPES: dict[str, Type] = {
     "oid": v.OID,
     "name": v.NAME,
     "text": v.TEXT,
-    "char": Type(Kind.TEXT, alias="char"),
+    "char": Type(Kind.TEXT, name="char"),
     "bool": v.BOOL,
     "int": v.INT,
     "smallint": v.SMALLINT,
@@ -148,6 +148,6 @@ COLUMN_TYPES: dict[str, Type] = {
 COLUMN_TYPES |= {f"{name}[]": v.array(type_) for name, type_ in COLUMN_TYPES.items()}
 # Arrays that count from 0, and whose text is "1 2 3": frontends/sql/binding/catalog_types.py.
 COLUMN_TYPES |= {
-    "int2vector": Type(Kind.ARRAY, element=v.SMALLINT, alias="int2vector"),
-    "oidvector": Type(Kind.ARRAY, element=v.OID, alias="oidvector"),
+    "int2vector": Type(Kind.ARRAY, element=v.SMALLINT, name="int2vector"),
+    "oidvector": Type(Kind.ARRAY, element=v.OID, name="oidvector"),
 }

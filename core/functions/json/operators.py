@@ -67,7 +67,7 @@ def document_of(value: Any, type_: Type) -> Any:
     """A value of any type as part of a document; a value without a JSON form becomes its text."""
     if value is None or isinstance(value, JsonNull):
         return None
-    if type_.form and type_.composite is None:
+    if not type_.is_primitive and type_.composite is None:
         return type_.data_type.to_json(value)
     match type_.kind:
         case Kind.ANY:

@@ -33,7 +33,7 @@ ONE_SIDED = frozenset({"&<", "&>", "<<", ">>"})  # for ranges
 ONE_SIDED_SHARE = 0.3
 SKIPPING_COST = 2000.0  # of a search that passes every value of a part in front
 
-_DECIDING_KEYS = ("kind", "form", "is_padded", "collation")  # the fields of a Type; sizes and lengths do not
+_DECIDING_KEYS = ("kind", "is_padded", "collation")  # the attributes of a Type; sizes and lengths do not
 _UNKEYED, _EQUALITY, _INEQUALITY = IntervalClass(), classes.EqualityClass(), classes.InequalityClass()
 _RANGES = classes.RangeClass()
 
@@ -101,7 +101,8 @@ class Intervals(IndexMethod):
         if not super().serves(part, condition):
             return False
         own, other = part.type, condition.arguments[0].type
-        has_same_keys = all(getattr(own, name) == getattr(other, name) for name in _DECIDING_KEYS)
+        is_one_type = own.name == other.name or (own.is_primitive and other.is_primitive)
+        has_same_keys = is_one_type and all(getattr(own, name) == getattr(other, name) for name in _DECIDING_KEYS)
         return has_same_keys or not part.operator_class.is_in_front
 
     def estimate(self, parts: Sequence[Part], conditions: Sequence[Condition]) -> tuple[float, float] | None:

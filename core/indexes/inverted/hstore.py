@@ -15,7 +15,7 @@ class HstorePairs(TermClass):
     operators = frozenset({"@>", "=", "?", "?|", "?&"})
 
     def takes(self, type_: Type) -> bool:
-        return type_.form == "hstore"
+        return type_.name == "hstore"
 
     def terms(self, value: str, type_: Type) -> list[bytes]:
         pairs = type_.data_type.to_python(value)

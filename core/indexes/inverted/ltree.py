@@ -25,7 +25,7 @@ class Paths(TermClass):
     operators = frozenset({"@>", "<@", "=", "~", "@"})
 
     def takes(self, type_: Type) -> bool:
-        return type_.form == "ltree"
+        return type_.name == "ltree"
 
     def takes_argument(self, operator: str, argument: Type, type_: Type) -> bool:
         return argument.element is None

@@ -258,7 +258,7 @@ _rows(
     (),
     _keywords,
     "the words that need quotes as names",
-    columns=(("word", TEXT), ("catcode", Type(TEXT.kind, alias="char")), ("catdesc", TEXT)),
+    columns=(("word", TEXT), ("catcode", Type(TEXT.kind, name="char")), ("catdesc", TEXT)),
 )
 _rows(
     "pg_options_to_table",

@@ -132,7 +132,7 @@ for _form, _what, _to_oid, _to_name, _find in (
     ("regprocedure", "function with its types", function_oid, partial(function_name, has_types=True), _find_function),
 ):
     define(_form, (TEXT,), OID, _to_oid, f"the oid of a {_what}", names_relation=_form == "regclass")
-    define(_form, (OID,), Type(Kind.TEXT, form=_form), _to_name, f"the name of a {_what}")
+    define(_form, (OID,), Type(Kind.TEXT, name=_form), _to_name, f"the name of a {_what}")
     define(f"to_{_form}", (TEXT,), OID, _find, f"a {_what} by its name, NULL if it does not exist")
 define("format_type", (OID, INT), TEXT, _format_type, "the name of a type as SQL writes it", is_strict=False)
 

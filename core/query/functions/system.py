@@ -20,10 +20,9 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.functions.properties import Operation, Source
 from phantomdb.core.functions.registry import Like, Volatility, scalar
-from phantomdb.core.values import BIGINT, BOOL, DOUBLE, INT, NAME, TEXT, TIMESTAMPTZ, UUID_TYPE, Kind, Type, array
+from phantomdb.core.values import BIGINT, BOOL, DOUBLE, INT, NAME, TEXT, TIMESTAMPTZ, UUID_TYPE, VOID, Kind, Type, array
 from phantomdb.core.version import __version__
 
-_NOTHING = Type(Kind.TEXT, alias="void")  # an empty text, which clients see as void
 _BUILT_IN = ("pg_catalog", "information_schema")  # schemas that the catalog does not store
 _STARTED = datetime.datetime.now(datetime.UTC)
 
@@ -137,7 +136,7 @@ def _typeof(types: Sequence[Type], _value: Any) -> str:
 scalar(
     "pg_typeof",
     (Like.ANY,),
-    Type(Kind.TEXT, alias="regtype"),
+    Type(Kind.TEXT, name="typeof"),
     _typeof,
     lambda _arguments, types, _result: f"'{_type_name(types[0])}'",
     "the name of the argument's type",
@@ -207,7 +206,7 @@ def _lock_functions(mode: str) -> None:
 
             _session(
                 f"pg_advisory_{scope}lock{mode}",
-                _NOTHING,
+                VOID,
                 wait,
                 f"waits for a lock on a number and holds it {until}",
                 arguments,
@@ -239,7 +238,7 @@ def _unlock_all() -> str:
 _lock_functions("")
 _lock_functions("_shared")
 _session(
-    "pg_advisory_unlock_all", _NOTHING, _unlock_all, "releases all locks of the session", volatility=Volatility.VOLATILE
+    "pg_advisory_unlock_all", VOID, _unlock_all, "releases all locks of the session", volatility=Volatility.VOLATILE
 )
 
 
@@ -343,7 +342,7 @@ def _sleep(seconds: float) -> str:
 _session("current_query", TEXT, _query, "the text of the current request")
 _session(
     "setseed",
-    _NOTHING,
+    VOID,
     _seed,
     "restarts the series of random(), for queries of the row executor",
     (DOUBLE,),
@@ -351,4 +350,4 @@ _session(
 )
 _session("pg_is_in_recovery", BOOL, lambda: False, "false: sessions can write, or name the node that can")
 _session("getdatabaseencoding", TEXT, lambda: "UTF8", "UTF8")
-_session("pg_sleep", _NOTHING, _sleep, "waits for n seconds", (DOUBLE,), volatility=Volatility.VOLATILE)
+_session("pg_sleep", VOID, _sleep, "waits for n seconds", (DOUBLE,), volatility=Volatility.VOLATILE)

@@ -34,7 +34,7 @@ def sliced_table(query: plan.Query, catalog: Catalog) -> Table | None:
     if not isinstance(table, Table) or table.has_hidden_key:
         return None
     type_ = table.column_by_id(table.primary_key[0]).type
-    return table if type_.kind in _ORDERED and not (type_.has_key or type_.is_padded or type_.form) else None
+    return table if type_.kind in _ORDERED and type_.is_primitive and not (type_.has_key or type_.is_padded) else None
 
 
 def bounds_of(tables: TableStore, table: Table, count: int) -> list[bytes]:

@@ -41,7 +41,7 @@ class _Converter:
     def arrow(self) -> pa.Table:
         table = self.stored.arrow()
         for position, type_ in enumerate(self.stored.types):
-            if type_.form and type_.data_type.has_arrow_form:
+            if not type_.is_primitive and type_.data_type.has_arrow_form:
                 column = type_.data_type.to_arrow(table.column(position).combine_chunks())
                 table = table.set_column(position, table.column_names[position], column)
         return table
@@ -64,7 +64,7 @@ class ConvertedResult(Result):
 
 def converted(result: Result) -> Result:
     """Returns the result with its Python classes; the result itself if its types have none, or if it has them."""
-    data_types = [type_.data_type for type_ in result.types if type_.innermost.form]
+    data_types = [type_.data_type for type_ in result.types if not type_.innermost.is_primitive]
     needs_conversion = any(data_type.has_python_class or data_type.has_arrow_form for data_type in data_types)
     return ConvertedResult(result) if needs_conversion and not isinstance(result, ConvertedResult) else result
 

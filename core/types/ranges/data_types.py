@@ -278,7 +278,7 @@ class MultirangeType(SpanType):
 
 def _built_in(prefix: str, element: Type, range_oids: tuple[int, int], multirange_oids: tuple[int, int]) -> Type:
     """Registers a range type and its multirange type, each with its oid and that of its arrays; returns the first."""
-    range_type, multirange_type = Type(Kind.TEXT, form=f"{prefix}range"), Type(Kind.TEXT, form=f"{prefix}multirange")
+    range_type, multirange_type = Type(Kind.TEXT, name=f"{prefix}range"), Type(Kind.TEXT, name=f"{prefix}multirange")
     shared = {
         "__module__": __name__,
         "range_type": range_type,
@@ -287,7 +287,7 @@ def _built_in(prefix: str, element: Type, range_oids: tuple[int, int], multirang
         "is_discrete": element.kind in (Kind.INT, Kind.DATE),
     }
     for base, type_, oids in ((RangeType, range_type, range_oids), (MultirangeType, multirange_type, multirange_oids)):
-        register(type(type_.form, (base,), shared | {"name": type_.form, "oid": oids[0], "array_oid": oids[1]}))
+        register(type(type_.name, (base,), shared | {"name": type_.name, "oid": oids[0], "array_oid": oids[1]}))
     return range_type
 
 

@@ -25,7 +25,7 @@ MERGED_EVERY = 4096  # range_agg() merges its spans after at least this many, so
 
 def _derived(name: str, pick: Callable[[SpanType], Type]) -> Derived:
     def of(types: Types) -> Type | None:
-        data_types = (type_.data_type for type_ in types if type_.form)
+        data_types = (type_.data_type for type_ in types if not type_.is_primitive)
         return next((pick(found) for found in data_types if isinstance(found, SpanType)), None)
 
     return Derived(name, of)
@@ -95,10 +95,10 @@ _RANGE_CALL: dict[str, Any] = {
 _MULTIRANGE_CALL: dict[str, Any] = {"summary": "the union of the ranges", "is_variadic": True, "is_strict": False}
 for _type in BUILT_IN:
     _element, _multi = span_type(_type).element_type, span_type(_type).multirange_type
-    scalar(_type.form, (_element, _element, TEXT), _type, partial(_range, _type), **_RANGE_CALL)
-    scalar(_multi.form, (_type,), _multi, partial(_multirange, _multi), **_MULTIRANGE_CALL)
+    scalar(_type.name, (_element, _element, TEXT), _type, partial(_range, _type), **_RANGE_CALL)
+    scalar(_multi.name, (_type,), _multi, partial(_multirange, _multi), **_MULTIRANGE_CALL)
     for _same in (_type, _multi):
-        scalar(_same.form, (_same,), _same, unchanged, summary="a literal as this type")
+        scalar(_same.name, (_same,), _same, unchanged, summary="a literal as this type")
 
 # Those of users' types, which get a NULL of their type first: plan.CONSTRUCT_RANGE.
 for _patterns, _construct, _call in (

@@ -11,7 +11,7 @@ from phantomdb.core.types.ranges.data_types import MultirangeType, RangeType, Sp
 def types_of(of_range: UserRange, of_multirange: UserRange) -> tuple[Type, Type]:
     """Returns the range type and the multirange type."""
     pair = of_range, of_multirange
-    return Type(Kind.TEXT, form="range", user_ranges=pair), Type(Kind.TEXT, form="multirange", user_ranges=pair)
+    return Type(Kind.TEXT, name="range", user_ranges=pair), Type(Kind.TEXT, name="multirange", user_ranges=pair)
 
 
 class _UserType(SpanType):
@@ -30,7 +30,7 @@ class _UserType(SpanType):
         return self._object.name
 
     def find_cast(self, source: Type) -> Cast | None:
-        if source.form == self.type.form:
+        if source.name == self.type.name:
             return Cast(Context.IMPLICIT, unchanged) if source == self.type else None
         return super().find_cast(source)
 

@@ -1,4 +1,4 @@
-"""Where types that are aliases of others differ from them (Type.alias).
+"""Where the members of a family of types differ from each other (Type.family).
 
 int2vector, oidvector    arrays that count from 0, also after a cast to smallint[], and whose text is "1 2 3"
 name                     name[0] is its first character
@@ -10,35 +10,34 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from phantomdb.plugin.plans import Builder, plan
-from phantomdb.plugin.values import INT, JSON, OBJECT_NAMES, TEXT, VECTORS, Kind, Type
+from phantomdb.plugin.values import INT, JSON, OBJECT_NAMES, REGTYPE, TEXT, VECTORS, Kind, Type
 
-PLAIN_JSON = replace(JSON, alias="json")
-_FROM_ZERO = "from zero"  # the alias of an array that was a vector
+PLAIN_JSON = replace(JSON, name="json")
 _POSITIONS = {"array_lower", "array_upper", "array_position", "generate_subscripts"}
 
 
 def counts_from_zero(type_: Type) -> bool:
-    return type_.alias in (*VECTORS, _FROM_ZERO)
+    return type_.name != type_.family and type_.data_type.first_subscript == 0
 
 
 def position_in(builder: Builder, array: Type, written: plan.Expression) -> plan.Expression:
     """A subscript as counted from 1."""
-    if not counts_from_zero(array) and array.alias != "name":
+    if not counts_from_zero(array):
         return written
     return builder.call("+", [builder.cast(written, INT), builder.literal(1)])
 
 
 def converted(builder: Builder, value: plan.Expression, target: Type, position: int | None) -> plan.Expression:
-    """value::target, which has the alias of the target."""
+    """value::target, which has the name of the target."""
     source = value.type
-    if source.alias in VECTORS and target.kind is Kind.TEXT:
+    if source.name in VECTORS and target.kind is Kind.TEXT:
         value = builder.call("array_to_string", [value, plan.Literal(TEXT, " ")])
-    elif source.alias == "regtype" and target.kind is Kind.INT:  # of pg_typeof()
-        value = builder.cast(value, Type(Kind.TEXT, form="regtype"))
-    elif counts_from_zero(source) and target.element is not None:
-        target = replace(target, alias=_FROM_ZERO)
+    elif source.name == "typeof" and target.kind is Kind.INT:
+        value = builder.cast(value, REGTYPE)
+    elif counts_from_zero(source) and source.element is not None and target.element is not None:
+        target = replace(target, name="from zero")
     value = builder.cast(value, target, position=position)
-    return value if value.type.aliases == target.aliases or value.type != target else replace(value, type=target)
+    return value if value.type.full_name == target.full_name or value.type != target else replace(value, type=target)
 
 
 def of_call(builder: Builder, name: str, arguments: list[plan.Expression], value: plan.Expression) -> plan.Expression:
@@ -46,10 +45,10 @@ def of_call(builder: Builder, name: str, arguments: list[plan.Expression], value
     if name in _POSITIONS and counts_from_zero(arguments[0].type):
         return builder.call("-", [value, builder.literal(1)])
     if name.removeprefix("to_") in OBJECT_NAMES and value.type.kind is Kind.INT:
-        return builder.cast(value, Type(Kind.TEXT, form=name.removeprefix("to_")))
+        return builder.cast(value, Type(Kind.TEXT, name=name.removeprefix("to_")))
     is_json = (
         name.startswith("json_")
         or name.endswith("to_json")
-        or (name in ("->", "#>") and arguments[0].type.alias == "json")
+        or (name in ("->", "#>") and arguments[0].type.name == "json")
     )
     return replace(value, type=PLAIN_JSON) if is_json and value.type.kind is Kind.JSON else value

@@ -147,7 +147,7 @@ def stored_type(type_name: Node, names: Names) -> Type:
                 "column for each field, or jsonb",
                 position=type_name.get("location"),
             )
-    if inner.form in v.OBJECT_NAMES:  # a name would be out of date after a RENAME
+    if inner.names_object:  # a name would be out of date after a RENAME
         return v.OID if inner is type_ else v.array(v.OID)
     return type_
 

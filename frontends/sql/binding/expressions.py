@@ -35,6 +35,7 @@ from phantomdb.plugin.values import (
     TEXT,
     Kind,
     array,
+    category,
     common_type,
     read_numeric,
     without_parameters,
@@ -170,7 +171,7 @@ class ExpressionBinder(BaseExpressionBinder):
         if operator in COMPARISONS and (left.type.composite or other.type.composite):
             return self.rows.compared_whole(operator, left, other, position)
         value = self.builder.call(operator, [left, other], position)
-        return catalog_types.of_call(self.builder, operator, [left], value) if left.type.alias == "json" else value
+        return catalog_types.of_call(self.builder, operator, [left], value) if left.type.name == "json" else value
 
     def _any(self, body: Node) -> plan.Expression:
         """a = ANY (array); with a subquery it is a SubLink."""
@@ -178,7 +179,7 @@ class ExpressionBinder(BaseExpressionBinder):
         word = "any" if body["kind"] == "AEXPR_OP_ANY" else "all"
         value, items = self.bind(body["lexpr"]), self.bind(body["rexpr"])
         name = f"{_LIKES.get(operator, operator)} {word}"
-        is_pattern_of_type = "~" in operator and bool(value.type.form) and value.type.data_type.category != "S"
+        is_pattern_of_type = "~" in operator and not value.type.is_primitive and category(value.type) != "text"
         if is_pattern_of_type or self.builder.kind_of(name, 2) is None:
             return self._under_quantifier(operator, value, items, word == "any", body.get("location"))
         if is_untyped(items):
@@ -470,7 +471,7 @@ class ExpressionBinder(BaseExpressionBinder):
             name = "slice" if len(bounds) == 2 else "slice from" if "lidx" in body else "slice to"
             return self.builder.call(name, [value, *bounds]) if bounds else value
         index = catalog_types.position_in(self.builder, value.type, self.bind(body["uidx"]))
-        if value.type.alias == "name":
+        if value.type.is_text and catalog_types.counts_from_zero(value.type):
             return self.builder.call("substr", [value, index, self.builder.literal(1)])
         if value.type.kind is not Kind.JSON:
             return self.builder.call("subscript", [value, index])

@@ -333,7 +333,8 @@ def existing_function(work: Work, body: Node, kind: str) -> Function:
     else:
         types = [current_type(_type(work.names, item["TypeName"])[0], catalog) for item in body.get("objargs", ())]
         swapped = [
-            replace(type_, alias="" if type_.alias else "json") if type_.kind is Kind.JSON else type_ for type_ in types
+            replace(type_, name="jsonb" if type_.name == "json" else "json") if type_.kind is Kind.JSON else type_
+            for type_ in types
         ]
         function = _with_types(catalog, functions, types) or _with_types(catalog, functions, swapped)
         shown = f"{shown}({', '.join(map(str, types))})"

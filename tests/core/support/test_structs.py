@@ -59,12 +59,12 @@ def test_functions_of_dataclasses_accept_a_public_struct() -> None:
 @pytest.mark.parametrize(
     ("one", "description", "difference"),
     [
-        (TEXT, {"alias": "varchar"}, {"composite": Composite(1, 2, "c", (), ())}),
-        (Type(TEXT.kind, element=TEXT), {"element": replace(TEXT, alias="name")}, {"element": BOOL}),
+        (TEXT, {"name": "varchar"}, {"composite": Composite(1, 2, "c", (), ())}),
+        (Type(TEXT.kind, element=TEXT), {"element": replace(TEXT, name="name")}, {"element": BOOL}),
         (Enumeration(1, 2, "e"), {"comment": "x"}, {"labels": ("a",)}),
         (Composite(1, 2, "c", (), ()), {"comment": "x"}, {"types": (TEXT,)}),
         (plan.Column(TEXT, 1), {"name": "x"}, {"type": BOOL}),
-        (plan.Column(TEXT, 1), {"type": replace(TEXT, alias="name")}, {"id": 2}),
+        (plan.Column(TEXT, 1), {"type": replace(TEXT, name="name")}, {"id": 2}),
         (Field("a", TEXT), {"count": 5}, {"fields": (Field("b", TEXT),)}),
         (Departure(1, "k", b"a", (), None), {"values": ([],), "became": ([],)}, {"parent_key": b"b"}),
     ],

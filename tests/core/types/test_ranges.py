@@ -150,7 +150,7 @@ def test_a_copy_of_a_database_has_its_own_range_types(db: phantomdb.Database) ->
 
 def test_the_algebra_agrees_with_sets_of_values() -> None:
     """Bounds are whole numbers, so the values at them and halfway between them tell all sets apart."""
-    data_type, chooser = span_type(Type(Kind.TEXT, form="nummultirange")), random.Random(1)
+    data_type, chooser = span_type(Type(Kind.TEXT, name="nummultirange")), random.Random(1)
     values = [Decimal(half) / 2 for half in range(-1, 14)]
 
     def random_spans() -> algebra.Spans:

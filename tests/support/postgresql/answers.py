@@ -87,7 +87,7 @@ def _name(type_: Type) -> str:
         return "own"
     if type_.composite is not None:
         return "own" if type_.composite.id else "record"
-    if type_.kind is Kind.TEXT and type_.length is None and not type_.form:
+    if type_.kind is Kind.TEXT and type_.length is None and (type_.is_primitive or type_.enumeration):
         return "text"
     if type_.kind is Kind.INTERVAL:
         return "interval"

@@ -64,11 +64,11 @@ def _sizes(type_: Type) -> dict[str, object]:
     if type_.kind is Kind.INTERVAL:
         fields = str(type_).partition(" ")[2].upper() or None
         return {"datetime_precision": 6 if type_.precision is None else type_.precision, "interval_type": fields}
-    if type_.form == "timetz" or type_.kind in (Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ):
+    if type_.data_type.category == "D":
         return {"datetime_precision": 6 if type_.precision is None else type_.precision}
-    if type_.form:
+    if not type_.is_primitive:
         return {"character_maximum_length": type_.length}
-    if type_.kind is Kind.TEXT and type_.enumeration is None:
+    if type_.is_text:
         return {
             "character_maximum_length": type_.length,
             "character_octet_length": type_.length * _BYTES_PER_CHARACTER if type_.length else _MAX_TEXT_BYTES,
