@@ -43,6 +43,7 @@ from phantomdb.core.errors.statements import (
     DependentObjects,
     DuplicateColumn,
     DuplicateObject,
+    InvalidColumnReference,
     InvalidDefinition,
     InvalidForeignKey,
     ProgramLimitExceeded,
@@ -83,6 +84,8 @@ class ForeignKeyDefinition(PublicStruct, frozen=True):
     on_update: Action = Action.NO_ACTION
     is_deferrable: bool = False
     is_deferred: bool = False
+    is_match_full: bool = False
+    set_on_delete: tuple[str, ...] = ()  # empty: all columns
 
 
 class ReferenceDefinition(PublicStruct, frozen=True):
@@ -282,9 +285,26 @@ def _add_foreign_key(catalog: Catalog, table: Table, definition: ForeignKeyDefin
         definition.on_update,
         definition.is_deferrable,
         definition.is_deferred,
+        is_match_full=definition.is_match_full and len(columns) > 1,
+        set_on_delete=_columns_to_set(table, definition),
     )
     after = replace(table, foreign_keys=(*table.foreign_keys, key))
     return Change(catalog.with_object(after), (ValidateForeignKey(table.id, name),))
+
+
+def _columns_to_set(table: Table, definition: ForeignKeyDefinition) -> tuple[int, ...]:
+    """The ids of the columns in ON DELETE SET NULL (...). Raises UndefinedColumn or InvalidColumnReference."""
+    if not definition.set_on_delete:
+        return ()
+    columns = columns_named(table, definition.set_on_delete, "foreign key constraint", may_repeat=True)
+    for column in columns:
+        if column.name not in definition.columns:
+            raise InvalidColumnReference(
+                f'column "{column.name}" referenced in ON DELETE SET action must be part of foreign key',
+                table=table.name,
+                column=column.name,
+            )
+    return tuple(dict.fromkeys(column.id for column in columns))
 
 
 def _add_reference(catalog: Catalog, of: Table, definition: ReferenceDefinition) -> Change:

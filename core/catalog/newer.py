@@ -70,6 +70,7 @@ _CLASSES_5 = frozenset({"Collation", "Extension", "UserRange"})
 _FIELDS_5 = {
     "Type": frozenset({"collation", "user_ranges"}),
     "Enumeration": frozenset({"positions"}),
+    "ForeignKey": frozenset({"is_match_full", "set_on_delete"}),
     "IndexColumn": frozenset({"exclusion"}),
     "Index": frozenset({"structure", "key_formats", "collation"}),
     "Table": frozenset({"key_formats"}),

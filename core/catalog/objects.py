@@ -220,6 +220,8 @@ class ForeignKey(PublicStruct, frozen=True):
     comment: str = ""
     partition: int | None = None
     condition: StoredExpression | None = None  # it holds only for these rows, those of the partition
+    is_match_full: bool = False  # either all of several `columns` are NULL, or none is
+    set_on_delete: tuple[int, ...] = ()  # the columns of ON DELETE SET NULL or SET DEFAULT; empty: all
 
 
 class Place(PublicStruct, frozen=True):

@@ -273,6 +273,10 @@ class ReservedName(QueryError):
     code, sqlstate = "reserved_name", "42939"
 
 
+class InvalidSchemaDefinition(QueryError):
+    code, sqlstate = "invalid_schema_definition", "42P15"
+
+
 class InvalidColumnReference(QueryError):
     code, sqlstate = "invalid_column_reference", "42P10"
 

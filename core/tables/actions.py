@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
 from phantomdb.core.catalog.objects import Action
@@ -41,20 +41,22 @@ def plan_actions(
                 if action is Action.CASCADE and is_delete:
                     of_table[row_key] = None
                 elif (values := of_table.setdefault(row_key, {})) is not None:
-                    new = _new_values(reference, action, departure)
-                    values.update(zip(reference.child_positions, new, strict=True))
+                    values.update(_new_values(reference, action, departure))
             if action is Action.SET_DEFAULT:  # the default may be the value that was just removed
                 gone.setdefault(reference, []).extend(departures)
 
 
-def _new_values(reference: Reference, action: Action, departure: Departure) -> Sequence[object]:
+def _new_values(reference: Reference, action: Action, departure: Departure) -> dict[int, object]:
+    """What the action writes into a child, by position."""
+    child, key = reference.child, reference.key
     if action is not Action.CASCADE:
-        return [DEFAULT if action is Action.SET_DEFAULT else None] * len(reference.child_positions)
+        columns = key.set_on_delete if key.set_on_delete and departure.became is None else key.columns
+        return {child.positions[number]: DEFAULT if action is Action.SET_DEFAULT else None for number in columns}
     assert departure.became is not None
-    sources, targets = reference.parent.table.columns, reference.child.table.columns
-    return [
-        caster(sources[source].type, targets[target].type, False)(value)
+    sources, targets = reference.parent.table.columns, child.table.columns
+    return {
+        target: caster(sources[source].type, targets[target].type, False)(value)
         for source, target, value in zip(
             reference.parent_positions, reference.child_positions, departure.became, strict=True
         )
-    ]
+    }

@@ -98,7 +98,7 @@ class Reference(ReferenceRule):
         self._has_intervals = keys.first_interval is not None
         of_child = (
             None
-            if not is_on_bytes or not keys.is_plain or self._has_intervals
+            if not is_on_bytes or not keys.is_plain or self._has_intervals or key.is_match_full
             else ColumnIndex(keys.prefix, keys.codec, [children[at] for at in order], len(child.positions), True, False)
         )
 
@@ -126,7 +126,7 @@ class Reference(ReferenceRule):
             of_child,
             of_parent,
             keys.codec if self._child_index else None,
-            on_delete=key.on_delete if child.expiry is None else "",
+            on_delete=key.on_delete if child.expiry is None and not key.set_on_delete else "",
             is_deferrable=key.is_deferrable,
             asks_python=parent.expiry is not None or self._has_intervals,
         )
@@ -140,10 +140,12 @@ class Reference(ReferenceRule):
 
     def parent_key(self, row: Sequence[Value]) -> bytes | None:
         """The key of the row's parent: empty if no parent can have its values, None if it needs no parent because a
-        value is NULL (MATCH SIMPLE)."""
+        value is NULL; with MATCH FULL, because all are."""
         values = self._pick_child(row)
-        if None in values or (self._condition is not None and not self._condition(row)):
+        if self._condition is not None and not self._condition(row):
             return None
+        if None in values:
+            return b"" if self.key.is_match_full and any(value is not None for value in values) else None
         if self._convert is not None:
             try:
                 values = self._convert(values)

@@ -177,7 +177,9 @@ def missing_parent(table: Table, key: ForeignKey, target: Table, values: Sequenc
         f'insert or update on table "{table.name}" violates foreign key constraint "{key.name}"',
         table=table.name,
         constraint=key.name,
-        detail=f'Key {shown} is not present in table "{target.name}".',
+        detail="MATCH FULL does not allow mixing of null and nonnull key values."
+        if None in values
+        else f'Key {shown} is not present in table "{target.name}".',
     )
 
 

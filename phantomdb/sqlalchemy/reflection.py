@@ -29,6 +29,7 @@ from phantomdb.core.catalog.objects import (
 )
 from phantomdb.core.catalog.system import definitions, written
 from phantomdb.core.catalog.system import objects as o
+from phantomdb.core.functions.text.quoting import quote_ident
 from phantomdb.core.values import Kind, Type
 
 if TYPE_CHECKING:
@@ -176,6 +177,10 @@ def _foreign_key(reader: _Reader, of: Relation, key: ForeignKey, schema: str | N
         for name, action in (("onupdate", key.on_update), ("ondelete", key.on_delete))
         if action.value != "no action"
     }
+    if key.set_on_delete:
+        options["ondelete"] += f" ({', '.join(map(quote_ident, _names(of, key.set_on_delete)))})"
+    if key.is_match_full:
+        options["match"] = "FULL"
     if key.is_deferrable:
         options["deferrable"] = True
     if key.is_deferred:

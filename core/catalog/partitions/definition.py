@@ -294,7 +294,12 @@ def _renumbered(table: Table, root: Table) -> Table:
             ]
         ),
         checks=tuple([replace(check, condition=over(check.condition)) for check in table.own_checks]),
-        foreign_keys=tuple([replace(key, columns=moved(key.columns)) for key in table.foreign_keys]),
+        foreign_keys=tuple(
+            [
+                replace(key, columns=moved(key.columns), set_on_delete=moved(key.set_on_delete))
+                for key in table.foreign_keys
+            ]
+        ),
         triggers=tuple(
             [
                 replace(

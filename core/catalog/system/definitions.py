@@ -150,9 +150,11 @@ def constraint_definition(catalog: Catalog, constraint: Constraint, *, is_pretty
         return f"{word} ({columns}){included}{timing}"
     target = catalog.table(item.target)
     referenced = f"{lookup.name_of(catalog, target)}({_names(target, item.target_columns)})"
-    text = f"FOREIGN KEY ({columns}) REFERENCES {referenced}"
+    text = f"FOREIGN KEY ({columns}) REFERENCES {referenced}" + " MATCH FULL" * item.is_match_full
     for event, action in (("UPDATE", item.on_update), ("DELETE", item.on_delete)):
         text += f" ON {event} {action.value.upper()}" * (action is not Action.NO_ACTION)
+    if item.set_on_delete:
+        text += f" ({_names(owner, item.set_on_delete)})"
     return text + timing + " NOT VALID" * (not item.is_valid)
 
 

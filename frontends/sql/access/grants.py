@@ -129,7 +129,7 @@ def _objects(work: Work, node: Node) -> Iterator[Securable]:
                 raise UndefinedSchema(f'database "{text_of(item)}" does not exist')
             yield database
         else:
-            relation = find(work, QualifiedName.of(item["RangeVar"]), False)
+            relation = find(work, QualifiedName.of(work.names, item["RangeVar"]), False)
             assert relation is not None
             if kind == "OBJECT_SEQUENCE" and not isinstance(relation, Sequence):
                 raise WrongObjectType(f'"{relation.name}" is not a sequence', table=relation.name)

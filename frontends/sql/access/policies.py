@@ -28,7 +28,7 @@ _OF_SUBQUERIES = 1 << 24  # added to the numbers of their columns, so that none 
 
 
 def bind_create_policy(work: Work, node: Node) -> None:
-    table = _table(work, QualifiedName.of(node["table"]))
+    table = _table(work, QualifiedName.of(work.names, node["table"]))
     name = _free_name(table, node["policy_name"])
     policy = _with_clauses(
         work, table, Policy(name, node["cmd_name"], (), is_restrictive="permissive" not in node), node
@@ -37,26 +37,26 @@ def bind_create_policy(work: Work, node: Node) -> None:
 
 
 def bind_alter_policy(work: Work, node: Node) -> None:
-    table = _table(work, QualifiedName.of(node["table"]))
+    table = _table(work, QualifiedName.of(work.names, node["table"]))
     policy = _policy(table, node["policy_name"])
     _replace(work, table, policy, _with_clauses(work, table, policy, node))
 
 
 def bind_rename_policy(work: Work, node: Node) -> None:
-    table = _table(work, QualifiedName.of(node["relation"]))
+    table = _table(work, QualifiedName.of(work.names, node["relation"]))
     policy = _policy(table, node["subname"])
     _replace(work, table, policy, replace(policy, name=_free_name(table, node["newname"])))
 
 
 def bind_drop_policy(work: Work, node: Node) -> None:
     *path, name = names_of(node["objects"][0]["List"]["items"])
-    table = find(work, QualifiedName.joined(path), "missing_ok" in node)
+    table = find(work, QualifiedName.joined(work.names, path), "missing_ok" in node)
     if table is None:
         return
     if "missing_ok" in node and not (isinstance(table, Table) and any(item.name == name for item in table.policies)):
         work.notice(f'policy "{name}" for relation "{table.name}" does not exist, skipping')
         return
-    table = _table(work, QualifiedName.joined(path))
+    table = _table(work, QualifiedName.joined(work.names, path))
     dropped = [(table, _policy(table, name))]
     add(work, lambda catalog: without_policies(catalog, dropped))
 

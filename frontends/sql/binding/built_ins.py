@@ -17,7 +17,7 @@ _ALSO_IN_PGCRYPTO = ("gen_random_uuid",)
 
 def is_reached(names: Names, path: Sequence[str]) -> bool:
     """Whether the name may mean a built-in function. It is not checked that pg_catalog has one."""
-    schema, name = ".".join(path[:-1]), path[-1]
+    schema, name = names.schema_in(path), path[-1]
     if " " in name:  # an internal function, or an operator that SQL spells in words
         return False
     owners = extensions_with_function(name)

@@ -74,7 +74,7 @@ class ChangeBinder:
     def _target(self, body: Node) -> tuple[Table, str]:
         """The table that is changed, and its name in the statement."""
         name, schema, position = body["relname"], body.get("schemaname", ""), body.get("location")
-        self.queries.names.require_own_database(body)
+        self.queries.names.require_schema_of(body)
         if schema in ("information_schema", "pg_catalog"):
             raise WrongObjectType(f'"{name}" cannot be changed', position=position)
         relation = self.queries.names.find(name, schema, position)

@@ -14,6 +14,7 @@ from phantomdb.frontends.sql.binding.binders import BaseQueryBinder, CommonTable
 from phantomdb.frontends.sql.binding.expressions import ExpressionBinder
 from phantomdb.frontends.sql.binding.from_functions import bind_functions, table_function
 from phantomdb.frontends.sql.binding.missing_rows import optional
+from phantomdb.frontends.sql.binding.names import SYSTEM_SCHEMAS
 from phantomdb.frontends.sql.binding.scope import NamedColumns, Relation, Scope
 from phantomdb.frontends.sql.syntax.parse import Node, location_of, names_of, part, text_of
 from phantomdb.plugin.access import Role
@@ -37,7 +38,6 @@ _JOINS = {
     "JOIN_RIGHT": plan.JoinKind.RIGHT,
     "JOIN_FULL": plan.JoinKind.FULL,
 }
-_PG_SCHEMAS = ("information_schema", "pg_catalog")
 Leaf = tuple[str, plan.Node]  # the alias and the plan of an item of FROM that is no join
 
 
@@ -212,11 +212,13 @@ class FromBinder:
     def _relation(self, body: Node) -> FromItem:
         name, schema, position = body["relname"], body.get("schemaname", ""), body.get("location")
         alias = body.get("alias", {}).get("aliasname", "")
-        self.queries.names.require_own_database(body)
+        self.queries.names.require_schema_of(body)
         moment = bind_moment(self.queries, position)
         if not schema and (common := self.queries.common_table(name)) is not None:
             item = self._common(common, name)
-        elif schema in _PG_SCHEMAS or (not schema and self.queries.names.find(name) is None and name.startswith("pg_")):
+        elif schema in SYSTEM_SCHEMAS or (
+            not schema and self.queries.names.find(name) is None and name.startswith("pg_")
+        ):
             item = self._virtual(name, schema, position)
         elif not schema and (data := self._registered(name)) is not None:
             from phantomdb.frontends.sql.binding.frames import named_frame

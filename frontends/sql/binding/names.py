@@ -13,6 +13,7 @@ from phantomdb.plugin.catalog import Sequence as SequenceObject
 from phantomdb.plugin.errors import (
     FeatureNotSupported,
     NotInThatState,
+    SyntaxFailure,
     UndefinedObject,
     UndefinedSchema,
     UndefinedTable,
@@ -26,6 +27,7 @@ if TYPE_CHECKING:
     from phantomdb.plugin.access import Rights
 
 Relation = Table | View | SequenceObject
+SYSTEM_SCHEMAS = ("pg_catalog", "information_schema")
 
 
 class Names:
@@ -52,13 +54,24 @@ class Names:
             raise UndefinedSchema(f'schema "{name}" does not exist', position=position)
         return schema
 
-    def require_own_database(self, relation: Node) -> None:
-        """FeatureNotSupported: the RangeVar names another database."""
-        if (database := relation.get("catalogname", self.database.name)) != self.database.name:
-            name = f"{database}.{relation['schemaname']}.{relation['relname']}"
+    def schema_in(self, path: Sequence[str], position: int | None = None) -> str:
+        """The schema in [[database.]schema.]name; "" without one. FeatureNotSupported: the database is another."""
+        if len(path) > 3:
+            raise SyntaxFailure(f"improper qualified name (too many dotted names): {'.'.join(path)}", position=position)
+        if len(path) == 3 and path[0] != self.database.name:
             raise FeatureNotSupported(
-                f"cross-database references are not implemented: {name}", position=relation.get("location")
+                f"cross-database references are not implemented: {'.'.join(path)}", position=position
             )
+        return path[-2] if len(path) > 1 else ""
+
+    def require_schema_of(self, relation: Node) -> None:
+        """For a RangeVar in a query or a change of rows. As in PostgreSQL, a missing schema is UndefinedTable there:
+        programs ask so whether they are installed. FeatureNotSupported: it names another database."""
+        position = relation.get("location")
+        path = [relation[key] for key in ("catalogname", "schemaname", "relname") if key in relation]
+        schema = self.schema_in(path, position)
+        if schema and schema not in SYSTEM_SCHEMAS and not self.has_schema(path):
+            raise UndefinedTable(f'relation "{schema}.{path[-1]}" does not exist', position=position, table=path[-1])
 
     def creation_schema(self, name: str = "", position: int | None = None) -> Schema:
         """The schema of a new object: the named one, or the first of the search path that exists. That of temporary
@@ -109,10 +122,11 @@ class Names:
         """The collation behind COLLATE. Raises UndefinedObject or UndefinedSchema if there is none."""
         from phantomdb.plugin.ddl import built_in_collation  # few statements need it
 
-        *schema, last = names_of(name)
-        found = built_in_collation(last) if schema in ([], ["pg_catalog"]) else None
-        if found is None and schema != ["pg_catalog"]:
-            found = self.catalog.find_object((Collation,), self.path(".".join(schema), position), last)
+        path = names_of(name)
+        schema, last = self.schema_in(path, position), path[-1]
+        found = built_in_collation(last) if schema in ("", "pg_catalog") else None
+        if found is None:
+            found = self.catalog.find_object((Collation,), self.path(schema, position), last)
         if found is None:
             raise UndefinedObject(
                 f'collation "{last}" does not exist; there are "C", "unicode", and "de-x-icu" and its like',
@@ -131,25 +145,25 @@ class Names:
 
     def has_schema(self, path: Sequence[str]) -> bool:
         """Whether the schema exists that a name of several parts begins with."""
-        return len(path) < 2 or self.catalog.schema(self.database.id, ".".join(path[:-1])) is not None
+        return len(path) < 2 or self.catalog.schema(self.database.id, self.schema_in(path)) is not None
 
     def enumeration(self, path: list[str], position: int | None = None) -> Enumeration | None:
         """The type that `path` names: name, or schema.name. May raise UndefinedSchema."""
-        enumeration = self.catalog.find_enumeration(self.path(".".join(path[:-1]), position), path[-1])
+        enumeration = self.catalog.find_enumeration(self.path(self.schema_in(path, position), position), path[-1])
         if enumeration is not None:
             self.used.add(enumeration.id)
         return enumeration
 
     def composite(self, path: list[str], position: int | None = None) -> Composite | None:
         """As enumeration(). The name of a table or view is that of the type of its rows."""
-        composite = self.catalog.find_composite(self.path(".".join(path[:-1]), position), path[-1])
+        composite = self.catalog.find_composite(self.path(self.schema_in(path, position), position), path[-1])
         if composite is not None:
             self.used.add(composite.id)
         return composite
 
     def range_type(self, path: list[str], position: int | None = None) -> Type | None:
         """As enumeration(), for the range and multirange types of CREATE TYPE."""
-        item = self.catalog.find_object((UserRange,), self.path(".".join(path[:-1]), position), path[-1])
+        item = self.catalog.find_object((UserRange,), self.path(self.schema_in(path, position), position), path[-1])
         if item is None:
             return None
         from phantomdb.plugin.ddl import type_of_range
@@ -159,7 +173,7 @@ class Names:
 
     def domain(self, path: list[str], position: int | None = None) -> Domain | None:
         """As enumeration()."""
-        domain = self.catalog.find_domain(self.path(".".join(path[:-1]), position), path[-1])
+        domain = self.catalog.find_domain(self.path(self.schema_in(path, position), position), path[-1])
         if domain is not None:
             self.used.add(domain.id)
         return domain

@@ -59,7 +59,7 @@ def bind_alter_table(work: Work, node: Node) -> None:
     if node["objtype"] == "OBJECT_TYPE":
         alter_attributes(work, node)
         return
-    name, if_exists = QualifiedName.of(node["relation"]), "missing_ok" in node
+    name, if_exists = QualifiedName.of(work.names, node["relation"]), "missing_ok" in node
     commands = []
     for item in node["cmds"]:
         if (command := item["AlterTableCmd"])["subtype"] in _WITHOUT_EFFECT:
@@ -376,7 +376,7 @@ def bind_rename_part(work: Work, node: Node) -> None:
         return
     if kind not in ("OBJECT_INDEX", "OBJECT_COLUMN", "OBJECT_TABCONSTRAINT", "OBJECT_TRIGGER"):
         raise FeatureNotSupported(f"ALTER {kind.removeprefix('OBJECT_')} ... RENAME is not supported")
-    name, if_exists = QualifiedName.of(node["relation"]), "missing_ok" in node
+    name, if_exists = QualifiedName.of(work.names, node["relation"]), "missing_ok" in node
     if kind == "OBJECT_INDEX":
         if (table := find_index(work, name, if_exists)) is not None:
             work.add(lambda catalog: Change(ddl.rename_index(catalog, table.id, name.name, new)))
@@ -468,7 +468,7 @@ def find_index(work: Work, name: QualifiedName, if_exists: bool) -> Table | None
 def bind_alter_sequence(work: Work, node: Node) -> None:
     """AlterSeqStmt."""
     only(work, node, "sequence", "options", "missing_ok")
-    name = QualifiedName.of(node["sequence"])
+    name = QualifiedName.of(work.names, node["sequence"])
     sequence = find(work, name, "missing_ok" in node)
     if sequence is not None and not isinstance(sequence, Sequence):
         raise _wrong_type(name, "sequence")

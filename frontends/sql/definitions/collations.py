@@ -19,7 +19,7 @@ def bind_define(work: Work, node: Node) -> None:
     if node["kind"] != "OBJECT_COLLATION":
         raise FeatureNotSupported(f"{work.definition.tag} is not supported")
     only(work, node, "kind", "defnames", "definition", "if_not_exists")
-    name = QualifiedName.joined(names_of(node["defnames"]))
+    name = QualifiedName.joined(work.names, names_of(node["defnames"]))
     schema = work.names.creation_schema(name.schema).id
     if node.get("if_not_exists") and work.names.catalog.find_object((Collation,), [schema], name.name):
         work.notice(f'collation "{name.name}" already exists, skipping')

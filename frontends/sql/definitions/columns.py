@@ -188,16 +188,18 @@ def _bind_foreign_key(
         "fk_matchtype",
         "fk_upd_action",
         "fk_del_action",
+        "fk_del_set_cols",
         *_TIMED,
     )
-    name, position, target = node.get("conname", ""), node.get("location"), QualifiedName.of(node["pktable"])
+    name, position, target = (
+        node.get("conname", ""),
+        node.get("location"),
+        QualifiedName.of(work.names, node["pktable"]),
+    )
     paths, target_paths = (
         tuple(tuple(path.split(MARK)) for path in names_of(node.get(key, []))) for key in ("fk_attrs", "pk_attrs")
     )
-    if node["fk_matchtype"] == "p" or (node["fk_matchtype"] == "f" and len(paths) > 1):
-        raise FeatureNotSupported(
-            "MATCH PARTIAL, and MATCH FULL of several columns, are not supported", position=position
-        )
+    is_match_full = node["fk_matchtype"] == "f"  # the parser refuses MATCH PARTIAL
     is_own = own is not None and own[1] == target.name and own[0] in names.path(target.schema, target.position)
     named = None if is_own else names.find(target.name, target.schema, target.position)
     if isinstance(named, View) and named.partition is not None:
@@ -212,6 +214,8 @@ def _bind_foreign_key(
             raise SyntaxFailure(
                 "a reference that is not enforced has no actions and is never deferred", position=position
             )
+        if is_match_full and len(paths) > 1:
+            raise FeatureNotSupported("a reference that is not enforced has no MATCH FULL", position=position)
         return ReferenceDefinition(paths, table, target_paths, name)
     if any(len(path) > 1 for path in (*paths, *target_paths)):
         raise FeatureNotSupported("a foreign key of a field in a document is NOT ENFORCED", position=position)
@@ -223,4 +227,6 @@ def _bind_foreign_key(
         on_delete,
         on_update,
         *timing,
+        is_match_full=is_match_full,
+        set_on_delete=tuple(names_of(node.get("fk_del_set_cols", []))),
     )

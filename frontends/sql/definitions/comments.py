@@ -45,7 +45,7 @@ def _require_existence(work: Work, kind: str, node: Node) -> None:
         require_role(work.names.catalog, text_of(node))
     elif kind == "OBJECT_POLICY":
         *path, name = names_of(node["List"]["items"])
-        owner = QualifiedName.joined(path)
+        owner = QualifiedName.joined(work.names, path)
         if all(policy.name != name for policy in work.names.table(owner.name, owner.schema).policies):
             raise UndefinedObject(f'policy "{name}" for table "{owner.name}" does not exist')
     elif kind == "OBJECT_DOMCONSTRAINT":
@@ -62,7 +62,7 @@ def _change(work: Work, item: CatalogObject, change: Callable[..., CatalogObject
 def _object(work: Work, kind: str, node: Node) -> CatalogObject | None:
     """None: objects of this kind keep no comment."""
     if kind == "OBJECT_TABLE":
-        name = QualifiedName.joined(names_of(node["List"]["items"]))
+        name = QualifiedName.joined(work.names, names_of(node["List"]["items"]))
         return work.names.table(name.name, name.schema)
     is_noted = kind == "OBJECT_EXTENSION" and is_only_noted(work, text_of(node))
     return None if is_noted or kind == "OBJECT_ROLE" or not classes_of(kind) else find_object(work, kind, node)
@@ -72,7 +72,7 @@ def _on_column(work: Work, path: list[str], text: str) -> None:
     column = path.pop()
     if not path:
         raise WrongObjectType("a comment is on table.column")
-    name = QualifiedName.joined(path)
+    name = QualifiedName.joined(work.names, path)
     relation = work.names.relation(name.name, name.schema)
     if not isinstance(relation, View):
         column_of(relation, column)
@@ -86,7 +86,7 @@ def _on_column(work: Work, path: list[str], text: str) -> None:
 
 def _on_part(work: Work, kind: str, path: list[str], text: str) -> None:
     name = path[-1]
-    owner = QualifiedName.joined(path if kind == "OBJECT_INDEX" else path[:-1])
+    owner = QualifiedName.joined(work.names, path if kind == "OBJECT_INDEX" else path[:-1])
     table = find_index(work, owner, False) if kind == "OBJECT_INDEX" else work.names.table(owner.name, owner.schema)
     assert table is not None
 

@@ -29,7 +29,7 @@ def find_composite(work: Work, path: list[str]) -> Composite | None:
 
 
 def _existing(work: Work, relation: Node) -> Composite:
-    name = QualifiedName.of(relation)
+    name = QualifiedName.of(work.names, relation)
     if (composite := find_composite(work, [name.schema, name.name] if name.schema else [name.name])) is None:
         raise UndefinedObject(f'composite type "{name.name}" does not exist', position=name.position)
     return composite
@@ -58,7 +58,7 @@ def _missing(name: str, composite: Composite) -> UndefinedColumn:
 
 def bind_create_composite(work: Work, node: Node) -> None:
     """CompositeTypeStmt."""
-    name, fields = QualifiedName.of(node["typevar"]), dict[str, Type]()
+    name, fields = QualifiedName.of(work.names, node["typevar"]), dict[str, Type]()
     for column in (item["ColumnDef"] for item in node.get("coldeflist", ())):
         fields[_new_name(column["colname"], fields)] = _type_of(work, column)
     schema = work.names.creation_schema(name.schema).id

@@ -22,7 +22,7 @@ from phantomdb.plugin.values import Type
 def bind_create_domain(work: Work, node: Node) -> None:
     """CreateDomainStmt. A domain over another one copies its current conditions."""
     only(work, node, "domainname", "typeName", "collClause", "constraints")
-    name = QualifiedName.joined(names_of(node["domainname"]))
+    name = QualifiedName.joined(work.names, names_of(node["domainname"]))
     type_ = work.names.collated(stored_type(node["typeName"], work.names), node)
     below = domain_of(node["typeName"], work.names)
     if composite_of(type_) is not None:

@@ -18,7 +18,7 @@ from phantomdb.plugin.values import Enumeration
 def bind_create_type(work: Work, node: Node) -> None:
     """CreateEnumStmt."""
     only(work, node, "typeName", "vals")
-    name = QualifiedName.joined(names_of(node["typeName"]))
+    name = QualifiedName.joined(work.names, names_of(node["typeName"]))
     schema, labels = work.names.creation_schema(name.schema).id, tuple(names_of(node.get("vals", [])))
     work.add(lambda catalog: create_enumeration(catalog, schema, name.name, labels))
 

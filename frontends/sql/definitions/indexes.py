@@ -66,7 +66,7 @@ def bind_create_index(work: Work, node: Node) -> None:
         "if_not_exists",
         "nulls_not_distinct",
     )
-    name, target, method = node.get("idxname", ""), QualifiedName.of(node["relation"]), node["accessMethod"]
+    name, target, method = node.get("idxname", ""), QualifiedName.of(work.names, node["relation"]), node["accessMethod"]
     table = work.names.table(target.name, target.schema, target.position)
     if not has_index_method(method):
         if method in ("hnsw", "ivfflat"):

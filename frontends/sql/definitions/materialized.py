@@ -20,7 +20,7 @@ from phantomdb.plugin.plans import Builder, plan, renumbered
 def bind_create_materialized(work: Work, node: Node) -> None:
     """CreateTableAsStmt of a materialized view."""
     into = node["into"]
-    name = QualifiedName.of(into["rel"])
+    name = QualifiedName.of(work.names, into["rel"])
     start = next(
         stop for text, begin, stop in work.statement.tokens if text.upper() == "AS" and begin > (name.position or 0)
     )
@@ -65,7 +65,7 @@ def bind_refresh(work: Work, node: Node) -> None:
     """RefreshMatViewStmt."""
     only(work, node, "relation", "concurrent", "skipData")
     work.definition.tag = "REFRESH MATERIALIZED VIEW"
-    name = QualifiedName.of(node["relation"])
+    name = QualifiedName.of(work.names, node["relation"])
     table = work.names.table(name.name, name.schema, name.position)
     view = table.materialized
     if view is None:

@@ -19,7 +19,8 @@ from phantomdb.plugin.errors import FeatureNotSupported, InvalidParameterValue, 
 from phantomdb.plugin.text import quote_ident
 
 if TYPE_CHECKING:
-    from phantomdb.frontends.sql.definitions.steps import Work
+    from phantomdb.frontends.sql.binding.names import Names
+from phantomdb.frontends.sql.definitions.steps import Work
 
 # Fields that the parser sets in every node, and their values if the clause was left out.
 _DEFAULTS = {
@@ -39,9 +40,7 @@ _DEFAULTS = {
 }
 _IN_SQL = {
     "accessMethod": "USING",
-    "authrole": "AUTHORIZATION",
     "compression": "COMPRESSION",
-    "fk_del_set_cols": "SET NULL or SET DEFAULT of some of the columns",
     "indexname": "USING INDEX",
     "indexspace": "USING INDEX TABLESPACE",
     "inhRelations": "INHERITS",
@@ -51,7 +50,6 @@ _IN_SQL = {
     "options": "WITH (...)",
     "partbound": "PARTITION OF",
     "partspec": "PARTITION BY",
-    "schemaElts": "an object inside",
     "skip_validation": "NOT VALID",
     "storage_name": "STORAGE",
     "tableSpace": "TABLESPACE",
@@ -114,18 +112,15 @@ class QualifiedName(Struct, frozen=True):
         return f"{self.schema}.{self.name}" if self.schema else self.name
 
     @classmethod
-    def of(cls, relation: Node) -> QualifiedName:
-        """The name in a RangeVar. FeatureNotSupported: it names a database."""
+    def of(cls, names: Names, relation: Node) -> QualifiedName:
+        """The name in a RangeVar. FeatureNotSupported: it names another database."""
         parts = [relation[key] for key in ("catalogname", "schemaname", "relname") if key in relation]
-        return cls.joined(parts, relation.get("location"))
+        return cls.joined(names, parts, relation.get("location"))
 
     @classmethod
-    def joined(cls, parts: list[str], position: int | None = None) -> QualifiedName:
-        if len(parts) > 2:
-            raise FeatureNotSupported(
-                f"cross-database references are not implemented: {'.'.join(parts)}", position=position
-            )
-        return cls(parts[0] if len(parts) > 1 else "", parts[-1], position)
+    def joined(cls, names: Names, parts: list[str], position: int | None = None) -> QualifiedName:
+        """FeatureNotSupported: the parts name another database."""
+        return cls(names.schema_in(parts, position), parts[-1], position)
 
 
 def column_of(table: Table, name: str, position: int | None = None) -> Column:

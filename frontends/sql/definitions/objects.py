@@ -33,6 +33,28 @@ from phantomdb.plugin.errors import (
     WrongObjectType,
 )
 
+# Kinds of objects whose CREATE is refused. So DROP ... IF EXISTS, with which migrations tidy up, has nothing to do.
+_NEVER_CREATED = {
+    "OBJECT_ACCESS_METHOD": "ACCESS METHOD",
+    "OBJECT_CAST": "CAST",
+    "OBJECT_CONVERSION": "CONVERSION",
+    "OBJECT_EVENT_TRIGGER": "EVENT TRIGGER",
+    "OBJECT_FDW": "FOREIGN DATA WRAPPER",
+    "OBJECT_FOREIGN_SERVER": "SERVER",
+    "OBJECT_FOREIGN_TABLE": "FOREIGN TABLE",
+    "OBJECT_OPCLASS": "OPERATOR CLASS",
+    "OBJECT_OPERATOR": "OPERATOR",
+    "OBJECT_OPFAMILY": "OPERATOR FAMILY",
+    "OBJECT_PUBLICATION": "PUBLICATION",
+    "OBJECT_RULE": "RULE",
+    "OBJECT_STATISTIC_EXT": "STATISTICS",
+    "OBJECT_TRANSFORM": "TRANSFORM",
+    "OBJECT_TSCONFIGURATION": "TEXT SEARCH CONFIGURATION",
+    "OBJECT_TSDICTIONARY": "TEXT SEARCH DICTIONARY",
+    "OBJECT_TSPARSER": "TEXT SEARCH PARSER",
+    "OBJECT_TSTEMPLATE": "TEXT SEARCH TEMPLATE",
+}
+
 
 def classes_of(object_type: str) -> tuple[type[CatalogObject], ...]:
     """The classes of the objects that the parser's OBJECT_TYPE and the like may mean; none for a part of a table."""
@@ -47,7 +69,9 @@ def find_object(
     `word` if it is missing. Returns None, and leaves a notice, if there is no such object and `if_exists`."""
     classes, names = classes_of(object_type), work.names
     if issubclass(classes[0], Relation):
-        name = QualifiedName.of(node) if "relname" in node else QualifiedName.joined(_path(node))
+        name = (
+            QualifiedName.of(work.names, node) if "relname" in node else QualifiedName.joined(work.names, _path(node))
+        )
         return find(work, name, if_exists, word)
     try:
         if classes[0] is Function:
@@ -56,7 +80,7 @@ def find_object(
         if classes[0] in (Database, Schema, Extension):
             scopes = [0 if classes[0] is Database else names.database.id]
         else:
-            scopes = names.path(".".join(path[:-1]))
+            scopes = names.path(names.schema_in(path))
         if (item := names.catalog.find_object(classes, scopes, path[-1])) is None:
             raise kind.missing(f'{kind.word} "{".".join(path)}" does not exist')
     except (UndefinedFunction, UndefinedObject, UndefinedSchema) as error:
@@ -90,11 +114,14 @@ def bind_drop(work: Work, node: Node) -> None:
     if object_type == "OBJECT_TRIGGER":
         drop_triggers(work, list(map(_path, node["objects"])), if_exists)
     elif object_type == "OBJECT_INDEX":
-        for name in (QualifiedName.joined(_path(item)) for item in node["objects"]):
+        for name in (QualifiedName.joined(work.names, _path(item)) for item in node["objects"]):
             if (table := find_index(work, name, if_exists)) is not None:
                 work.add(partial(ddl.drop_index, table=table.id, name=name.name, cascade=cascade))
     elif classes_of(object_type):
         _drop_objects(work, object_type, node["objects"], if_exists, cascade)
+    elif if_exists and object_type in _NEVER_CREATED:
+        work.definition.tag = f"DROP {_NEVER_CREATED[object_type]}"
+        work.notice(f"no {_NEVER_CREATED[object_type].lower()} can be created here, skipping")
     else:
         raise FeatureNotSupported(f"{work.definition.tag} is not supported")
 

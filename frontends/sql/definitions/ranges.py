@@ -16,7 +16,7 @@ _BY_CODE_POINT = ("C", "POSIX", "default", "ucs_basic")
 def bind_create_range(work: Work, node: Node) -> None:
     """CreateRangeStmt."""
     only(work, node, "typeName", "params")
-    name = QualifiedName.joined(names_of(node["typeName"]))
+    name = QualifiedName.joined(work.names, names_of(node["typeName"]))
     schema, settings = work.names.creation_schema(name.schema).id, options(node.get("params", ()))
     if "subtype" not in settings:
         raise SyntaxFailure('type attribute "subtype" is required')
@@ -24,7 +24,7 @@ def bind_create_range(work: Work, node: Node) -> None:
     for word, option in settings.items():
         position = option.get("location")
         if word == "multirange_type_name":
-            other = QualifiedName.joined(names_of(_name_in(option)["names"]))
+            other = QualifiedName.joined(work.names, names_of(_name_in(option)["names"]))
             multirange = work.names.creation_schema(other.schema).id, other.name
         elif word == "subtype_diff":
             work.notice("subtype_diff has no effect here: indexes do not need it")

@@ -20,7 +20,7 @@ def bind_reindex(work: Work, node: Node) -> None:
     these are built again."""
     work.definition.tag, catalog, number = "REINDEX", work.names.catalog, None
     if node["kind"] == "REINDEX_OBJECT_INDEX":
-        name = QualifiedName.of(node["relation"])
+        name = QualifiedName.of(work.names, node["relation"])
         try:
             find_index(work, name, False)
         except UndefinedObject:
@@ -28,7 +28,7 @@ def bind_reindex(work: Work, node: Node) -> None:
         table, index = catalog.find_index(work.names.path(name.schema), name.name) or (None, None)
         relations, number = ([], None) if table is None else ([table.id], (index or table).id)
     elif node["kind"] == "REINDEX_OBJECT_TABLE":
-        relation = find(work, QualifiedName.of(node["relation"]), False)
+        relation = find(work, QualifiedName.of(work.names, node["relation"]), False)
         relations = [] if relation is None else [relation.id]
     else:
         is_schema = node["kind"] == "REINDEX_OBJECT_SCHEMA"

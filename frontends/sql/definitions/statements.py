@@ -43,8 +43,18 @@ from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only, optio
 from phantomdb.frontends.sql.definitions.objects import bind_alter_owner, bind_drop, bind_rename, bind_set_schema
 from phantomdb.frontends.sql.definitions.ranges import bind_create_range
 from phantomdb.frontends.sql.definitions.reindexing import bind_reindex
+from phantomdb.frontends.sql.definitions.schemas import bind_create_schema
 from phantomdb.frontends.sql.definitions.sequences import sequence_options, with_calls_renamed
-from phantomdb.frontends.sql.definitions.steps import ChangeCatalog, Clear, Definition, Fill, Fire, Restart, Work
+from phantomdb.frontends.sql.definitions.steps import (
+    ChangeCatalog,
+    Clear,
+    Definition,
+    Fill,
+    Fire,
+    Nested,
+    Restart,
+    Work,
+)
 from phantomdb.frontends.sql.definitions.tables import bind_create_as, bind_create_table, bind_select_into, free_name
 from phantomdb.frontends.sql.definitions.views import bind_create_view
 from phantomdb.frontends.sql.parameters import Parameters, parameter_types, parameter_values, passed_types
@@ -73,6 +83,7 @@ from phantomdb.plugin.errors import (
     DependentObjects,
     FeatureNotSupported,
     FieldMismatch,
+    QueryError,
     SyntaxFailure,
     UndefinedParameter,
     UndefinedSchema,
@@ -115,54 +126,7 @@ def run(
 ) -> Result:
     """Binds a definition, and runs all its steps in one transaction. `variables`: of the routine that it is part of."""
     mismatches: Counter[tuple[str, ...]] = Counter()
-    types, passed_names = passed_types(parameters) if statement.parameters else ((), ())
-
-    def work(rows: RowTransaction) -> Result:
-        if isinstance(sql.session.role, str) and statement.kind != "TruncateStmt":
-            sql.session.require(Role.WRITER, "change definitions")
-        fields = CollectionFields(partial(sql.session.engine.fields.of, rows=rows), statement.kind == "ViewStmt")
-        builder = Builder(() if variables else parameter_types(statement.parameters, types, passed_names))
-        builder.mismatches = mismatches
-        names = Names(rows.catalog, sql.session.name, sql.session.search_path, fields)
-        queries = QueryBinder(builder, names, statement.as_of)
-        queries.asks_system_columns = "tableoid" in statement.text.lower()
-        queries.configuration, queries.variables = sql.configuration, variables and variables(builder)
-        if statement.kind == "CreateTableAsStmt":
-            queries.past = sql.names_then(sql.past_catalogs(statement, parameters), fields)
-        is_table_as = statement.is_select_into or statement.node[statement.kind].get("objtype") == "OBJECT_TABLE"
-        if is_table_as and statement.kind in ("SelectStmt", "CreateTableAsStmt") and not variables:
-            queries.running = Running(sql.session, parameter_values(statement.parameters, parameters))
-        definition = DefinitionBinder(queries).bind(statement)
-        queries.require_moments_used()
-        created, count, before = 0, -1, rows.catalog
-        while definition.steps:
-            match step := definition.steps.pop(0):  # steps refer to their definition: no cycle may remain
-                case ChangeCatalog():
-                    created = sql.session.define(rows, partial(_followed, sql, statement, step.apply)).created
-                case Fill():
-                    insert = step.insert(rows.catalog, created)
-                    require_populated(rows.catalog, tables_of(plan.Query(insert.source, (), ())))
-                    values = (
-                        queries.variables.values()
-                        if queries.variables
-                        else parameter_values(statement.parameters, parameters)
-                    )
-                    count = sql.session.executor.execute(insert, rows, values, "").row_count
-                case Clear():
-                    sql.session.lock_for_emptying(rows, step.tables, has_readers=step.has_readers)
-                    for table in step.tables:
-                        rows.clear(rows.layout(table))
-                case Fire():
-                    for table in step.tables:
-                        fire_for_truncate(rows.catalog.table(table), rows.routines, is_after=step.is_after)
-                case Restart():
-                    sql.session.require(Role.WRITER, "restart sequences")
-                    sql.session.define(rows, partial(_restarted, rows, step), least=Role.WRITER)
-        if sql.session.settings.get("client_min_messages", "").startswith("debug"):
-            sql.notices += _implicit(definition.tag, before, rows.catalog)
-        sql.notices += definition.notices
-        return Result(tag=definition.tag, row_count=count)
-
+    work = partial(_perform, sql, statement, parameters, variables, mismatches, sql.session.search_path)
     sql.session.defines_concurrently = _is_concurrent(statement)
     try:
         while True:
@@ -172,6 +136,68 @@ def run(
                 mismatches[error.label] += 1
     finally:
         sql.session.defines_concurrently = False
+
+
+def _perform(
+    sql: BaseSqlSession,
+    statement: Statement,
+    parameters: Parameters,
+    variables: Callable[[Builder], Variables] | None,
+    mismatches: Counter[tuple[str, ...]],
+    search_path: tuple[str, ...],
+    rows: RowTransaction,
+) -> Result:
+    """One attempt of run(). `mismatches`: the fields of collections whose types earlier attempts guessed wrong."""
+    if isinstance(sql.session.role, str) and statement.kind != "TruncateStmt":
+        sql.session.require(Role.WRITER, "change definitions")
+    types, passed_names = passed_types(parameters) if statement.parameters else ((), ())
+    fields = CollectionFields(partial(sql.session.engine.fields.of, rows=rows), statement.kind == "ViewStmt")
+    builder = Builder(() if variables else parameter_types(statement.parameters, types, passed_names))
+    builder.mismatches = mismatches
+    names = Names(rows.catalog, sql.session.name, search_path, fields)
+    queries = QueryBinder(builder, names, statement.as_of)
+    queries.asks_system_columns = "tableoid" in statement.text.lower()
+    queries.configuration, queries.variables = sql.configuration, variables and variables(builder)
+    if statement.kind == "CreateTableAsStmt":
+        queries.past = sql.names_then(sql.past_catalogs(statement, parameters), fields)
+    is_table_as = statement.is_select_into or statement.node[statement.kind].get("objtype") == "OBJECT_TABLE"
+    if is_table_as and statement.kind in ("SelectStmt", "CreateTableAsStmt") and not variables:
+        queries.running = Running(sql.session, parameter_values(statement.parameters, parameters))
+    definition = DefinitionBinder(queries).bind(statement)
+    queries.require_moments_used()
+    created, count, before = 0, -1, rows.catalog
+    while definition.steps:
+        match step := definition.steps.pop(0):  # steps refer to their definition: no cycle may remain
+            case ChangeCatalog():
+                created = sql.session.define(rows, partial(_followed, sql, statement, step.apply)).created
+            case Fill():
+                insert = step.insert(rows.catalog, created)
+                require_populated(rows.catalog, tables_of(plan.Query(insert.source, (), ())))
+                values = (
+                    queries.variables.values()
+                    if queries.variables
+                    else parameter_values(statement.parameters, parameters)
+                )
+                count = sql.session.executor.execute(insert, rows, values, "").row_count
+            case Clear():
+                sql.session.lock_for_emptying(rows, step.tables, has_readers=step.has_readers)
+                for table in step.tables:
+                    rows.clear(rows.layout(table))
+            case Fire():
+                for table in step.tables:
+                    fire_for_truncate(rows.catalog.table(table), rows.routines, is_after=step.is_after)
+            case Restart():
+                sql.session.require(Role.WRITER, "restart sequences")
+                sql.session.define(rows, partial(_restarted, rows, step), least=Role.WRITER)
+            case Nested():
+                try:
+                    _perform(sql, step.statement, (), None, mismatches, step.search_path, rows)
+                except QueryError as error:
+                    raise step.statement.placed(error) from None
+    if sql.session.settings.get("client_min_messages", "").startswith("debug"):
+        sql.notices += _implicit(definition.tag, before, rows.catalog)
+    sql.notices += definition.notices
+    return Result(tag=definition.tag, row_count=count)
 
 
 def _is_concurrent(statement: Statement) -> bool:
@@ -268,16 +294,7 @@ def _of_access(what: str | None, kind: str) -> Callable[[Work, Node], None] | No
     return getattr(import_module(f"phantomdb.frontends.sql.access.{module}"), name) if module else None
 
 
-# -------------------------------------------------------------------- schemas, databases, sequences
-
-
-def _create_schema(work: Work, node: Node) -> None:
-    only(work, node, "schemaname", "if_not_exists")
-    name, database = node["schemaname"], work.names.database.id
-    if node.get("if_not_exists") and work.names.catalog.schema(database, name) is not None:
-        work.notice(f'schema "{name}" already exists, skipping')
-    else:
-        work.add(lambda catalog: ddl.create_schema(catalog, database, name))
+# -------------------------------------------------------------------- databases, sequences
 
 
 def _create_database(work: Work, node: Node) -> None:
@@ -337,7 +354,7 @@ def _truncate(work: Work, node: Node) -> None:
     work.definition.tag = "TRUNCATE TABLE"
     tables: dict[int, Table] = {}
     for item in node["relations"]:
-        name = QualifiedName.of(item["RangeVar"])
+        name = QualifiedName.of(work.names, item["RangeVar"])
         number = work.names.relation(name.name, name.schema, name.position).id
         if not item["RangeVar"].get("inh") and partitioning_of(work.names.catalog, number) is not None:
             raise WrongObjectType("cannot truncate only a partitioned table", position=name.position, table=name.name)
@@ -384,7 +401,7 @@ _BINDERS: Mapping[str, Callable[[Work, Node], None]] = {
     "IndexStmt": bind_create_index,
     "ViewStmt": bind_create_view,
     "CreateSeqStmt": _create_sequence,
-    "CreateSchemaStmt": _create_schema,
+    "CreateSchemaStmt": bind_create_schema,
     "CreatedbStmt": _create_database,
     "CreateExtensionStmt": bind_create_extension,
     "AlterExtensionStmt": bind_update_extension,

@@ -6,6 +6,7 @@ for step in definition.steps:
     Clear           remove all rows of the tables
     Fire            run their triggers for TRUNCATE
     Restart         gives a sequence a new counter
+    Nested          bind another definition, and run its steps
 """
 
 from __future__ import annotations
@@ -59,7 +60,14 @@ class Restart(Struct, frozen=True):
     value: int | None = None
 
 
-Step = ChangeCatalog | Fill | Clear | Fire | Restart
+class Nested(Struct, frozen=True):
+    """An element of CREATE SCHEMA, which has a search path of its own."""
+
+    statement: Statement
+    search_path: tuple[str, ...]
+
+
+Step = ChangeCatalog | Fill | Clear | Fire | Restart | Nested
 
 
 class Definition(Struct):

@@ -125,7 +125,7 @@ def read_validator(option: Node) -> str:
 def free_name(work: Work, relation: Node, node: Node, *, is_temporary: bool = False) -> tuple[int, str] | None:
     """(schema, name) of a new relation. None, and a notice: it exists, and IF NOT EXISTS allows that.
     InvalidDefinition."""
-    name, persistence = QualifiedName.of(relation), relation["relpersistence"]
+    name, persistence = QualifiedName.of(work.names, relation), relation["relpersistence"]
     if persistence == "u":
         work.notice("UNLOGGED has no effect here")
     if is_temporary or persistence == "t" or is_in_temporary_schema(work, name):
@@ -216,7 +216,7 @@ def with_constraints(work: Work, catalog: Catalog, table: int, elements: list[tu
 
 def _source(names: Names, element: Node) -> Table:
     """The table that LIKE names."""
-    name = QualifiedName.of(element["relation"])
+    name = QualifiedName.of(names, element["relation"])
     table = as_table(names.catalog, names.relation(name.name, name.schema, name.position))
     if not isinstance(table, Table):
         raise WrongObjectType(f'"{name.name}" is not a table', position=name.position, table=name.name)

@@ -38,7 +38,7 @@ _NO_QUERY = plan.Query(plan.Values((), ()), (), ())
 def bind_create_view(work: Work, node: Node) -> None:
     """ViewStmt."""
     only(work, node, "view", "aliases", "query", "replace", "options", "withCheckOption")
-    name, queries = QualifiedName.of(node["view"]), work.queries
+    name, queries = QualifiedName.of(work.names, node["view"]), work.queries
     columns = names_of(node.get("aliases", []))
     start = next(
         stop for text, begin, stop in work.statement.tokens if text.upper() == "AS" and begin > (name.position or 0)

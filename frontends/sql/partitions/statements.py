@@ -56,7 +56,7 @@ def _partitioning(catalog: Catalog, number: int) -> Partitioning:
 
 
 def _relation(work: Work, node: Node) -> int:
-    name = QualifiedName.of(node)
+    name = QualifiedName.of(work.names, node)
     return work.names.relation(name.name, name.schema, name.position).id
 
 
@@ -132,7 +132,9 @@ def bind_partition_command(work: Work, node: Node, command: Node) -> None:
     """ATTACH PARTITION and DETACH PARTITION of ALTER TABLE; ATTACH PARTITION of ALTER INDEX."""
     body = command["def"]["PartitionCmd"]
     if node["objtype"] == "OBJECT_INDEX":  # an index like its parent's has become a part of it already
-        parent, own = (_index(work.names, QualifiedName.of(item)) for item in (node["relation"], body["name"]))
+        parent, own = (
+            _index(work.names, QualifiedName.of(work.names, item)) for item in (node["relation"], body["name"])
+        )
         if own.parent != parent.oid:
             raise InvalidObjectDefinition(
                 f'cannot attach index "{own.index.name}" as a partition of index "{parent.index.name}"'

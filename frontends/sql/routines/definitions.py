@@ -74,7 +74,7 @@ def bind_create_function(work: Work, node: Node) -> None:
     """CreateFunctionStmt."""
     only(work, node, "is_procedure", "replace", "funcname", "parameters", "returnType", "options", "sql_body")
     name, options = (
-        QualifiedName.joined(names_of(node["funcname"])),
+        QualifiedName.joined(work.names, names_of(node["funcname"])),
         [item["DefElem"] for item in node.get("options", ())],
     )
     named = {option["defname"]: option for option in options}

@@ -45,10 +45,10 @@ class _Candidate(NamedTuple):
 
 def functions_named(names: Names, path: Sequence[str]) -> list[Function]:
     """All functions of that name, in the order of the schemas that are searched. May raise UndefinedSchema."""
-    *schema, name = path
-    if schema in (["pg_catalog"], ["information_schema"]):
+    schema, name = names.schema_in(path), path[-1]
+    if schema in ("pg_catalog", "information_schema"):
         return []
-    schemas = dict.fromkeys(names.path(".".join(schema)))
+    schemas = dict.fromkeys(names.path(schema))
     return [
         item
         for number in schemas

@@ -35,7 +35,7 @@ def bind_create_trigger(work: Work, node: Node) -> None:
         "columns",
         "args",
     )
-    name, events = QualifiedName.of(node["relation"]), node.get("events", 0)
+    name, events = QualifiedName.of(work.names, node["relation"]), node.get("events", 0)
     table = work.names.relation(name.name, name.schema, name.position)
     timing, for_statement = node.get("timing", 0), not node.get("row")
     if not isinstance(table, Table) or table.is_flexible:
@@ -110,10 +110,14 @@ def _require_rows(trigger: Trigger) -> None:
 def drop_triggers(work: Work, paths: list[list[str]], if_exists: bool) -> None:
     """Each path ends with the table and the trigger."""
     for *schema, table, name in paths:
-        relation = work.names.find(table, ".".join(schema)) if work.names.has_schema([*schema, table]) else None
+        relation = (
+            work.names.find(table, work.names.schema_in([*schema, table]))
+            if work.names.has_schema([*schema, table])
+            else None
+        )
         has_trigger = isinstance(relation, Table) and any(trigger.name == name for trigger in relation.triggers)
         if if_exists and not has_trigger:
             work.notice(f'trigger "{name}" for relation "{table}" does not exist, skipping')
             continue
-        number = work.names.table(table, ".".join(schema)).id
+        number = work.names.table(table, work.names.schema_in([*schema, table])).id
         work.add(partial(ddl.drop_trigger, table=number, name=name))

@@ -26,6 +26,7 @@ from phantomdb.frontends.sql.syntax.extensions import MARK, ParserText, without_
 from phantomdb.frontends.sql.syntax.hints import instead
 from phantomdb.plugin.errors import (
     CharacterNotInRepertoire,
+    FeatureNotSupported,
     QueryError,
     StatementTooComplex,
     SyntaxFailure,
@@ -307,6 +308,8 @@ class Statement(Struct, dict=True):
         ):
             message += "; write a quote within a text twice, or use a parameter"
             hint = ""
+        if message.endswith("not yet implemented"):  # such as MATCH PARTIAL
+            return self.placed(FeatureNotSupported(message, position=location))
         kind = StatementTooComplex if "stack depth" in message or "memory exhausted" in message else SyntaxFailure
         return self.placed(kind(f"{message}; PostgreSQL's SQL has: {hint}" if hint else message, position=location))
 

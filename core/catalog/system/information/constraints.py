@@ -126,7 +126,7 @@ def _table_usage(context: VirtualContext) -> Iterator[Row]:
 @table(
     "information_schema.referential_constraints",
     f"""{_CONSTRAINT}, unique_constraint_catalog name,
-    unique_constraint_schema name, unique_constraint_name name, match_option text=NONE, update_rule text, delete_rule
+    unique_constraint_schema name, unique_constraint_name name, match_option text, update_rule text, delete_rule
     text""",
 )
 def _references(context: VirtualContext) -> Iterator[Row]:
@@ -134,7 +134,11 @@ def _references(context: VirtualContext) -> Iterator[Row]:
         if isinstance(key := constraint.definition, ForeignKey):
             if (behind := context.directory.indexes.get(constraint.index)) and behind.index.is_constraint:
                 names |= named(context, "unique_constraint", behind.table, behind.index.name)
-            yield names | {"update_rule": key.on_update.value.upper(), "delete_rule": key.on_delete.value.upper()}
+            yield names | {
+                "match_option": "FULL" if key.is_match_full else "NONE",
+                "update_rule": key.on_update.value.upper(),
+                "delete_rule": key.on_delete.value.upper(),
+            }
 
 
 @table("information_schema.check_constraints", f"{_CONSTRAINT}, check_clause text")

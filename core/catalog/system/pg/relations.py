@@ -369,7 +369,8 @@ def _constraints(context: VirtualContext) -> Iterator[Row]:
             row |= {
                 "confrelid": oid(item.target),
                 "confkey": list(item.target_columns),
-                "confmatchtype": "s",
+                "confmatchtype": "f" if item.is_match_full else "s",
+                "confdelsetcols": list(item.set_on_delete) or None,
                 "confupdtype": _ACTIONS[item.on_update],
                 "confdeltype": _ACTIONS[item.on_delete],
                 "convalidated": item.is_valid,

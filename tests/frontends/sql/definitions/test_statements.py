@@ -109,10 +109,10 @@ def test_foreign_keys_are_bound_or_refused(sql: Sql) -> None:
     assert (fk.name, fk.columns, fk.on_delete, fk.is_deferrable) == ("fk", (4,), Action.SET_DEFAULT, False)
     assert state_of(sql, "create table p (a int references nix)") == "42P01"
     assert state_of(sql, "create table p (a bigint references customer (name))") == "42830"
-    assert state_of(sql, "create table p (a int, b int, foreign key (a, b) references customer match full)") == "0A000"
     assert (
-        state_of(sql, "create table p (a int, foreign key (a) references customer on delete set null (a))") == "0A000"
+        state_of(sql, "create table p (a int, b int, foreign key (a, b) references customer match partial)") == "0A000"
     )
+    assert state_of(sql, "create table p (a int, b int references customer on delete set null (a))") == "42P10"
 
 
 def test_checks_are_named_and_bound() -> None:
@@ -206,8 +206,8 @@ def test_wrong_columns_have_their_sqlstates(column: str, state: str) -> None:
         "create trigger x before insert on item execute function f()",
         "create role x superuser",
         "create view v as select 1 with check option",
-        "create schema authorization x",
-        "create schema x authorization y",
+        "create schema authorization reader",
+        "create schema x authorization writer",
         "create database x encoding 'latin1'",
         "alter database main rename to x",
         "create table t as execute x",
@@ -280,7 +280,7 @@ def test_qualified_names_resolve_or_are_refused() -> None:
     sql = Sql("create schema s; create table s.t (a int primary key); create table s.u (a int references s.t)")
     assert sql.table("u", "s").foreign_keys[0].target == sql.table("t", "s").id
     assert state_of(sql, "create table nix.t (a int)") == "3F000"
-    assert state_of(sql, "create table main.s.t (a int)") == "0A000"
+    assert state_of(sql, "create table other.s.t (a int)") == "0A000"
 
 
 def test_what_only_says_how_postgresql_stores_a_table_is_passed_over(sql: Sql) -> None:

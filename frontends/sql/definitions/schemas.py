@@ -1,0 +1,69 @@
+"""CREATE SCHEMA, which may have the definitions of its first objects in the same statement."""
+
+from __future__ import annotations
+
+from itertools import pairwise
+
+from phantomdb.frontends.sql.definitions.nodes import QualifiedName, only
+from phantomdb.frontends.sql.definitions.steps import Nested, Work
+from phantomdb.frontends.sql.syntax.parse import Node, Statement, part
+from phantomdb.plugin import ddl
+from phantomdb.plugin.access import ADMINS, OWNER, require_role
+from phantomdb.plugin.errors import FeatureNotSupported, InvalidDefinition, InvalidSchemaDefinition
+
+# The kinds of elements in the order in which they run, each with the field that names its relation.
+_ELEMENTS = {
+    "CreateSeqStmt": "sequence",
+    "CreateStmt": "relation",
+    "ViewStmt": "view",
+    "IndexStmt": "relation",
+    "CreateTrigStmt": "relation",
+    "GrantStmt": "",
+}
+_NEVER_BEFORE_AN_ELEMENT = ("GRANT", "WITH", "AS", ",", ".")  # as in GRANT USAGE, CREATE ... WITH GRANT OPTION
+
+
+def bind_create_schema(work: Work, node: Node) -> None:
+    """CreateSchemaStmt."""
+    only(work, node, "schemaname", "authrole", "schemaElts", "if_not_exists")
+    role = node.get("authrole", {})
+    owner = role["rolename"] if role.get("roletype") == "ROLESPEC_CSTRING" else OWNER
+    require_role(work.names.catalog, owner)
+    if owner not in ADMINS:
+        raise FeatureNotSupported(f'AUTHORIZATION of another role is not supported: "{OWNER}" owns all objects')
+    name, database = node.get("schemaname", owner), work.names.database.id
+    if node.get("if_not_exists") and work.names.catalog.schema(database, name) is not None:
+        work.notice(f'schema "{name}" already exists, skipping')
+        return
+    work.add(lambda catalog: ddl.create_schema(catalog, database, name))
+    for element in node.get("schemaElts", ()):
+        _require_inside(work, name, element)
+    for statement in sorted(_elements(work.statement), key=lambda element: list(_ELEMENTS).index(element.kind)):
+        work.definition.steps.append(Nested(statement, (name, *work.names.search_path)))
+
+
+def _require_inside(work: Work, schema: str, element: Node) -> None:
+    kind, body = part(element)
+    if (relation := body.get(_ELEMENTS[kind])) is None:
+        return
+    name = QualifiedName.of(work.names, relation)
+    if name.schema not in ("", schema):
+        raise InvalidSchemaDefinition(
+            f"CREATE specifies a schema ({name.schema}) different from the one being created ({schema})",
+            position=name.position,
+        )
+    if relation["relpersistence"] == "t":
+        raise InvalidDefinition("cannot create temporary relation in non-temporary schema", position=name.position)
+
+
+def _elements(statement: Statement) -> list[Statement]:
+    """The elements as statements of their own, since views and triggers keep their text."""
+    starts = [
+        start
+        for (before, _, _), (word, start, _) in pairwise(statement.tokens)
+        if word.upper() in ("CREATE", "GRANT") and before.upper() not in _NEVER_BEFORE_AN_ELEMENT
+    ]
+    return [
+        Statement(statement.between(start, stop), (statement.position(start) or 1) - 1)
+        for start, stop in zip(starts, [*starts[1:], None], strict=False)
+    ]
