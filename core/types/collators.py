@@ -7,14 +7,18 @@ it, only when a collation is used.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import cache, lru_cache
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import icu
 
+from phantomdb.core._ext.text.collation_keys import JoinedKeys
 from phantomdb.core.errors.statements import InvalidParameterValue
 from phantomdb.core.support.pattern import pattern
+
+if TYPE_CHECKING:
+    import pyarrow as pa
 
 VERSION: str = icu.ICU_VERSION  # sort keys of different versions cannot be compared
 # ICU does not list these: older names of listed locales, and languages for which it has no order of their own.
@@ -40,6 +44,48 @@ def collation_key(locale: str) -> Callable[[str], bytes]:
     except icu.ICUError:
         raise InvalidParameterValue(f'could not open collator for locale "{locale}": check its keywords') from None
     return key
+
+
+@lru_cache(maxsize=32)
+def joined_keys(locale: str) -> JoinedKeys:
+    """Returns the same keys for whole columns."""
+    return JoinedKeys(collation_key(locale), [text for text in tailored(locale) if len(text) > 1])
+
+
+def tailored(locale: str) -> list[str]:
+    """Returns the characters and contractions that the locale orders otherwise than ICU's root order does."""
+    read = icu.Collator.createInstance(_locale(locale)).getTailoredSet
+    try:
+        return list(read())
+    except TypeError:  # PyICU 2.15 demands an argument, which it ignores
+        return list(read(None))
+
+
+class TextKey:
+    """The function from a text to its key under a collation. Under a deterministic one the text follows ICU's key, so
+    that only the same texts are equal. `is_padded`: trailing blanks do not count."""
+
+    def __init__(self, locale: str, is_deterministic: bool, is_padded: bool) -> None:
+        self._locale, self._is_deterministic, self._is_padded = locale, is_deterministic, is_padded
+        self._of_locale = collation_key(locale)
+
+    def __call__(self, text: str) -> bytes:
+        if self._is_padded:
+            text = text.rstrip(" ")
+        return self._of_locale(text) + text.encode() if self._is_deterministic else self._of_locale(text)
+
+    def of_columns(self, columns: Sequence[pa.ChunkedArray]) -> pa.Array:
+        """The keys of a column of texts, for the vector executor."""
+        import pyarrow as pa
+
+        texts = columns[0].cast(pa.string()).combine_chunks()
+        _, offsets, data = texts.buffers()
+        own_offsets = memoryview(offsets).cast("i")[texts.offset : texts.offset + len(texts) + 1]
+        buffers = joined_keys(self._locale).of_column(
+            own_offsets, memoryview(data).cast("B"), self._is_padded, self._is_deterministic
+        )
+        is_valid = texts.is_valid().buffers()[1] if texts.null_count else None
+        return pa.Array.from_buffers(pa.binary(), len(texts), [is_valid, *map(pa.py_buffer, buffers)])
 
 
 @cache

@@ -62,13 +62,11 @@ class Text(Primitive):
 
     @cached_property
     def key(self) -> Callable[[str], bytes]:
-        from phantomdb.core.types.collators import collation_key
+        from phantomdb.core.types.collators import TextKey
 
         collation = self.type.collation
         assert collation is not None
-        of_locale = collation_key(collation.locale)
-        whole = (lambda text: of_locale(text) + text.encode()) if collation.is_deterministic else of_locale
-        return (lambda text: whole(text.rstrip(" "))) if self.type.is_padded else whole
+        return TextKey(collation.locale, collation.is_deterministic, self.type.is_padded)
 
 
 @register

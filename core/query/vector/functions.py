@@ -506,7 +506,8 @@ def _row_by_row(
 ) -> Callable[..., Any]:
     decoders = [decoder(type_, numerics_are_texts=True) for type_ in arguments]
     is_padded = asks or not arguments
-    # A Python function of the program takes whole columns: as Arrow if it is over batches, and else as lists.
+    # A Python function of the program takes whole columns: as Arrow if it is over batches, and else as lists. The key
+    # of a collation takes Arrow too.
     of_columns, of_lists = getattr(python, "of_columns", None), getattr(python, "of_lists", None)
 
     def compute(rows: list[tuple[Any, ...]]) -> list[Any]:
@@ -525,6 +526,8 @@ def _row_by_row(
         try:
             inputs = columns[1:] if is_padded else columns
             if of_columns is not None and len(columns[0]):
+                if not is_padded:
+                    return of_columns(inputs)
                 with context.use(functions.contexts[columns[0][0].as_py()]):
                     return of_columns(inputs)
             values = [decode(column) for decode, column in zip(decoders, inputs, strict=True)]
