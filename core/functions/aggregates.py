@@ -431,7 +431,11 @@ def maximum(types: Sequence[Type]) -> Extreme:
 def _extreme_type(types: Sequence[Type]) -> Type:
     """The type of the argument; text for varchar."""
     type_ = types[0]
-    return TEXT if type_.is_text and type_.length is not None and not type_.is_padded else type_
+    return (
+        TEXT
+        if type_.is_text and not type_.is_padded and (type_.length is not None or type_.name == "varchar")
+        else type_
+    )
 
 
 aggregate(

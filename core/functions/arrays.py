@@ -631,6 +631,7 @@ for _operator in ("like", "not like", "ilike", "not ilike", "~", "!~", "~*", "!~
             is_strict=False,
             takes_types=True,
             searches_text=True,
+            sees_padding=True,
         )
 
 

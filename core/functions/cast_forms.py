@@ -179,9 +179,21 @@ def _decimal_cast(sql: str, source: Type, target: Type) -> str | None:
     return f"CAST({sql} AS {duckdb_type(target)})"
 
 
+def has_any_blanks(type_: Type) -> bool:
+    """Whether equal values may differ in their blanks. Those of one character(n) all have its length."""
+    return type_.innermost.is_padded and type_.innermost.length is None
+
+
+def without_blanks(sql: str, type_: Type) -> str:
+    """SQL text of a character(n), or of an array of them, as it is compared."""
+    if type_.element is None:
+        return f"rtrim({sql}, ' ')"
+    return f"list_transform({sql}, lambda padded: {without_blanks('padded', type_.element)})"
+
+
 def _text_cast(sql: str, source: Type, target: Type, is_explicit: bool) -> str | None:
     if target.is_padded:
-        return None
+        return sql if target.length is None else None
     if target.length is None:
         return f"rtrim({sql}, ' ')" if source.is_padded else sql
     if is_explicit and not source.is_padded:

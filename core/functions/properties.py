@@ -107,3 +107,18 @@ class Digits(StrEnum):
     UNKNOWN = auto()
     OF_FIRST = auto()  # as many as those in the first argument: abs(), min(), a slice of an array
     ROUNDED = auto()  # as many as numbers/scales.py gives: a quotient, a root
+
+
+EQUATING = frozenset(
+    {
+        Operation.EQUAL,
+        Operation.NOT_EQUAL,
+        Operation.DISTINCT,
+        Operation.NOT_DISTINCT,
+        Operation.IN,
+        Operation.EQUAL_ANY,
+        Operation.NOT_EQUAL_ALL,
+    }
+)
+# All that need the equality or the order of the type of their first argument.
+COMPARING = EQUATING | COMPARISONS | {Operation.BETWEEN, Operation.MINIMUM, Operation.MAXIMUM, Operation.EXTREME}

@@ -121,6 +121,7 @@ class Overload(PublicStruct, frozen=True):
     # The vector executor would compute a volatile argument too often, or its threads would have to write.
     needs_rows_if_volatile: bool = False
     searches_text: bool = False  # it looks for a part of a text, so a nondeterministic collation is refused
+    sees_padding: bool = False  # a character(n) as its first argument comes with its blanks, not as a text
     keeps_nulls: bool = False  # an aggregate that collects NULLs, too
     can_continue: bool = False  # an aggregate that can give a result and then take further rows
 
@@ -459,7 +460,8 @@ def _fit(overload: Overload, types: Sequence[Type], free: Sequence[bool]) -> tup
         # A declared precision or length does not matter to most functions. Only where an argument may be the result
         # must all arguments have its type.
         is_fine = coercion.same_shape(type_, target) and not is_free and overload.result is not Like.ELEMENT
-        wanted.append(type_ if is_fine else target)
+        stays_padded = overload.sees_padding and index == 0 and type_.is_padded
+        wanted.append(type_ if is_fine or stays_padded else target)
     if overload.result is Like.ELEMENT:
         result = element
     elif overload.result is Like.ARRAY:

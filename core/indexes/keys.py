@@ -201,5 +201,5 @@ def _restoring(type_: Type) -> Callable[[Any], Any] | None:
         unit = Decimal((0, (1,), -(type_.scale or 0)))
         return lambda value: value.quantize(unit, context=_DIGITS) if value.is_finite() else value
     if type_.is_padded:
-        return lambda value: value.ljust(type_.length or 1)
+        return lambda value: value.ljust(type_.length or 0)
     return None

@@ -130,7 +130,7 @@ def _like(
     sources: Sources,
 ) -> Iterator[Term]:
     """The range of texts that begin like the pattern. A LIKE with ESCAPE gives no term."""
-    if escape or not is_fixed(pattern, sources) or side.type.has_key:
+    if escape or not is_fixed(pattern, sources) or side.type.has_key or side.type.is_padded:
         return
     for operator, name in ((">=", "like start"), ("<", "like end")):
         bound: plan.Expression = plan.Call(TEXT, name, (pattern,))

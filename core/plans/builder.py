@@ -10,7 +10,7 @@ way for all frontends.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from decimal import Decimal
 from typing import NamedTuple, NoReturn
 
@@ -24,7 +24,7 @@ from phantomdb.core.errors.statements import (
     UndefinedFunction,
     UndefinedParameter,
 )
-from phantomdb.core.functions.properties import ARITHMETIC, Operation
+from phantomdb.core.functions.properties import ARITHMETIC, COMPARING, Operation
 from phantomdb.core.functions.registry import FunctionKind, Like, Resolved, resolve
 from phantomdb.core.plans import plan
 from phantomdb.core.plans.collations import Derivation, declared_with, is_collatable, under, with_collation
@@ -235,9 +235,9 @@ class Builder:
         if is_explicit and target.kind is Kind.ARRAY and isinstance(literal.value, str):
             target = _as_deep(target, literal.value)
         try:
-            value = casts.cast(literal.value, TEXT, target, is_explicit)
             if _is_cut_silently(target):
-                value = target.data_type.parse(value)
+                return plan.Literal(target, target.data_type.parse(str(literal.value)))
+            value = casts.cast(literal.value, TEXT, target, is_explicit)
             if self.is_kept and is_relative(str(literal.value), target):
                 return plan.Cast(target, plan.Literal(TEXT, literal.value), is_explicit)
             return plan.Literal(target, value)
@@ -316,9 +316,20 @@ class Builder:
             _require_one_enumeration(name, arguments[0].type, arguments[1].type, position)
         operands, resolved = self._resolved(name, arguments, position)
         call = plan.Call(resolved.result, name, tuple(operands)).meaning(resolved.declared)
+        if resolved.overload.operation in COMPARING or name == "nullif":
+            self.require_comparable(operands[:1], position)
         if self._collations.explicit:
             self._collations.derived(call, arguments, position)
         return call
+
+    @staticmethod
+    def require_comparable(expressions: Iterable[plan.Expression], position: int | None = None) -> None:
+        """Raises UndefinedFunction if values that are to be compared, sorted or grouped have no order."""
+        for expression in expressions:
+            if expression.type.has_key and not expression.type.data_type.is_comparable:
+                raise UndefinedFunction(
+                    f"could not identify an equality or ordering operator for type {expression.type}", position=position
+                )
 
     def operands(
         self, name: str, arguments: Sequence[plan.Expression], position: int | None = None
@@ -348,6 +359,7 @@ class Builder:
 
     def ordered(self, keys: Sequence[plan.SortKey]) -> tuple[plan.SortKey, ...]:
         """The keys of ORDER BY, with the fields of each row that row() has made, so that it need not be written."""
+        self.require_comparable(key.expression for key in keys)
         ordered: list[plan.SortKey] = []
         for key in keys:
             value, is_descending = key.expression, key.is_descending
@@ -369,7 +381,7 @@ class Builder:
         """The value of a composite type that has these fields."""
         texts = []
         for field in map(self.resolve_type, fields):
-            text = self.cast(field, TEXT)
+            text = field if field.type.is_padded else self.cast(field, TEXT)  # a cast would remove the blanks
             texts.append(self.call("left", [text, self.literal(1)]) if field.type == BOOL else text)
         value: plan.Expression = plan.Call(type_, "record", (plan.Call(array(TEXT), "array", tuple(texts)),))
         if is_null != plan.FALSE:
@@ -411,6 +423,8 @@ class Builder:
                 extensions=self.extensions,
             )
         except UndefinedFunction:
+            if (typed := self._with_typed_lists(arguments)) is not None:
+                return self._resolved(name, typed, position)
             arguments = self._with_typed_fields(
                 name,
                 [self.cast(argument, TEXT) if argument.type.names_object else argument for argument in arguments],
@@ -422,7 +436,11 @@ class Builder:
                 position=position,
                 extensions=self.extensions,
             )
-        if Like.ARRAY in resolved.overload.arguments and (typed := self._with_typed_lists(arguments)) is not None:
+        patterns = resolved.overload.arguments
+        takes_arrays = Like.ARRAY in patterns or (
+            resolved.overload.operation in COMPARING and bool(arguments) and arguments[0].type.element is not None
+        )
+        if takes_arrays and (typed := self._with_typed_lists(arguments)) is not None:
             return self._resolved(name, typed, position)
         operands = [
             self.cast(argument, type_, is_explicit=False, position=position)
@@ -511,6 +529,9 @@ class Builder:
     ) -> plan.AggregateCall:
         """A call of an aggregate function, or of a window function that will be part of a WindowCall."""
         arguments, resolved = self._resolved(name, arguments, position)
+        if is_distinct or resolved.overload.operation in COMPARING:
+            self.require_comparable(arguments, position)
+        self.require_comparable((key.expression for key in order_by), position)
         call = plan.AggregateCall(resolved.result, name, tuple(arguments), is_distinct, tuple(order_by), condition)
         return call.meaning(resolved.declared)
 

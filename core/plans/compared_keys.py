@@ -4,21 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from phantomdb.core.functions.properties import COMPARISONS, Operation
+from phantomdb.core.functions.properties import COMPARING, EQUATING
 from phantomdb.core.plans import plan
-
-_EQUATING = frozenset(
-    {
-        Operation.EQUAL,
-        Operation.NOT_EQUAL,
-        Operation.DISTINCT,
-        Operation.NOT_DISTINCT,
-        Operation.IN,
-        Operation.EQUAL_ANY,
-        Operation.NOT_EQUAL_ALL,
-    }
-)
-_COMPARING = _EQUATING | COMPARISONS | {Operation.BETWEEN, Operation.MINIMUM, Operation.MAXIMUM, Operation.EXTREME}
 
 
 def comparison_by_keys(parts: Iterable[object]) -> str | None:
@@ -27,8 +14,8 @@ def comparison_by_keys(parts: Iterable[object]) -> str | None:
     for part in parts:
         if isinstance(part, plan.SortKey):
             compared, needs_order = part.expression.type, True
-        elif isinstance(part, plan.Call | plan.AggregateCall) and part.arguments and part.operation in _COMPARING:
-            compared, needs_order = part.arguments[0].type, part.operation not in _EQUATING
+        elif isinstance(part, plan.Call | plan.AggregateCall) and part.arguments and part.operation in COMPARING:
+            compared, needs_order = part.arguments[0].type, part.operation not in EQUATING
         else:
             continue
         if (compared if needs_order else compared.for_equality).has_key:

@@ -223,9 +223,15 @@ class _Compiler:
             compiled = Comparison(call.name, *arguments)
         elif is_same and left.type.kind is Kind.FLOAT:
             compiled = FloatComparison(call.name, *arguments)
+        elif is_same and left.type.has_key:
+            compiled = Comparison(call.name, *[self.keyed(left.type, argument) for argument in arguments])
         else:
             compiled = FunctionValue(comparison(call.name, left.type, right.type), arguments, True)
         return _folded(compiled) if all(map(_is_constant, arguments)) else compiled
+
+    def keyed(self, type_: Type, argument: RowExpression) -> RowExpression:
+        """The key of a value. That of a constant or a parameter is made once, not for each row."""
+        return self.computed_once(FunctionValue(sort_key(type_), [argument], True), [argument])
 
     def cast(self, cast: Cast, depth: int) -> RowExpression:
         from phantomdb.core.values.casts import caster, keeps_values  # it loads the code of every type
@@ -287,6 +293,13 @@ class _Compiler:
         }
         if len(constants) == len(items) and kinds <= {first.type.kind} and is_plain(first.type.for_equality):
             return SetMembership(argument, constants) if items else Constant(False)
+        if first.type.for_equality.has_key and all(coercion.same_shape(first.type, other.type) for other in others):
+            keys = [self.keyed(first.type, item) for item in items]
+            constants = [key.constant for key in keys if isinstance(key, Constant)]
+            argument = self.keyed(first.type, argument)
+            if keys and len(constants) == len(keys):
+                return SetMembership(argument, constants)
+            return Membership(argument, [(operator.eq, key) for key in keys])
         return Membership(
             argument,
             [(comparison("=", first.type, other.type), item) for other, item in zip(others, items, strict=True)],

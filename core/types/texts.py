@@ -7,9 +7,12 @@ from functools import cached_property
 from typing import Any
 
 from phantomdb.core.errors.statements import InvalidParameterValue, StringTooLong
+from phantomdb.core.support.pattern import pattern
 from phantomdb.core.types import TYPMOD_HEADER, Kind, Primitive, Type
 from phantomdb.core.types.registry import register
 from phantomdb.core.values import MAX_TEXT_LENGTH, TEXT, VARCHAR
+
+_OCTAL = pattern(r"\\[0-3][0-7][0-7]")
 
 
 @register
@@ -127,8 +130,15 @@ class OneByte(_Cut):
     category, size = "Z", 1
     plain = Type(Kind.TEXT, length=1, name="char")
 
+    def parse(self, text: str) -> str:
+        """A backslash and three octal digits are a byte. One beyond ASCII is kept in that spelling."""
+        if not _OCTAL.fullmatch(text):
+            return text[:1]
+        byte = int(text[1:], 8)
+        return text if byte > 127 else chr(byte).strip("\0")
+
     def send(self, value: str, encoding: str) -> bytes:
-        return value.encode()[:1] or b"\0"
+        return bytes([int(value[1:], 8)]) if _OCTAL.fullmatch(value) else value.encode()[:1] or b"\0"
 
     def receive(self, data: bytes, encoding: str) -> Any:
         return self.parse(data.rstrip(b"\0").decode("latin-1"))

@@ -238,8 +238,13 @@ def _meet(a: Type, b: Type, is_compared: bool) -> Type | None:
             a.composite.names,
             [common_type(pair) or TEXT for pair in zip(a.composite.types, b.composite.types, strict=True)],
         )
+    if a.is_text and b.is_text:  # one is padded, the other is not
+        padded, other = (a, b) if a.is_padded else (b, a)
+        if is_compared:
+            return without_parameters(padded) if other.name == "varchar" else TEXT
+        return without_parameters(a)
     if _is_taken_for_text(a) and _is_taken_for_text(b):
-        return TEXT  # one is padded, the other is not
+        return TEXT
     if can_cast(b, a, I):
         return a
     return b if can_cast(a, b, I) else None

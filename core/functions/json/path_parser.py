@@ -29,6 +29,7 @@ from phantomdb.core.values.numbers import read_numeric
 
 Node = tuple[Any, ...]
 MAX_LENGTH, MAX_DEPTH = 10_000, 100
+_MOST_SIGNS = 16  # more signs in a row become one, so that they do not nest deeply
 LAST_LEVEL = 1 << 31  # of .**
 METHODS = {"type", "size", "double", "ceiling", "floor", "abs", "keyvalue"}
 _TOKEN = pattern(
@@ -170,7 +171,11 @@ class _Parser:
         while self.next in ("+", "-"):
             signs.append(self.take("sign"))
         node = self.steps(self.primary())
-        return ("unary", "-" if signs.count("-") % 2 else "+", node) if signs else node
+        if len(signs) > _MOST_SIGNS:
+            signs = ["-" if signs.count("-") % 2 else "+"]
+        for sign in reversed(signs):
+            node = "unary", sign, node
+        return node
 
     def primary(self) -> Node:
         if self.accept("("):

@@ -97,6 +97,7 @@ for _names, _python, _form, _summary in (
             optional=len(_arguments) - 2,
             operation=Operation.LIKE if _python is _like else Operation.OTHER,
             searches_text=True,
+            sees_padding=True,
         )
         scalar(
             ("!" if _is_symbol else "not ") + _name,
@@ -107,6 +108,7 @@ for _names, _python, _form, _summary in (
             "the opposite of " + _name,
             optional=len(_arguments) - 2,
             searches_text=True,
+            sees_padding=True,
         )
 
 
@@ -148,6 +150,7 @@ scalar(
     optional=1,
     is_long=True,
     searches_text=True,
+    sees_padding=True,
 )
 scalar(
     "not similar to",
@@ -159,6 +162,7 @@ scalar(
     optional=1,
     is_long=True,
     searches_text=True,
+    sees_padding=True,
 )
 
 # -------------------------------------------------------------------- regular expressions
@@ -205,6 +209,7 @@ for _symbol, _flags, _summary in (
         _summary,
         is_long=True,
         searches_text=True,
+        sees_padding=True,
     )
     scalar(
         "!" + _symbol,
@@ -215,6 +220,7 @@ for _symbol, _flags, _summary in (
         "the opposite of " + _symbol,
         is_long=True,
         searches_text=True,
+        sees_padding=True,
     )
 
 

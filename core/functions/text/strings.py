@@ -165,7 +165,15 @@ _define_case("initcap", "title", _initcap, "", "the text with each word capitali
 
 for _name in ("length", "char_length", "character_length"):
     scalar(_name, (TEXT,), INT, len, "CAST(length({0}) AS INTEGER)", "number of characters")
-scalar("octet_length", (TEXT,), INT, lambda text: len(text.encode()), "CAST(strlen({0}) AS INTEGER)", "number of bytes")
+scalar(
+    "octet_length",
+    (TEXT,),
+    INT,
+    lambda text: len(text.encode()),
+    "CAST(strlen({0}) AS INTEGER)",
+    "number of bytes",
+    sees_padding=True,
+)
 scalar(
     "bit_length",
     (TEXT,),

@@ -45,7 +45,14 @@ from phantomdb.core.errors.statements import (
 )
 from phantomdb.core.functions import cast_forms as cast_duckdb
 from phantomdb.core.functions import forms
-from phantomdb.core.functions.cast_forms import DECIMAL_DIGITS_MAX, PRODUCT_SCALE, ROUNDED_SCALE, duckdb_type
+from phantomdb.core.functions.cast_forms import (
+    DECIMAL_DIGITS_MAX,
+    PRODUCT_SCALE,
+    ROUNDED_SCALE,
+    duckdb_type,
+    has_any_blanks,
+    without_blanks,
+)
 from phantomdb.core.functions.numbers import arithmetic as numbers
 from phantomdb.core.functions.numbers import scales
 from phantomdb.core.functions.properties import Digits, Operation
@@ -206,6 +213,8 @@ class StatementFunctions:
         type, or for a document its order-preserving bytes."""
         if type_.has_key and (native := type_.data_type.duckdb_key(sql)) is not None:
             return native
+        if has_any_blanks(type_) and not type_.has_key:
+            return without_blanks(sql, type_)
         order = type_.data_type.key if type_.has_key else order_bytes(type_)
         if order is None:
             return sql

@@ -36,8 +36,22 @@ def converted(builder: Builder, value: plan.Expression, target: Type, position: 
         value = builder.cast(value, REGTYPE)
     elif counts_from_zero(source) and source.element is not None and target.element is not None:
         target = replace(target, name="from zero")
+    elif source.name == "char" and target == INT:
+        return builder.call("ascii", [value], position)
+    elif source == INT and target.name == "char":
+        value = builder.call("chr", [value], position)
     value = builder.cast(value, target, position=position)
-    return value if value.type.full_name == target.full_name or value.type != target else replace(value, type=target)
+    if isinstance(value, plan.Literal) and value.type.is_text:  # else a varchar(3) stays one where a text is asked for
+        return replace(value, type=replace(target, collation=value.type.collation))
+    named = _named_like(value.type, target)
+    return value if named.full_name == value.type.full_name else replace(value, type=named)
+
+
+def _named_like(type_: Type, target: Type) -> Type:
+    """The member of the family of `type_` that the target is. An array may have more dimensions than the target."""
+    if type_.element is None or type_ == target:
+        return target if type_ == target else type_
+    return replace(type_, element=_named_like(type_.element, target.element or target))
 
 
 def of_call(builder: Builder, name: str, arguments: list[plan.Expression], value: plan.Expression) -> plan.Expression:

@@ -118,6 +118,8 @@ def _element(type_name: Node, names: Names | None) -> Type:
         raise UndefinedObject(f'type "{name}" does not exist{hint}', position=position)
     if definition is not None and definition.is_declarable and schema in ([], ["pg_catalog"]):
         return _declared(definition, modifiers, position)
+    if name[:1] == "_" and (element := type_named(name[1:])) is not None:
+        return v.array(element)
     if name.removeprefix("public.") in _KNOWN_TO_POSTGRESQL:
         raise FeatureNotSupported(f"type {name} is not supported", position=position)
     here, known = hints.TYPES.get(name), [*_SPELLINGS, *data_type_names(), "integer", "bigint", "smallint", "boolean"]

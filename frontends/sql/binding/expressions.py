@@ -295,12 +295,15 @@ class ExpressionBinder(BaseExpressionBinder):
                 and (value.type.kind is not Kind.ARRAY)
             ):
                 inside = self._in_list(value, others[0], position)
+            elif isinstance(value, plan.Column) and value.type.composite is not None and all(map(is_untyped, others)):
+                inside = plan.Call(BOOL, "in", tuple(self.builder.unify([value, *others], "IN", position)))
             elif value.type.composite is not None:
                 inside = plan.Call(
                     BOOL, "or", tuple([self.rows.compared_whole("=", value, other, position) for other in others])
                 )
             else:
                 unified = self.builder.unify([value, *self._listed(value, others)], "IN", position)
+                self.builder.require_comparable(unified[:1], position)
                 inside = plan.Call(BOOL, "in", tuple(unified))
         return self.builder.negate(inside) if names_of(body["name"])[-1] == "<>" else inside
 

@@ -75,6 +75,7 @@ class Grouping:
         calls = [plan.Item(column, _with_one_value(call, computed)) for call, column in self.aggregates.items()]
         set_calls = SetCalls(self.builder)
         keys = set_calls.replaced(tuple(self.keys))
+        self.builder.require_comparable(key.expression for key in keys)
         tree = plan.Aggregate(
             computed.below(set_calls.above(tree)),
             keys,

@@ -234,6 +234,8 @@ class QueryBinder(BaseQueryBinder):
         left_plan, left_columns = self.converted(left, types)
         right_plan, right_columns = self.converted(right, types)
         columns = tuple(self.builder.column(type_, name) for type_, name in zip(types, left.names, strict=True))
+        if kind is not plan.SetKind.UNION or not body.get("all"):
+            self.builder.require_comparable(columns)
         operation = plan.SetOperation(
             kind, bool(body.get("all")), left_plan, right_plan, columns, left_columns, right_columns
         )
@@ -368,6 +370,7 @@ class QueryBinder(BaseQueryBinder):
             plan.SortKey(column_of(key.expression, "ORDER BY"), key.is_descending, key.nulls_first) for key in order
         ]
         on = [column_of(expression, "DISTINCT ON") for expression in distinct_on]
+        self.builder.require_comparable(on or (columns if is_distinct else ()))
         tree = plan.Project(tree, tuple(items + hidden))
         if on:
             _require_leading(keys, on)

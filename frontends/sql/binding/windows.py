@@ -59,7 +59,9 @@ def bind_over(binder: BaseExpressionBinder, call: plan.AggregateCall, window: No
     inner = binder.within(c.WINDOW)
     keys = binder.builder.ordered([inner.sort_key(item) for item in order])
     frame = _frame(binder.within(c.WINDOW_ARGUMENT), window, keys) if window["frameOptions"] & _IS_SPELLED_OUT else None
-    return plan.WindowCall(call.type, call, tuple(inner.bind_typed(item) for item in partition), keys, frame)
+    partition_by = tuple(inner.bind_typed(item) for item in partition)
+    binder.builder.require_comparable(partition_by)
+    return plan.WindowCall(call.type, call, partition_by, keys, frame)
 
 
 def _window(binder: BaseExpressionBinder, name: str, user: Node) -> Node:

@@ -56,7 +56,7 @@ from phantomdb.plugin.errors import (
     PhantomError,
     WrongObjectType,
 )
-from phantomdb.plugin.plans import plan, transform
+from phantomdb.plugin.plans import Builder, plan, transform, walk
 from phantomdb.plugin.sessions import context
 from phantomdb.plugin.values import TEXT, Kind, Type, array, without_parameters
 
@@ -320,8 +320,6 @@ def _copied_column(
 
 
 def _next_value(catalog: Catalog, sequence: int) -> plan.Expression:
-    from phantomdb.plugin.plans import Builder
-
     of = catalog.sequence(sequence)
     builder = Builder()
     return builder.call("nextval", [builder.literal(f"{catalog.schema_by_id(of.schema).name}.{of.name}")])
@@ -390,9 +388,22 @@ def _kept_type(catalog: Catalog, node: plan.Node, column: plan.Column) -> Type:
     digits. A row of a type that no column can have is stored as its text."""
     if (composite := composite_of(column.type)) is not None and obstacle_to_storing(catalog, composite):
         return TEXT if column.type.element is None else array(TEXT)
-    while isinstance(node, (plan.Sort, plan.Limit, plan.Distinct)):
-        node = node.input
-    is_plain = isinstance(node, plan.Project) and any(
-        item.column == column and isinstance(item.expression, plan.Column) for item in node.items
-    )
-    return column.type if is_plain or column.type.kind is not Kind.DECIMAL else without_parameters(column.type)
+    if column.type.kind is not Kind.DECIMAL or _has_declared_digits(node, column):
+        return column.type
+    return without_parameters(column.type)
+
+
+def _has_declared_digits(node: plan.Node, column: plan.Column) -> bool:
+    """Whether the type of an output of `node` is that of a stored column or of a cast."""
+    parts = list(walk(node))
+    items = [item for part in parts if isinstance(part, plan.Project) for item in part.items]
+    items += [item for part in parts if isinstance(part, plan.Aggregate) for item in (*part.keys, *part.aggregates)]
+    origins = {item.column: item.expression for item in items if item.column != item.expression}
+    origin: plan.Expression = column
+    while isinstance(origin, plan.Column) and origin in origins:
+        origin = origins[origin]
+    if isinstance(origin, plan.Column):
+        return not any(origin in part.columns for part in parts if isinstance(part, plan.Values | plan.SetOperation))
+    if isinstance(origin, plan.Literal):  # a quoted one takes the type of its cast
+        return origin.type != Builder().literal(origin.value).type
+    return isinstance(origin, plan.Cast) and origin.is_explicit

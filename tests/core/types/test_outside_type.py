@@ -99,6 +99,7 @@ def test_it_sorts_and_groups_by_its_key(db: phantomdb.Database, executor: str) -
 def test_programs_pass_and_get_its_python_class(db: phantomdb.Database) -> None:
     for _ in range(3):  # a repeated statement takes another way
         assert first(db, "SELECT id FROM release WHERE v = ? ORDER BY id", Version((1, 9))) == [2, 3]
+        assert first(db, "SELECT id FROM release WHERE older = ?", ["1.9.0", "1.2"]) == [1]
         assert first(db, "SELECT older FROM release WHERE id = ?", 1) == [[Version((1, 9)), Version((1, 2))]]
     with db.transaction() as transaction:
         assert transaction.sql("UPDATE release SET v = ? WHERE id = 4 RETURNING v", ["3"]).scalar() == Version((3,))
@@ -136,6 +137,46 @@ def test_a_type_without_equality_is_not_compared(db: phantomdb.Database) -> None
     for query in ("SELECT DISTINCT content FROM box", "SELECT 1 FROM box WHERE content = 'a'"):
         with pytest.raises(UndefinedFunction):
             db.sql(query)
+
+
+@pytest.mark.parametrize(
+    "query",
+    [
+        "SELECT content < content FROM box",
+        "SELECT 1 FROM box WHERE content IN ('a', 'b')",
+        "SELECT 1 FROM box WHERE content BETWEEN 'a' AND 'b'",
+        "SELECT 1 FROM box WHERE content IN (SELECT content FROM box)",
+        "SELECT 1 FROM box JOIN box other USING (content)",
+        "SELECT 1 FROM box ORDER BY ARRAY[content]",
+        "SELECT 1 FROM box GROUP BY content",
+        "SELECT DISTINCT content FROM box",
+        "SELECT DISTINCT ON (content) 1 FROM box",
+        "SELECT count(DISTINCT content) FROM box",
+        "SELECT max(content) FROM box",
+        "SELECT array_agg(1 ORDER BY content) FROM box",
+        "SELECT nullif(content, content) FROM box",
+        "SELECT rank() OVER (PARTITION BY content) FROM box",
+        "TABLE box UNION TABLE box",
+        "TABLE box EXCEPT ALL TABLE box",
+    ],
+)
+def test_a_comparison_without_an_order_is_refused_before_any_row_is_read(db: phantomdb.Database, query: str) -> None:
+    db.sql("CREATE TABLE box (content opaque); TABLE box UNION ALL TABLE box")
+    with pytest.raises(UndefinedFunction, match="could not identify"):
+        db.sql(f"CREATE VIEW shown AS {query}")
+
+
+@pytest.mark.parametrize("executor", ["row", "vector"])
+@pytest.mark.parametrize("condition", ["v = '7.7'", "v IN ('7.7', '8.8')", "v > ?"])
+def test_the_key_of_a_constant_is_not_made_for_each_row(
+    db: phantomdb.Database, monkeypatch: pytest.MonkeyPatch, condition: str, executor: str
+) -> None:
+    keyed: list[object] = []
+    key = VersionType.key
+    monkeypatch.setattr(VersionType, "key", lambda self, value: (keyed.append(value), key(self, value))[1])
+    db.sql(f"INSERT INTO release SELECT n, 3 FROM generate_series(5, 100) n; SET phantomdb.executor = {executor}")
+    assert first(db, f"SELECT id FROM release WHERE {condition}", *["7.7"] * condition.count("?")) == []
+    assert len(keyed) < 120
 
 
 def test_a_name_or_an_oid_cannot_be_taken_twice() -> None:

@@ -137,7 +137,6 @@ def test_a_cast_is_allowed_from_its_least_context_on(source: Type, target: Type,
         ([TEXT, varchar(3)], TEXT),
         ([varchar(3), varchar(3)], varchar(3)),
         ([varchar(3), varchar(5)], TEXT),
-        ([char(3), TEXT], TEXT),
         ([char(3), char(5)], Type(TEXT.kind, is_padded=True)),
         ([NULL, INT], INT),
         ([NULL, NULL], TEXT),
@@ -155,6 +154,12 @@ def test_a_cast_is_allowed_from_its_least_context_on(source: Type, target: Type,
 def test_the_common_type_does_not_depend_on_order(types: list[Type], expected: Type | None) -> None:
     assert common_type(types) == expected
     assert common_type(reversed(types)) == expected
+
+
+def test_of_a_padded_text_and_another_the_first_wins_unless_they_are_compared() -> None:
+    assert (common_type([char(3), TEXT]).name, common_type([TEXT, char(3)]).name) == ("bpchar", "text")
+    assert common_type([char(3), TEXT], is_compared=True).name == "text"
+    assert common_type([varchar(5), char(3)], is_compared=True).name == "bpchar"
 
 
 @given(st.sampled_from(ALL), st.sampled_from(ALL))

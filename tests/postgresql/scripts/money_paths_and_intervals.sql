@@ -46,3 +46,4 @@ select '"\x50\u0067\u{53}\v\z\ud83d\ude04"'::jsonpath::text;
 select '"\ud83d"'::jsonpath;
 select '"\u0000"'::jsonpath;
 select '"\u00"'::jsonpath;
+select '+-$'::jsonpath, '-+$'::jsonpath, '+-1'::jsonpath, '++$.a'::jsonpath, '--$.a'::jsonpath, '-+-1'::jsonpath;

@@ -23,3 +23,7 @@ create table many (id integer primary key, fixed numeric(8,2));
 insert into many select n, case when n % 7 > 0 then n / 100.0 end from generate_series(1, 20000) as n;
 select length(sum(coalesce(fixed, 0))::text), length((sum(case when id > 9 then fixed else 0 end) * 100)::text) from many;
 select sum(length((coalesce(fixed, 0) + 1)::text)) from many;
+create table with_digits as select 1.5::numeric(6,2) a, 1.50 b, null::numeric(9,3) c, '1.5'::numeric(5,2) d, 0::numeric(4,1) + 1 e;
+create table with_digits_again as select a, x, sum(a) s from (select a, 1.5 x from with_digits) q group by a, x;
+select attname::text, format_type(atttypid, atttypmod) from pg_attribute
+  where attrelid in ('with_digits'::regclass, 'with_digits_again'::regclass) and attnum > 0 order by attrelid, attnum;

@@ -87,10 +87,12 @@ def _name(type_: Type) -> str:
         return "own"
     if type_.composite is not None:
         return "own" if type_.composite.id else "record"
-    if type_.kind is Kind.TEXT and type_.length is None and (type_.is_primitive or type_.enumeration):
+    if type_.kind is Kind.TEXT and type_.length is None and (type_.family == "text" or type_.enumeration):
         return "text"
     if type_.kind is Kind.INTERVAL:
         return "interval"
+    if type_.name in ("bpchar", "name", "char"):
+        return type_.data_type.spell()
     name = str(type_).split("(")[0]
     if type_.kind is Kind.ARRAY:
         return _name(type_.element) + "[]" if type_.element is not None else name

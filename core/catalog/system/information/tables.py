@@ -68,7 +68,7 @@ def _sizes(type_: Type) -> dict[str, object]:
         return {"datetime_precision": 6 if type_.precision is None else type_.precision}
     if not type_.is_primitive:
         return {"character_maximum_length": type_.length}
-    if type_.is_text:
+    if type_.is_text and not type_.data_type.is_cut_silently:
         return {
             "character_maximum_length": type_.length,
             "character_octet_length": type_.length * _BYTES_PER_CHARACTER if type_.length else _MAX_TEXT_BYTES,

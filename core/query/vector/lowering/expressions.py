@@ -18,7 +18,7 @@ from msgspec.structs import replace
 from phantomdb.core._ext.rows.row_expressions import EvaluationContext
 from phantomdb.core.errors.statements import FeatureNotSupported, QueryError, StatementTooComplex
 from phantomdb.core.functions import registry
-from phantomdb.core.functions.cast_forms import DECIMAL_DIGITS_MAX, FREE_SCALE
+from phantomdb.core.functions.cast_forms import DECIMAL_DIGITS_MAX, FREE_SCALE, has_any_blanks, without_blanks
 from phantomdb.core.functions.forms import once
 from phantomdb.core.functions.frames import require_offset
 from phantomdb.core.functions.properties import COMPARISONS, Operation
@@ -266,6 +266,8 @@ class ExpressionPrinter(Struct):
             return self.compare_keys(call.operation.upper(), *call.arguments)
         if call.operation in _MEMBERSHIP and (text := self.membership(call)) is not None:
             return text
+        if call.operation is Operation.IN and call.arguments[1:] and call.arguments[0].type.for_equality.has_key:
+            return self.among_keys(call)
         if call.operation in _SHARING and (text := self.array_overlap(call)) is not None:
             return text
         if call.type.kind in SHOWING and any(is_free(argument.type) for argument in call.arguments):
@@ -421,11 +423,21 @@ class ExpressionPrinter(Struct):
 
     def sort_key(self, expression: Expression) -> str:
         """What DuckDB orders it by."""
-        return self.environment.functions.sort_key(self.print(expression), expression.type)
+        sql, type_ = self.print(expression), expression.type
+        if type_.innermost.is_padded and not type_.has_key:  # a blank would come after a tab
+            return without_blanks(sql, type_)
+        return self.environment.functions.sort_key(sql, type_)
 
     def equality_key(self, expression: Expression) -> str:
         """What DuckDB groups it by."""
         return self.environment.functions.sort_key(self.print(expression), expression.type.for_equality)
+
+    def among_keys(self, call: Call) -> str:
+        """IN of a type that has keys. For its own IN, DuckDB would make the key of the value once for each item."""
+        value, *keys = map(self.equality_key, call.arguments)
+        if all(isinstance(item, Literal) and item.value is not None for item in call.arguments[1:]):
+            return f"list_contains([{', '.join(keys)}], {value})"
+        return f"({value} IN ({', '.join(keys)}))"
 
     def compare_keys(self, symbol: str, left: Expression, right: Expression) -> str:
         """Documents and the types that have keys are compared by bytes, by which DuckDB can also join them."""
@@ -536,7 +548,8 @@ class ExpressionPrinter(Struct):
             if call.operation is not Operation.COUNT:
                 raise FeatureNotSupported(f"{call.name}(DISTINCT ...) of type {call.arguments[0].type}")
             arguments = [self.equality_key(argument) for argument in call.arguments]
-        if call.is_distinct and any(key.expression.type.has_key for key in call.order_by):
+        ordered_types = [key.expression.type for key in call.order_by]
+        if call.is_distinct and any(type_.has_key or type_.innermost.is_padded for type_ in ordered_types):
             return self._distinct_in_order(call, arguments, " ".join(tail))
         keys = call.order_by
         if call.operation is Operation.INTERPOLATED_PERCENTILE:  # DuckDB computes with what it orders
@@ -591,7 +604,7 @@ class ExpressionPrinter(Struct):
 
 
 def has_sort_key(type_: Type) -> bool:
-    return type_.has_key or order_bytes(type_) is not None
+    return type_.has_key or has_any_blanks(type_) or order_bytes(type_) is not None
 
 
 def _is_compared_by_key(operator: str, type_: Type) -> bool:

@@ -20,6 +20,8 @@ from msgspec import Struct, field
 from msgspec.structs import replace
 
 from phantomdb.core import context
+from phantomdb.core.catalog.catalog import Catalog
+from phantomdb.core.catalog.objects import Table
 from phantomdb.core.errors.statements import (
     FeatureNotSupported,
     InvalidLimit,
@@ -219,7 +221,10 @@ class _Printer(Struct, dict=True):
         pushed = [condition for condition in conditions if self.is_about(condition, own)]
         if isinstance(node, Scan) and node.as_of is not None and not isinstance(node.as_of, Literal):
             node = replace(node, as_of=Literal(node.as_of.type, self.constant(node.as_of)))
-        return self.table(node, columns, conditions=pushed)
+        name = self.table(node, columns, conditions=pushed)
+        keys = _padded_keys(node) if isinstance(node, Scan) else []
+        padded = ", ".join(f"rpad(c{key.id}, {key.type.length}, ' ') AS c{key.id}" for key in keys)
+        return f"(SELECT * REPLACE ({padded}) FROM {name})" if keys else name
 
     @staticmethod
     def is_about(condition: Expression, columns: set[int]) -> bool:
@@ -668,3 +673,11 @@ def _sorts_rows(node: Node) -> bool:
 def _with_added(source: str, items: Sequence[str]) -> str:
     """A FROM clause, which may be empty, with more columns."""
     return f" FROM (SELECT {'*, ' if source else ''}{', '.join(items)}{source})" if items else source
+
+
+def _padded_keys(scan: Scan) -> list[Column]:
+    """The columns of a scan that come without their blanks: those of the type character(n) in the primary key."""
+    padded = [item for item in scan.columns if item.column.type.is_padded and item.column.type.length is not None]
+    catalog = context.current().catalog if padded else None
+    table = catalog.get(scan.table) if isinstance(catalog, Catalog) else None
+    return [item.column for item in padded if not isinstance(table, Table) or item.source in table.primary_key]
