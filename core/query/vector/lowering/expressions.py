@@ -433,11 +433,14 @@ class ExpressionPrinter(Struct):
         return self.environment.functions.sort_key(self.print(expression), expression.type.for_equality)
 
     def among_keys(self, call: Call) -> str:
-        """IN of a type that has keys. For its own IN, DuckDB would make the key of the value once for each item."""
+        """IN of a type that has keys. Left to itself, DuckDB would make the key of the value once for each item."""
         value, *keys = map(self.equality_key, call.arguments)
-        if all(isinstance(item, Literal) and item.value is not None for item in call.arguments[1:]):
-            return f"list_contains([{', '.join(keys)}], {value})"
-        return f"({value} IN ({', '.join(keys)}))"
+
+        def among(names: Sequence[str]) -> str:
+            return f"({names[0]} IN ({', '.join(keys)}))"
+
+        has_subquery = any(isinstance(part, Subquery) for part in walk(call.arguments[1:]))  # no lambda may have one
+        return among([value]) if has_subquery else once([value], among)
 
     def compare_keys(self, symbol: str, left: Expression, right: Expression) -> str:
         """Documents and the types that have keys are compared by bytes, by which DuckDB can also join them."""
