@@ -24,6 +24,7 @@ if TYPE_CHECKING:
     from random import Random
 
     from phantomdb.core.values import Type
+    from phantomdb.core.values.styles import Styles
 
 POSTGRESQL_VERSION = "15.0"  # the version whose rules we follow, which clients check
 
@@ -134,6 +135,7 @@ class StatementContext(Struct, frozen=True):
     caller: tuple[Any, Any] | None = None  # session and rows, for core/activity/
     functions: ProgramFunctions | None = None  # None: the program has registered none
     thread: int = field(default_factory=get_ident)  # that runs the statement, and alone may use `caller`
+    styles: Styles | None = None  # by which texts are read; None: the defaults
 
     def check(self) -> None:
         """Long-running code calls this every so many rows. May raise StatementCancelled or StatementTimeout."""
@@ -160,6 +162,12 @@ def current() -> StatementContext:
     """The context of the running statement; outside a statement, the defaults with the current time."""
     context = _current.get()
     return StatementContext() if context is None else context
+
+
+def styles() -> Styles | None:
+    """Those of the running statement; None: the defaults."""
+    context = _current.get()
+    return None if context is None else context.styles
 
 
 class use:  # noqa: N801 - named as in contextlib; a class costs a third of a generator

@@ -109,8 +109,8 @@ def _batches(result: RowStream, report: Report) -> Iterator[list[tuple[Any, ...]
         report(count)
 
 
-def _texts(types: Sequence[Type]) -> list[Callable[[Any], str]]:
-    return [_bool_text if type_.kind is Kind.BOOL else writer(type_) for type_ in types]
+def _texts(types: Sequence[Type], form: FileFormat) -> list[Callable[[Any], str]]:
+    return [_bool_text if type_.kind is Kind.BOOL else writer(type_, form.styles) for type_ in types]
 
 
 def _bool_text(value: Any) -> str:
@@ -123,7 +123,7 @@ _TEXT_ESCAPES = {"\\": "\\\\", "\b": "\\b", "\f": "\\f", "\n": "\\n", "\r": "\\r
 def _write_text(result: RowStream, file: IO[bytes], form: FileFormat, report: Report) -> int:
     escapes = str.maketrans({form.delimiter: "\\" + form.delimiter, **_TEXT_ESCAPES})
     encode = codecs.getincrementalencoder(form.encoding)().encode  # it writes a byte order mark once
-    writers = _texts(result.types)
+    writers = _texts(result.types, form)
     count = 0
     if form.has_header:
         file.write(encode(form.delimiter.join(name.translate(escapes) for name in result.names) + "\n"))
@@ -183,7 +183,7 @@ def _write_csv(result: RowStream, file: IO[bytes], form: FileFormat, report: Rep
             return quote + (text.translate(escapes) if form.has_escapes else text.replace(quote, quote + quote)) + quote
         return text
 
-    writers = _texts(result.types)
+    writers = _texts(result.types, form)
     count = 0
     if form.has_header:
         file.write(encode(form.delimiter.join(map(field, result.names)) + "\n"))

@@ -8,13 +8,16 @@ import re
 import shutil
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
-from typing import IO, Any
+from typing import IO, TYPE_CHECKING, Any
 
 from msgspec import Struct
 
 from phantomdb.core.errors import FileMissing, LimitExceeded, StorageError
 from phantomdb.core.errors.statements import BadFileFormat, InvalidParameterValue
 from phantomdb.core.support import system
+
+if TYPE_CHECKING:
+    from phantomdb.core.values.styles import Styles
 
 BLOCK_BYTES = 4 << 20
 BATCH_ROWS = 65_536
@@ -43,6 +46,7 @@ class FileFormat(Struct, frozen=True):
     force_quote: Sequence[str] = ()  # csv: the columns of these options of COPY; * is all
     force_null: Sequence[str] = ()
     force_not_null: Sequence[str] = ()
+    styles: Styles | None = None  # text and csv, for writing: the session's forms of dates, intervals and bytes
 
 
 class _ReportingFile(io.FileIO):

@@ -693,6 +693,7 @@ scalar(
     is_strict=False,
     takes_types=True,
     is_stable_in_postgresql=True,
+    writes_arguments=True,
 )
 scalar(
     "string_to_array",

@@ -485,6 +485,10 @@ NAMES: dict[str, set[str]] = {
         "upper",
         "||",
     },
+    "functions.text.styled": {
+        "styled elements",
+        "styled text",
+    },
     "functions.text.trigrams": {
         "%>",
         "%>>",

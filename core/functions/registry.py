@@ -117,6 +117,7 @@ class Overload(PublicStruct, frozen=True):
     is_traceless: bool = False  # although it is volatile, a call may be left out or made twice: random()
     is_not_longer: bool = False  # its result is at most about as long as its longest argument
     is_stable_in_postgresql: bool = False  # where settings decide its result; so an index must not contain it
+    writes_arguments: bool = False  # its result has the text of an argument of any type: concat()
     names_relation: bool = False  # a text as its first argument is the name of a relation: nextval()
     # The vector executor would compute a volatile argument too often, or its threads would have to write.
     needs_rows_if_volatile: bool = False

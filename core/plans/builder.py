@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from decimal import Decimal
-from typing import NamedTuple, NoReturn
+from typing import TYPE_CHECKING, NamedTuple, NoReturn
 
 from msgspec.structs import replace
 
@@ -50,6 +50,9 @@ from phantomdb.core.values import (
 from phantomdb.core.values.coercion import Context
 from phantomdb.core.values.numbers import numeric_in_range
 from phantomdb.core.values.parameters import foreign
+
+if TYPE_CHECKING:
+    from phantomdb.core.values.styles import Styles
 
 COMPARISONS = {"=", "<>", "<", "<=", ">", ">="}
 _ORDERING = {"<", "<=", ">", ">="}
@@ -138,6 +141,7 @@ class Builder:
         self.same_parameters: Mapping[int, int] = {}  # parameters that stand for another one
         self.mismatches: Mapping[tuple[str, ...], int] = {}  # how often a field had a value of another type, by path
         self.asked_types: dict[int, Type] = {}  # to which each untyped parameter was first converted
+        self.styles: Styles | None = None  # by which a statement writes values as texts; None: the defaults
         self.is_kept = False  # the plan is cached for later statements
         self.extensions: frozenset[str] | None = None  # whose functions and operators may be called; None: all
         self._last_column = 0
@@ -269,6 +273,7 @@ class Builder:
                 position=position,
                 column=name,
             )
+        expression = self.styled_for(expression, target)
         return self.cast(expression, target, is_explicit=_is_cut_silently(target), position=position)
 
     def condition(self, expression: plan.Expression, where: str, position: int | None = None) -> plan.Expression:
@@ -315,6 +320,10 @@ class Builder:
         if name in _ORDERING and len(arguments) == 2:
             _require_one_enumeration(name, arguments[0].type, arguments[1].type, position)
         operands, resolved = self._resolved(name, arguments, position)
+        if self.styles is not None and resolved.declared.writes_arguments:
+            takes_arrays = Like.ARRAY in resolved.declared.arguments
+            styled = [self.styled(item, by_element=takes_arrays) for item in operands]
+            operands, resolved = self._resolved(name, styled, position)
         call = plan.Call(resolved.result, name, tuple(operands)).meaning(resolved.declared)
         if resolved.overload.operation in COMPARING or name == "nullif":
             self.require_comparable(operands[:1], position)
@@ -330,6 +339,20 @@ class Builder:
                 raise UndefinedFunction(
                     f"could not identify an equality or ordering operator for type {expression.type}", position=position
                 )
+
+    def styled(self, value: plan.Expression, *, by_element: bool = False) -> plan.Expression:
+        """For a value that a statement writes as a text: that text if `styles` concern its type, else the value.
+        `by_element`: an array becomes an array of texts."""
+        if self.styles is None or is_untyped(value) or value.type.data_type.styled_format(self.styles) is None:
+            return value
+        name = "styled elements" if by_element and value.type.element is not None else "styled text"
+        return self.call(name, [value, self.literal(" ".join(self.styles))])
+
+    def styled_for(self, value: plan.Expression, target: Type) -> plan.Expression:
+        """styled(), if a cast to `target` writes the value as a text."""
+        if self.styles is None or not target.innermost.is_text:
+            return value
+        return self.styled(value, by_element=target.element is not None)
 
     def operands(
         self, name: str, arguments: Sequence[plan.Expression], position: int | None = None

@@ -30,6 +30,8 @@ from phantomdb.core.types.index import FAMILIES, OF_ALIAS
 if TYPE_CHECKING:
     import pyarrow as pa
 
+    from phantomdb.core.values.styles import Styles
+
 
 TYPMOD_HEADER = 4  # PostgreSQL adds the size of a length word to the modifiers of texts and numerics
 
@@ -496,6 +498,10 @@ class DataType:
         """Returns the text that clients get, which `parse` reads back."""
         text: str = value
         return text
+
+    def styled_format(self, styles: Styles) -> Callable[[Any], str] | None:
+        """Returns what replaces `format` in a session with these settings; None if they do not concern the type."""
+        return None
 
     @property
     def stores_text(self) -> bool:

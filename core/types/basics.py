@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import struct
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.errors.statements import InvalidParameterValue, InvalidTextRepresentation
@@ -15,6 +16,8 @@ from phantomdb.core.values.dynamic_types import type_of
 
 if TYPE_CHECKING:
     from uuid import UUID
+
+    from phantomdb.core.values.styles import Styles
 
 _TRUE = {"t", "tr", "tru", "true", "y", "ye", "yes", "on", "1"}
 _FALSE = {"f", "fa", "fal", "fals", "false", "n", "no", "of", "off", "0"}
@@ -71,6 +74,11 @@ class Bytea(Primitive):
 
     def format(self, value: bytes) -> str:
         return "\\x" + value.hex()
+
+    def styled_format(self, styles: Styles) -> Callable[[bytes], str] | None:
+        from phantomdb.core.values.styles import write_escaped
+
+        return None if styles.bytea == "hex" else write_escaped
 
     def send(self, value: bytes, encoding: str) -> bytes:
         return bytes(value)

@@ -6,10 +6,10 @@ An array is stored as a list. A value of a composite type is stored as the text 
 from __future__ import annotations
 
 import struct
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from functools import cached_property, partial
 from itertools import repeat
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.catalog.system.oids import ARRAY, TYPE, oid
 from phantomdb.core.errors.statements import ArraySubscriptError, DatatypeMismatch, FeatureNotSupported
@@ -18,6 +18,9 @@ from phantomdb.core.types.keys import Key, joined, key_format, key_of, part_key
 from phantomdb.core.types.registry import register, with_oid
 from phantomdb.core.values import TEXT, array, casts
 from phantomdb.core.values.arrays import read_array, write_array
+
+if TYPE_CHECKING:
+    from phantomdb.core.values.styles import Styles
 
 NULL_LENGTH = b"\xff\xff\xff\xff"
 MOST_DIMENSIONS = 6
@@ -56,6 +59,11 @@ class Array(DataType):
 
     def format(self, value: list[Any]) -> str:
         return write_array(value, self.type, casts.writer)
+
+    def styled_format(self, styles: Styles) -> Callable[[list[Any]], str] | None:
+        if self.element.data_type.styled_format(styles) is None:
+            return None
+        return partial(write_array, source=self.type, writer=partial(casts.writer, styles=styles))
 
     def send(self, value: list[Any], encoding: str) -> bytes:
         sizes, items, inner = [len(value)], value, self.element
@@ -181,6 +189,12 @@ class Record(DataType):
         if self.type.composite is None:  # as a client knows the type
             return text
         return casts.record_of(casts.fields_of(text, self.composite), self.composite)
+
+    def styled_format(self, styles: Styles) -> Callable[[str], str] | None:
+        composite = self.type.composite
+        if composite is None or not any(type_.data_type.styled_format(styles) for type_ in composite.types):
+            return None
+        return lambda text: casts.record_of(casts.fields_of(text, composite), composite, styles)
 
     def send(self, value: str, encoding: str) -> bytes:
         types = self.composite.types

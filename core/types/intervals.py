@@ -8,7 +8,9 @@ from __future__ import annotations
 
 import re
 import struct
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from functools import partial
+from typing import TYPE_CHECKING
 
 from phantomdb.core.errors.statements import InvalidParameterValue
 from phantomdb.core.types import Kind, Primitive, Type
@@ -16,6 +18,9 @@ from phantomdb.core.types.registry import register
 from phantomdb.core.values import INTERVAL, Interval
 from phantomdb.core.values.digits import DIGITS_OF_SECONDS, to_step
 from phantomdb.core.values.intervals import read_interval
+
+if TYPE_CHECKING:
+    from phantomdb.core.values.styles import Styles
 
 _FIELDS = {"year": 1 << 2, "month": 1 << 1, "day": 1 << 3, "hour": 1 << 10, "minute": 1 << 11, "second": 1 << 12}
 _ALL_FIELDS, _ANY_DIGITS = 0x7FFF, 0xFFFF  # in a typmod
@@ -98,6 +103,11 @@ class IntervalType(Primitive):
 
     def format(self, value: Interval) -> str:
         return str(value)
+
+    def styled_format(self, styles: Styles) -> Callable[[Interval], str] | None:
+        from phantomdb.core.values.styles import write_interval
+
+        return None if styles.interval == "postgres" else partial(write_interval, styles)
 
     def send(self, value: Interval, encoding: str) -> bytes:
         return _BINARY.pack(value.microseconds, value.days, value.months)

@@ -7,8 +7,9 @@ from __future__ import annotations
 
 import datetime
 import struct
-from collections.abc import Sequence
-from typing import Any
+from collections.abc import Callable, Sequence
+from functools import partial
+from typing import TYPE_CHECKING, Any
 
 from phantomdb.core.errors.statements import DatetimeOutOfRange
 from phantomdb.core.types import Primitive, Type
@@ -22,6 +23,9 @@ from phantomdb.core.values import (
 )
 from phantomdb.core.values.digits import DIGITS_OF_SECONDS, rounded
 from phantomdb.core.values.infinite import Infinite, infinite
+
+if TYPE_CHECKING:
+    from phantomdb.core.values.styles import Styles
 
 _INT32, _INT64 = struct.Struct(">i"), struct.Struct(">q")
 _DAY = datetime.date(2000, 1, 1).toordinal()
@@ -46,6 +50,11 @@ class Date(Primitive):
 
     def format(self, value: datetime.date) -> str:
         return moments.write_date(value)
+
+    def styled_format(self, styles: Styles) -> Callable[[datetime.date], str] | None:
+        from phantomdb.core.values.styles import write_date
+
+        return None if styles.date == "ISO" else partial(write_date, styles)
 
     def send(self, value: datetime.date, encoding: str) -> bytes:
         return _INT32.pack(_edge(_INT32, value.infinity) if isinstance(value, Infinite) else value.toordinal() - _DAY)
@@ -113,6 +122,11 @@ class Timestamp(_WithSeconds):
 
     def format(self, value: datetime.datetime) -> str:
         return moments.write_timestamp(value)
+
+    def styled_format(self, styles: Styles) -> Callable[[datetime.datetime], str] | None:
+        from phantomdb.core.values.styles import write_timestamp
+
+        return None if styles.date == "ISO" else partial(write_timestamp, styles)
 
     def send(self, value: datetime.datetime, encoding: str) -> bytes:
         if isinstance(value, Infinite):

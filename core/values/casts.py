@@ -14,7 +14,7 @@ import datetime
 from collections.abc import Callable, Sequence
 from decimal import Decimal
 from functools import lru_cache
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
@@ -36,6 +36,9 @@ from phantomdb.core.values import (
 )
 from phantomdb.core.values.dynamic_types import type_of
 from phantomdb.core.values.records import malformed, read_record, write_record
+
+if TYPE_CHECKING:
+    from phantomdb.core.values.styles import Styles
 
 _MOMENTS = (Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ, Kind.INTERVAL)
 Caster = Callable[[Any], Any]  # None stays None
@@ -134,8 +137,10 @@ def reader(target: Type) -> Caster:
     return data_type.parse
 
 
-def writer(source: Type) -> Callable[[Any], str]:
+def writer(source: Type, styles: Styles | None = None) -> Callable[[Any], str]:
     """The function that writes a value in its text form."""
+    if styles is not None and (styled := source.data_type.styled_format(styles)) is not None:
+        return styled
     return unchanged if source.is_text else source.data_type.format
 
 
@@ -144,9 +149,9 @@ def to_text(value: Any, type_: Type) -> str:
     return writer(type_)(value)
 
 
-def output_text(value: Any, type_: Type) -> str:
+def output_text(value: Any, type_: Type, styles: Styles | None = None) -> str:
     """The text that clients and concat() get: like to_text(), but a boolean is t or f."""
-    return ("t" if value else "f") if type_.kind is Kind.BOOL else to_text(value, type_)
+    return ("t" if value else "f") if type_.kind is Kind.BOOL else writer(type_, styles)(value)
 
 
 # -------------------------------------------------------------------- records
@@ -160,11 +165,11 @@ def fields_of(text: str, composite: Composite) -> tuple[Any, ...]:
     return tuple([cast(field, TEXT, type_) for field, type_ in zip(fields, composite.types, strict=True)])
 
 
-def record_of(values: Sequence[Any], composite: Composite) -> str:
+def record_of(values: Sequence[Any], composite: Composite, styles: Styles | None = None) -> str:
     """The inverse of fields_of()."""
     return write_record(
         [
-            None if value is None else output_text(value, type_)
+            None if value is None else output_text(value, type_, styles)
             for value, type_ in zip(values, composite.types, strict=True)
         ]
     )

@@ -1,4 +1,4 @@
-"""Reads dates and times as PostgreSQL does (datestyle ISO, MDY), and writes them in its ISO form.
+"""Reads dates and times as PostgreSQL does, and writes them in its ISO form; styles.py has the others.
 
 A text is cut into fields. Each field tells by its form what it is (a clock, a date in one of several orders, a month's
 name, a zone, BC, am); the values of all fields are combined at the end. Moments are those of Python's datetime, years 1
@@ -92,6 +92,7 @@ class _Parts(Struct):
     month: int | None = None
     day: int | None = None
     day_of_year: int | None = None
+    is_year_first: bool = False
     clock: int | None = None  # microseconds since midnight
     is_afternoon: bool | None = None
     is_before_christ: bool = False
@@ -170,16 +171,28 @@ def _parse(text: str, kind: str) -> _Parts:
                 pass
             case _:
                 raise invalid_text(text, kind)
-    for digits in loose:
-        if parts.month is None:
-            parts.month = int(digits)
-        elif parts.day is None and len(digits) <= 2:
-            parts.day = int(digits)
-        elif parts.year is None:
-            parts.year = _year(digits)
-        else:
-            raise invalid_text(text, kind)
+    if loose:
+        _fill_in(parts, loose, text, kind)
     return parts
+
+
+_ORDERS = {"MDY": ("month", "day", "year"), "DMY": ("day", "month", "year"), "YMD": ("year", "month", "day")}
+
+
+def _order() -> str:
+    """The order of the fields in a date that does not tell it, by the setting DateStyle."""
+    styles = context.styles()
+    return "MDY" if styles is None else styles.order
+
+
+def _fill_in(parts: _Parts, numbers: list[str], text: str, kind: str) -> None:
+    """Gives the numbers to the fields of the date that have no value yet."""
+    order = "YMD" if parts.is_year_first else _order()
+    missing = [name for name in _ORDERS[order] if getattr(parts, name) is None]
+    if len(numbers) > len(missing):
+        raise invalid_text(text, kind)
+    for name, digits in zip(missing, numbers, strict=False):
+        setattr(parts, name, _year(digits) if name == "year" else int(digits))
 
 
 def _dashed(parts: _Parts, numbers: list[str], text: str, kind: str) -> None:
@@ -187,7 +200,7 @@ def _dashed(parts: _Parts, numbers: list[str], text: str, kind: str) -> None:
     if len(first) >= 3:
         parts.year, parts.month, parts.day = _year(first), int(second), int(third)
     elif len(second) <= 2:
-        parts.month, parts.day, parts.year = int(first), int(second), _year(third)
+        _fill_in(parts, numbers, text, kind)
     else:
         raise invalid_text(text, kind)
 
@@ -200,7 +213,7 @@ def _joined(parts: _Parts, field: str, text: str, kind: str) -> None:
     if name not in MONTHS or len(numbers) != 2:
         raise invalid_text(text, kind)
     parts.month = MONTHS[name]
-    day, year = numbers if len(numbers[0]) <= 2 else reversed(numbers)
+    day, year = reversed(numbers) if len(numbers[0]) > 2 or (_order() == "YMD" and len(numbers[1]) <= 2) else numbers
     parts.day, parts.year = int(day), _year(year)
 
 
@@ -220,7 +233,9 @@ def _number(parts: _Parts, loose: list[str], field: str, text: str, kind: str) -
     elif point:
         raise invalid_text(text, kind)
     elif len(whole) >= 3 and parts.year is None:
-        parts.year = _year(whole)
+        parts.year, parts.is_year_first = _year(whole), not loose
+    elif len(whole) >= 3:
+        raise invalid_text(text, kind)
     else:
         loose.append(whole)
 
@@ -294,7 +309,7 @@ def _clock_of(parts: _Parts, text: str) -> int:
 def _prepare(text: str, kind: str) -> _Parts:
     """Parses a text. A number before a month's name is the day: 8 Jan 1999. J2451187 is a Julian day."""
     swapped = re.sub(
-        r"^(\s*)(\d{1,2})\s+([A-Za-z]{3,9})\b(?!/)",
+        r"^(\s*(?:[A-Za-z]+,?\s+)?)(\d{1,2})\s+([A-Za-z]{3,9})\b(?!/)",
         lambda m: f"{m[1]}{m[3]} {m[2]}" if m[3].lower() in MONTHS else m[0],
         text,
     )

@@ -289,7 +289,7 @@ class Backend:
             values = reader.read(raw)
         form = prepared.row_format(sql, formats[1], encoding)
         if (deeper := prepared.for_values(sql, values)) is not None:
-            description, form = deeper, RowFormat(deeper.columns, formats[1], encoding)
+            description, form = deeper, RowFormat(deeper.columns, formats[1], encoding, styles=sql.session.styles)
         portal = Portal(prepared, description, values, form, formats)
         portal.awaits_cursor = bool(portal_name) and not prepared.is_empty and sql.is_query(description.statement)
         self._portals[portal_name] = portal
@@ -303,7 +303,8 @@ class Backend:
         """The format of a cursor that DECLARE has made. May raise UndefinedCursor."""
         if (cursor := self._sql.cursor(name)) is None:
             raise UndefinedCursor(f'portal "{name}" does not exist')
-        return RowFormat(cursor.columns, BINARY_FORMAT if cursor.is_binary else TEXT_FORMAT, self._output.encoding)
+        formats = BINARY_FORMAT if cursor.is_binary else TEXT_FORMAT
+        return RowFormat(cursor.columns, formats, self._output.encoding, styles=self._sql.session.styles)
 
     def _target(self, body: bytes) -> tuple[bool, str]:
         """(whether it is a portal, its name) of Describe and Close."""

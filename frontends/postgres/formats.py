@@ -8,7 +8,7 @@ from __future__ import annotations
 import struct
 from collections.abc import Callable, Sequence
 from functools import partial
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from phantomdb.frontends.postgres._ext.fields import (
     BINARY_INTEGER,
@@ -32,6 +32,9 @@ from phantomdb.plugin.postgres import (
     type_modifier,
 )
 from phantomdb.plugin.values import JSON, TEXT, VOID, Kind, Type, array, caster, text_writer
+
+if TYPE_CHECKING:
+    from phantomdb.plugin.values import Styles
 
 TEXT_FORMAT, BINARY_FORMAT = b"", b"\0\1"  # as Bind says it for all values
 _COLUMN = struct.Struct(">IhIhih")
@@ -63,13 +66,21 @@ class RowFormat:
     UntranslatableCharacter."""
 
     def __init__(
-        self, columns: Columns | None, formats: bytes, encoding: str, origins: Sequence[tuple[int, int]] | None = None
+        self,
+        columns: Columns | None,
+        formats: bytes,
+        encoding: str,
+        origins: Sequence[tuple[int, int]] | None = None,
+        *,
+        styles: Styles | None = None,
     ) -> None:
-        self.columns = columns
+        self.columns, self.styles = columns, styles
         names, types = columns or ((), ())
         flags = binary_flags(formats if columns else TEXT_FORMAT, len(types), "result")
         self.oids = tuple(map(shown_oid, types))
-        self.writer = RowWriter([_output(*column, encoding) for column in zip(types, self.oids, flags, strict=True)])
+        self.writer = RowWriter(
+            [_output(*column, encoding, styles) for column in zip(types, self.oids, flags, strict=True)]
+        )
         self.needs_context = depends_on_settings(types)
         self.head = (
             NO_DATA
@@ -95,12 +106,12 @@ def _length(type_: Type) -> int:
     return shown_type(type_).data_type.size
 
 
-def _output(type_: Type, oid: int, is_binary: bool, encoding: str) -> Converter:
+def _output(type_: Type, oid: int, is_binary: bool, encoding: str, styles: Styles | None) -> Converter:
     is_plain = type_.kind is Kind.TEXT and oid in _TEXTS and encoding == "utf-8"
     if is_binary:
         code = UTF8 if is_plain else BINARY_INTEGER if oid in _INTEGERS else CALL
         return code, _INTEGERS.get(oid, 0), binary_writer(type_, encoding)
-    text = text_writer(type_)
+    text = text_writer(type_, styles)
     code = UTF8 if is_plain else INTEGER if oid in _INTEGERS else BOOLEAN if type_.kind is Kind.BOOL else CALL
     return code, 0, lambda value: encoded(text(value), encoding)
 

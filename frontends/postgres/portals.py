@@ -96,12 +96,13 @@ class Prepared(PreparedStatement):
 
     def row_format(self, sql: Statements, formats: bytes, encoding: str) -> RowFormat:
         """Of the last result of described()."""
-        if (form := self._formats.get((formats, encoding))) is None:
+        styles = sql.session.styles
+        if (form := self._formats.get((formats, encoding))) is None or form.styles != styles:
             if len(self._formats) == FORMATS_MAX:
                 self._formats.clear()
             columns = self._description.columns
             form = self._formats[formats, encoding] = RowFormat(
-                columns, formats, encoding, None if columns is None else sql.origins(columns[0])
+                columns, formats, encoding, None if columns is None else sql.origins(columns[0]), styles=styles
             )
         return form
 
@@ -158,8 +159,11 @@ class TextFormats:
             return self._no_rows
         if result.tag == "FETCH" and sql.fetches_binary(statement):
             return RowFormat(columns, BINARY_FORMAT, encoding)
-        if (form := self._known.get(key)) is None or form.columns != columns:
+        styles = sql.session.styles
+        if (form := self._known.get(key)) is None or form.columns != columns or form.styles != styles:
             if len(self._known) == PLANS_MAX:
                 self._known.clear()
-            form = self._known[key] = RowFormat(columns, TEXT_FORMAT, encoding, sql.origins(result.names))
+            form = self._known[key] = RowFormat(
+                columns, TEXT_FORMAT, encoding, sql.origins(result.names), styles=styles
+            )
         return form

@@ -242,6 +242,7 @@ class BaseSqlSession(ABC):
         """The binder of a statement whose plan will be kept. `types`: of its parameters."""
         session, builder = self.session, Builder(types)
         builder.mismatches, builder.is_kept = dict(mismatches or {}), True
+        builder.styles = session.styles
         fields = CollectionFields(session.known_fields)
         queries = QueryBinder(
             builder,
@@ -259,6 +260,7 @@ class BaseSqlSession(ABC):
         return context.use(
             context.StatementContext(
                 timezone=self.session.scope[1],
+                styles=self.session.styles,
                 database=names.database.name,
                 search_path=names.search_path,
                 catalog=names.catalog,

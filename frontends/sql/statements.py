@@ -21,6 +21,7 @@ from phantomdb.frontends.sql.binding.datatypes import type_named
 from phantomdb.frontends.sql.descriptions import Columns, Description
 from phantomdb.frontends.sql.encodings import CODECS
 from phantomdb.frontends.sql.settings import PreparedStatement
+from phantomdb.frontends.sql.settings.checks import milliseconds
 from phantomdb.frontends.sql.syntax.parse import Statement, part, split
 from phantomdb.frontends.sql.utility import cursors
 from phantomdb.frontends.sql.utility.cursors import Cursor
@@ -117,7 +118,7 @@ class Statements:
     def seconds(self, name: str) -> float:
         """A setting that is a time, and 0 by default."""
         text = self.session.settings.get(name)
-        return settings.milliseconds(text) / 1000 if text else 0.0
+        return milliseconds(text) / 1000 if text else 0.0
 
     @property
     def encoding(self) -> str:
@@ -382,6 +383,7 @@ class _Conversion:
     def __init__(self, session: Session) -> None:
         self._session = session
         self.search_path, self.timezone = session.scope[:2]
+        self.styles = session.styles
 
     @property
     def zone(self) -> datetime.tzinfo:

@@ -18,6 +18,7 @@ __all__, __getattr__ = publish(
         "phantomdb.core.types.keys": "part_key",
         "phantomdb.core.types.registry": """
         named as data_type_named, names as data_type_names, register as register_type""",
+        "phantomdb.core.values.styles": "Styles, read_date_style",
         "phantomdb.core.values.casts": "caster, fields_of, output_text, record_of, to_text, writer as text_writer",
         "phantomdb.core.values.coercion": """
         Context as CastContext, can_cast, category, common_type, is_preferred, same_shape, without_parameters""",

@@ -60,6 +60,7 @@ from phantomdb.core.types.index import RESERVED as RESERVED_TYPES
 from phantomdb.core.types.collators import collation_key, is_known_locale, with_sort_keys
 from phantomdb.core.types.keys import part_key
 from phantomdb.core.types.registry import named as data_type_named, names as data_type_names, register as register_type
+from phantomdb.core.values.styles import Styles, read_date_style
 from phantomdb.core.values.casts import caster, fields_of, output_text, record_of, to_text, writer as text_writer
 from phantomdb.core.values.coercion import (
     Context as CastContext,
@@ -125,6 +126,7 @@ __all__ = [
     "Enumeration",
     "Interval",
     "Kind",
+    "Styles",
     "Type",
     "UserRange",
     "Value",
@@ -152,6 +154,7 @@ __all__ = [
     "own_value",
     "own_values",
     "part_key",
+    "read_date_style",
     "read_interval",
     "read_numeric",
     "record",

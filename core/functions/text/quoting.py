@@ -59,7 +59,16 @@ def _quote_nullable(types: Sequence[Type], value: Any) -> str:
 
 scalar("quote_ident", (TEXT,), TEXT, quote_ident, None, "the text quoted as a name in SQL, where needed")
 scalar("quote_literal", (TEXT,), TEXT, quote_literal, None, "the text quoted as a literal in SQL")
-scalar("quote_literal", (Like.ANY,), TEXT, _quote_any, None, "the value quoted as a literal in SQL", takes_types=True)
+scalar(
+    "quote_literal",
+    (Like.ANY,),
+    TEXT,
+    _quote_any,
+    None,
+    "the value quoted as a literal in SQL",
+    takes_types=True,
+    writes_arguments=True,
+)
 scalar(
     "quote_nullable",
     (TEXT,),
@@ -70,6 +79,7 @@ scalar(
     takes_types=True,
     is_strict=False,
     is_stable_in_postgresql=True,
+    writes_arguments=True,
 )
 scalar(
     "quote_nullable",
@@ -81,6 +91,7 @@ scalar(
     takes_types=True,
     is_strict=False,
     is_stable_in_postgresql=True,
+    writes_arguments=True,
 )
 
 _SPECIFIER = pattern(r"%(?:(\d+)\$)?(-?)(\*(?:(\d+)\$)?|\d*)(.)?", re.DOTALL | re.ASCII)
@@ -146,6 +157,7 @@ scalar(
     is_strict=False,
     takes_types=True,
     is_stable_in_postgresql=True,
+    writes_arguments=True,
 )
 
 

@@ -54,6 +54,7 @@ for _arguments in ((TEXT, Like.SINGLE), (Like.SINGLE, TEXT)):
         _joined_form,
         "the two joined as text",
         takes_types=True,
+        writes_arguments=True,
         operation=Operation.CONCATENATE,
     )
 
@@ -93,6 +94,7 @@ scalar(
     is_strict=False,
     takes_types=True,
     is_stable_in_postgresql=True,
+    writes_arguments=True,
 )
 scalar(
     "concat_ws",
@@ -105,6 +107,7 @@ scalar(
     is_strict=False,
     takes_types=True,
     is_stable_in_postgresql=True,
+    writes_arguments=True,
 )
 
 

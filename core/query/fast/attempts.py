@@ -31,6 +31,7 @@ if TYPE_CHECKING:
     from phantomdb.core.query.sessions.state import SessionState
     from phantomdb.core.roles import AnyRole
     from phantomdb.core.values import Type
+    from phantomdb.core.values.styles import Styles
 
 MAX_DEPTH = 8  # of triggers, or of functions; the session counts deeper ones against its own limit
 
@@ -66,6 +67,10 @@ class Attempt(AttemptFields):
     @property
     def search_path(self) -> tuple[str, ...]:
         return self.scope[0]
+
+    @property
+    def styles(self) -> Styles | None:
+        return self.scope[4]
 
     @property
     def zone(self) -> datetime.tzinfo:

@@ -670,6 +670,7 @@ class Session(DefiningSession):
             statement_context.StatementContext(
                 now=rows.now,
                 timezone=self.settings.get("timezone", "UTC"),
+                styles=self.styles,
                 user=self.user,
                 database=self.name,
                 session_user=self.session_user,

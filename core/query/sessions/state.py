@@ -36,8 +36,11 @@ if TYPE_CHECKING:
     from phantomdb.core.storage.store import LocalStore
     from phantomdb.core.support.cancellation import Cancellation
     from phantomdb.core.tables.rows import RowTransaction
+    from phantomdb.core.values.styles import Styles
 
 ExecutorName = Literal["row", "vector"]
+
+_DEFAULT_STYLES = {"datestyle": "ISO, MDY", "intervalstyle": "postgres", "bytea_output": "hex"}
 
 
 class Commits(Protocol):
@@ -105,6 +108,16 @@ def _rights_of(catalog: Catalog, role: AnyRole) -> Rights:
     return rights_of(catalog, role)
 
 
+def _styles_in(settings: dict[str, str]) -> Styles | None:
+    """None: the settings have their defaults."""
+    chosen = [settings.get(name, default) for name, default in _DEFAULT_STYLES.items()]
+    if chosen == list(_DEFAULT_STYLES.values()):
+        return None
+    from phantomdb.core.values.styles import Styles
+
+    return Styles(*chosen[0].split(", "), *chosen[1:])
+
+
 def _user_named(name: str) -> tuple[str, AnyRole]:
     return name, Role.ADMIN if name == OWNER else BUILT_IN.get(name, name)
 
@@ -116,6 +129,7 @@ class SessionState(SessionFields):
     # that calls functions with effects fails instead of running again.
     reports_conflicts_early = False
     defines_concurrently = False  # the running definition says CONCURRENTLY
+    styles: Styles | None = None  # None: the default forms of dates, intervals and bytes
     has_ended = False  # with the transaction that it was made for
     # The only schemas whose objects GraphQL and documents offer by name; None: all. A server sets it for its users.
     exposed_schemas: frozenset[str] | None = None
@@ -188,13 +202,15 @@ class SessionState(SessionFields):
 
     def note_scope(self) -> None:
         """Updates `scope`: the search path, the time zone, the role, whether policies are to be applied or refused,
-        and the generation of the Python functions. The plan of a text depends on it and on the catalog."""
+        the styles, and the generation of the Python functions. The plan of a text depends on it and on the catalog."""
         settings = self.settings
+        self.styles = _styles_in(settings) if settings else None
         self.scope = (
             self._search_path,
             settings.get("timezone", "UTC"),
             self.role,
             (self.role is Role.ADMIN or settings.get("row_security") != "off"),
+            self.styles,
             0 if self.engine.functions is None else self.engine.functions.generation,
         )
 
@@ -299,6 +315,7 @@ class SessionState(SessionFields):
         return StatementContext(
             now=self.engine.tables.clock() if self.all_rows is None else self.all_rows.now,
             timezone=self.scope[1],
+            styles=self.styles,
             user=self.user,
             session_user=self.session_user,
             role=self.role,

@@ -23,6 +23,7 @@ from phantomdb.core.values.coercion import Context
 
 if TYPE_CHECKING:
     from phantomdb.core.types.ranges.values import Bounds, Multirange, Range
+    from phantomdb.core.values.styles import Styles
 
 RECENT_CHARACTERS = 20_000
 RECENT_MIN = 16  # values, however long
@@ -124,6 +125,11 @@ class SpanType(DataType):
         if self.stores_text:
             return value
         return type(self).write([self.subtype.shown_bounds(*span) for span in self.spans(value)])
+
+    def styled_format(self, styles: Styles) -> Callable[[str], str] | None:
+        if (write := self.subtype.data_type.styled_format(styles)) is None:
+            return None
+        return lambda value: type(self).write([self.subtype.written(*span, write) for span in self.spans(value)])
 
     @cached_property
     def stores_text(self) -> bool:

@@ -71,7 +71,7 @@ class Subtype:
     def stored_bounds(self, lower: Bound, upper: Bound) -> str:
         """Returns the text of a span in a stored value."""
         if not self.has_simple_texts:
-            return self._written(lower, upper, self._stored_text)
+            return self.written(lower, upper, self._stored_text)
         first, last = self._simple_text(lower), self._simple_text(upper)
         return f"{'[' if lower[2] == AT else '('}{first},{last}{']' if upper[2] == AT else ')'}"
 
@@ -83,9 +83,9 @@ class Subtype:
 
     def shown_bounds(self, lower: Bound, upper: Bound) -> str:
         """Returns the text of a span for a client."""
-        return self._written(lower, upper, self.data_type.format)
+        return self.written(lower, upper, self.data_type.format)
 
-    def _written(self, lower: Bound, upper: Bound, write: Callable[[Any], str]) -> str:
+    def written(self, lower: Bound, upper: Bound, write: Callable[[Any], str]) -> str:
         first, last = (write(self.value(bound)) if bound[0] == FINITE else None for bound in (lower, upper))
         return str(Written(first, last, bounds_of(lower, upper)))
 

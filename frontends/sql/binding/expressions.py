@@ -352,7 +352,7 @@ class ExpressionBinder(BaseExpressionBinder):
             value = self._items(argument["A_ArrayExpr"], has_type=True)
         if target.composite is not None and "RowExpr" in argument:
             return self.rows.as_type(value, target, position)
-        value = catalog_types.converted(self.builder, value, target, position)
+        value = catalog_types.converted(self.builder, self.builder.styled_for(value, target), target, position)
         if (domain := domain_of(type_name, self.queries.names)) is not None:
             return self._as_domain(value, domain)
         return value

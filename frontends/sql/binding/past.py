@@ -30,7 +30,7 @@ def catalogs(
     now = utc_now() if session.all_rows is None else session.all_rows.now
     queries = QueryBinder(Builder(types), Names(session.catalog, session.name, session.search_path), statement.as_of)
     by_location: dict[int, Catalog] = {}
-    with context.use(context.StatementContext(timezone=session.scope[1])):
+    with context.use(context.StatementContext(timezone=session.scope[1], styles=session.styles)):
         for location in statement.as_of:
             moment = bind_moment(queries, location)
             assert moment is not None

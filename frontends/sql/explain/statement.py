@@ -28,7 +28,8 @@ from phantomdb.frontends.sql import fast_paths
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.parameters import Parameters, parameter_values
 from phantomdb.frontends.sql.plan_cache import BoundStatement
-from phantomdb.frontends.sql.settings import is_true, options_of
+from phantomdb.frontends.sql.settings import options_of
+from phantomdb.frontends.sql.settings.checks import is_true
 from phantomdb.frontends.sql.syntax.parse import Node, Statement, location_of
 from phantomdb.frontends.sql.utility.prepared import prepared_call
 from phantomdb.plugin.catalog import Table

@@ -18,10 +18,13 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import nullcontext
 from typing import IO, TYPE_CHECKING, Any
 
+from msgspec.structs import replace
+
 from phantomdb.frontends.sql.binding.names import table_of
 from phantomdb.frontends.sql.encodings import CODECS
 from phantomdb.frontends.sql.given_files import client_files, not_sent, paths_read_by
-from phantomdb.frontends.sql.settings import is_true, options_of, text_of_constant
+from phantomdb.frontends.sql.settings import options_of, text_of_constant
+from phantomdb.frontends.sql.settings.checks import is_true
 from phantomdb.frontends.sql.syntax.extensions import MARK
 from phantomdb.frontends.sql.syntax.parse import Node, Statement, location_of, part, query_of, split, text_of
 from phantomdb.plugin.access import Role
@@ -110,6 +113,7 @@ def run(sql: BaseSqlSession, statement: Statement, node: Node, parameters: Param
 
         with appearing(file) if isinstance(file, str) else nullcontext(file) as target:
             return Result(tag="COPY", row_count=export_documents(sql.session, table.name, target))
+    form = replace(form, styles=sql.session.styles)
     count = sql.stream(
         _source(statement, table, columns, form),
         lambda rows: export(rows, file, form) if isinstance(file, str) else write(rows, file, form),

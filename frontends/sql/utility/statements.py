@@ -13,6 +13,7 @@ from phantomdb.frontends.sql import settings
 from phantomdb.frontends.sql.base_session import BaseSqlSession
 from phantomdb.frontends.sql.binding.names import Names, table_of
 from phantomdb.frontends.sql.parameters import Parameters
+from phantomdb.frontends.sql.settings.checks import is_true
 from phantomdb.frontends.sql.syntax.parse import Node, Statement, part, text_of
 from phantomdb.frontends.sql.utility import prepared
 from phantomdb.plugin.access import Role
@@ -198,7 +199,7 @@ def _vacuum(sql: BaseSqlSession, _statement: Statement, node: Node, _parameters:
         sql.notices.append("VACUUM has nothing to do: old versions go when tables are compacted in the background")
     names = sql.names()
     tables = [_vacuumed(names, item["VacuumRelation"]) for item in node.get("rels", ())]
-    if not is_vacuum or settings.is_true(options.get("analyze", "off"), "analyze"):
+    if not is_vacuum or is_true(options.get("analyze", "off"), "analyze"):
         from phantomdb.plugin.rows import analyze
 
         schemas = names.catalog.schemas(names.database.id)

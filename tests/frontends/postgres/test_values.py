@@ -161,3 +161,27 @@ def test_columns_and_errors_name_their_tables(connect: Callable[..., psycopg.Con
         client.execute("INSERT INTO own.t VALUES (%s), (%s)", [1, 1])
     fields = caught.value.diag
     assert (fields.schema_name, fields.table_name, fields.constraint_name) == ("own", "t", "t_pkey")
+
+
+def test_results_and_parameters_follow_the_sessions_styles(both: tuple[Wire, Wire]) -> None:
+    values = "date '1997-12-07', timestamptz '1997-12-07 07:37+00', interval '1 year 2 days 3.5 s', '\\x00615c'::bytea"
+    select = f"SELECT {values}, ARRAY[interval '1 day'], daterange('1997-12-07', NULL)"
+    run = [bind(b"01/02/2003", name="styled"), execute(), SYNC]
+
+    def answers(client: Wire) -> list[tuple[object, ...]]:
+        found = client.ask(parse(f"{select}, $1::date", name="styled"), *run)
+        for setting in ("datestyle = German", "intervalstyle = iso_8601", "bytea_output = escape", None):
+            for change in [f"SET {setting}"] if setting else ["RESET datestyle", "RESET ALL"]:
+                found += client.ask(query(change))
+            found += client.ask(*run) + client.ask(*run) + client.ask(query(select))
+            found += client.ask(query(f"COPY ({select}) TO STDOUT"))
+        return [answer.essence() for answer in found]
+
+    ours, theirs = map(answers, both)
+    assert ours == theirs
+    assert any(
+        b"07.12.1997" in part and b"P1Y2DT3.5S" in part
+        for answer in ours
+        for part in answer[1:2]
+        if isinstance(part, bytes)
+    )

@@ -4,6 +4,7 @@
 
 A value is text, as PostgreSQL shows it. SET of an undeclared name is an error, except with a dot (`app.user`): such
 names belong to the program. Some settings accept only their own value: clients send such statements when they connect.
+tuning.py has those that only tune PostgreSQL.
 """
 
 from __future__ import annotations
@@ -11,14 +12,26 @@ from __future__ import annotations
 import math
 import re
 import time
-from collections.abc import Callable, Container, Iterator, Sequence
+from collections.abc import Container, Iterator, Sequence
 from contextlib import contextmanager
 from datetime import UTC, datetime, timedelta
 from functools import partial
 from typing import TYPE_CHECKING
 
-from msgspec import Struct
-
+from phantomdb.frontends.sql.settings.checks import (
+    Setting,
+    anything,
+    boolean,
+    fixed,
+    is_true,
+    milliseconds,
+    one_of,
+    only,
+    share,
+    switch,
+    time_shown,
+    whole,
+)
 from phantomdb.frontends.sql.syntax.parse import Node, Statement, location_of, part
 from phantomdb.plugin.access import Role
 from phantomdb.plugin.errors import (
@@ -39,9 +52,6 @@ if TYPE_CHECKING:
     from phantomdb.plugin.catalog import CatalogObject
     from phantomdb.plugin.sessions import Session
 
-Check = Callable[[str], str]
-Effect = Callable[["Session", str], None]
-
 LEVELS: dict[str, Isolation] = {
     "serializable": "serializable",
     "repeatable read": "snapshot",
@@ -56,80 +66,7 @@ SHOWN_LEVELS: dict[Isolation, str] = {
 }
 _UNCOMMITTED = "read uncommitted"  # it is "read committed", and only shown as it was set
 
-_TRUE, _FALSE = {"on", "true", "yes", "1", "t", "y"}, {"off", "false", "no", "0", "f", "n"}
-_MILLISECONDS = {"us": 0.001, "ms": 1, "s": 1000, "min": 60_000, "h": 3_600_000, "d": 86_400_000}
-
-
 # -------------------------------------------------------------------- checks
-
-
-def is_true(text: str, name: str) -> bool:
-    """As PostgreSQL reads a boolean setting. May raise InvalidParameterValue."""
-    word = text.strip().lower()
-    if word in _TRUE:
-        return True
-    if word in _FALSE:
-        return False
-    raise InvalidParameterValue(f'parameter "{name}" requires a Boolean value')
-
-
-def _anything(text: str) -> str:
-    return text
-
-
-def _boolean(name: str, text: str) -> str:
-    return "on" if is_true(text, name) else "off"
-
-
-def _one_of(name: str, choices: Sequence[str], text: str) -> str:
-    word = text.strip().lower()
-    for choice in choices:
-        if choice.lower() == word:
-            return choice
-    raise InvalidParameterValue(f'invalid value for parameter "{name}": "{text}"; allowed: {", ".join(choices)}')
-
-
-def _whole(name: str, low: int, high: int, text: str) -> str:
-    try:
-        number = int(text)
-    except ValueError:
-        raise InvalidParameterValue(f'invalid value for parameter "{name}": "{text}"') from None
-    if not low <= number <= high:
-        raise InvalidParameterValue(f'{number} is outside the valid range for parameter "{name}" ({low} .. {high})')
-    return str(number)
-
-
-def _share(name: str, text: str) -> str:
-    try:
-        number = float(text)
-    except ValueError:
-        raise InvalidParameterValue(f'invalid value for parameter "{name}": "{text}"') from None
-    if not 0 <= number <= 1:
-        raise InvalidParameterValue(f'{text} is outside the valid range for parameter "{name}" (0 .. 1)')
-    return f"{number:g}"
-
-
-def milliseconds(text: str) -> int:
-    """'250', '5s', '1min'. InvalidParameterValue."""
-    text = text.strip()
-    digits = text.rstrip("abcdefghijklmnopqrstuvwxyz ")
-    factor = _MILLISECONDS.get(text[len(digits) :].strip() or "ms")
-    try:
-        number = float(digits) * (factor or 0)
-    except ValueError:
-        number = -1.0
-    if factor is None or not 0 <= number < 1 << 31:
-        raise InvalidParameterValue(f'invalid value for a time: "{text}"; units are us, ms, s, min, h and d')
-    return round(number)
-
-
-def _time_shown(text: str) -> str:
-    """As PostgreSQL: in the largest unit that leaves it whole."""
-    number = milliseconds(text)
-    if number == 0:
-        return "0"
-    unit = next(unit for unit in ("d", "h", "min", "s", "ms") if number % _MILLISECONDS[unit] == 0)
-    return f"{number // int(_MILLISECONDS[unit])}{unit}"
 
 
 def _zone(text: str) -> str:
@@ -153,6 +90,25 @@ def _encoding(text: str) -> str:
     return encoding_name(text)
 
 
+def _date_style(text: str, before: str = "ISO, MDY") -> str:
+    if text.upper() in ("ISO", "ISO, MDY") and before == "ISO, MDY":  # as drivers say when they connect
+        return before
+    from phantomdb.plugin.values import read_date_style
+
+    return read_date_style(text, before)
+
+
+def _interval_style(text: str) -> str:
+    if text.strip().lower() == "sql_standard":  # it changes how a text is read, on which an index may rest
+        raise FeatureNotSupported("IntervalStyle sql_standard is not supported; iso_8601 is")
+    return one_of("IntervalStyle", ("postgres", "postgres_verbose", "iso_8601"), text)
+
+
+def _synchronous_commit(text: str) -> str:
+    word = text.strip().lower()
+    return word if word in ("local", "remote_write", "remote_apply") else boolean("synchronous_commit", text)
+
+
 def _no_oids(text: str) -> str:
     if is_true(text, "default_with_oids"):
         raise FeatureNotSupported("tables declared WITH OIDS are not supported")
@@ -160,19 +116,12 @@ def _no_oids(text: str) -> str:
 
 
 def _origin(text: str) -> str:
-    role = _one_of("session_replication_role", ("origin", "local", "replica"), text)
+    role = one_of("session_replication_role", ("origin", "local", "replica"), text)
     if role == "replica":
         raise FeatureNotSupported(
             "session_replication_role = replica is not supported; use ALTER TABLE ... DISABLE TRIGGER"
         )
     return role
-
-
-def _date_style(text: str) -> str:
-    words = {word.strip().lower() for word in text.split(",")}
-    if not words <= {"iso", "mdy", "us", "noneuro", "noneuropean"}:
-        raise FeatureNotSupported(f'datestyle "{text}": it is always ISO, MDY')
-    return "ISO, MDY"
 
 
 # -------------------------------------------------------------------- effects
@@ -225,28 +174,8 @@ def _default_isolation(session: Session, value: str) -> None:
 # -------------------------------------------------------------------- the table
 
 
-class Setting(Struct, frozen=True):
-    default: str
-    check: Check
-    meaning: str
-    effect: Effect | None = None
-    is_fixed: bool = False  # SET is an error, whatever the value
-
-
-def _fixed(value: str, meaning: str) -> Setting:
-    return Setting(value, _anything, meaning, is_fixed=True)
-
-
-def _switch(name: str, default: str, meaning: str) -> Setting:
-    return Setting(default, partial(_boolean, name), meaning)
-
-
-def _only(name: str, value: str, meaning: str) -> Setting:
-    return Setting(value, partial(_one_of, name, (value,)), meaning)
-
-
 def _threshold(name: str, default: str, operator: str) -> dict[str, Setting]:
-    return {name: Setting(default, partial(_share, name), f"least similarity at which {operator} is true")}
+    return {name: Setting(default, partial(share, name), f"least similarity at which {operator} is true")}
 
 
 def _server_version() -> str:
@@ -254,83 +183,91 @@ def _server_version() -> str:
 
 
 SETTINGS: dict[str, Setting] = {
-    "application_name": Setting("", _anything, "name of the program"),
-    "autovacuum_naptime": _fixed("1min", "no effect: compaction frees the space of old rows"),
-    "autovacuum_vacuum_scale_factor": _fixed("0.2", "no effect, likewise"),
-    "autovacuum_vacuum_threshold": _fixed("50", "no effect, likewise"),
-    "bytea_output": _only("bytea_output", "hex", "how bytea is shown"),
-    "check_function_bodies": _switch("check_function_bodies", "on", "off: what a function names may come later"),
+    "application_name": Setting("", anything, "name of the program"),
+    "autovacuum_naptime": fixed("1min", "no effect: compaction frees the space of old rows"),
+    "autovacuum_vacuum_scale_factor": fixed("0.2", "no effect, likewise"),
+    "autovacuum_vacuum_threshold": fixed("50", "no effect, likewise"),
+    "bytea_output": Setting("hex", partial(one_of, "bytea_output", ("hex", "escape")), "how bytea is shown", _scope),
+    "check_function_bodies": switch("check_function_bodies", "on", "off: what a function names may come later"),
     "client_encoding": Setting("UTF8", _encoding, "encoding of text in PostgreSQL's protocol"),
     "client_min_messages": Setting(
         "notice",
         partial(
-            _one_of,
+            one_of,
             "client_min_messages",
             ("debug5", "debug4", "debug3", "debug2", "debug1", "log", "notice", "warning", "error"),
         ),
         "least level of notices that PostgreSQL's protocol sends",
     ),
-    "datestyle": Setting("ISO, MDY", _date_style, "how dates are shown"),
-    "default_table_access_method": _only(
-        "default_table_access_method", "heap", "no effect: there is one kind of table"
-    ),
-    "default_tablespace": _only("default_tablespace", "", "no effect: there are no tablespaces"),
-    "default_transaction_deferrable": _switch("default_transaction_deferrable", "off", "no effect"),
+    "datestyle": Setting("ISO, MDY", _date_style, "how dates are shown, and the order of day and month", _scope),
+    "default_table_access_method": only("default_table_access_method", "heap", "no effect: there is one kind of table"),
+    "default_tablespace": only("default_tablespace", "", "no effect: there are no tablespaces"),
+    "default_transaction_deferrable": switch("default_transaction_deferrable", "off", "no effect"),
     "default_transaction_isolation": Setting("serializable", _level, "isolation of transactions", _default_isolation),
-    "default_transaction_read_only": _switch("default_transaction_read_only", "off", "whether transactions only read"),
+    "default_transaction_read_only": switch("default_transaction_read_only", "off", "whether transactions only read"),
     "default_with_oids": Setting("off", _no_oids, "rows have no oids"),
-    "extra_float_digits": Setting("1", partial(_whole, "extra_float_digits", -15, 3), "no effect: floats are exact"),
+    "extra_float_digits": Setting("1", partial(whole, "extra_float_digits", -15, 3), "no effect: floats are exact"),
     "idle_in_transaction_session_timeout": Setting(
-        "0", _time_shown, "time one of PostgreSQL's clients may be silent in a transaction, in ms; 0 is no limit"
+        "0", time_shown, "time one of PostgreSQL's clients may be silent in a transaction, in ms; 0 is no limit"
     ),
-    "idle_session_timeout": Setting("0", _time_shown, "the same outside a transaction"),
-    "in_hot_standby": _fixed("off", "a node that takes a session takes its writes, too"),
-    "integer_datetimes": _fixed("on", "moments are whole microseconds"),
-    "intervalstyle": _only("intervalstyle", "postgres", "how intervals are shown"),
-    "is_superuser": _fixed("on", "whether the user may do everything"),
-    "jit": _switch("jit", "off", "no effect"),
-    "lc_messages": _only("lc_messages", "C", "language of messages"),
+    "idle_session_timeout": Setting("0", time_shown, "the same outside a transaction"),
+    "in_hot_standby": fixed("off", "a node that takes a session takes its writes, too"),
+    "integer_datetimes": fixed("on", "moments are whole microseconds"),
+    "intervalstyle": Setting("postgres", _interval_style, "how intervals are shown", _scope),
+    "is_superuser": fixed("on", "whether the user may do everything"),
+    "jit": switch("jit", "off", "no effect"),
+    "lc_messages": only("lc_messages", "C", "language of messages"),
     "lock_timeout": Setting(
-        f"{LOCK_TIMEOUT_S:g}s", _time_shown, "time a statement waits for a lock, in ms; 0: no limit", _lock_timeout
+        f"{LOCK_TIMEOUT_S:g}s", time_shown, "time a statement waits for a lock, in ms; 0: no limit", _lock_timeout
     ),
-    "max_identifier_length": _fixed("63", "bytes of a name"),
-    "max_index_keys": _fixed("32", "columns of an index"),
-    "max_prepared_transactions": _fixed("0", "there is no PREPARE TRANSACTION"),
+    "max_identifier_length": fixed("63", "bytes of a name"),
+    "max_index_keys": fixed("32", "columns of an index"),
+    "max_prepared_transactions": fixed("0", "there is no PREPARE TRANSACTION"),
     **_threshold("pg_trgm.similarity_threshold", "0.3", "%"),
     **_threshold("pg_trgm.strict_word_similarity_threshold", "0.5", "<<%"),
     **_threshold("pg_trgm.word_similarity_threshold", "0.6", "<%"),
     "phantomdb.executor": Setting(
         "auto",
-        partial(_one_of, "phantomdb.executor", ("auto", "row", "vector")),
+        partial(one_of, "phantomdb.executor", ("auto", "row", "vector")),
         "which executor runs queries; row refuses those that it cannot run",
         _executor,
     ),
-    "password_encryption": _only("password_encryption", "scram-sha-256", "no effect: clients log in by keys"),
-    "role": Setting("none", _anything, "the role whose rights apply; none: that of the user", _role),
+    "password_encryption": only("password_encryption", "scram-sha-256", "no effect: clients log in by keys"),
+    "role": Setting("none", anything, "the role whose rights apply; none: that of the user", _role),
     "row_security": Setting(
-        "on", partial(_boolean, "row_security"), "off: a statement to which policies would apply is an error", _scope
+        "on", partial(boolean, "row_security"), "off: a statement to which policies would apply is an error", _scope
     ),
-    "search_path": Setting("public", _anything, "schemas in which names are looked up", _search_path),
-    "server_encoding": _fixed("UTF8", "encoding of stored text"),
-    "server_version": _fixed(_server_version(), "version, as PostgreSQL's"),
-    "server_version_num": _fixed("150000", "the same as a number"),
-    "session_authorization": Setting("phantomdb", _anything, "the user", _authorization),
+    "search_path": Setting("public", anything, "schemas in which names are looked up", _search_path),
+    "server_encoding": fixed("UTF8", "encoding of stored text"),
+    "server_version": fixed(_server_version(), "version, as PostgreSQL's"),
+    "server_version_num": fixed("150000", "the same as a number"),
+    "session_authorization": Setting("phantomdb", anything, "the user", _authorization),
     "session_replication_role": Setting("origin", _origin, "no effect: triggers fire unless they are disabled"),
-    "standard_conforming_strings": _only("standard_conforming_strings", "on", "backslashes are ordinary characters"),
-    "statement_timeout": Setting("0", _time_shown, "time a query may take, in ms; 0 is no limit", _statement_timeout),
-    "synchronize_seqscans": _switch("synchronize_seqscans", "on", "no effect: each scan begins at the first row"),
-    "synchronous_commit": _switch("synchronous_commit", "on", "no effect: durability is an option of the database"),
+    "standard_conforming_strings": only("standard_conforming_strings", "on", "backslashes are ordinary characters"),
+    "statement_timeout": Setting("0", time_shown, "time a query may take, in ms; 0 is no limit", _statement_timeout),
+    "synchronize_seqscans": switch("synchronize_seqscans", "on", "no effect: each scan begins at the first row"),
+    "synchronous_commit": Setting("on", _synchronous_commit, "no effect: durability is an option of the database"),
     "timezone": Setting("UTC", _zone, "zone of moments without one", _scope),
-    "transaction_deferrable": _switch("transaction_deferrable", "off", "no effect"),
+    "transaction_deferrable": switch("transaction_deferrable", "off", "no effect"),
     "transaction_isolation": Setting("serializable", _level, "isolation of the open transaction"),
-    "transaction_read_only": _switch("transaction_read_only", "off", "whether the open transaction only reads"),
-    "transaction_timeout": _only("transaction_timeout", "0", "no effect: a transaction has no time limit"),
-    "work_mem": Setting("4MB", _anything, "no effect: query_memory_bytes is an option of the database"),
-    "xmloption": _only("xmloption", "content", "there is no XML"),
+    "transaction_read_only": switch("transaction_read_only", "off", "whether the open transaction only reads"),
+    "transaction_timeout": only("transaction_timeout", "0", "no effect: a transaction has no time limit"),
+    "work_mem": Setting("4MB", anything, "no effect: query_memory_bytes is an option of the database"),
+    "xmloption": only("xmloption", "content", "there is no XML"),
 }
 
 
 _OF_THE_USER = ("session_authorization", "role")
+
+
+def _tuning() -> dict[str, Setting]:
+    from phantomdb.frontends.sql.settings.tuning import TUNING  # few sessions need it
+
+    return TUNING
+
+
+def _declared(name: str) -> Setting | None:
+    return SETTINGS.get(name) or (None if "." in name else _tuning().get(name))
 
 
 def value_of(session: Session, name: str) -> str:
@@ -353,34 +290,37 @@ def value_of(session: Session, name: str) -> str:
         return "on" if session.role is Role.ADMIN else "off"
     if name in session.settings:
         return session.settings[name]
-    if name not in SETTINGS:
+    if (setting := _declared(name)) is None:
         hint = (
             "; PostgreSQL's SQL has: SELECT table_name FROM information_schema.tables"
             if name in ("tables", "databases", "schemas")
             else ""
         )
         raise UndefinedObject(f'unrecognized configuration parameter "{name}"{hint}')
-    return SETTINGS[name].default
+    return setting.default
 
 
 def set_value(session: Session, name: str, value: str | None, *, is_local: bool = False) -> None:
     """`value` None: the default. May raise UndefinedObject, InvalidParameterValue or FeatureNotSupported."""
-    setting = SETTINGS.get(name)
+    setting = _declared(name)
     if setting is None:
         if "." not in name:
             raise UndefinedObject(f'unrecognized configuration parameter "{name}"')
-        setting = Setting("", _anything, "the program's own")
+        setting = Setting("", anything, "the program's own")
     if setting.is_fixed:
         raise InvalidParameterValue(f'parameter "{name}" cannot be changed')
     if name in ("transaction_isolation", "transaction_read_only", "transaction_deferrable"):
         _set_transaction(session, name, setting, value)
         return
     configuration = session.configuration if isinstance(session.configuration, SessionConfiguration) else None
-    if value is None and configuration is not None:
+    is_reset = value is None
+    if is_reset and configuration is not None:
         value = configuration.defaults.get(name)
     if name in _OF_THE_USER:
         with session.failing():
             session.require_role(value, name)
+    if name == "datestyle" and value is not None:  # it keeps the part that is not named
+        value = _date_style(value, setting.default if is_reset else value_of(session, name))
     shown = setting.default if value is None else setting.check(value)
     if name == "client_encoding" and shown != "UTF8" and not (configuration and configuration.converts_text):
         raise FeatureNotSupported(f'client_encoding "{value}": outside PostgreSQL\'s protocol it is always UTF8')
@@ -416,7 +356,7 @@ def stored_setting(node: Node, configuration: Configuration | None) -> tuple[str
     name = node.get("name", "").lower()
     if node["kind"] not in ("VAR_SET_VALUE", "VAR_SET_CURRENT"):
         return name, None
-    setting = SETTINGS.get(name)
+    setting = _declared(name)
     if setting is None and "." not in name:
         raise UndefinedObject(f'unrecognized configuration parameter "{name}"')
     if setting is not None and (setting.is_fixed or name.startswith("transaction_")):
@@ -477,11 +417,11 @@ class SessionConfiguration:
             return None
 
     def all(self) -> list[tuple[str, str, str]]:
-        own = sorted(self._session.settings.items())
+        own, declared = sorted(self._session.settings.items()), SETTINGS | _tuning()
         return [
             (_SHOWN.get(name, name), value_of(self._session, name), setting.meaning)
-            for name, setting in SETTINGS.items()
-        ] + [(name, value, "") for name, value in own if name not in SETTINGS]
+            for name, setting in sorted(declared.items())
+        ] + [(name, value, "") for name, value in own if name not in declared]
 
     def change(self, name: str, value: str, is_local: bool) -> str:
         set_value(self._session, name, value, is_local=is_local)
