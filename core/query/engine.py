@@ -121,7 +121,7 @@ class QueryEngine:
             keyed = [part.type_in(table) for index in table.indexes for part in index.columns]
             keyed += [column.type for column in table.columns if column.id in table.primary_key]
             if any(type_.has_key for type_ in keyed) or any(
-                index.method != "btree" or index.predicate for index in table.indexes
+                index.method != "btree" or index.predicate or not index.is_ordered for index in table.indexes
             ):
                 return True
         return False

@@ -9,8 +9,9 @@ import pytest
 
 import phantomdb
 from phantomdb.core.tables import work
-from phantomdb.core.types import network
+from phantomdb.core.types import collators, network
 from phantomdb.errors import UniqueViolation
+from phantomdb.frontends.document.errors import DuplicateKey
 from tests.support.indexes import by_index, column, plan_of
 from tests.support.paths import TESTS
 from tests.support.waiting import until
@@ -94,6 +95,19 @@ def test_older_nodes_get_the_older_keys_until_the_upgrade_is_finalized(tmp_path:
         db._instance.rebuild_outdated()
         assert by_index(db, "t_pkey", between) == ["10.0.0.9", "10.0.0.10"]
         assert by_index(db, "by_doc", """SELECT host(ip) FROM t WHERE doc @> '{"k": 7}'""") == ["10.0.0.7"]
+
+
+def test_a_new_version_of_icu_builds_the_indexes_of_collections_again(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with phantomdb.open(tmp_path, durability="none") as db:
+        db.collection("people").create_index("name", unique=True, collation={"locale": "en", "strength": 2})
+        db.collection("people").insert_one({"name": "Ada"})
+    monkeypatch.setattr(collators, "VERSION", "next")
+    with phantomdb.open(tmp_path) as db:
+        db.collection("people").insert_one({"name": "Bob"})
+        with pytest.raises(DuplicateKey):
+            db.collection("people").insert_one({"name": "ADA"})
 
 
 def test_a_new_version_of_a_type_s_keys_builds_them_again(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
