@@ -52,7 +52,9 @@ from phantomdb.core.errors.statements import (
     WrongObjectType,
 )
 from phantomdb.core.support.structs import PublicStruct
+from phantomdb.core.types import Context
 from phantomdb.core.values import Kind, Type
+from phantomdb.core.values.coercion import can_cast
 
 MAX_KEY_COLUMNS = 32  # of an index, a key or a foreign key; PostgreSQL's limit
 SELF = 0  # ForeignKeyDefinition.target: the table itself
@@ -569,6 +571,8 @@ def are_comparable(a: Type, b: Type) -> bool:
         return True
     if a.kind is Kind.ARRAY and b.kind is Kind.ARRAY and a.element and b.element:
         return are_comparable(a.element, b.element)
+    if b.is_text and not a.is_primitive and can_cast(a, b, Context.IMPLICIT):  # such as citext
+        return True
     are_plain = all(type_.is_primitive or type_.enumeration is not None for type_ in (a, b))
     is_one_type = a.kind is b.kind and (are_plain or a.name == b.name)
     return is_one_type or (a.is_number and b.is_number) or (a.is_moment and b.is_moment)

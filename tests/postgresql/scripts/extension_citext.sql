@@ -39,3 +39,13 @@ select count(*) from post;
 update member set name = 'BOB' where name = 'bob' returning name;
 create domain address as citext check (value ~ '^[a-z]+@');
 select 'ADA@x'::address = 'ada@X';
+-- A reference to a text compares as texts do.
+CREATE TABLE plain_parent (name text PRIMARY KEY);
+CREATE TABLE blind_child (name citext REFERENCES plain_parent ON DELETE CASCADE ON UPDATE CASCADE);
+CREATE INDEX ON blind_child (name);
+INSERT INTO plain_parent VALUES ('Ada'), ('ADA');
+INSERT INTO blind_child VALUES ('ada');
+INSERT INTO blind_child VALUES ('Ada'), ('ADA');
+UPDATE plain_parent SET name = 'Eve' WHERE name = 'Ada';
+DELETE FROM plain_parent WHERE name = 'ADA';
+SELECT name::text FROM blind_child;
