@@ -76,8 +76,6 @@ class FromBinder:
         seen = Scope([*before.relations, *left.scope.relations], self.outer, before.columns + left.scope.columns)
         right = self.item(body["rarg"], seen)
         kind, names = _JOINS[body["jointype"]], None
-        if body.get("join_using_alias"):
-            raise FeatureNotSupported("an alias behind USING", position=location_of(body))
         if "usingClause" in body:
             names = names_of(body["usingClause"])
         elif body.get("isNatural"):
@@ -86,6 +84,12 @@ class FromBinder:
         if kind is plan.JoinKind.INNER and not names and "quals" not in body:
             kind = plan.JoinKind.CROSS
         item = self._join(left, right, kind, body.get("quals"), body["rarg"], names)
+        if "join_using_alias" in body:  # USING (a, b) AS shared: a relation of these columns alone
+            alias, scope = body["join_using_alias"]["aliasname"], item.scope
+            if any(relation.alias == alias for relation in scope.relations):
+                raise DuplicateAlias(f'table name "{alias}" specified more than once', position=location_of(body))
+            shared = Relation(alias, scope.columns[: len(names or ())])
+            item.scope = Scope([*scope.relations, shared], self.outer, scope.columns)
         if "alias" in body:  # the alias hides the names inside
             item.scope = Scope([Relation("", item.scope.columns)], self.outer)
             self._rename(item, body["alias"])

@@ -26,6 +26,7 @@ from phantomdb.frontends.sql.partitions.clauses import partitioned
 from phantomdb.frontends.sql.syntax.parse import Node, kind_of, location_of, names_of, part
 from phantomdb.plugin import ddl
 from phantomdb.plugin.catalog import (
+    ROW_ID,
     TEMPORARY_SCHEMA,
     Catalog,
     Column,
@@ -54,7 +55,6 @@ from phantomdb.plugin.errors import (
     InvalidDefinition,
     InvalidParameterValue,
     PhantomError,
-    WrongObjectType,
 )
 from phantomdb.plugin.plans import Builder, plan, transform, walk
 from phantomdb.plugin.sessions import context
@@ -215,14 +215,23 @@ def with_constraints(work: Work, catalog: Catalog, table: int, elements: list[tu
 
 
 def _source(names: Names, element: Node) -> Table:
-    """The table that LIKE names."""
+    """The table that LIKE names. A view or a composite type stands for a table with its columns and nothing else."""
     name = QualifiedName.of(names, element["relation"])
+    if names.find(name.name, name.schema, name.position) is None:
+        composite = names.composite([name.schema, name.name] if name.schema else [name.name], name.position)
+        if composite is not None:
+            return _bare_table(composite.names, composite.types)
     table = as_table(names.catalog, names.relation(name.name, name.schema, name.position))
     if not isinstance(table, Table):
-        raise WrongObjectType(f'"{name.name}" is not a table', position=name.position, table=name.name)
+        return _bare_table(table.column_names, table.column_types)
     if table.is_flexible:
         raise FeatureNotSupported("LIKE of a collection is not supported", position=name.position)
     return table
+
+
+def _bare_table(names: tuple[str, ...], types: tuple[Type, ...]) -> Table:
+    numbers = tuple(range(1, len(names) + 1))
+    return Table(0, 0, "", tuple(map(Column, numbers, names, types)), (ROW_ID,), numbers, len(names) + 1)
 
 
 def _numbered(names: Names, elements: list[tuple[str, Node]]) -> list[plan.Column]:

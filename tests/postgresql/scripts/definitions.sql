@@ -120,3 +120,9 @@ insert into item select * from jsonb_populate_recordset(null::item,
 insert into item (id,name) select id, upper(name) from json_populate_recordset(null::public.item,
     '[{"id":3,"name":"c"}]') returning id, name;
 select * from jsonb_populate_record(null::item, '{"id":"7"}') r;
+CREATE VIEW like_view AS SELECT 1 AS id, 'a'::varchar(3) AS code;
+CREATE TYPE like_type AS (price numeric(6, 2), day date);
+CREATE TABLE like_both (LIKE like_view INCLUDING ALL, LIKE like_type, CHECK (price > id));
+INSERT INTO like_both VALUES (1, 'abc', 2.345, '2020-01-02') RETURNING *;
+INSERT INTO like_both VALUES (1, 'abcd', 2, NULL);
+INSERT INTO like_both VALUES (3, 'a', 2, NULL);

@@ -71,3 +71,13 @@ select case 1 when 1.0 then 'same' end, case when null then 1 end, case when fal
 select pg_typeof(1), pg_typeof(1.5), pg_typeof('a'), pg_typeof('a'::text), pg_typeof(null), pg_typeof(array[1]),
     pg_typeof(now()), pg_typeof(1::bigint+1), pg_typeof(1/2.0::real), pg_typeof(current_date - 1), pg_typeof(sum(1)),
     pg_typeof(avg(1)), pg_typeof(count(*));
+CREATE TABLE left_side (k int, a text);
+CREATE TABLE right_side (k int, b text);
+INSERT INTO left_side VALUES (1, 'one'), (2, 'two');
+INSERT INTO right_side VALUES (2, 'zwei'), (3, 'drei');
+SELECT shared.k, shared.*, left_side.k, * FROM left_side FULL JOIN right_side USING (k) AS shared ORDER BY 1;
+SELECT row_to_json(shared)::jsonb FROM left_side JOIN right_side USING (k) AS shared;
+SELECT shared.k, shared IS NULL FROM right_side r LEFT JOIN (left_side JOIN right_side USING (k) AS shared) ON r.k = shared.k ORDER BY r.k;
+SELECT shared.a FROM left_side JOIN right_side USING (k) AS shared;
+SELECT * FROM left_side JOIN right_side USING (k) AS left_side;
+SELECT shared.k FROM (left_side JOIN right_side USING (k) AS shared) AS hiding;
