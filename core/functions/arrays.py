@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections.abc import Callable, Iterator, Sequence
-from functools import lru_cache
+from functools import lru_cache, partial
 from typing import Any
 
 from phantomdb.core.errors.statements import ArraySubscriptError, FeatureNotSupported, NullValueNotAllowed
@@ -488,33 +488,27 @@ scalar(
 # ---- sets
 
 
-def _sides(types: Sequence[Type], a: list[Any], b: list[Any]) -> tuple[list[Any], list[Any], Callable[[Any], Any]]:
-    """The elements of both arrays, and their sort key."""
+def _of_elements(test: Callable[..., bool], types: Sequence[Type]) -> Callable[[list[Any], list[Any]], bool]:
+    """Makes the function of two arrays that calls `test` with the elements of both, and their sort key."""
+    key = sort_key(base_type(types[0]).for_equality)
     if _is_nested(types[0]) or _is_nested(types[1]):
-        a, b = list(flat(a, types[0])), list(flat(b, types[1]))
-    return a, b, sort_key(base_type(types[0]).for_equality)
+        return lambda a, b: test(list(flat(a, types[0])), list(flat(b, types[1])), key)
+    return partial(test, key=key)
 
 
-def _contains(types: Sequence[Type], items: list[Any], part: list[Any]) -> bool:
-    return long_arrays.has_all(*_sides(types, items, part))
-
-
-def _contained(types: Sequence[Type], part: list[Any], items: list[Any]) -> bool:
-    return long_arrays.has_all(*_sides((types[1], types[0]), items, part))
-
-
-def _overlap(types: Sequence[Type], a: list[Any], b: list[Any]) -> bool:
-    return long_arrays.has_any(*_sides(types, a, b))
+def _contained(types: Sequence[Type]) -> Callable[[list[Any], list[Any]], bool]:
+    contains = _of_elements(long_arrays.has_all, (types[1], types[0]))
+    return lambda part, items: contains(items, part)
 
 
 scalar(
     "@>",
     (Like.ARRAY, Like.ARRAY),
     BOOL,
-    _contains,
+    partial(_of_elements, long_arrays.has_all),
     None,
     "whether the first array has all elements of the second",
-    takes_types=True,
+    is_made_for_types=True,
     operation=Operation.CONTAINS,
     commutator="<@",
 )
@@ -525,7 +519,7 @@ scalar(
     _contained,
     None,
     "whether the second array has all elements of the first",
-    takes_types=True,
+    is_made_for_types=True,
     operation=Operation.CONTAINED,
     commutator="@>",
 )
@@ -533,10 +527,10 @@ scalar(
     "&&",
     (Like.ARRAY, Like.ARRAY),
     BOOL,
-    _overlap,
+    partial(_of_elements, long_arrays.has_any),
     None,
     "whether the arrays have an element in common",
-    takes_types=True,
+    is_made_for_types=True,
     operation=Operation.OVERLAPS,
     commutator="&&",
 )

@@ -11,6 +11,7 @@ from threading import local
 from typing import Any
 
 from phantomdb.core.support.bounded import Bounded
+from phantomdb.core.values.ordering import same
 
 LONG_ARRAY = 20  # arrays of this length or more get an index
 _CACHED_MAX = 4  # arrays per thread
@@ -59,7 +60,7 @@ def _positions(items: list[Any], key: Key) -> dict[Any, list[int]] | None:
 def elements(items: list[Any], key: Key) -> Collection[Any]:
     """The sort keys of the elements, for `in`; a set if the array is long."""
     if len(items) < LONG_ARRAY:
-        return [None if item is None else key(item) for item in items]
+        return items if key is same else [None if item is None else key(item) for item in items]
     keys: Collection[Any] = _cached(items, key, _elements)
     return _store(items, key, _elements, _elements(items, key)) if keys is _ABSENT else keys
 
@@ -71,7 +72,7 @@ def has_all(items: list[Any], wanted: list[Any], key: Key, *, is_null_equal: boo
     there = elements(items, key)
     if isinstance(sought, frozenset) and len(sought) > len(there):
         return False
-    return all(item in there for item in sought)
+    return all(map(there.__contains__, sought))
 
 
 def has_any(items: list[Any], wanted: list[Any], key: Key, *, is_null_equal: bool = False) -> bool:

@@ -17,6 +17,7 @@ keys and for the order of rows.
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from functools import cached_property
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from msgspec import Struct
@@ -41,13 +42,13 @@ SEARCHED_SHARE = 0.005  # of the rows, assumed to meet a condition that an index
 SEARCH_COST = 10.0  # of starting one search, in rows read in key order
 
 
-class Part(Struct, frozen=True):
+class Part(Struct, frozen=True, dict=True):
     """An indexed column or expression, in which columns have the ids of the stored ones."""
 
     expression: plan.Expression
     operator_class: Any  # of the method's subclass of OperatorClass
 
-    @property
+    @cached_property
     def type(self) -> Type:
         return self.expression.type
 

@@ -39,6 +39,8 @@ def part_key(type_: Type) -> Key:
     """Returns the function from a value that is not NULL to a key after which more may follow."""
     kind, convert = _as_stored_key(type_)
     encode = KeyCodec([(int(kind), False, False)]).encode
+    if convert is unchanged:
+        return lambda value: encode((value,))
     return lambda value: encode((convert(value),))
 
 

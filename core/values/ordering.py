@@ -57,7 +57,8 @@ def float_key(value: float) -> tuple[bool, float]:
     return (True, 0.0) if value != value else (False, value)
 
 
-def _same(value: Any) -> Any:
+def same(value: Any) -> Any:
+    """The key of values that Python compares in our order."""
     return value
 
 
@@ -156,18 +157,18 @@ def sort_key(type_: Type) -> Key:
         return lambda value: [(1,) if item is None else (0, of_item(item)) for item in value]
     if type_.is_padded:
         return _char_key
-    return _KEYS.get(type_.kind, _same)
+    return _KEYS.get(type_.kind, same)
 
 
 def is_plain(type_: Type) -> bool:
     """Whether Python compares two values of the type in our order."""
-    return sort_key(type_) is _same
+    return sort_key(type_) is same
 
 
 def compared_by(type_: Type) -> Key | None:
     """sort_key(), but None where values compare as they are: this saves a call per value."""
     key = sort_key(type_)
-    return None if key is _same else key
+    return None if key is same else key
 
 
 def equated_by(type_: Type) -> Key | None:

@@ -49,7 +49,7 @@ class FastCalls(FastQueries):
             portals,
             Prepared,
             sql_text.lift,
-            sql.context,
+            sql.converter(),
             partial(host.commit_after, done=answered),
         )
         self._host, self._sql, self._answered = host, sql, answered
@@ -67,8 +67,9 @@ class FastCalls(FastQueries):
         if shortcut is not None:
             if len(prepared.known) == FORMATS_MAX:
                 prepared.known.clear()
-            known = prepared.known[key] = self._known(shortcut, portal.form, tag, prepared.needs_context)
+            known = prepared.known[key] = self._known(shortcut, portal.form, tag)
             known.source, known.reader = description, prepared.flat_reader(formats)
+            known.reader_needs_context = prepared.needs_context
             known.portal_of = partial(_suspended, prepared, description, portal.form, portal.formats)
 
     def learn_text(self, text: str, statement: Statement, form: RowFormat, tag: str) -> None:
@@ -81,20 +82,20 @@ class FastCalls(FastQueries):
         if len(self.texts) + len(self.shapes) >= TEXTS_MAX:
             self.texts.clear()
             self.shapes.clear()
-        known = self._known(shortcut, form, tag, False)
+        known = self._known(shortcut, form, tag)
         if not shortcut.places:
             self.texts[text] = known
         elif (lifted := sql_text.lift(text)) is not None:
             known.source = lifted[1]
             self.shapes[lifted[0]] = known
 
-    def _known(self, shortcut: Shortcut, form: RowFormat, tag: str, needs_context: bool) -> Known:
+    def _known(self, shortcut: Shortcut, form: RowFormat, tag: str) -> Known:
         return Known(
             *shortcut,
             None if form.columns is None else form.writer,
             form.head,
             b"INSERT 0" if tag == "INSERT" else tag.encode(),
-            needs_context or form.needs_context,
+            form.needs_context,
             self.epoch,
         )
 

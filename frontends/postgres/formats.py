@@ -15,6 +15,8 @@ from phantomdb.frontends.postgres._ext.fields import (
     BOOLEAN,
     CALL,
     INTEGER,
+    INTEGERS,
+    PARSED,
     UTF8,
     RowWriter,
     ValueReader,
@@ -145,9 +147,12 @@ def _input(type_: Type, oid: int, is_binary: bool, encoding: str) -> Converter:
     size = _INTEGERS.get(oid, 0)
     if is_binary:
         return BINARY_INTEGER if size else CALL, size, binary_reader(type_, encoding, oid)
-    if type_.kind is Kind.ARRAY:
-        return CALL, 0, lambda data: _array(decoded(data, encoding), type_)
+    if type_.element is not None:
+        size = _INTEGERS.get(shown_oid(type_.element), 0)
+        return INTEGERS if size else CALL, size, lambda data: _array(decoded(data, encoding), type_)
     read = caster(TEXT, type_)
+    if encoding == "utf-8" and not size:
+        return PARSED, 0, read
     return INTEGER if size else CALL, size, lambda data: read(decoded(data, encoding))
 
 

@@ -10,6 +10,7 @@ Other frontends get its classes from phantomdb.plugin.postgres (docs/frontends.m
 
 from __future__ import annotations
 
+import contextvars
 import copy
 import datetime
 from collections.abc import Callable, Mapping, Sequence
@@ -132,6 +133,12 @@ class Statements:
     def context(self) -> AbstractContextManager[None]:
         """Values are converted to text and back inside it: their forms depend on the time zone and the catalog."""
         return context.use(cast("context.StatementContext", _Conversion(self.session)))
+
+    def converter(self) -> Callable[..., Any]:
+        """Returns a quicker way to call `function(*arguments)` inside context(). Such calls cannot be nested."""
+        variables = contextvars.Context()
+        variables.run(self.context().__enter__)
+        return variables.run
 
     # ---------------------------------------------------------------- describing
 
@@ -382,8 +389,18 @@ class _Conversion:
 
     def __init__(self, session: Session) -> None:
         self._session = session
-        self.search_path, self.timezone = session.scope[:2]
-        self.styles = session.styles
+
+    @property
+    def styles(self) -> Styles:
+        return self._session.styles
+
+    @property
+    def search_path(self) -> tuple[str, ...]:
+        return self._session.scope[0]
+
+    @property
+    def timezone(self) -> str:
+        return self._session.scope[1]
 
     @property
     def zone(self) -> datetime.tzinfo:

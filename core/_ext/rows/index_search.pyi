@@ -23,6 +23,22 @@ class EntryReader:
         time depends on the rarest."""
 
 @final
+class Searcher:
+    """The `search` of a SearchRead. `scan`: that of an index method, which gets `keys`, `parts` and a `search_class`
+    for each condition. `all_rows`: the arguments of suffixes() for all row keys of the table."""
+
+    def __init__(
+        self,
+        scan: Callable[..., Iterable[bytes] | None],
+        keys: object,
+        parts: object,
+        search_class: type[tuple[Any, Any]],
+        arguments: Iterable[tuple[object, Iterable[RowExpression]]],
+        all_rows: tuple[bytes, bytes, int],
+    ) -> None: ...
+    def __call__(self, reader: EntryReader, frame: list[Any]) -> Iterable[bytes]: ...
+
+@final
 class SearchRead(Operator):
     """The rows of a table at the row keys that `search(entry reader, frame)` gives, if all `tests` are true."""
 

@@ -14,13 +14,17 @@ from ..storage.cursors.scan cimport Row, Scan
 from ..storage.engine cimport Engine
 from ..storage.routed cimport routing_of
 from ..storage.transactions.transaction cimport TransactionCore
+from .row_expressions cimport RowExpression
 from .row_operators cimport Execution, Operator, fill, passes
 from .row_reader cimport RowReader, _Rows
 
 cdef enum:
     STEPS_BEFORE_SEEK = 48           # a new scan costs about as much as stepping over this many entries
     ROUTED_STEPS_BEFORE_SEEK = 4096  # ... where it asks other nodes
-    COMPARED_ENTRIES = 24            # the first fetch of a scan
+    QUICK_SEEKS = 4                  # that follow a seek without such steps
+    FIRST_FETCH = 3                  # entries; most windows of a search have few, and each fetch is twice the last
+    COMPARED_ENTRIES = 24            # the first fetch of a list whose rarity is wanted
+    SHORT_SCAN = 1000                # entries; a scan with this limit does not read ahead, and so waits for no disk
     FIRST_LISTS = 3                  # that an intersection begins with
     FIRST_ROWS = 4                   # that they may give, and
     FIRST_ENTRIES = 4096             # ... that they may read, before the other lists are opened
@@ -45,9 +49,12 @@ cdef class EntryReader:
     cdef set unfinished              # the _Suffixes whose reads are not yet in the read set
 
     def suffixes(self, bytes start not None, bytes stop not None, Py_ssize_t skipped=0):
+        return self.opened(start, stop, max(skipped, 0), FIRST_FETCH)
+
+    cdef _Suffixes opened(self, bytes start, bytes stop, size_t skipped, uint32_t first_fetch):
         cdef _Suffixes keys = _Suffixes.__new__(_Suffixes)
-        keys.reader, keys.stop, keys.skipped = self, stop, max(skipped, 0)
-        keys.open(start)
+        keys.reader, keys.stop, keys.skipped = self, stop, skipped
+        keys.open(start, first_fetch)
         return keys
 
     def row_keys(self, bytes prefix not None):
@@ -56,7 +63,8 @@ cdef class EntryReader:
     cdef _Suffixes list_from(self, bytes prefix, bytes row_key):
         cdef bytes head = prefix.rstrip(b"\xff") or b"\xfe"
         cdef Py_ssize_t last = len(head) - 1                 # a prefix begins with an id, which is not all FF
-        cdef _Suffixes keys = self.suffixes(prefix + row_key, head[:last] + bytes((head[last] + 1,)), len(prefix))
+        cdef bytes stop = head[:last] + bytes((head[last] + 1,))
+        cdef _Suffixes keys = self.opened(prefix + row_key, stop, len(prefix), COMPARED_ENTRIES)
         keys.prefix = prefix
         return keys
 
@@ -87,6 +95,7 @@ cdef class _Suffixes:
     cdef size_t skipped
     cdef const char *key
     cdef size_t size
+    cdef int quick_seeks             # left; the last key that it had to reach was far ahead
 
     def __iter__(self):
         return self
@@ -96,10 +105,14 @@ cdef class _Suffixes:
             raise StopIteration
         return PyBytes_FromStringAndSize(self.key, self.size)
 
-    cdef int open(self, bytes start) except -1:
+    cdef int open(self, bytes start, uint32_t first_fetch) except -1:
         cdef _Rows rows = _Rows.__new__(_Rows)
         cdef EntryReader reader = self.reader
-        rows.begin(reader.engine, reader.core, reader.snapshot, start, max(start, self.stop), None, False)
+        cdef bint is_local = not reader.engine.has_router
+        limit = <int> SHORT_SCAN if is_local and reader.count < CHECKED_ENTRIES else None
+        rows.begin(reader.engine, reader.core, reader.snapshot, start, max(start, self.stop), limit, False)
+        if is_local:
+            rows.scan.row_goal = first_fetch
         self.rows = rows
         reader.unfinished.add(self)
         return 0
@@ -116,6 +129,8 @@ cdef class _Suffixes:
         cdef Row *row
         if self.rows is None:
             return False
+        if self.rows.scan.remaining == 0 and self.rows.scan.row_next == self.rows.scan.row_count:
+            self.go_past_limit()
         row = self.rows.next()
         if row == NULL:
             self.rows.end()
@@ -129,17 +144,28 @@ cdef class _Suffixes:
             self.reader.check()
         return True
 
+    cdef int go_past_limit(self) except -1:
+        """Replaces a short scan that has given its last key."""
+        cdef Scan scan = self.rows.scan
+        cdef Row *last = &scan.rows[scan.row_count - 1]
+        cdef bytes start = scan.buffer[last.key_offset:last.key_offset + last.key_size] + b"\0"
+        self.close()
+        return self.open(start, scan.row_goal)
+
     cdef bint reach(self, const char *key, size_t size) except -1:
         """Goes forward to the first key that is not before `key`; False: there is none."""
         cdef uint32_t steps = STEPS_BEFORE_SEEK if self.rows.scan.pages is None else ROUTED_STEPS_BEFORE_SEEK
         cdef Scan scan
+        cdef int quick_seeks = self.quick_seeks if self.rows.scan.pages is None else 0
+        self.quick_seeks, steps = 0, 0 if quick_seeks else steps
         while compare(self.key, self.size, key, size) < 0:
             scan = self.rows.scan
             if steps:
                 steps -= 1
             elif scan.row_next == scan.row_count:            # what is fetched already is cheap to step over
                 self.close()
-                self.open(self.prefix + PyBytes_FromStringAndSize(key, size))
+                self.open(self.prefix + PyBytes_FromStringAndSize(key, size), FIRST_FETCH)
+                self.quick_seeks = quick_seeks - 1 if quick_seeks else QUICK_SEEKS
             if not self.step():
                 return False
         return True
@@ -209,6 +235,32 @@ cdef class _Common:
             self.lists.append(keys)
         self.lists.sort(key=_rarity, reverse=True)
         return True
+
+
+@cython.final
+cdef class Searcher:
+    """The `search` of a SearchRead: computes the arguments of the conditions, and lets the method of the index scan."""
+
+    cdef object scan, keys, parts, search_class
+    cdef list arguments
+    cdef tuple all_rows
+
+    def __init__(self, scan, keys, parts, search_class, arguments, tuple all_rows not None):
+        self.scan, self.keys, self.parts, self.search_class, self.all_rows = scan, keys, parts, search_class, all_rows
+        self.arguments = [(condition, list(expressions)) for condition, expressions in arguments]
+
+    def __call__(self, EntryReader reader not None, frame):
+        cdef list searches = [], values
+        for condition, expressions in self.arguments:
+            values = []
+            for expression in <list> expressions:
+                value = (<RowExpression?> expression).value(frame)
+                if value is None:                            # the operators that an index serves are strict
+                    return ()
+                values.append(value)
+            searches.append(tuple.__new__(self.search_class, (condition, values)))
+        found = self.scan(reader, self.keys, self.parts, searches)
+        return reader.suffixes(*self.all_rows) if found is None else found
 
 
 @cython.final

@@ -28,7 +28,7 @@ cdef enum:
     ENDS = 0
     COVERS = 1
     BEGINS = 2
-    STEPS_BEFORE_SEEK = 20           # a scan has fetched about this many keys anyway
+    STEPS_BEFORE_SEEK = 20           # they cost less than a new scan
 
 
 cdef inline Point position_of(Point point, int kind, int shift) noexcept nogil:
@@ -126,7 +126,7 @@ cdef class Grid:
 
     def _in_levels(self, read, keys, tuple front, tuple extent):
         """The entries in the windows of all levels. The first key after a window tells the next level that has any."""
-        cdef bytes stop = after(keys.prefix_of(front)), low, high, key
+        cdef bytes stop = after(keys.prefix_of(front) if front else keys.prefix), low, high, key
         cdef int level = 0
         cdef Point first, last
         self.read_extent(extent, &first, &last)

@@ -474,6 +474,11 @@ cdef class RangeQuery:
         if low is None and high is None:
             start = self.prefix + self.encode(equal, len(equal)) if equal else self.prefix
             stop = prefix_end(start)
+        elif low is not None and high is not None and not self.keys.reversed[len(equal)]:
+            start = self.prefix + self.encode(equal + (low,), len(equal) + 1)
+            stop = self.prefix + self.encode(equal + (high,), len(equal) + 1)
+            start = start if self.low_inclusive else prefix_end(start)
+            stop = max(start, prefix_end(stop) if self.high_inclusive else stop)
         else:
             start, stop = self.keys.range(equal, low, high, low_inclusive=self.low_inclusive,
                                           high_inclusive=self.high_inclusive)

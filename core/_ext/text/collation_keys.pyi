@@ -1,3 +1,5 @@
+"""ICU's sort keys for a column of texts."""
+
 from collections.abc import Callable, Iterable
 from typing import final
 

@@ -8,9 +8,9 @@ sets of trigrams is the size of their intersection divided by that of their unio
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import lru_cache, partial
-from itertools import groupby
+from itertools import chain, groupby
 from operator import itemgetter
 
 from phantomdb.core import context
@@ -34,9 +34,14 @@ def _trigrams_by_word(text: str) -> list[list[str]]:
     return [[word[at : at + 3] for at in range(len(word) - 2)] for word in padded]
 
 
+def in_order(text: str) -> Iterator[str]:
+    """The trigrams of all words of a text, from its beginning to its end."""
+    return chain.from_iterable(_trigrams_by_word(text))
+
+
 def trigrams(text: str) -> frozenset[str]:
     """The trigrams of all words of a text."""
-    return frozenset([trigram for word in _trigrams_by_word(text) for trigram in word])
+    return frozenset(in_order(text))
 
 
 _recent_trigrams = lru_cache(maxsize=16)(trigrams)
@@ -55,8 +60,7 @@ def similarity(a: str, b: str) -> float:
 
 def word_similarity(word: str, text: str) -> float:
     """The similarity of `word` to the most similar stretch of `text`."""
-    pieces = ((trigram,) for of_word in _trigrams_by_word(text) for trigram in of_word)
-    return _best_stretch(_trigrams_of_argument(word), pieces)
+    return _best_stretch(_trigrams_of_argument(word), zip(in_order(text)))
 
 
 def strict_word_similarity(word: str, text: str) -> float:

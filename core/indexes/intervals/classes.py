@@ -146,17 +146,20 @@ class _RangeLine(Line):
 
     def __init__(self, data_type: SpanType) -> None:
         self._data_type, self._subtype = data_type, data_type.subtype
-        self._place, self.bits = _places(data_type.element_type)
+        place, self.bits = _places(data_type.element_type)
+        self._place = place if self._subtype.is_plain else lambda element: place(element.value)
         self._middle = 1 << self.bits - 1
 
     def _point(self, bound: Bound) -> int:
-        rank, _, side = bound
+        rank, element, side = bound
         if rank != FINITE:
             return FIRST_POINT if rank < FINITE else self.last_point
-        place = self._place(self._subtype.value(bound))
+        place = self._place(element)
         return self._middle + (place if place & 1 else place + side)
 
     def _of_spans(self, spans: Spans) -> list[Extent]:
+        if len(spans) == 1:
+            return [(self._point(spans[0][0]), self._point(spans[0][1]))]
         kept = spans if len(spans) <= MAX_EXTENTS else hull(spans)
         return [(self._point(lower), self._point(upper)) for lower, upper in kept]
 
@@ -165,7 +168,9 @@ class _RangeLine(Line):
 
     def probes(self, operator: str, type_: Type, value: Any) -> list[Extent]:
         of_value = type_.data_type
-        if isinstance(of_value, SpanType) and of_value.element_type == self._subtype.type:
+        if isinstance(of_value, SpanType) and (
+            of_value.subtype is self._subtype or of_value.element_type == self._subtype.type
+        ):
             extents = self._of_spans(of_value.spans(value))
         else:
             extents = self._of_spans(point(self._subtype.element(value)))

@@ -12,7 +12,9 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from hashlib import blake2b
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Any
+
+from msgspec import Struct
 
 from phantomdb.core.errors.statements import QueryError
 from phantomdb.core.indexes.conditions import Condition
@@ -30,7 +32,7 @@ TERM_BYTES = 48  # a longer term is stored as its hash
 INTERSECTED_TERMS = 32  # of those that a row needs; the test of the row sees to the others
 
 
-class Query(NamedTuple):
+class Query(Struct, frozen=True):
     """A row can meet a condition only if it has `at_least` of the terms, which are distinct."""
 
     terms: Collection[bytes]
@@ -108,7 +110,10 @@ class Inverted(IndexMethod):
             query = part.operator_class.query(condition.operator, values, part.type)
             if query is None:
                 continue
-            prefixes = [keys.prefix + keys.encode((condition.part, shortened(term))) for term in query.terms]
+            prefixes = [
+                keys.prefix + keys.encode((condition.part, term if len(term) <= TERM_BYTES else shortened(term)))
+                for term in query.terms
+            ]
             if query.at_least == len(prefixes):
                 needed += prefixes[:: -(-len(prefixes) // INTERSECTED_TERMS)]
             else:

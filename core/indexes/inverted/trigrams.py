@@ -49,8 +49,9 @@ class Trigrams(TermClass):
     def query(self, operator: str, values: Sequence[Any], type_: Type) -> Query | None:
         if operator not in _THRESHOLDS:
             pieces = [_folded(values[0])] if operator == "=" else _pieces(*values)
-            found = pg_trgm.trigrams(" ".join(pieces))
-            return all_of([trigram.encode() for trigram in sorted(found) if _MORE not in trigram])
+            found = [trigram.encode() for trigram in pg_trgm.in_order(" ".join(pieces)) if _MORE not in trigram]
+            # A search begins with the first terms, and trigrams that share letters are mostly in the same rows.
+            return all_of(found[::3] + found[::-1])
         # Every measure divides the number of shared trigrams by at least the number of those that are searched for.
         threshold = pg_trgm.threshold(_THRESHOLDS[operator]) - _ROUNDING
         terms = [trigram.encode() for trigram in pg_trgm.trigrams(values[0])]

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from typing import Any
 
 from phantomdb.core.indexes.inverted import Query, TermClass, all_of, any_of
@@ -39,18 +39,18 @@ class Elements(TermClass):
 
     def takes(self, type_: Type) -> bool:
         """A list in an array of documents could be an element or a dimension, so such arrays count as whole values."""
-        return type_.element is not None and _innermost(type_).kind not in (Kind.JSON, Kind.ANY)
+        return type_.element is not None and type_.innermost.kind not in (Kind.JSON, Kind.ANY)
 
     def takes_argument(self, operator: str, argument: Type, type_: Type) -> bool:
         is_element = argument.element is None
-        return is_element == (operator == "has element") and compare_alike(_innermost(argument), _innermost(type_))
+        return is_element == (operator == "has element") and compare_alike(argument.innermost, type_.innermost)
 
     def terms(self, value: Any, type_: Type) -> list[bytes]:
-        return list(_element_keys(value, type_)) or [_NO_ELEMENTS]
+        return _element_keys(value, type_) or [_NO_ELEMENTS]
 
     def query(self, operator: str, values: Sequence[Any], type_: Type) -> Query | None:
         if operator == "has element":
-            return all_of([part_key(_innermost(type_))(values[0])])
+            return all_of([part_key(type_.innermost)(values[0])])
         keys = _element_keys(values[0], type_)
         if operator == "@>":
             return all_of(keys)
@@ -64,20 +64,17 @@ def compare_alike(one: Type, other: Type) -> bool:
     return one.kind is other.kind and one.is_padded == other.is_padded and have_same_keys(one, other)
 
 
-def _innermost(type_: Type) -> Type:
-    return type_ if type_.element is None else _innermost(type_.element)
-
-
-def _element_keys(items: list[Any], type_: Type) -> Iterator[bytes]:
+def _element_keys(items: list[Any], type_: Type) -> list[bytes]:
     """The keys of the elements that are not NULL, in all dimensions."""
-    key = part_key(_innermost(type_))
-    waiting = [items]
+    key = part_key(type_.innermost)
+    keys, waiting = [], [items]
     while waiting:
         for item in waiting.pop():
             if isinstance(item, list):
                 waiting.append(item)
             elif item is not None:
-                yield key(item)
+                keys.append(key(item))
+    return keys
 
 
 register_operator_class(WholeValues())

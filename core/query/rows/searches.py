@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
-from phantomdb.core._ext.rows.index_search import EntryReader, SearchRead
+from phantomdb.core._ext.rows.index_search import Searcher, SearchRead
 from phantomdb.core.indexes.keys import ID_BYTES
 from phantomdb.core.indexes.method import Search
 from phantomdb.core.indexes.registry import method_of
@@ -27,15 +26,5 @@ def search_read(
     method, keys = method_of(index, layout.table), layout.index(index.id).keys
     parts = method.parts(index, layout.table)
     arguments = [(condition, assembly.expressions(condition.arguments)) for condition in access.searched]
-
-    def row_keys(reader: EntryReader, frame: list[Any]) -> Iterable[bytes]:
-        searches = []
-        for condition, expressions in arguments:
-            values = [expression(frame) for expression in expressions]
-            if None in values:  # the operators that an index serves are strict
-                return ()
-            searches.append(Search(condition, values))
-        found = method.scan(reader, keys, parts, searches)
-        return reader.suffixes(*layout.range(), ID_BYTES) if found is None else found
-
-    return SearchRead(rows, row_keys, tests, base)
+    search = Searcher(method.scan, keys, parts, Search, arguments, (*layout.range(), ID_BYTES))
+    return SearchRead(rows, search, tests, base)

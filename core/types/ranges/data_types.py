@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterable
 from functools import cached_property, lru_cache
 from typing import TYPE_CHECKING, Any, ClassVar, cast
 
+from phantomdb.core._ext.values.usual_ranges import DATES, INTEGERS, MOMENTS, TIMESTAMPS, UsualRanges
 from phantomdb.core.errors.statements import NullValueNotAllowed
 from phantomdb.core.types import Cast, DataType
 from phantomdb.core.types.ranges import algebra, syntax
@@ -31,13 +32,13 @@ RECENT_MIN = 16  # values, however long
 # The flags that begin a range in PostgreSQL's binary format.
 _IS_EMPTY, _LOWER_INCLUDED, _UPPER_INCLUDED, _LOWER_INFINITE, _UPPER_INFINITE = 1, 2, 4, 8, 16
 _LENGTH = struct.Struct(">I")
+_USUAL = {Kind.INT: INTEGERS, Kind.DATE: DATES, Kind.TIMESTAMP: TIMESTAMPS, Kind.TIMESTAMPTZ: MOMENTS}
 
 
 class _Recent(dict[str, Spans]):
     """The spans of the latest values of one type: a constant meets every row, and each index reads a written row."""
 
     characters = 0
-    parsed: tuple[str, str] | None = None  # the last usual text and its value: a search and its recheck read it both
 
     def keep(self, value: str, spans: Spans) -> Spans:
         if self.characters > RECENT_CHARACTERS and len(self) > RECENT_MIN:
@@ -210,16 +211,13 @@ class RangeType(SpanType):
     )
     read, write = syntax.read_range, syntax.write_range
 
-    def parse(self, text: str) -> str:
-        last = self._recent.parsed
-        if last is not None and last[0] == text:
-            return last[1]
-        spans = self.subtype.parse_usual(text)
-        if spans is None:
-            return super().parse(text)
-        value = self.stored(spans)
-        self._recent.parsed = text, value
-        return value
+    def __init__(self, type_: Type) -> None:
+        super().__init__(type_)
+        element = self.element_type
+        if element.is_primitive and element.precision is None and element.kind in _USUAL:
+            kind = _USUAL[element.kind]
+            usual = UsualRanges(kind, element.bits, self.is_discrete, LOWEST, HIGHEST, self.parse, self.spans)
+            self.parse, self.spans = usual.parse, usual.spans  # type: ignore[method-assign]
 
     def send(self, value: str, encoding: str) -> bytes:
         return self._send_range(self.spans(value), encoding)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import datetime
-import re
 from collections.abc import Callable
 from decimal import Decimal
 from functools import cache
@@ -39,34 +38,18 @@ class Subtype:
         self.type, self.is_discrete = type_, is_discrete
         self.data_type = type_.data_type
         self._key = part_key(type_)
-        self._is_plain = key_of(type_) is None and ordering.is_plain(type_)
-        self.element: Callable[[Any], Any] = unchanged if self._is_plain else self._keyed
+        self.is_plain = key_of(type_) is None and ordering.is_plain(type_)
+        self.element: Callable[[Any], Any] = unchanged if self.is_plain else self._keyed
         # A stored bound is a text that no setting of a session changes. Other data types have their own.
         kind = type_.kind if type_.is_primitive or type_.kind is Kind.TEXT else None
         self._stored_text: Callable[[Any], str] = _WRITERS.get(kind, self.data_type.format)
         self._of_stored_text = _READERS.get(kind, self.data_type.parse)
         self.has_simple_texts = kind in _SIMPLE  # without a comma, bracket or backslash, and quoted only as a whole
-        self._usual_range = _usual_range(kind, type_.bits)
 
     def _keyed(self, value: Any) -> Keyed:
         element = Keyed(self._key(value))
         element.value = value
         return element
-
-    def parse_usual(self, text: str) -> list[Span] | None:
-        """Returns the spans of a range as programs write it, which means the same in every session; None for any other
-        text. It is many times faster than the readers that know all spellings."""
-        found = self._usual_range and self._usual_range.fullmatch(text)
-        if not found:
-            return None
-        opening, _, lower, _, upper, closing = found.groups()
-        try:
-            first, last = lower and self._of_stored_text(lower), upper and self._of_stored_text(upper)
-            if self.type.kind is Kind.TIMESTAMPTZ:
-                first, last = first and first.astimezone(datetime.UTC), last and last.astimezone(datetime.UTC)
-        except (ValueError, OverflowError):  # the type's own reader has the message
-            return None
-        return self.spans(first, last, opening + closing)
 
     def stored_bounds(self, lower: Bound, upper: Bound) -> str:
         """Returns the text of a span in a stored value."""
@@ -78,7 +61,7 @@ class Subtype:
     def _simple_text(self, bound: Bound) -> str:
         if bound[0] != FINITE:
             return ""
-        text = self._stored_text(bound[1] if self._is_plain else bound[1].value)
+        text = self._stored_text(bound[1] if self.is_plain else bound[1].value)
         return f'"{text}"' if " " in text else text
 
     def shown_bounds(self, lower: Bound, upper: Bound) -> str:
@@ -95,20 +78,20 @@ class Subtype:
             value = self._of_stored_text(text)
         except ValueError:  # an infinite date or timestamp
             value = self.data_type.parse(text)
-        return FINITE, value if self._is_plain else self._keyed(value), side
+        return FINITE, value if self.is_plain else self._keyed(value), side
 
     def value(self, bound: Bound) -> Any:
         """Returns the value at a bound; None if the bound is infinite."""
         if bound[0] != FINITE:
             return None
-        return bound[1] if self._is_plain else bound[1].value
+        return bound[1] if self.is_plain else bound[1].value
 
     def key(self, bound: Bound) -> bytes:
         """Returns bytes that compare as the bounds do, and after which more may follow."""
         rank, element, side = bound
         if rank != FINITE:
             return bytes((rank + 2,))
-        return b"%c%b%c" % (rank + 2, self._key(element) if self._is_plain else element, side + 1)
+        return b"%c%b%c" % (rank + 2, self._key(element) if self.is_plain else element, side + 1)
 
     def spans(self, lower: Any, upper: Any, bounds: str) -> list[Span]:
         """Returns the canonical span between two values, of which None is infinite; or nothing if it is empty.
@@ -150,21 +133,6 @@ _READERS: dict[Kind | None, Callable[[str], Any]] = {
     Kind.TIMESTAMPTZ: datetime.datetime.fromisoformat,
 }
 _SIMPLE = (Kind.INT, Kind.FLOAT, Kind.DECIMAL, Kind.DATE, Kind.TIME, Kind.TIMESTAMP, Kind.TIMESTAMPTZ)
-
-
-def _usual_range(kind: Kind | None, bits: int) -> re.Pattern[str] | None:
-    """Matches the ranges whose bounds _READERS understand as PostgreSQL does."""
-    day, clock = r"\d{4}-\d\d-\d\d", r"[ T]\d\d:\d\d:\d\d(?:\.\d{1,6})?"
-    bounds: dict[Kind | None, str] = {
-        Kind.INT: rf"-?\d{{1,{len(str(1 << bits >> 1)) - 1}}}",
-        Kind.DECIMAL: r"\d{1,30}(?:\.\d{1,30})?",
-        Kind.DATE: day,
-        Kind.TIMESTAMP: day + clock,
-        Kind.TIMESTAMPTZ: day + clock + r"[-+](?:0\d|1[0-4])(?::[0-5]\d)?",
-    }
-    if (bound := bounds.get(kind)) is None:
-        return None
-    return re.compile(rf'([\[(])(?:("?)({bound})\2)?,(?:("?)({bound})\4)?([\])])', re.ASCII)
 
 
 @cache

@@ -1,7 +1,6 @@
 """Known statements, from the client's bytes to those of the answer."""
 
 from collections.abc import Callable, Sequence
-from contextlib import AbstractContextManager
 from typing import Any, TypeAlias
 
 from phantomdb.frontends.postgres._ext.fields import RowWriter, ValueReader
@@ -15,6 +14,7 @@ class Known:
     source: object
     """What it was learned from: a description, or the constants of a text."""
     reader: ValueReader | None
+    reader_needs_context: bool
     portal_of: Callable[[Result], object]
     """The unnamed portal for a result of which Execute has taken only a part."""
     def __init__(
@@ -41,8 +41,8 @@ class Request:
         """Its answer so far, in whole messages."""
 
 class FastQueries:
-    """`named` has instances of `prepared_class`, whose dict `known` is by the formats of Bind. `context` gives the
-    settings with which values are converted. `commit_after` runs a change outside of a transaction."""
+    """`named` has instances of `prepared_class`, whose dict `known` is by the formats of Bind. `convert` calls a
+    function with the session's settings. `commit_after` runs a change outside of a transaction."""
 
     is_ready: bool
     """Whether the session waits for a new request, and has not failed."""
@@ -57,7 +57,7 @@ class FastQueries:
         portals: dict[str, Any],
         prepared_class: type,
         lift: Callable[[str], object],
-        context: Callable[[], AbstractContextManager[None]],
+        convert: Callable[..., Any],
         commit_after: Callable[[Callable[[], Result | None]], Result | None],
     ) -> None: ...
     @property

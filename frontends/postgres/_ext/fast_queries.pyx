@@ -35,6 +35,7 @@ cdef class Known:
     cdef readonly long epoch
     cdef public object source, portal_of
     cdef public ValueReader reader
+    cdef public bint reader_needs_context
 
     def __init__(self, run, run_at_once, bint is_change, tuple places not None, RowWriter writer, bytes head not None,
                  bytes tag not None, bint needs_context, long epoch):
@@ -100,17 +101,17 @@ cdef bint has_shape_of(list constants, Known known) except -1:
 
 
 cdef class FastQueries:
-    cdef object session, prepared_class, lift, context, commit_after
+    cdef object session, prepared_class, lift, convert, commit_after
     cdef dict named, portals
     cdef public object unnamed
     cdef readonly dict parsed, texts, shapes
     cdef readonly long epoch
     cdef public bint is_ready
 
-    def __init__(self, session, dict named not None, dict portals not None, prepared_class, lift, context,
+    def __init__(self, session, dict named not None, dict portals not None, prepared_class, lift, convert,
                  commit_after):
         self.session, self.named, self.portals, self.commit_after = session, named, portals, commit_after
-        self.prepared_class, self.lift, self.context = prepared_class, lift, context
+        self.prepared_class, self.lift, self.convert = prepared_class, lift, convert
         self.parsed, self.texts, self.shapes = {}, {}, {}
 
     def forget(self):
@@ -202,9 +203,8 @@ cdef class FastQueries:
         cdef list given = request.given
         try:
             if not request.is_simple:
-                if known.needs_context:
-                    with self.context():
-                        given = known.reader.read(given)
+                if known.reader_needs_context:
+                    given = self.convert((<object> known.reader).read, given)
                 else:
                     given = known.reader.read(given)
             values = [given[place] for place in known.places]
@@ -244,8 +244,7 @@ cdef class FastQueries:
         if request.is_simple:
             append(request.out, known.head)
         if known.needs_context:
-            with self.context():
-                known.writer.write(request.out, rows)
+            self.convert((<object> known.writer).write, request.out, rows)
         else:
             known.writer.write(request.out, rows)
         return append(request.out, SUSPENDED) if is_suspended else complete(request.out, known.tag, len(rows))

@@ -8,6 +8,8 @@ _Converter: TypeAlias = tuple[int, int, Callable[[Any], Any]]
 
 CALL: int
 INTEGER: int
+INTEGERS: int
+PARSED: int
 BINARY_INTEGER: int
 UTF8: int
 BOOLEAN: int

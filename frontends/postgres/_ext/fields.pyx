@@ -9,8 +9,10 @@ from cpython.long cimport PyLong_AsLongLongAndOverflow
 from cpython.unicode cimport PyUnicode_AsUTF8AndSize, PyUnicode_DecodeUTF8
 from libc.string cimport memchr, memcpy
 
+from phantomdb.plugin.postgres import decoded
+
 cdef enum:
-    BY_FUNCTION, AS_DIGITS, AS_BINARY, AS_UTF8, AS_LETTER
+    BY_FUNCTION, AS_DIGITS, AS_BINARY, AS_UTF8, AS_LETTER, AS_LIST_OF_DIGITS, BY_FUNCTION_OF_UTF8
 
 cdef enum:
     DIGITS_BYTES = 24
@@ -18,6 +20,8 @@ cdef enum:
     ROW_BYTES_MAX = 0x7fffffff
 
 CALL, INTEGER, BINARY_INTEGER, UTF8, BOOLEAN = BY_FUNCTION, AS_DIGITS, AS_BINARY, AS_UTF8, AS_LETTER
+# Only for parameters. The function of PARSED takes a text, not bytes.
+INTEGERS, PARSED = AS_LIST_OF_DIGITS, BY_FUNCTION_OF_UTF8
 
 
 cdef char *grown(bytearray out, Py_ssize_t size) except NULL:
@@ -139,7 +143,10 @@ cdef class ValueReader(_Converters):
             if data is not None:
                 value = simple_value(PyBytes_AS_STRING(self.codes)[i], PyBytes_AS_STRING(self.sizes)[i],
                                      PyBytes_AS_STRING(data), PyBytes_GET_SIZE(data))
-                if value is None:
+                if value is None and PyBytes_AS_STRING(self.codes)[i] == BY_FUNCTION_OF_UTF8:
+                    text = simple_value(AS_UTF8, 0, PyBytes_AS_STRING(data), PyBytes_GET_SIZE(data))
+                    value = self.functions[i](decoded(data) if text is None else text)
+                elif value is None:
                     value = self.functions[i](data)
             values.append(value)
         return values
@@ -164,7 +171,25 @@ cdef object simple_value(char code, int width, const char *data, Py_ssize_t size
             number = 10 * number + (data[i] - c'0')
         number = -number if first else number
         return number if fits(number, width) else None
+    if code == AS_LIST_OF_DIGITS and size > 2 and data[0] == c'{' and data[size - 1] == c'}':
+        return integers(width, data + 1, data + size - 1)
     return None
+
+
+cdef list integers(int width, const char *at, const char *end):
+    """The integers between commas. None: there is something else."""
+    cdef list numbers = []
+    cdef const char *comma
+    while at <= end:
+        comma = <const char *> memchr(at, c',', end - at)
+        if comma == NULL:
+            comma = end
+        number = simple_value(AS_DIGITS, width, at, comma - at)
+        if number is None:
+            return None
+        numbers.append(number)
+        at = comma + 1
+    return numbers
 
 
 cdef bytes take_name(const char **at, const char *end):

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import logging
 import threading
-from contextlib import suppress
 from typing import TYPE_CHECKING, Protocol, cast
 
 from phantomdb.core.errors import LimitExceeded, PhantomError
@@ -106,9 +105,11 @@ class WirePeer(Sender):
                     self._set_paused(True)
                 return awaits_answer
             conversation = None if self._is_busy or self._unsent or self._is_ending else self._conversation
-            with suppress(WouldBlock):  # the request needs another node, and so a thread
+            try:
                 if conversation is not None and self._answer_at_once(conversation, data):
                     return True
+            except WouldBlock:  # the request needs another node, and so a thread
+                pass
         self.receive(data)
         return True
 

@@ -1,0 +1,32 @@
+"""Ranges of integers, dates and timestamps, as programs write them and as they are stored."""
+
+from collections.abc import Callable
+from typing import final
+
+from phantomdb.core.types.ranges.algebra import Bound, Spans
+
+INTEGERS: int
+DATES: int
+TIMESTAMPS: int
+MOMENTS: int
+
+@final
+class UsualRanges:
+    """The ranges of one type. `bits`: of integers. `lowest`, `highest`: the infinite bounds. `parse_other` and
+    `spans_of_other` get the texts that are not usual."""
+
+    def __init__(
+        self,
+        kind: int,
+        bits: int,
+        is_discrete: bool,
+        lowest: Bound,
+        highest: Bound,
+        parse_other: Callable[[str], str],
+        spans_of_other: Callable[[str], Spans],
+    ) -> None: ...
+    def parse(self, text: str) -> str:
+        """The stored value for a text."""
+
+    def spans(self, value: str) -> Spans:
+        """The spans of a stored value."""
