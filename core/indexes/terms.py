@@ -403,6 +403,9 @@ def _column(side: plan.Expression) -> plan.Column | None:
     return None
 
 
+_WIDE = {TEXT: ("text",), INT: ("int2", "int4"), BIGINT: ("int2", "int4", "int8")}  # and the families within each
+
+
 def widened(side: plan.Expression) -> plan.Expression:
     """What `side` converts to a wider type that has the same values, such as varchar(9)[] to text[]; else `side`."""
     if not isinstance(side, plan.Cast):
@@ -410,7 +413,7 @@ def widened(side: plan.Expression) -> plan.Expression:
     wide, narrow = side.type, side.argument.type
     if wide.element is not None and narrow.element is not None:
         wide, narrow = wide.element, narrow.element
-    is_plain = wide in (TEXT, INT, BIGINT) and replace(narrow, length=None, bits=wide.bits) == wide
+    is_plain = wide in _WIDE and narrow.family in _WIDE[wide] and narrow.collation is None
     return side.argument if is_plain and _has_room(wide, narrow) else side
 
 

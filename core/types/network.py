@@ -10,7 +10,6 @@ from __future__ import annotations
 import re
 from collections.abc import Callable
 from ipaddress import IPv4Address, IPv4Interface, IPv6Interface, ip_address, ip_interface
-from socket import inet_aton
 from typing import Any
 
 from phantomdb.core.errors.statements import InvalidParameterValue, InvalidTextRepresentation, NumericValueOutOfRange
@@ -36,7 +35,7 @@ class _Address(DataType):
     def key(self, value: str) -> bytes:
         """Addresses are ordered by version, network, length of the mask, and address."""
         address, _, mask = value.partition("/")
-        packed = ip_address(address).packed if ":" in address else inet_aton(address)
+        packed = ip_address(address).packed if ":" in address else bytes(map(int, address.split(".")))
         size = len(packed)
         if not mask:
             return b"%c%b%c%b" % (size, packed, 8 * size, packed)

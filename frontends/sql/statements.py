@@ -52,6 +52,7 @@ from phantomdb.plugin.values import (
 if TYPE_CHECKING:
     from phantomdb.frontends.sql.frontend import SqlSession
     from phantomdb.plugin.sessions import Session
+    from phantomdb.plugin.values import Styles
 
 __all__ = ["Columns", "CopyStream", "Cursor", "Description", "PreparedStatement", "Shortcut", "Statement", "Statements"]
 
@@ -391,7 +392,7 @@ class _Conversion:
         self._session = session
 
     @property
-    def styles(self) -> Styles:
+    def styles(self) -> Styles | None:
         return self._session.styles
 
     @property

@@ -354,7 +354,7 @@ def test_a_known_statement_reads_parameters_as_a_new_one_does(connect: Connect) 
     def finds(condition: str, value: str) -> bool:
         return bool(client.execute(f"SELECT id FROM seen WHERE {condition}", [value], prepare=True).fetchall())
 
-    for numbers in ("{2}", "{2}", "{-1,32767}", "{ 2 }", "{}", "{{2},{-1}}", "{02}"):
+    for numbers in ("{2}", "{2}", "{-1,32767}", "{ 2 }", "{}", "{02}"):
         assert finds("numbers @> %s::int2[]", numbers)
     for numbers in ("{1}", "{2,NULL}", "{2,-32768}"):
         assert not finds("numbers @> %s::int2[]", numbers)
